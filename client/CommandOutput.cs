@@ -6,14 +6,20 @@ using Spectre.Console.Rendering;
 namespace OrleansPbft.ClientConsole;
 
 /// <summary>The output of a command, as text and as JSON, with its exit code.</summary>
-/// <remarks>A parameter <c>json</c> takes records. The members of all of them form one JSON object.</remarks>
+/// <remarks>
+/// Each <c>json</c> parameter takes one or more objects, whose properties are merged into one JSON object.
+/// </remarks>
 internal sealed record CommandOutput
 {
     // Lazy, because a command that prints text should not wait for the serializer to start.
     private readonly Lazy<JsonObject> _json;
 
-    private CommandOutput(int exitCode, string text, object[] json) =>
-        (ExitCode, Text, _json) = (exitCode, text, new(() => ConsoleJson.Merge(json)));
+    private CommandOutput(int exitCode, string text, object[] json)
+    {
+        ExitCode = exitCode;
+        Text = text;
+        _json = new(() => ConsoleJson.Merge(json));
+    }
 
     /// <summary>See <see cref="ClientConsole.ExitCode"/>.</summary>
     public int ExitCode { get; init; }
@@ -35,13 +41,16 @@ internal sealed record CommandOutput
 
     private bool IsWritten { get; init; }
 
-    /// <summary>True if the text was drawn and may have colours, so that it must not be escaped again.</summary>
+    /// <summary>
+    /// True if <see cref="Screen"/> has rendered the text. Such text is already escaped and may contain colour codes,
+    /// so it must not be escaped again.
+    /// </summary>
     private bool IsDrawn { get; init; }
 
     /// <summary>Ends a command that has already written everything.</summary>
     public static CommandOutput Written(int exitCode) => new(exitCode, "", []) { IsWritten = true };
 
-    /// <summary>Makes an answer. Each line is escaped, so that text from others cannot add lines.</summary>
+    /// <summary>Creates a successful output. Each line is escaped, so that untrusted text cannot add lines.</summary>
     public static CommandOutput Done(IEnumerable<string> lines, params object[] json) =>
         new(ClientConsole.ExitCode.Done, TextOf(lines), json);
 
@@ -68,7 +77,7 @@ internal sealed record CommandOutput
             Text = TextOf(lines),
         };
 
-    /// <summary>The same with one more line for people.</summary>
+    /// <summary>Returns a copy with one more line of text. The JSON does not change.</summary>
     public CommandOutput WithLine(string line) => this with { Text = $"{Text}\n{TerminalWriter.EscapeLine(line)}" };
 
     /// <summary>Writes answers and all JSON to standard output, and failures to standard error.</summary>

@@ -11,10 +11,14 @@ internal sealed record ConsoleIo
 {
     private static readonly TimeSpan ProgressInterval = TimeSpan.FromSeconds(10);
 
-    private long _lastProgress; // a timestamp
+    private long _lastProgress; // a TimeProvider timestamp; 0 before the first progress line
 
-    public ConsoleIo(TextReader input, TextWriter output, TextWriter errors) =>
-        (Input, Output, Errors) = (input, new(output), new(errors));
+    public ConsoleIo(TextReader input, TextWriter output, TextWriter errors)
+    {
+        Input = input;
+        Output = new(output);
+        Errors = new(errors);
+    }
 
     /// <summary>The input and output of this process.</summary>
     public static ConsoleIo System =>
@@ -44,10 +48,12 @@ internal sealed record ConsoleIo
     /// <summary>Standard error, for errors and progress.</summary>
     public TerminalWriter Errors { get; }
 
-    /// <summary>True if input and output are a terminal, so that a person types and sees it.</summary>
+    /// <summary>
+    /// True if both standard input and standard output are a terminal, so that the session is interactive.
+    /// </summary>
     public bool ReadsTerminal { get; init; }
 
-    /// <summary>True if answers go to a terminal. Tables then have lines.</summary>
+    /// <summary>True if standard output is a terminal. Tables then have borders.</summary>
     public bool WritesTerminal { get; init; }
 
     /// <summary>True if errors and progress go to a terminal.</summary>
@@ -74,7 +80,7 @@ internal sealed record ConsoleIo
     /// <summary>How long a line of an error may be.</summary>
     public int ErrorColumns => ReportsToTerminal ? Width() : int.MaxValue;
 
-    /// <summary>True if large tables must leave something out.</summary>
+    /// <summary>True if the terminal is too narrow for all columns of the wide tables.</summary>
     public bool IsNarrow => Columns < 110;
 
     /// <summary>The clock for all waits.</summary>
@@ -93,21 +99,21 @@ internal sealed record ConsoleIo
     public Func<CancellationToken, Task> EnterAsync { get; init; } = static _ => Task.CompletedTask;
 
     /// <summary>
-    /// Shows progress. On a terminal each line replaces the last one, and an empty line removes it. Elsewhere one is
-    /// written every ten seconds.
+    /// Shows progress. On a terminal, each line replaces the previous line, and an empty line clears the display.
+    /// Otherwise at most one line is written every ten seconds.
     /// </summary>
     public void ShowProgress(string line)
     {
         if (ReportsToTerminal)
         {
             var text = TerminalWriter.EscapeLine(line);
-            // A longer line could not be replaced.
+            // Truncate the line, because a line that wraps could not be overwritten.
             Errors.Unescaped.Write($"\r{text[..Math.Min(text.Length, Width() - 1)]}\e[K");
             return;
         }
 
         var now = Time.GetTimestamp();
-        // 0 the first time, when there is nothing to tell yet.
+        // The first call only starts the interval, so that quick commands print no progress.
         var last = Interlocked.CompareExchange(ref _lastProgress, now, 0);
         if (last == 0 || line.Length == 0 || Time.GetElapsedTime(last, now) < ProgressInterval)
             return;

@@ -22,7 +22,9 @@ internal sealed class ConsoleProgram
 
     private ConsoleProgram(CommandContext context)
     {
-        (_io, _options, _root) = (context.Io, context.Options, new(context));
+        _io = context.Io;
+        _options = context.Options;
+        _root = new(context);
         context.WithAction(_root, OpenPromptAsync);
     }
 
@@ -91,8 +93,8 @@ internal sealed class ConsoleProgram
                 Output = _io.Output,
                 Error = _io.Errors,
                 EnableDefaultExceptionHandler = false,
-                // A signal lets a command end properly. At the prompt it only stops the line, which the prompt handles
-                // itself.
+                // After Ctrl-C, a single command gets 5 s to end cleanly. The prompt handles Ctrl-C itself, and cancels
+                // only the current line.
                 ProcessTerminationTimeout = !isLine && command != _root ? TimeSpan.FromSeconds(5) : null,
             },
             cancellationToken

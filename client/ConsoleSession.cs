@@ -25,7 +25,8 @@ internal sealed class ConsoleSession(TextWriter notices) : IAsyncDisposable
         CancellationToken cancellationToken
     )
     {
-        // Reconnecting shows at once if nobody answers any more, or if another cluster does.
+        // Replace a lost connection, to learn at once whether the cluster is gone or a different cluster now has its
+        // address.
         if (_target != target || _timeout != timeout || !IsConnected)
             await DisconnectAsync();
         if (_client is not null)

@@ -18,7 +18,9 @@ internal static class ExitCode
     /// <summary>There is no such entry.</summary>
     public const int NotFound = 3;
 
-    /// <summary>The entry is not as the operation requires. Nothing changed.</summary>
+    /// <summary>
+    /// The entry does not meet the operation's precondition, such as an expected version. Nothing changed.
+    /// </summary>
     public const int Conflict = 4;
 
     /// <summary>Fewer than f + 1 equal answers came in time. The operation may have been executed.</summary>

@@ -4,7 +4,7 @@ using OrleansPbft.ClientConsole.Ledger;
 
 namespace OrleansPbft.ClientConsole;
 
-/// <summary>Turns exceptions into outputs of commands. Only this class maps them to exit codes.</summary>
+/// <summary>Converts the exceptions that commands do not handle to error outputs with exit codes.</summary>
 internal static class Failures
 {
     /// <summary>Describes an exception that users can cause; null for a bug.</summary>
@@ -45,7 +45,7 @@ internal static class Failures
             JournalException or IOException or InvalidDataException or UnauthorizedAccessException =>
                 CommandOutput.Error(ExitCode.Failure, "file", exception.Message),
             CryptographicException key => CommandOutput.Error(ExitCode.Failure, "key", key.Message),
-            // That is how HttpClient reports its time-out.
+            // HttpClient reports a time-out as a cancellation with an inner TimeoutException.
             OperationCanceledException { InnerException: TimeoutException } late => Of(
                 ExitCode.Failure,
                 new PbftConnectionException($"The silo did not answer in time. {late.Message}", mayHaveExecuted: true)

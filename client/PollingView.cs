@@ -20,13 +20,13 @@ internal sealed class PollingView<T>(
     where T : class
 {
     private T? _last;
-    private CommandOutput? _problem; // why there is no newer answer; null if there is one
+    private CommandOutput? _problem; // the failure of the latest poll; null if that poll succeeded
 
     /// <summary>
     /// Watches until it is stopped. Only the first request must succeed. Later failures are shown, and the next request
     /// tries again.
     /// </summary>
-    /// <returns>The exit code of the last answer, or a failure if the last request had none.</returns>
+    /// <returns>An output with the exit code of the last poll's answer or failure.</returns>
     /// <exception cref="PbftException">The first request failed.</exception>
     public async Task<CommandOutput> RunAsync(CancellationToken cancelled)
     {
@@ -88,7 +88,9 @@ internal sealed class PollingView<T>(
 
     private string Now => io.Time.GetUtcNow().ToString("u", CultureInfo.InvariantCulture);
 
-    /// <summary>Waits for the interval, then fetches an answer or notes the problem. False if it is stopped.</summary>
+    /// <summary>
+    /// Waits for the interval, then fetches an answer or records the failure. Returns false on cancellation.
+    /// </summary>
     private async Task<bool> PollAsync(CancellationToken cancelled)
     {
         try

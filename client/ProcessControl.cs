@@ -14,7 +14,7 @@ internal static partial class ProcessControl
     private const uint CtrlBreakEvent = 1;
 
     /// <summary>Runs a program to its end, and collects its output. It is killed if the caller cancels.</summary>
-    /// <exception cref="IOException">It cannot be started.</exception>
+    /// <exception cref="IOException">The program cannot be started.</exception>
     public static async Task<(int ExitCode, string Output, string Errors)> RunAsync(
         ProcessStartInfo start,
         CancellationToken cancelled
@@ -38,20 +38,22 @@ internal static partial class ProcessControl
     }
 
     /// <summary>
-    /// Starts a process that has none of this one's input and output. It must call <see cref="LeaveTerminal"/>.
+    /// Starts a process that does not share this process's standard streams. The child must call
+    /// <see cref="LeaveTerminal"/>.
     /// </summary>
-    /// <exception cref="IOException">It cannot be started.</exception>
+    /// <exception cref="IOException">The program cannot be started.</exception>
     public static Process StartDetached(ProcessStartInfo start)
     {
         if (!OperatingSystem.IsWindows())
             return StartRedirected(start);
-        // Only this way does the process inherit no handles. It gets a hidden console of its own.
+        // On Windows, only ShellExecute keeps the child from inheriting handles. The child gets a hidden console of its
+        // own.
         (start.UseShellExecute, start.WindowStyle) = (true, ProcessWindowStyle.Hidden);
         return Start(start);
     }
 
     /// <summary>Starts a process whose input is empty, and whose output the caller reads.</summary>
-    /// <exception cref="IOException">It cannot be started.</exception>
+    /// <exception cref="IOException">The program cannot be started.</exception>
     public static Process StartRedirected(ProcessStartInfo start)
     {
         start.RedirectStandardInput = start.RedirectStandardOutput = start.RedirectStandardError = true;
@@ -80,7 +82,7 @@ internal static partial class ProcessControl
             ? GenerateConsoleCtrlEvent(CtrlBreakEvent, processGroup: 0) != 0
             : Kill(child.Id, Sigterm) == 0;
         if (!isSent)
-            child.Kill(entireProcessTree: true); // does nothing if it has just ended
+            child.Kill(entireProcessTree: true); // does nothing if the child has just exited
     }
 
     private static Process Start(ProcessStartInfo start)

@@ -40,17 +40,19 @@ internal static class Screen
         return table;
     }
 
-    /// <summary>Makes a cell or a line. The text is escaped here, because its width matters.</summary>
+    /// <summary>
+    /// Creates a cell or a line. The text is escaped before layout, because escaping changes its width.
+    /// </summary>
     public static Text Cell(object value, Color? colour = null) =>
         new(
             TerminalWriter.EscapeLine(Convert.ToString(value, CultureInfo.InvariantCulture)!),
-            colour is { } one ? new Style(one) : Style.Plain
+            colour is { } foreground ? new Style(foreground) : Style.Plain
         );
 
     /// <summary>Breaks long lines at spaces, because a terminal would break them within words.</summary>
     /// <remarks>
-    /// The rest of a line is indented, so that text from others cannot pose as a new line. A command stays in one
-    /// piece, so that it can be copied.
+    /// Continuation lines are indented, so that untrusted text cannot pose as a new line. A suggested command is never
+    /// broken, so that it can be copied.
     /// </remarks>
     public static string Wrap(string text, int columns) =>
         string.Join('\n', text.Split('\n').SelectMany(line => WrapLine(line, columns)));
@@ -110,7 +112,7 @@ internal static class Screen
     private sealed class Escaping : IRenderHook
     {
         public IEnumerable<IRenderable> Process(RenderOptions options, IEnumerable<IRenderable> renderables) =>
-            renderables.Select(static one => new Escaped(one));
+            renderables.Select(static part => new Escaped(part));
     }
 
     private sealed class Escaped(IRenderable drawn) : IRenderable

@@ -8,7 +8,7 @@ namespace OrleansPbft.ClientConsole;
 /// </summary>
 internal sealed class SeenNames
 {
-    /// <summary>The most keys that are kept. One more replaces the oldest.</summary>
+    /// <summary>The maximum number of remembered keys. Beyond this number, the oldest key is evicted.</summary>
     public const int MaxKeys = 1000;
 
     private readonly HashSet<string> _known = new(StringComparer.Ordinal);
@@ -20,7 +20,7 @@ internal sealed class SeenNames
     /// <summary>The replicated grains of the cluster; null if they are not known.</summary>
     public GrainContract[]? Grains { get; set; }
 
-    /// <summary>n; 0 if it is not known.</summary>
+    /// <summary>The number of replicas; 0 if it is not known.</summary>
     public int Replicas { get; set; }
 
     /// <summary>The ids of the replicas as text; none if n is not known.</summary>

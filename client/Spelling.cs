@@ -6,7 +6,9 @@ internal static class Spelling
     // Longer words get no suggestion, because the comparison would take too long.
     private const int MaxLength = 64;
 
-    /// <summary>Makes a question to append to a sentence; empty if no known word is similar.</summary>
+    /// <summary>
+    /// Returns " Did you mean '...'?" to append to an error message; empty if no known word is similar.
+    /// </summary>
     public static string Question(string written, IEnumerable<string> known) =>
         Nearest(written, known) is { } nearest ? $" Did you mean '{nearest}'?" : "";
 

@@ -67,7 +67,7 @@ internal static class WaitNotice
         }
         catch (PbftException)
         {
-            // A silo need not record events.
+            // The silo may not record events. The status alone must then explain the wait.
             return status is null ? "the replicas do not report their status" : Explain(status, suspecting: 0);
         }
     }

@@ -7,9 +7,12 @@ using OrleansPbft.Storage;
 
 namespace OrleansPbft.ClientConsole.Backups;
 
-/// <summary>What a verified backup has.</summary>
-/// <param name="Cluster">The cluster, up to the epoch of the state.</param>
-/// <param name="Signers">Who signed it; nobody if the cluster file proves it.</param>
+/// <summary>Summarizes a verified backup.</summary>
+/// <param name="Cluster">The cluster's configuration history, up to the epoch of the saved state.</param>
+/// <param name="Signers">
+/// The members that signed the checkpoint. Empty for the first state of an epoch, which the cluster file already
+/// certifies.
+/// </param>
 /// <param name="Entries">How many entries the services have.</param>
 internal sealed record BackupSummary(
     ClusterFile Cluster,
@@ -27,10 +30,12 @@ internal static class BackupFiles
     private static readonly TimeSpan ProbeInterval = TimeSpan.FromSeconds(10);
 
     /// <summary>Fetches a backup from a member's own silo into a new file, which only its owner can read.</summary>
-    /// <remarks>States can be large, so there is no time limit. It probes the silo every 10 s instead.</remarks>
+    /// <remarks>
+    /// A state can be large, so the download has no time limit. The silo is probed every 10 s instead.
+    /// </remarks>
     /// <returns>
-    /// How many of the cluster's batches it lacks; null if the silo cannot tell. Without
-    /// <paramref name="allowsStale"/>, 0.
+    /// How many batches the backup is behind the cluster; null if the silo cannot tell. Always 0 unless
+    /// <paramref name="allowsStale"/> is true.
     /// </returns>
     /// <exception cref="PbftException">The silo refuses, or does not answer.</exception>
     /// <exception cref="IOException">The file exists, or cannot be written.</exception>
@@ -53,13 +58,13 @@ internal static class BackupFiles
         finally
         {
             await abandoned.CancelAsync();
-            await Task.WhenAny(download); // until it has closed the file
+            await Task.WhenAny(download); // waits until the download has closed the file
             io.ShowProgress("");
         }
     }
 
     /// <summary>Verifies every signature and every entry of a backup.</summary>
-    /// <exception cref="InvalidDataException">It is damaged or forged. The message names it.</exception>
+    /// <exception cref="InvalidDataException">The backup is damaged or forged. The message names the file.</exception>
     public static BackupSummary Verify(string path, ConsoleIo io) => Read(path, io, static (_, _) => { });
 
     /// <summary>Writes a line of JSON for each entry of the services, and verifies them on the way.</summary>

@@ -23,9 +23,9 @@ internal sealed class SiloProgram : IDisposable
     /// <summary>The path of a file in the directory.</summary>
     public string PathOf(string name) => Path.Combine(_directory.FullName, name);
 
-    /// <summary>Runs the program until it has answered.</summary>
-    /// <exception cref="InvalidDataException">It cannot do the task. The message has its reasons.</exception>
-    /// <exception cref="IOException">It does not start, or ends without an answer.</exception>
+    /// <summary>Runs the program until it exits, and reads the result that it has written.</summary>
+    /// <exception cref="InvalidDataException">The program cannot do the task. The message has the reasons.</exception>
+    /// <exception cref="IOException">The program does not start, or exits without a result.</exception>
     public async Task<OfflineResult> RunAsync(
         string[] command,
         OfflineTask task,

@@ -9,8 +9,8 @@ internal sealed record BenchOptions
     public int Clients { get; init; } = 64;
 
     /// <summary>
-    /// How many callers each client has, each with one call in flight. Their calls share requests if each has one
-    /// operation.
+    /// How many concurrent callers share each client. Each caller has one call in flight. The client combines
+    /// single-operation calls into shared requests.
     /// </summary>
     public int Concurrency { get; init; } = 1;
 

@@ -54,7 +54,7 @@ internal sealed record BenchReport
     /// <summary>Why the benchmark ended early, as a sentence; null if it did not.</summary>
     public string? EndedEarly { get; init; }
 
-    /// <summary>n.</summary>
+    /// <summary>The number of replicas in the cluster.</summary>
     public required int N { get; init; }
 
     /// <summary>The view of the cluster afterwards; null if it is unknown.</summary>
@@ -133,7 +133,7 @@ internal sealed record BenchReport
     }
 }
 
-/// <summary>How many read requests were answered by q replicas, and how many had to be ordered.</summary>
+/// <summary>How many read requests a quorum answered directly, and how many had to be ordered.</summary>
 internal sealed record BenchReadRequests(long Quorum, long Ordered);
 
 /// <summary>Percentiles of latency, in milliseconds.</summary>

@@ -90,12 +90,12 @@ internal sealed class BenchRun : IAsyncDisposable
 
     private void Connect(ClusterInfo cluster, PbftClientOptions clientOptions)
     {
-        // Shared, because replicas sign a batch of replies only once.
+        // All clients share one signature cache, because a replica signs a whole batch of replies with one signature.
         var verifier = new SignatureVerifier(new SignatureCache());
 
         // A connection to a federation serves one key, and replicas send a key's replies over all of its connections.
-        // So each connection needs a key of its own. If only listed clients are served, there is just that of the
-        // folder.
+        // So each connection needs a key of its own. If the cluster serves only listed clients, the only usable key is
+        // in the client's folder, so there is a single connection.
         var connections = cluster.Services.Contains(Core.IClientList.ServiceName)
             ? 1
             : Math.Min(_options.Connections, _options.Clients);
@@ -126,10 +126,10 @@ internal sealed class BenchRun : IAsyncDisposable
     )
     {
         var tally = new BenchTally();
-        foreach (var one in measured)
-            tally.Add(one);
-        foreach (var one in unmeasured)
-            tally.AddErrors(one);
+        foreach (var counts in measured)
+            tally.Add(counts);
+        foreach (var counts in unmeasured)
+            tally.AddErrors(counts);
 
         var (status, problem) = await SettleAsync();
         return new()

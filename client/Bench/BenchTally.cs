@@ -25,10 +25,10 @@ internal sealed class BenchTally
     /// <summary>Writes that were answered.</summary>
     public long Writes => Volatile.Read(ref _writes);
 
-    /// <summary>Read requests that q replicas answered.</summary>
+    /// <summary>Read requests that a quorum answered without ordering.</summary>
     public long QuorumReads => Volatile.Read(ref _quorumReads);
 
-    /// <summary>Read requests that were ordered in the end.</summary>
+    /// <summary>Read requests that fell back to being ordered.</summary>
     public long OrderedReads => Volatile.Read(ref _orderedReads);
 
     /// <summary>How often the cluster was too busy for a request, which was then sent again.</summary>

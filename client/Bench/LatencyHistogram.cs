@@ -7,7 +7,9 @@ namespace OrleansPbft.ClientConsole.Bench;
 /// </summary>
 internal sealed class LatencyHistogram
 {
-    /// <summary>The longest duration: 2^33 µs, which is 2.4 hours. A longer one counts as this.</summary>
+    /// <summary>
+    /// The longest recordable duration: 2^33 µs, which is 2.4 hours. Longer durations are clamped to this value.
+    /// </summary>
     public const long MaxMicroseconds = (1L << 33) - 1;
 
     private readonly LongHistogram _microseconds = new(MaxMicroseconds, numberOfSignificantValueDigits: 2);

@@ -6,7 +6,7 @@ namespace OrleansPbft.ClientConsole.Bench;
 /// <summary>Makes the random operations of one client. The same seed makes the same operations.</summary>
 internal sealed class OperationSource
 {
-    /// <summary>The most bytes of a result, without its value.</summary>
+    /// <summary>An upper bound on the bytes of a result, excluding its value.</summary>
     public const int ResultOverheadBytes = 32;
 
     private readonly BenchOptions _options;

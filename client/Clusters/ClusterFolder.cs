@@ -4,25 +4,25 @@ using OrleansPbft.Services;
 
 namespace OrleansPbft.ClientConsole.Clusters;
 
-/// <summary>A folder that has the folders of a cluster's members, as 'keys init' makes it.</summary>
+/// <summary>A folder with one subfolder for each member of a cluster, as 'keys init' creates it.</summary>
 /// <param name="directory">The folder, as the user has named it.</param>
 internal sealed class ClusterFolder(DirectoryInfo directory)
 {
-    /// <summary>The folder that is meant if none is named.</summary>
+    /// <summary>The folder to use if the command line names none.</summary>
     public const string DefaultName = "cluster";
 
     public DirectoryInfo Root => directory;
 
-    /// <summary>Has the <see cref="LaunchSettings"/>.</summary>
+    /// <summary>The path of the file that stores the <see cref="LaunchSettings"/>.</summary>
     public string LaunchFile => Path.Combine(directory.FullName, "launch.json");
 
     /// <summary>True if there is a member's folder.</summary>
     public bool HasKeys => FoldersWith(ConfigFolder.Member).Any();
 
-    /// <summary>Writes a path as a word of a command.</summary>
+    /// <summary>Quotes a path for a command line, if the path contains spaces.</summary>
     public static string Quote(string path) => path.Contains(' ', StringComparison.Ordinal) ? $"\"{path}\"" : path;
 
-    /// <summary>Writes the command that does something with this cluster.</summary>
+    /// <summary>Formats the command line that runs a 'cluster' subcommand on this folder, to show as advice.</summary>
     public string CommandTo(string command) =>
         $"{LaunchCommands.Console} cluster {command}{(directory.ToString() == DefaultName ? "" : $" {Quote(directory.ToString())}")}";
 
@@ -48,7 +48,8 @@ internal sealed class ClusterFolder(DirectoryInfo directory)
     }
 
     /// <summary>
-    /// Finds the name of a folder with which a client of a federation can connect. A member's will do.
+    /// Finds the name of a subfolder with a client key and a cluster file; null if there is none. A client's folder is
+    /// preferred to a member's folder.
     /// </summary>
     public string? FindClient() =>
         Path.GetFileName(
@@ -58,7 +59,8 @@ internal sealed class ClusterFolder(DirectoryInfo directory)
         );
 
     /// <summary>
-    /// Reads the newest configuration that a member knows. It has those that were added or removed since the founding.
+    /// Reads the newest configuration in any member's folder, which reflects the members added or removed since the
+    /// founding.
     /// </summary>
     /// <exception cref="UsageException">No member has a cluster file yet.</exception>
     /// <exception cref="InvalidDataException">A file is damaged, or of another cluster.</exception>
@@ -69,7 +71,7 @@ internal sealed class ClusterFolder(DirectoryInfo directory)
             .. Silos()
                 .Select(static silo => Path.Combine(silo.FullName, ConfigFolder.Cluster))
                 .Where(File.Exists)
-                .DistinctBy(File.ReadAllText) // verifying takes long, and most are equal
+                .DistinctBy(File.ReadAllText) // verification is slow, and most of the files are equal
                 .Select(ClusterFile.LoadOwn),
         ];
         return files is []
@@ -79,7 +81,9 @@ internal sealed class ClusterFolder(DirectoryInfo directory)
             : files.Aggregate(static (newest, file) => newest.Newest(file)).Current;
     }
 
-    /// <summary>Gets the replica of a folder's member; null if that was removed, or has not been added yet.</summary>
+    /// <summary>
+    /// Gets the replica index of a folder's member; null if the member was removed, or has not been added yet.
+    /// </summary>
     public static int? ReplicaOf(SiloFolder silo, ClusterConfiguration configuration) =>
         configuration.ReplicaOf(MemberFile.Load(Path.Combine(silo.FullName, ConfigFolder.Member)).Name)?.Index;
 

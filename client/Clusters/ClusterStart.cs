@@ -2,14 +2,19 @@ using System.CommandLine;
 
 namespace OrleansPbft.ClientConsole.Clusters;
 
-/// <summary>One run of 'cluster start'. It starts all the silos that it should, or none.</summary>
+/// <summary>One run of 'cluster start', which starts either all requested silos or none.</summary>
 internal sealed class ClusterStart(StartOptions options, ParseResult parse, ConsoleIo io)
 {
-    /// <summary>A silo logs a line that begins so in each epoch. It names its replica, or says why it has none.</summary>
+    /// <summary>
+    /// The start of the message that a silo logs in each epoch, to name its replica or to explain why it has none.
+    /// </summary>
     private const string Runs = "This silo runs ";
     private const string NoReplica = Runs + "no replica";
 
-    /// <summary>In the reason of a silo whose member has declared its journal lost. It gets a replica by itself.</summary>
+    /// <summary>
+    /// Appears in the log of a silo whose member has declared its journal lost. That silo will get a replica without
+    /// further action, so it is worth waiting for.
+    /// </summary>
     private const string Renewing = "new voting key";
 
     private readonly SiloLauncher _launcher = new(io);
@@ -18,7 +23,7 @@ internal sealed class ClusterStart(StartOptions options, ParseResult parse, Cons
 
     /// <summary>Makes keys if there are none, and starts the silos that do not run.</summary>
     /// <param name="names">The members to start; none for all.</param>
-    /// <returns>The silos that it has started.</returns>
+    /// <returns>The silos that this run has started.</returns>
     /// <exception cref="StartFailedException">A silo did not start.</exception>
     public async Task<SiloFolder[]> RunAsync(string[] names, CancellationToken cancelled)
     {
@@ -26,7 +31,7 @@ internal sealed class ClusterStart(StartOptions options, ParseResult parse, Cons
         var started = await (
             Cluster.HasKeys ? ResumeAsync(names, launch, cancelled) : FoundAsync(names, launch, cancelled)
         );
-        // They serve, and may have acknowledged writes. So nothing is rolled back from here on.
+        // The silos now serve, and may have acknowledged writes. So nothing is rolled back from here on.
         await AwaitReadinessAsync(started, cancelled);
         return started;
     }
@@ -62,8 +67,8 @@ internal sealed class ClusterStart(StartOptions options, ParseResult parse, Cons
         }
         catch (Exception failure) when (failure is StartFailedException { HasEnded: true } or UsageException)
         {
-            // The keys fix ports and services, so they would make the next attempt fail too. They stay after an
-            // interruption or a time-out, because the silos may have worked meanwhile.
+            // Delete the new files, because they fix the ports and services, and would make the next attempt fail too.
+            // They are kept after an interruption or a time-out, because the silos may have stored data meanwhile.
             foreach (var folder in root.GetDirectories())
                 folder.Delete(recursive: true);
             foreach (var file in root.GetFiles())
@@ -79,7 +84,10 @@ internal sealed class ClusterStart(StartOptions options, ParseResult parse, Cons
         }
     }
 
-    /// <summary>Matches the silo's own messages, because those of .NET may change.</summary>
+    /// <summary>
+    /// Chooses advice for a failed start. Only the silo's own messages are matched, because the wording of .NET's
+    /// messages may change.
+    /// </summary>
     private static string AdviceFor(string failure) =>
         failure.Contains("Another program uses", StringComparison.Ordinal)
             ? " For other ports, add: --port 7100 --http-port 5180. An address in a --setting is the same for all silos, so put that into each member's appsettings.json."
@@ -93,7 +101,7 @@ internal sealed class ClusterStart(StartOptions options, ParseResult parse, Cons
         var wanted = Array.FindAll(Cluster.Silos(names), silo =>
             names is not [] || ClusterFolder.ReplicaOf(silo, configuration) is not null
         );
-        // Those that were asked to stop must end before they can start again.
+        // Silos that are still stopping must exit before they can start again.
         await _launcher.StopAsync(Array.FindAll(wanted, static silo => silo.ReadProcessId() is null), cancelled);
         var stopped = Array.FindAll(wanted, static silo => !silo.IsRunning);
         if (stopped is [])
@@ -114,18 +122,18 @@ internal sealed class ClusterStart(StartOptions options, ParseResult parse, Cons
     private async Task AwaitReadinessAsync(SiloFolder[] silos, CancellationToken cancelled)
     {
         var configuration = Cluster.ReadConfiguration();
-        var running = Array.FindAll(SiloStatus.ReadAll(Cluster, configuration), static one =>
-            one is { IsRunning: true, Replica: not null }
+        var running = Array.FindAll(SiloStatus.ReadAll(Cluster, configuration), static status =>
+            status is { IsRunning: true, Replica: not null }
         );
         var withReplica = Array.FindAll(silos, static silo =>
             WhyNoReplica(silo)?.Contains(Renewing, StringComparison.Ordinal) != false
         );
         if (running.Length >= configuration.Membership.Cluster.Quorum)
         {
-            var started = running.Where(one => withReplica.Contains(one.Folder));
+            var started = running.Where(status => withReplica.Contains(status.Folder));
             if (await _launcher.WaitUntilReadyAsync([.. started], cancelled) is [_, ..] unready)
                 Notify(
-                    $"Not ready yet: {string.Join(", ", unready.Select(static one => one.Folder.Name))}. 'doctor' says why."
+                    $"Not ready yet: {string.Join(", ", unready.Select(static status => status.Folder.Name))}. 'doctor' says why."
                 );
         }
 

@@ -1,8 +1,11 @@
 namespace OrleansPbft.ClientConsole.Clusters;
 
-/// <summary>How the silos of a folder are started. The folder keeps this for the next start.</summary>
+/// <summary>
+/// Describes how to start the silos of a cluster folder. The settings are saved in that folder for the next start.
+/// </summary>
 /// <param name="Command">
-/// The command of the user's own silo. Empty for the standard one, whose path changes with each version of the console.
+/// The command line of the user's own silo. Empty for the standard silo, whose path changes with each version of the
+/// console.
 /// </param>
 /// <param name="WorkingDirectory">Where the command runs. Empty for the standard silo.</param>
 /// <param name="Settings">The settings of every silo, each as name=value.</param>
@@ -16,7 +19,7 @@ internal sealed record LaunchSettings(
     /// <summary>A federation of standard silos.</summary>
     public static LaunchSettings Default { get; } = new(IsOrleansCluster: false, [], "", []);
 
-    /// <summary>The same with a built program.</summary>
+    /// <summary>Returns a copy of these settings that runs the given silo assembly.</summary>
     public LaunchSettings WithAssembly(string path) =>
         this with
         {

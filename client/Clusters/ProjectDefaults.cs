@@ -6,7 +6,9 @@ namespace OrleansPbft.ClientConsole.Clusters;
 /// </summary>
 /// <param name="Orleans">The default of --orleans.</param>
 /// <param name="RoleAuthorityKey">The role authority's key file, which is created if it is missing.</param>
-/// <param name="Options">Values of --option, such as LedgerMiB=256. Those of the command line follow them.</param>
+/// <param name="Options">
+/// Values of --option, such as LedgerMiB=256. Values on the command line override these values.
+/// </param>
 internal sealed record ProjectDefaults(bool Orleans = false, string? RoleAuthorityKey = null, string[]? Options = null)
 {
     public const string FileName = "cluster-defaults.json";

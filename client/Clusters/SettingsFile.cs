@@ -4,7 +4,9 @@ using OrleansPbft.Security;
 
 namespace OrleansPbft.ClientConsole.Clusters;
 
-/// <summary>JSON files that people may edit. Comments are allowed, and unknown members are not.</summary>
+/// <summary>
+/// Reads and writes JSON files that people may edit. Comments are allowed, and unknown properties are refused.
+/// </summary>
 internal static class SettingsFile
 {
     private static readonly JsonSerializerOptions Format = new(ConsoleJson.Indented)
@@ -16,7 +18,7 @@ internal static class SettingsFile
     };
 
     /// <summary>Reads the file; null if there is none.</summary>
-    /// <exception cref="InvalidDataException">It is malformed.</exception>
+    /// <exception cref="InvalidDataException">The file is malformed.</exception>
     public static T? Load<T>(string path)
         where T : class
     {

@@ -12,7 +12,10 @@ internal static class SiloBuild
     /// <summary>The program 'dotnet' of the installation that runs this console. It need not be on the PATH.</summary>
     public static string Dotnet { get; } = FindDotnet();
 
-    /// <summary>Gets the standard silo. A published console carries it, and in the repository it is built.</summary>
+    /// <summary>
+    /// Gets the path of the standard silo's assembly. A published console includes the assembly. In a clone of the
+    /// repository, this method builds it.
+    /// </summary>
     /// <inheritdoc cref="BuildAsync"/>
     public static async Task<string> StandardAsync(ConsoleIo io, CancellationToken cancelled)
     {

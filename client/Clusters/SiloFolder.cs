@@ -9,7 +9,7 @@ namespace OrleansPbft.ClientConsole.Clusters;
 /// <param name="FullName">The absolute path of the folder.</param>
 internal sealed record SiloFolder(string FullName)
 {
-    /// <summary>How the last line of the log begins once the silo has ended. Its exit code follows.</summary>
+    /// <summary>The start of the log's last line after the silo has exited. The exit code follows.</summary>
     public const string EndedWith = "The silo ended with exit code ";
 
     public string Name => Path.GetFileName(FullName);
@@ -17,10 +17,13 @@ internal sealed record SiloFolder(string FullName)
     /// <summary>Locked by the supervisor for as long as the silo runs.</summary>
     public string LockFile => Path.Combine(FullName, "silo.lock");
 
-    /// <summary>Has the silo's process id, for people and scripts. The silo stops when this file is deleted.</summary>
+    /// <summary>
+    /// The file with the silo's process id, for people and scripts. Deleting the file makes the supervisor stop the
+    /// silo.
+    /// </summary>
     public string PidFile => Path.Combine(FullName, "silo.pid");
 
-    /// <summary>Has all that the silo has written since its last start.</summary>
+    /// <summary>The file with the silo's output since its last start.</summary>
     public string LogFile => Path.Combine(FullName, "silo.log");
 
     public bool IsRunning => FileLock.IsHeld(LockFile);
@@ -40,7 +43,7 @@ internal sealed record SiloFolder(string FullName)
     public IEnumerable<string> ReadLog() => ReadLines(LogFile);
 
     /// <summary>
-    /// Keeps the log of the last run under another name, so that it is not taken for that of the next.
+    /// Renames the log of the previous run, so that its lines are not mistaken for output of the next run.
     /// </summary>
     public void RotateLog()
     {
@@ -49,7 +52,8 @@ internal sealed record SiloFolder(string FullName)
     }
 
     /// <summary>
-    /// Asks the supervisor to stop the silo. One that has not yet written the pid file must be asked again.
+    /// Asks the supervisor to stop the silo. The request is lost if the supervisor has not written the pid file yet, so
+    /// callers repeat it.
     /// </summary>
     public void RequestStop() => File.Delete(PidFile);
 

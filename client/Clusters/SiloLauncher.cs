@@ -9,7 +9,9 @@ namespace OrleansPbft.ClientConsole.Clusters;
 /// <summary>Starts and stops several silos at once, and shows the progress.</summary>
 internal sealed partial class SiloLauncher(ConsoleIo io)
 {
-    /// <summary>How long a silo may take to serve. It may have a long journal to execute first.</summary>
+    /// <summary>
+    /// How long a silo may take until it serves requests. The silo may first have to replay a long journal.
+    /// </summary>
     public static readonly TimeSpan StartTimeout = TimeSpan.FromMinutes(10);
 
     private const int LinesShown = 20;
@@ -17,7 +19,8 @@ internal sealed partial class SiloLauncher(ConsoleIo io)
     private static readonly TimeSpan PollInterval = TimeSpan.FromMilliseconds(100);
 
     /// <summary>
-    /// Starts silos, and waits until all serve. If one does not, or the user gives up, it stops all of them.
+    /// Starts silos, and waits until all of them serve. If a silo fails to start, or the user cancels, all these silos
+    /// are stopped.
     /// </summary>
     /// <exception cref="StartFailedException">A silo did not start.</exception>
     public async Task StartAsync(SiloFolder[] silos, LaunchSettings launch, CancellationToken cancelled)
@@ -31,7 +34,8 @@ internal sealed partial class SiloLauncher(ConsoleIo io)
         }
         catch
         {
-            // A supervisor that is still starting does not have its lock yet.
+            // Check the processes and not the lock files, because a supervisor that is still starting does not hold its
+            // lock yet.
             await StopAsync([.. supervisors.Keys], silo => !supervisors[silo].HasExited, CancellationToken.None);
             throw;
         }
@@ -42,10 +46,11 @@ internal sealed partial class SiloLauncher(ConsoleIo io)
         }
     }
 
-    /// <summary>Gives silos that serve some time to find their quorum.</summary>
-    /// <returns>
-    /// Those whose readiness probe still fails. A user's silo may have no such probe, and is not waited for then.
-    /// </returns>
+    /// <summary>
+    /// Waits about 30 s at most for started silos to pass their readiness probes. A custom silo without a probe counts
+    /// as ready.
+    /// </summary>
+    /// <returns>The silos that were not seen to be ready in time.</returns>
     public async Task<List<SiloStatus>> WaitUntilReadyAsync(List<SiloStatus> silos, CancellationToken cancelled)
     {
         using var http = new HttpClient(TlsPolicy.CreateApiHandler(useProxy: false)) { Timeout = ReadyTimeout };
@@ -71,11 +76,11 @@ internal sealed partial class SiloLauncher(ConsoleIo io)
             }
             catch (Exception failure) when (SiloHttp.IsConnectionFailure(failure))
             {
-                return false; // its settings have given it another address
+                return false; // the silo's settings may have moved it to another address
             }
             catch (OperationCanceledException) when (!cancelled.IsCancellationRequested)
             {
-                return true; // it hangs
+                return true; // the probe has timed out
             }
         }
     }
@@ -110,9 +115,9 @@ internal sealed partial class SiloLauncher(ConsoleIo io)
         while (true)
         {
             starting.RemoveAll(static silo => silo.ReadLog().Any(static line => ServingLine().IsMatch(line)));
-            foreach (var (silo, supervisor) in supervisors.Where(static one => one.Value.HasExited))
+            foreach (var (silo, supervisor) in supervisors.Where(static entry => entry.Value.HasExited))
             {
-                // The supervisor writes here only if it cannot write the log.
+                // The supervisor writes to standard error only if it cannot write the log.
                 var errors = supervisor.StartInfo.RedirectStandardError
                     ? await supervisor.StandardError.ReadToEndAsync(cancelled)
                     : "";
@@ -153,7 +158,7 @@ internal sealed partial class SiloLauncher(ConsoleIo io)
         };
     }
 
-    /// <summary>Matches what a dedicated silo logs once it serves, or any other .NET host.</summary>
+    /// <summary>Matches the line that a dedicated silo, or any other .NET host, logs once it serves requests.</summary>
     [GeneratedRegex(@"^Serving\.|Application started\.")]
     private static partial Regex ServingLine();
 

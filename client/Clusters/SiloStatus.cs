@@ -6,7 +6,9 @@ using OrleansPbft.Services;
 namespace OrleansPbft.ClientConsole.Clusters;
 
 /// <summary>The status of a member's silo, as read from its folder.</summary>
-/// <param name="Replica">Its replica; null if it is no member now.</param>
+/// <param name="Replica">
+/// The index of the member's replica; null if the member is not in the current configuration.
+/// </param>
 /// <param name="Endpoint">The address of its HTTP API; null if the folder does not say.</param>
 internal sealed record SiloStatus(
     [property: JsonIgnore] SiloFolder Folder,
@@ -15,7 +17,7 @@ internal sealed record SiloStatus(
     string? Endpoint
 )
 {
-    /// <summary>True if it has ended because the members have agreed on another program.</summary>
+    /// <summary>True if the silo has exited because the members have agreed to upgrade to another build.</summary>
     [JsonIgnore]
     public bool AwaitsUpgrade => ExitCode == SiloExitCode.Upgrade;
 

@@ -23,7 +23,7 @@ internal static class SiloSupervisor
     private static readonly TimeSpan OutputTimeout = TimeSpan.FromSeconds(5);
 
     /// <summary>Starts a supervisor, which starts the silo.</summary>
-    /// <exception cref="IOException">It cannot be started.</exception>
+    /// <exception cref="IOException">The supervisor cannot be started.</exception>
     public static Process Start(SiloFolder folder, LaunchSettings launch)
     {
         folder.RotateLog();
@@ -71,7 +71,7 @@ internal static class SiloSupervisor
 
     private static async Task<IDisposable> LockAsync(SiloFolder folder)
     {
-        // A console that looks whether the silo runs has the lock for a moment.
+        // Retry, because a console briefly holds the lock when it checks whether the silo runs.
         for (var attempt = 0; attempt < 10; attempt++)
         {
             if (FileLock.TryAcquire(folder.LockFile) is { } held)
@@ -89,14 +89,14 @@ internal static class SiloSupervisor
         var exit = silo.WaitForExitAsync(CancellationToken.None);
         try
         {
-            folder.WriteProcessId(silo.Id); // first, so that it is there when the log says that the silo serves
+            folder.WriteProcessId(silo.Id); // the pid file must exist before the log says that the silo serves
             output = Task.WhenAll(
                 log.CopyAsync(silo.StandardOutput, reading.Token),
                 log.CopyAsync(silo.StandardError, reading.Token)
             );
             while (!exit.IsCompleted && !signalled.IsCancellationRequested && folder.ReadProcessId() == silo.Id)
                 await EndsWithinAsync(exit, PollInterval);
-            // If the folder was deleted and made again, the file is another silo's.
+            // Delete only this silo's pid file. If the folder was recreated, the file may belong to another silo.
             if (folder.ReadProcessId() == silo.Id)
                 File.Delete(folder.PidFile);
         }

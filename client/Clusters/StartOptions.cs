@@ -44,7 +44,7 @@ internal sealed class StartOptions
         _founding = new(command);
     }
 
-    /// <exception cref="UsageException">There is more than a folder before --.</exception>
+    /// <exception cref="UsageException">An unknown option or more than one folder precedes <c>--</c>.</exception>
     public ClusterFolder FolderOf(ParseResult parse) =>
         WordsOf(parse)[..^CommandOf(parse).Length] switch
         {
@@ -60,7 +60,7 @@ internal sealed class StartOptions
         };
 
     /// <summary>
-    /// Combines the command line with what the folder remembers. It builds the project, if one is given.
+    /// Combines the command line with the launch settings saved in the folder. Builds the project, if one is given.
     /// </summary>
     /// <exception cref="UsageException">The options contradict each other or the folder.</exception>
     /// <exception cref="StartFailedException">The build failed.</exception>
@@ -91,7 +91,9 @@ internal sealed class StartOptions
         };
     }
 
-    /// <summary>Lists the given options that cannot change a folder that has keys.</summary>
+    /// <summary>
+    /// Lists the given options that apply only to a new cluster, and are ignored if the folder already has keys.
+    /// </summary>
     public string[] KeyOptionsIn(ParseResult parse)
     {
         Option[] options = [_replicas, _port, _httpPort, .. _founding.Options];
@@ -99,7 +101,7 @@ internal sealed class StartOptions
     }
 
     /// <summary>Makes the keys and files of all members, as 'keys init' does.</summary>
-    /// <exception cref="UsageException">The options describe no cluster.</exception>
+    /// <exception cref="UsageException">The options do not describe a valid cluster.</exception>
     public void MakeKeys(ParseResult parse, ClusterFolder cluster, LaunchSettings launch)
     {
         var isStandard =
@@ -119,7 +121,7 @@ internal sealed class StartOptions
                     DefaultsOf(parse)
                 )
         );
-        // That folder is for the links of a federation.
+        // Only the clients of a federation connect with a client folder.
         if (launch.IsOrleansCluster)
             Directory.Delete(Path.Combine(cluster.Root.FullName, FirstClient), recursive: true);
     }
@@ -134,7 +136,8 @@ internal sealed class StartOptions
         : setting.IndexOf('=', StringComparison.Ordinal) > 0 && !setting.StartsWith('-') ? setting
         : throw new UsageException($"'{setting}' is not a setting. Write --setting Pbft:StateCacheMiB=256.");
 
-    // The parser does not care where -- stands, and would take the command's first word for the folder.
+    // Reads the tokens after -- directly. The parser ignores the position of --, and would take the first word of the
+    // silo's command for the folder.
     private static string[] CommandOf(ParseResult parse) =>
         [
             .. parse

@@ -78,17 +78,16 @@ internal sealed class AuditCommand(PbftClient client, DirectoryInfo root, bool a
         await auditor.CatchUpAsync(cancelled);
         if (archivesBodies)
             await auditor.ArchiveBodiesAsync(cancelled);
-        // Last, so that a copy with old damage does not also fall behind the retention.
+        // Check the copy last. Otherwise old damage would stop the audit from fetching new entries before the cluster
+        // deletes them.
         if (checksCopy)
             folder.CheckAll(cancelled);
         if (folder.Pinned is not { } pinned)
             return CommandOutput.Done(["The ledger is empty."], new { size = 0 });
         var (epoch, replicas) = pinned.Verify(folder.Cluster);
-        var (size, hash, signers) = (
-            pinned.Note.Size,
-            NoteEncoding.ToBase64(pinned.Note.Root),
-            epoch.NamesOf(replicas)
-        );
+        var size = pinned.Note.Size;
+        var hash = NoteEncoding.ToBase64(pinned.Note.Root);
+        var signers = epoch.NamesOf(replicas);
         return CommandOutput.Done(
             [
                 $"The ledger has {size} entries, and has only grown since this audit began. Its root is {hash}, signed by {string.Join(", ", signers)}.",

@@ -53,7 +53,7 @@ internal static class BackupCommand
             var output = Describe(summary, file);
             if (parse.GetValue(cluster) is not { } trusted)
                 return output.WithLine("It is valid. Compare the cluster's id with yours, or give --cluster.");
-            ClusterFile.Load(trusted.FullName).Newest(summary.Cluster); // refuses another history
+            ClusterFile.Load(trusted.FullName).Newest(summary.Cluster); // throws if the two histories conflict
             return output.WithLine($"It is valid, and of the cluster in {trusted}.");
         });
     }
@@ -75,7 +75,9 @@ internal static class BackupCommand
         });
     }
 
-    /// <summary>Gives a file its name only when it is complete and verified.</summary>
+    /// <summary>
+    /// Writes a new file under a temporary name, and renames it only when it is complete and verified.
+    /// </summary>
     private static async Task<T> WriteNewAsync<T>(FileInfo file, Func<string, Task<T>> write)
     {
         if (Path.Exists(file.FullName))

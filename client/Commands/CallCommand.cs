@@ -20,14 +20,14 @@ internal static class CallCommand
             "A name for this call. The same call with the same name within a day is executed only once."
         );
         command.Add(context.Receipt.Option);
-        grain.CompletionSources.Add(_ => context.KnownGrains().Select(static one => one.Name));
+        grain.CompletionSources.Add(_ => context.KnownGrains().Select(static contract => contract.Name));
         key.CompletionSources.Add(_ => context.Seen.Keys);
         method.CompletionSources.Add(line =>
             context
                 .KnownGrains()
-                .Where(one => one.Name == line.ParseResult.GetValue(grain))
-                .SelectMany(static one => one.Methods)
-                .Select(static one => one.Name)
+                .Where(contract => contract.Name == line.ParseResult.GetValue(grain))
+                .SelectMany(static contract => contract.Methods)
+                .Select(static contract => contract.Name)
         );
         return context.WithAction(command, async (parse, cancelled) =>
         {
@@ -42,7 +42,7 @@ internal static class CallCommand
                 return List(known);
             var called = Find(known, name, parse.GetValue(method));
             var words = parse.GetValue(arguments) ?? [];
-            var required = called.Parameters.Count(static one => !one.IsOptional);
+            var required = called.Parameters.Count(static parameter => !parameter.IsOptional);
             if (words.Length < required || words.Length > called.Parameters.Length)
                 throw new UsageException(
                     $"{name} has {called}, which takes {called.Parameters.Length} arguments, not {words.Length}."
@@ -75,21 +75,24 @@ internal static class CallCommand
 
     private static MethodContract Find(GrainContract[] grains, string name, string? method)
     {
-        var grain = grains.FirstOrDefault(one => one.Name == name)
+        var grain = grains.FirstOrDefault(candidate => candidate.Name == name)
             ?? throw new UsageException(
-                $"There is no grain '{name}'.{Spelling.Question(name, grains.Select(static one => one.Name))} 'call' alone lists all."
+                $"There is no grain '{name}'.{Spelling.Question(name, grains.Select(static candidate => candidate.Name))} 'call' alone lists all."
             );
         if (method is null)
             throw new UsageException(
                 $"Say which grain and what to call, such as: call {name} KEY {grain.Methods.FirstOrDefault()?.Name}"
             );
-        return grain.Methods.FirstOrDefault(one => one.Name == method)
+        return grain.Methods.FirstOrDefault(candidate => candidate.Name == method)
             ?? throw new UsageException(
-                $"{name} has no method '{method}'.{Spelling.Question(method, grain.Methods.Select(static one => one.Name))} 'call' alone lists all."
+                $"{name} has no method '{method}'.{Spelling.Question(method, grain.Methods.Select(static candidate => candidate.Name))} 'call' alone lists all."
             );
     }
 
-    /// <summary>Reads a word as JSON if that is possible and no text is wanted.</summary>
+    /// <summary>
+    /// Parses an argument as JSON. The argument is taken as a string if the parameter is a string, or if the argument
+    /// is not valid JSON.
+    /// </summary>
     private static JsonElement Read(string word, string type)
     {
         if (type != "String")
@@ -98,7 +101,7 @@ internal static class CallCommand
             {
                 return JsonElement.Parse(word);
             }
-            catch (JsonException) // a date, the name of an enum, and the like
+            catch (JsonException) // unquoted text, such as a date or the name of an enum value
             { }
         }
 

@@ -128,7 +128,7 @@ internal static class ClusterCommand
         SiloStatus[] silos
     )
     {
-        // The folder remembers the old build.
+        // The advice must name the new build, because the saved launch settings still start the old build.
         if (Array.Exists(silos, static silo => silo.AwaitsUpgrade))
             return
             [

@@ -32,7 +32,7 @@ internal sealed class CommandContext(ConsoleSession session, ConsoleIo io)
     }
 
     /// <summary>
-    /// The replicated grains of the cluster, to complete words. The prompt asks for them when they are first needed.
+    /// Returns the cluster's grain types for tab completion. At the prompt, they are fetched on first use.
     /// </summary>
     public IEnumerable<GrainContract> KnownGrains()
     {
@@ -59,12 +59,12 @@ internal sealed class CommandContext(ConsoleSession session, ConsoleIo io)
         }
     }
 
-    /// <summary>Gets a client for the key-value store of that cluster.</summary>
+    /// <summary>Connects to the key-value store of the cluster that the command line names.</summary>
     public async Task<KeyValueClient> ConnectToStoreAsync(ParseResult parse, CancellationToken cancellationToken) =>
         new(Receipt.Track(await ConnectAsync(parse, cancellationToken), parse));
 
-    /// <summary>Gets a client for the replicated grains of that cluster.</summary>
-    /// <exception cref="UsageException">It has none.</exception>
+    /// <summary>Connects to the replicated grains of the cluster that the command line names.</summary>
+    /// <exception cref="UsageException">The cluster has no replicated grains.</exception>
     public async Task<GrainClient> ConnectToGrainsAsync(ParseResult parse, CancellationToken cancellationToken)
     {
         var client = await ConnectAsync(parse, cancellationToken);
@@ -76,7 +76,10 @@ internal sealed class CommandContext(ConsoleSession session, ConsoleIo io)
     /// <summary>Ends the <see cref="WaitNotice"/>, for a command that continues after its first answer.</summary>
     public Task OnAnsweredAsync() => _answering?.CancelAsync() ?? Task.CompletedTask;
 
-    /// <summary>Sets the action of a command, and returns it. The output or exception gives the exit code.</summary>
+    /// <summary>
+    /// Sets the action of a command, and returns the command. The action's output or exception determines the exit
+    /// code.
+    /// </summary>
     public Command WithAction(Command command, Func<ParseResult, CancellationToken, Task<CommandOutput>> run)
     {
         command.SetAction(
@@ -91,7 +94,7 @@ internal sealed class CommandContext(ConsoleSession session, ConsoleIo io)
         return command;
     }
 
-    /// <summary>The same for an action that does not wait.</summary>
+    /// <summary>Sets a synchronous action of a command, and returns the command.</summary>
     public Command WithAction(Command command, Func<ParseResult, CommandOutput> run) =>
         WithAction(command, (parse, _) => Task.FromResult(run(parse)));
 

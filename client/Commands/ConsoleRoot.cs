@@ -47,14 +47,17 @@ internal sealed class ConsoleRoot : RootCommand
 
     public IReadOnlyList<CommandGroup> Groups { get; }
 
-    /// <summary>Makes the top-level help. System.CommandLine's own cannot group commands.</summary>
+    /// <summary>Builds the top-level help. The built-in help of System.CommandLine cannot group commands.</summary>
     public IEnumerable<string> GetHelp() =>
         [
             Description!,
             .. Groups.SelectMany(static group =>
-                Section(group.Heading, group.Commands.Select(static one => $"{one.Name, -10}  {one.Description}"))
+                Section(
+                    group.Heading,
+                    group.Commands.Select(static command => $"{command.Name, -10}  {command.Description}")
+                )
             ),
-            .. Section("Options", Options.Select(static one => $"{UsageOf(one), -19}  {one.Description}")),
+            .. Section("Options", Options.Select(static option => $"{UsageOf(option), -19}  {option.Description}")),
             "",
             "'help COMMAND' explains a command, and lists its subcommands.",
             "Exit codes: 0 done, 1 failure, 2 usage, 3 not found, 4 conflict, 5 no quorum in time, 6 busy, 7 degraded",
@@ -64,16 +67,16 @@ internal sealed class ConsoleRoot : RootCommand
     public string Suggest(string word, Command command)
     {
         if (word.StartsWith('-'))
-            return Spelling.Question(word, LineCompleter.OptionsOf(this, command).Select(static one => one.Name));
+            return Spelling.Question(word, LineCompleter.OptionsOf(this, command).Select(static option => option.Name));
         string[] elsewhere =
         [
             .. Subcommands
                 .SelectMany(static top => top.Descendants())
-                .Where(one => one.Name == word && one != command)
-                .Select(static one => $"'{one.GetPath()}'"),
+                .Where(subcommand => subcommand.Name == word && subcommand != command)
+                .Select(static subcommand => $"'{subcommand.GetPath()}'"),
         ];
         return elsewhere is []
-            ? Spelling.Question(word, command.Subcommands.Select(static one => one.Name))
+            ? Spelling.Question(word, command.Subcommands.Select(static subcommand => subcommand.Name))
             : $" Did you mean {string.Join(" or ", elsewhere)}?";
     }
 

@@ -19,10 +19,12 @@ internal static class DoctorCommand
         var findings = Doctor.Examine(status);
         var (verdict, exitCode) =
             findings.Count == 0 ? ("healthy", ExitCode.Done)
-            : findings.Exists(static one => one.IsError) ? ("unhealthy", ExitCode.Failure)
+            : findings.Exists(static finding => finding.IsError) ? ("unhealthy", ExitCode.Failure)
             : ("degraded", ExitCode.Degraded);
         var lines = findings
-            .SelectMany(static one => new[] { $"{SeverityOf(one)} ({one.Code}): {one.Cause}", $"  {one.Remedy}" })
+            .SelectMany(static finding =>
+                new[] { $"{SeverityOf(finding)} ({finding.Code}): {finding.Cause}", $"  {finding.Remedy}" }
+            )
             .DefaultIfEmpty("Nothing needs attention.")
             .Append(StatusView.Summarize(status));
         var json = new
@@ -30,13 +32,13 @@ internal static class DoctorCommand
             status = verdict,
             status.FaultTolerance,
             status.SafeToStop,
-            findings = findings.Select(static one => new
+            findings = findings.Select(static finding => new
             {
-                severity = SeverityOf(one),
-                one.Code,
-                one.Replica,
-                one.Cause,
-                one.Remedy,
+                severity = SeverityOf(finding),
+                finding.Code,
+                finding.Replica,
+                finding.Cause,
+                finding.Remedy,
             }),
         };
         return CommandOutput.Done(lines, json) with { ExitCode = exitCode };

@@ -27,7 +27,7 @@ internal static class EventsCommand
             var count = parse.GetValue(limit) ?? (isFollowing ? FollowLimit : EventListDocument.LimitDefault);
             if (count < 0 || (count == 0 && !isFollowing))
                 throw new UsageException($"--limit must be 1 or more, but is {count}.");
-            // At least one, because the stream continues from the last event's id.
+            // Fetch at least one event, because --follow continues from the id of the last event.
             var past = await EventListDocument.FetchAsync(endpoint, Math.Max(count, 1), cancelled);
             if (isFollowing)
                 return await FollowAsync(context.Io, context.Options.IsJson(parse), endpoint, past, count, cancelled);
@@ -38,11 +38,11 @@ internal static class EventsCommand
         });
     }
 
-    /// <summary>Describes one event. Text from others cannot add lines.</summary>
+    /// <summary>Formats one event, escaped so that untrusted text cannot add lines.</summary>
     internal static string LineOf(EventDocument what) =>
         TerminalWriter.EscapeLine($"{what.At:HH:mm:ss.fff}  {what.Severity, -7}  {what.Text}");
 
-    /// <summary>Writes events until it is stopped. If the silo stops answering, waits for it.</summary>
+    /// <summary>Prints events until the user cancels. Reconnects if the silo stops answering.</summary>
     private static async Task<CommandOutput> FollowAsync(
         ConsoleIo io,
         bool asJson,

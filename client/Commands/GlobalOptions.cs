@@ -65,7 +65,9 @@ internal sealed class GlobalOptions
     }
 
     /// <summary>Gets the silo's address, for commands that need a single silo.</summary>
-    /// <exception cref="UsageException">The address is invalid, or there is a federation instead.</exception>
+    /// <exception cref="UsageException">
+    /// The address is invalid, or the target is a federation and not a single silo.
+    /// </exception>
     public Uri EndpointOf(ParseResult parse) =>
         TargetOf(parse).Endpoint
         ?? throw new UsageException(

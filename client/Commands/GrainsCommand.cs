@@ -92,7 +92,7 @@ internal static class GrainsCommand
                         break;
                 }
             }
-            catch (OperationCanceledException) when (cancelled.IsCancellationRequested) // Ctrl-C is how it ends
+            catch (OperationCanceledException) when (cancelled.IsCancellationRequested) // Ctrl-C is the normal end
             { }
 
             return CommandOutput.Written(ExitCode.Done);
@@ -107,7 +107,7 @@ internal static class GrainsCommand
     private static Argument<string> AddGrain(Command command, CommandContext context)
     {
         var grain = command.AddArgument<string>("grain", "The grain type, such as Account.");
-        grain.CompletionSources.Add(_ => context.KnownGrains().Select(static one => one.Name));
+        grain.CompletionSources.Add(_ => context.KnownGrains().Select(static contract => contract.Name));
         return grain;
     }
 }

@@ -30,7 +30,7 @@ internal static class ImportCommand
             KeyFolder.RequireEmpty(folder);
             if (!source.Exists)
                 throw new UsageException($"There is no file {source}.");
-            var founders = Array.ConvertAll(parse.GetValue(members)!, static one => MemberFile.Load(one.FullName));
+            var founders = Array.ConvertAll(parse.GetValue(members)!, static path => MemberFile.Load(path.FullName));
             using var silo = new SiloProgram();
             founding
                 .Found(parse, founders, KeysCommand.ClientsOf(parse, clients), GrainCall.Service)

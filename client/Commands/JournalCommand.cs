@@ -24,7 +24,9 @@ internal static class JournalCommand
         kind.CompletionSources.Add(Enum.GetNames<JournalRecordKind>());
         return context.WithAction(command, parse =>
         {
-            var (first, count, wanted) = (parse.GetValue(from), parse.GetValue(limit), parse.GetValue(kind));
+            var first = parse.GetValue(from);
+            var count = parse.GetValue(limit);
+            var wanted = parse.GetValue(kind);
             if (count < 0)
                 throw new UsageException($"--limit must be 0 or more, but is {count}.");
             var inspector = Open(parse.GetRequiredValue(directory));
@@ -33,7 +35,7 @@ internal static class JournalCommand
                 .Records()
                 .Where(record => record.Number >= first)
                 .Where(record => wanted is null || record.Kind.Equals(wanted, StringComparison.OrdinalIgnoreCase))
-                .Take(Math.Min(count, int.MaxValue - 1) + 1) // one more, which is where to continue
+                .Take(Math.Min(count, int.MaxValue - 1) + 1) // the extra record tells where the next page begins
                 .ToList();
             var next = records.ElementAtOrDefault(count)?.Number;
             records = [.. records.Take(count)];
@@ -75,14 +77,14 @@ internal static class JournalCommand
         if (IsJournal(directory))
             return new(directory.FullName);
         var inside = directory.Exists ? Array.FindAll(directory.GetDirectories(), IsJournal) : [];
-        var names = string.Join(", ", inside.Select(static one => one.Name).Order());
+        var names = string.Join(", ", inside.Select(static folder => folder.Name).Order());
         throw new FileNotFoundException(
             inside is []
                 ? $"There is no journal in {directory.FullName}."
                 : $"{directory.FullName} is not a journal, but has some in it: {names}."
         );
 
-        static bool IsJournal(DirectoryInfo one) => one.Exists && one.EnumerateFiles("*.segment").Any();
+        static bool IsJournal(DirectoryInfo folder) => folder.Exists && folder.EnumerateFiles("*.segment").Any();
     }
 
     private static IEnumerable<string> Describe(JournalReport report, List<InspectedRecord> records, long? next)

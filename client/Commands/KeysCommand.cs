@@ -89,7 +89,9 @@ internal static class KeysCommand
         var founding = new FoundingOptions(command);
         return context.WithAction(command, parse =>
         {
-            var founders = Array.ConvertAll(parse.GetValue(members)!, static one => MemberFile.Load(one.FullName));
+            var founders = Array.ConvertAll(parse.GetValue(members)!, static member =>
+                MemberFile.Load(member.FullName)
+            );
             var file = founding.Found(parse, founders, ClientsOf(parse, clients));
             var path = parse.GetRequiredValue(output);
             KeyFolder.WritePublic(path.FullName, file.ToJson());
@@ -121,7 +123,9 @@ internal static class KeysCommand
             command.AddOption("--http-port", "port", "The same for the HTTP APIs, on loopback.", DefaultHttpPort)
         );
 
-    /// <summary>Adds an option that names clients of the configuration.</summary>
+    /// <summary>
+    /// Adds an option for the clients that are listed in the cluster's configuration, and that may allow other clients.
+    /// </summary>
     internal static Option<string[]> AddClients(Command command, string name) =>
         command.AddOption<string[]>(
             name,
@@ -130,9 +134,9 @@ internal static class KeysCommand
         );
 
     internal static ListedClient[] ClientsOf(ParseResult parse, Option<string[]> option) =>
-        [.. (parse.GetValue(option) ?? []).Select(static one => ClientOf([one]))];
+        [.. (parse.GetValue(option) ?? []).Select(static client => ClientOf([client]))];
 
-    /// <exception cref="UsageException">It is not an address.</exception>
+    /// <exception cref="UsageException">The text is not a host and a port.</exception>
     internal static ReplicaAddress AddressOf(string text) =>
         ReplicaAddress.TryParse(text, out var read)
             ? read
@@ -154,7 +158,7 @@ internal static class KeysCommand
         if (addresses.Length > 0)
             return Array.ConvertAll(addresses, AddressOf);
         var server = host.Contains(':', StringComparison.Ordinal) ? $"[{host}]" : host;
-        return [.. Enumerable.Range(port, replicas).Select(one => AddressOf($"{server}:{one}"))];
+        return [.. Enumerable.Range(port, replicas).Select(number => AddressOf($"{server}:{number}"))];
     }
 
     private static Command CreateClient(CommandContext context)
@@ -212,7 +216,7 @@ internal static class KeysCommand
         {
             var client = parse.GetRequiredValue(id);
             var all = await ReadAllAsync(ListOf(await context.ConnectAsync(parse, cancelled)), cancelled);
-            var found = all.FindAll(one => one.Client == client || one.Name == client) switch
+            var found = all.FindAll(entry => entry.Client == client || entry.Name == client) switch
             {
                 [] => throw new UsageException($"There is no client {client} on the list."),
                 [var only] => only,
@@ -230,10 +234,10 @@ internal static class KeysCommand
             var clients = await ReadAllAsync(ListOf(await context.ConnectAsync(parse, cancelled)), cancelled);
             return CommandOutput.Done(clients.Select(LineOf), new { clients });
 
-            string LineOf(ListedEntry one) =>
-                one.MayChange
-                    ? $"{one.Client}  {one.Name}, may allow others"
-                    : $"{one.Client}  {one.Name}, allowed by {clients.Find(other => other.Client == one.By)?.Name}";
+            string LineOf(ListedEntry entry) =>
+                entry.MayChange
+                    ? $"{entry.Client}  {entry.Name}, may allow others"
+                    : $"{entry.Client}  {entry.Name}, allowed by {clients.Find(other => other.Client == entry.By)?.Name}";
         });
 
     private static async Task<List<ListedEntry>> ReadAllAsync(ClientListClient list, CancellationToken cancelled)

@@ -170,11 +170,14 @@ internal static class LedgerCommand
         {
             var trusted = await LoadTrustedAsync(context, parse, cluster, cancelled);
             var both = await Task.WhenAll(
-                parse.GetRequiredValue(files).Select(one => ReadCheckpointAsync(one, trusted, cancelled))
+                parse.GetRequiredValue(files).Select(file => ReadCheckpointAsync(file, trusted, cancelled))
             );
             if (Auditor.DescribeFork(both[0], both[1], trusted) is { } fork)
                 throw new AuditFailedException(fork);
-            var (small, large) = (both.Min(static one => one.Note.Size), both.Max(static one => one.Note.Size));
+            var (small, large) = (
+                both.Min(static checkpoint => checkpoint.Note.Size),
+                both.Max(static checkpoint => checkpoint.Note.Size)
+            );
             return small == large
                 ? CommandOutput.Done([$"Both have the same root for {small} entries."], new { size = small })
                 : throw new UsageException(
@@ -223,7 +226,7 @@ internal static class LedgerCommand
         {
             io.ShowProgress($"the receipt of entry {entry.Index} ...");
             var file = new FileInfo(Path.Combine(folder.FullName, $"{entry.Index}.tlog-proof"));
-            if (!file.Exists) // it may have a body that was erased since
+            if (!file.Exists) // an existing receipt may hold a body that the ledger has since erased
                 ReceiptOption.Save(await client.GetReceiptAsync(entry.Index, cancelled), file);
         }
 

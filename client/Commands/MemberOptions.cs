@@ -36,8 +36,8 @@ internal sealed class MemberOptions(CommandContext context, Command command, boo
             $"  approved by {string.Join(", ", proposal.Approvals)}; it needs {proposal.Needs}",
         ];
 
-    /// <summary>Connects, and follows the cluster into its current epoch.</summary>
-    /// <exception cref="UsageException">It is a local cluster.</exception>
+    /// <summary>Connects to the cluster, and catches up with its current configuration.</summary>
+    /// <exception cref="UsageException">The cluster is a local cluster, which has no members.</exception>
     public static async Task<(ConfigurationClient Service, ClusterConfiguration Current)> ConnectAsync(
         CommandContext context,
         ParseResult parse,
@@ -50,7 +50,7 @@ internal sealed class MemberOptions(CommandContext context, Command command, boo
                 "A local cluster has no members. Give --config and a folder of a federation, or the --endpoint of an Orleans cluster."
             );
         var service = new ConfigurationClient(client, () => client.Cluster.Configuration!);
-        await service.ReadAsync(known.Members[0].Name, cancelled); // only the current epoch answers
+        await service.ReadAsync(known.Members[0].Name, cancelled); // makes the client learn the current epoch
         return (service, client.Cluster.Configuration);
     }
 
@@ -67,7 +67,7 @@ internal sealed class MemberOptions(CommandContext context, Command command, boo
         parse.GetValue(_adminKey!) ?? Path.Combine(FolderOf(parse), ConfigFolder.AdminKey);
 
     /// <summary>Finds the member that the command line acts for.</summary>
-    /// <exception cref="UsageException">It is not a member in this epoch.</exception>
+    /// <exception cref="UsageException">The folder's member is not in the current configuration.</exception>
     private Member SelfIn(ClusterConfiguration current, ParseResult parse)
     {
         var name = MemberFile.Load(Path.Combine(FolderOf(parse), ConfigFolder.Member)).Name;
@@ -75,7 +75,8 @@ internal sealed class MemberOptions(CommandContext context, Command command, boo
     }
 
     /// <summary>
-    /// Gets the HTTP API of the member's own silo: that of --endpoint, or else the one in the folder's settings.
+    /// Gets the HTTP address of the member's own silo, from --endpoint or else from the settings in the member's
+    /// folder.
     /// </summary>
     public Uri SiloOf(ParseResult parse) =>
         context.Options.TargetOf(parse).Endpoint
@@ -164,7 +165,7 @@ internal sealed class MemberOptions(CommandContext context, Command command, boo
         var (self, proposal) = (SelfIn(current, parse), await FindAsync(service, id, cancelled));
         using var admin = KeyFile.LoadCurrent(AdminKeyOf(parse), self.AdminKey);
         var record = await service.SubmitAsync(Respond.Of(current, self.Name, proposal, response, admin), cancelled);
-        // The silos end for an upgrade, so none could answer.
+        // Do not poll for the outcome of an upgrade, because the silos exit and could not answer.
         if (record.Open is { Round: not null } && proposal.Changes.Touches(Setting.Program))
             return Describe(current, id, proposal.Changes, record)
                 .WithLine(
@@ -180,7 +181,7 @@ internal sealed class MemberOptions(CommandContext context, Command command, boo
     }
 
     /// <summary>Reads an open proposal.</summary>
-    /// <exception cref="PbftOperationException">It is not open. The message says what became of it.</exception>
+    /// <exception cref="PbftOperationException">The proposal is not open. The message gives the reason.</exception>
     public static async Task<Proposal> FindAsync(ConfigurationClient service, string id, CancellationToken cancelled)
     {
         var proposer = Proposal.ProposerOf(id);
@@ -226,7 +227,7 @@ internal sealed class MemberOptions(CommandContext context, Command command, boo
     }
 }
 
-/// <summary>The configuration that a proposal is to lead to.</summary>
+/// <summary>The new configuration of a proposal, while a command is still editing it.</summary>
 internal sealed class ProposalDraft(ClusterConfiguration current, Member proposer)
 {
     public ClusterConfiguration Current => current;
@@ -235,10 +236,12 @@ internal sealed class ProposalDraft(ClusterConfiguration current, Member propose
 
     public Dictionary<string, string> Settings { get; } = new(current.Settings);
 
-    /// <summary>The proofs of the new keys, by their fingerprints.</summary>
+    /// <summary>The signatures that prove possession of the new keys, by key fingerprint.</summary>
     public Dictionary<string, byte[]> Proofs { get; } = [];
 
-    /// <summary>Appends a member. If the cluster serves only listed clients, this lists its silo too.</summary>
+    /// <summary>
+    /// Appends a member. If the cluster serves only listed clients, also lists the client key of the member's silo.
+    /// </summary>
     public void Add(MemberFile file)
     {
         if (current.Find(file.Name) is not null || Settings.ContainsKey(Setting.Client + file.Name))
@@ -259,7 +262,10 @@ internal sealed class ProposalDraft(ClusterConfiguration current, Member propose
         foreach (var setting in Require(name).Settings)
             Settings.Remove(setting.Key);
         Settings.Remove(Setting.Client + name);
-        Settings[Setting.Members] = string.Join(',', Settings[Setting.Members].Split(',').Where(one => one != name));
+        Settings[Setting.Members] = string.Join(
+            ',',
+            Settings[Setting.Members].Split(',').Where(member => member != name)
+        );
     }
 
     public void Set(IEnumerable<KeyValuePair<string, string>> settings)
@@ -269,11 +275,12 @@ internal sealed class ProposalDraft(ClusterConfiguration current, Member propose
     }
 
     /// <summary>
-    /// Puts the proposer's next key in place of one. The key is made beside the old one, unless it is there.
+    /// Replaces one of the proposer's keys. The new key's file is created beside <paramref name="keyFile"/>, unless it
+    /// already exists.
     /// </summary>
     public void Rotate(string setting, string keyFile)
     {
-        // First, because the next key may be the current one by now.
+        // First finish any earlier rotation, whose "next" key may have become the current key.
         if (PublicKey.TryParse(current.Settings[setting], out var inUse) && File.Exists(keyFile))
             KeyFile.LoadCurrent(keyFile, inUse).Dispose();
         using var next = KeyFile.LoadOrCreate(ConfigFolder.NextOf(keyFile));

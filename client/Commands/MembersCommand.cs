@@ -36,7 +36,7 @@ internal static class MembersCommand
                 [
                     $"cluster {document.ClusterId}, epoch {document.Epoch}: {document.Members.Length} members, of which {document.Quorum} must approve a change",
                     .. current.Members.SelectMany(KeyDescription.LinesOf),
-                    .. document.Settings.Select(static one => $"{one.Key} = {one.Value}"),
+                    .. document.Settings.Select(static setting => $"{setting.Key} = {setting.Value}"),
                 ],
                 new
                 {
@@ -173,7 +173,10 @@ internal static class MembersCommand
         });
     }
 
-    /// <summary>Refuses to replace a running replica's key. A federation authenticates its status.</summary>
+    /// <summary>
+    /// Throws if the member's replica is running, because its journal is then not lost. In a federation, the status
+    /// that shows this is authenticated.
+    /// </summary>
     private static async Task RequireStoppedAsync(ClusterTarget target, string member, CancellationToken cancelled)
     {
         StatusDocument status;
@@ -187,7 +190,7 @@ internal static class MembersCommand
             return; // in an Orleans cluster, another member's silo may refuse to show its status
         }
 
-        var state = status.Replicas.FirstOrDefault(one => one.Member == member)?.State;
+        var state = status.Replicas.FirstOrDefault(replica => replica.Member == member)?.State;
         if (state is nameof(ReplicaCondition.Normal) or nameof(ReplicaCondition.ViewChanging))
             throw new UsageException(
                 $"The replica of {member} is running, so it has its journal. Nothing was changed. To give that up anyway, stop its silo first. "
@@ -212,10 +215,11 @@ internal static class MembersCommand
             var history = document.History.Reverse().ToArray();
             return CommandOutput.Done(
                 history
-                    .SelectMany(static one =>
-                        one.Changes.Select(static line => $"  {line}")
+                    .SelectMany(static epoch =>
+                        epoch
+                            .Changes.Select(static line => $"  {line}")
                             .Prepend(
-                                $"epoch {one.Epoch} from n{one.Sequence}, {one.Time:u}, signed by {string.Join(", ", one.Signers)}"
+                                $"epoch {epoch.Epoch} from n{epoch.Sequence}, {epoch.Time:u}, signed by {string.Join(", ", epoch.Signers)}"
                             )
                     )
                     .DefaultIfEmpty("Nothing has changed since the cluster was founded."),

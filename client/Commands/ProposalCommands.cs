@@ -18,7 +18,7 @@ internal static class ProposalCommands
             Proposal[] open = parse.GetValue(id) is { } wanted
                 ? [await MemberOptions.FindAsync(service, wanted, cancelled)]
                 : [.. await service.ReadProposalsAsync(cancelled)];
-            var proposals = Array.ConvertAll(open, one => ProposalDocument.Of(current, one));
+            var proposals = Array.ConvertAll(open, proposal => ProposalDocument.Of(current, proposal));
             return CommandOutput.Done(
                 proposals.SelectMany(MemberOptions.LinesOf).DefaultIfEmpty("No proposal is open."),
                 new { current.Epoch, proposals }

@@ -5,10 +5,12 @@ using OrleansPbft.Security;
 
 namespace OrleansPbft.ClientConsole.Commands;
 
-/// <summary>--receipt, of all commands that make one call. It also reports the call's ledger index.</summary>
+/// <summary>
+/// Implements --receipt for all commands that make a single call. Also adds the call's ledger index to their output.
+/// </summary>
 internal sealed class ReceiptOption
 {
-    private ReceiptClient? _client; // of the command that runs
+    private ReceiptClient? _client; // the client of the running command
 
     public Option<FileInfo?> Option { get; } =
         new("--receipt")
@@ -18,7 +20,7 @@ internal sealed class ReceiptOption
         };
 
     /// <summary>Writes a receipt to a new file, which only its owner can read.</summary>
-    /// <exception cref="IOException">It cannot be written.</exception>
+    /// <exception cref="IOException">The file already exists, or cannot be written.</exception>
     public static void Save(Receipt receipt, FileInfo path)
     {
         RequireNew(path);
@@ -38,7 +40,10 @@ internal sealed class ReceiptOption
         return _client = client.WithReceipt();
     }
 
-    /// <summary>Adds the ledger index to the output, and saves the receipt. A refused call has both too.</summary>
+    /// <summary>
+    /// Adds the ledger index to the output, and saves the receipt. This also applies to a refused call that the ledger
+    /// has recorded.
+    /// </summary>
     public async Task<CommandOutput> CompleteAsync(CommandOutput result, ParseResult parse, CancellationToken cancelled)
     {
         if (Interlocked.Exchange(ref _client, null) is not { IsAnswered: true } client)

@@ -8,10 +8,14 @@ using OrleansPbft.Storage;
 
 namespace OrleansPbft.ClientConsole.Commands;
 
-/// <summary>cluster recover: founds a new cluster with the data of one that cannot go on (ADR 0050).</summary>
+/// <summary>
+/// cluster recover: founds a new cluster with the data of a cluster that can no longer make progress (ADR 0050).
+/// </summary>
 internal static class RecoverCommand
 {
-    /// <summary>An agreed time that is further ahead of this machine's clock counts as corrupt.</summary>
+    /// <summary>
+    /// How far the recovered state's agreed time may be ahead of this machine's clock. A later time counts as corrupt.
+    /// </summary>
     private static readonly TimeSpan MaxAhead = TimeSpan.FromMinutes(5);
 
     public static Command Create(CommandContext context)
@@ -41,7 +45,7 @@ internal static class RecoverCommand
         {
             var sources = new RecoverySources(
                 parse.GetValue(backup)?.FullName,
-                [.. (parse.GetValue(journals) ?? []).Select(static one => one.FullName)],
+                [.. (parse.GetValue(journals) ?? []).Select(static path => path.FullName)],
                 parse.GetValue(skipped) ?? [],
                 parse.GetValue(until)
             );
@@ -49,7 +53,7 @@ internal static class RecoverCommand
                 throw new UsageException("Give the data with --journal or --backup.");
             var folder = parse.GetRequiredValue(output);
             KeyFolder.RequireEmpty(folder);
-            var founders = Array.ConvertAll(parse.GetValue(members)!, static one => MemberFile.Load(one.FullName));
+            var founders = Array.ConvertAll(parse.GetValue(members)!, static path => MemberFile.Load(path.FullName));
             using var storage = new RecoveryStorage();
             var program = parse.GetValue(build) ?? [];
             var (old, state, report) = await RecoverStateAsync(sources, storage, program, context.Io, cancelled);
@@ -142,7 +146,8 @@ internal static class RecoverCommand
     }
 
     /// <summary>
-    /// Chooses the new cluster's time. A reset names one, so that all founders can get the same state.
+    /// Chooses the initial agreed time of the new cluster. A reset uses an explicit time and not the clock, so that all
+    /// founders can compute the same state.
     /// </summary>
     private static Instant TimeOf(StateSnapshot state, DateTimeOffset now, DateTimeOffset? reset)
     {
@@ -155,8 +160,8 @@ internal static class RecoverCommand
     }
 
     /// <summary>
-    /// Makes the founding document, and the state that it names: without sessions and ledger, and with the new members'
-    /// clients.
+    /// Creates the new cluster's founding document and initial state. That state has no client sessions and no ledger,
+    /// and its client list includes the new members' silos.
     /// </summary>
     private static (ClusterFile File, StateSnapshot Start) Found(
         ClusterFile old,
@@ -168,21 +173,22 @@ internal static class RecoverCommand
         var last = StateRecovery.ConfigurationAfter(state, old);
         var used = old
             .Configurations.Append(last)
-            .SelectMany(static one => one.Members)
-            .SelectMany(static one => one.Keys)
+            .SelectMany(static configuration => configuration.Members)
+            .SelectMany(static member => member.Keys)
             .ToHashSet();
-        if (Array.Find(founders, one => one.ToMember().Keys.Any(used.Contains)) is { } stale)
+        if (Array.Find(founders, founder => founder.ToMember().Keys.Any(used.Contains)) is { } stale)
             throw new UsageException(
                 $"{stale.Name} has keys of the old cluster. Each founder runs 'keys member' again, with a new folder."
             );
         ListedClient[] staying =
         [
             .. last.Clients.Where(client =>
-                last.Find(client.Name) is null && !founders.Any(one => one.Name == client.Name)
+                last.Find(client.Name) is null && !founders.Any(founder => founder.Name == client.Name)
             ),
         ];
         var sequence = state.Sequence.RoundUp(last.Options.CheckpointInterval);
-        // The old ledger may have gone further than this state, and receipts of that may exist.
+        // Start a new ledger. The old ledger may have grown beyond this state, so continuing from here could contradict
+        // existing receipts.
         var ledger = state.Header.Tables.Select(static table => table.Name).ToList().IndexOf(ILedger.TableName);
         var buffer = new StateBuffer(state.Without(0, ledger, state.Header.Tables.Length - 1));
         new SessionTable(last.Options).State.CommitTo(buffer.Tables[0]);
@@ -192,9 +198,9 @@ internal static class RecoverCommand
             register.Restore(new(buffer.Tables[^2]));
             register.SetPermanent(
                 founders
-                    .Select(static one => one.ToClient())
+                    .Select(static founder => founder.ToClient())
                     .Concat(staying)
-                    .Select(static one => (one.Key.ClientId, one.Name))
+                    .Select(static client => (client.Key.ClientId, client.Name))
             );
             register.State.CommitTo(buffer.Tables[^2]);
         }
@@ -205,8 +211,9 @@ internal static class RecoverCommand
             new(Setting.RecoveredFrom, old.Id.ToString()),
             new(Setting.RecoveredSequence, $"{sequence.Value}"),
             new(Setting.RecoveredState, start.Digest.ToHex()),
-            .. last.Settings.Where(static one => one.Key == Setting.RoleAuthority),
-            // A quorum of the new silos declares any other program, which may be a repaired one.
+            .. last.Settings.Where(static setting => setting.Key == Setting.RoleAuthority),
+            // Keep the program only if it is the built-in program. Otherwise a quorum of the new silos declares the
+            // program, so that they can run a repaired build.
             .. last.DescribeDifference(ClusterConfiguration.BuiltInProgram) is null
                 ? last.Program
                 : last.Program.Clear(),
@@ -216,5 +223,5 @@ internal static class RecoverCommand
     }
 
     private static ClientRegister RegisterOf(IEnumerable<ListedClient> clients) =>
-        new(clients.Select(static one => (one.Key.ClientId, one.Name)));
+        new(clients.Select(static client => (client.Key.ClientId, client.Name)));
 }

@@ -1,6 +1,8 @@
 namespace OrleansPbft.ClientConsole.Commands;
 
-/// <summary>The replicas whose equal replies made an answer final, and its place in the order.</summary>
+/// <summary>
+/// The replicas whose matching replies the client accepted, with the view and the sequence number of the answer.
+/// </summary>
 internal sealed record ReplyQuorum(View View, SequenceNumber Sequence, ReplicaSet Replicas)
 {
     public override string ToString() =>

@@ -83,8 +83,8 @@ internal static class RolesCommand
 
     private static CommandOutput Describe(IReadOnlyList<ClientInfo> clients, string ifNone)
     {
-        var lines = clients.Select(static one =>
-            $"{one.Id}  {one.Name}  {Describe(one.Roles)}{(one.Users is { } users ? $"; calls for *@{users.Domain}, with {Describe(users.Roles)}" : "")}"
+        var lines = clients.Select(static client =>
+            $"{client.Id}  {client.Name}  {Describe(client.Roles)}{(client.Users is { } users ? $"; calls for *@{users.Domain}, with {Describe(users.Roles)}" : "")}"
         );
         return CommandOutput.Done(lines.DefaultIfEmpty(ifNone), new { clients });
     }

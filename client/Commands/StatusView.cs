@@ -52,8 +52,8 @@ internal static class StatusView
             1 => "1 more replica may fail.",
             var more => $"{more} more replicas may fail.",
         };
-        // The replicas of a local cluster stop together.
-        if (status.FaultTolerance is null || status.Replicas.All(static one => one.Member is null))
+        // Give no advice on stopping for a local cluster, whose replicas share one process.
+        if (status.FaultTolerance is null || status.Replicas.All(static replica => replica.Member is null))
             return tolerance;
         return status.Replicas.Length < status.N
                 ? $"{tolerance} This one is {(status.SafeToStop.Count > 0 ? "" : "not ")}safe to stop."
@@ -64,26 +64,26 @@ internal static class StatusView
     /// <summary>Says how large the state is, and how far each transfer has come.</summary>
     private static IEnumerable<string> DescribeStorage(StatusDocument status)
     {
-        var known = status.Replicas.Where(static one => one.Health?.Storage is not null).ToArray();
-        // The median, so that neither a liar nor a replica that is behind decides.
-        var states = known.Select(static one => one.Health!.Storage!).ToArray();
-        if (states.OrderBy(static one => one.SizeBytes).ElementAtOrDefault(states.Length / 2) is { } median)
+        var known = status.Replicas.Where(static replica => replica.Health?.Storage is not null).ToArray();
+        // Show the median, so that neither a lying nor a lagging replica determines the figure.
+        var states = known.Select(static replica => replica.Health!.Storage!).ToArray();
+        if (states.OrderBy(static storage => storage.SizeBytes).ElementAtOrDefault(states.Length / 2) is { } median)
             yield return FormattableString.Invariant(
                 $"The state takes {median.SizeBytes / 1048576.0:N1} of {median.QuotaBytes >> 20:N0} MiB."
             );
-        var ledgers = states.Select(static one => one.Ledger).OfType<LedgerDocument>().ToArray();
-        if (ledgers.OrderBy(static one => one.Count).ElementAtOrDefault(ledgers.Length / 2) is { } ledger)
+        var ledgers = states.Select(static storage => storage.Ledger).OfType<LedgerDocument>().ToArray();
+        if (ledgers.OrderBy(static reported => reported.Count).ElementAtOrDefault(ledgers.Length / 2) is { } ledger)
             yield return FormattableString.Invariant(
                 $"The ledger retains {ledger.Count - ledger.First:N0} of its {ledger.Count:N0} entries, in {ledger.SizeBytes / 1048576.0:N1} of {ledger.RetentionBytes >> 20:N0} MiB."
             );
         if (
             states
-                .Select(static one => one.Outbox)
-                .OrderBy(static one => one?.Sum(static member => (long)member.Value))
+                .Select(static storage => storage.Outbox)
+                .OrderBy(static counts => counts?.Sum(static member => (long)member.Value))
                 .ElementAtOrDefault(states.Length / 2) is
             { Count: > 0 } outbox
         )
-            yield return $"Requests wait in the outbox: {string.Join(", ", outbox.Select(static one => FormattableString.Invariant($"{one.Value:N0} for {one.Key}")))}.";
+            yield return $"Requests wait in the outbox: {string.Join(", ", outbox.Select(static member => FormattableString.Invariant($"{member.Value:N0} for {member.Key}")))}.";
         foreach (var replica in known)
         {
             if (replica.Health!.Storage is { TransferredBytes: { } present, TransferBytes: { } total and > 0 })

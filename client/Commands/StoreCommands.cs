@@ -150,7 +150,7 @@ internal static class StoreCommands
         var bytes = Encoding.UTF8.GetBytes(argument);
         if (argument == "-")
         {
-            bytes = new byte[KeyValueStore.MaxValueBytes + 1]; // one more, to see that there are too many
+            bytes = new byte[KeyValueStore.MaxValueBytes + 1]; // the extra byte detects an oversized value
             await using var input = io.InputBytes();
             bytes = bytes[..await input.ReadAtLeastAsync(bytes, bytes.Length, throwOnEndOfStream: false, cancelled)];
         }

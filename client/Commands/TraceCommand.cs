@@ -52,13 +52,13 @@ internal static class TraceCommand
     /// <summary>Describes each trace in a line.</summary>
     internal static CommandOutput Describe(TraceListDocument traces)
     {
-        var lines = traces.Items.Select(static one =>
+        var lines = traces.Items.Select(static trace =>
         {
             var remark =
-                one.Anomalies > 0 ? $"; {one.Anomalies} missing or lying"
-                : one.Complete ? ""
+                trace.Anomalies > 0 ? $"; {trace.Anomalies} missing or lying"
+                : trace.Complete ? ""
                 : "; not complete";
-            return $"{one.Start:HH:mm:ss.fff}  {one.Id, -6}  {one.DurationUs / 1000.0, 9:0.000} ms  {one.Title}{remark}";
+            return $"{trace.Start:HH:mm:ss.fff}  {trace.Id, -6}  {trace.DurationUs / 1000.0, 9:0.000} ms  {trace.Title}{remark}";
         });
         return CommandOutput.Done(
             traces.Items.Length == 0 ? ["Nothing has been ordered yet."] : lines,
@@ -91,7 +91,10 @@ internal static class TraceCommand
             );
     }
 
-    /// <summary>Joins the reports of all silos that answer. The first one decides which trace is the last.</summary>
+    /// <summary>
+    /// Merges the reports of all silos that answer. The first answering silo resolves the id 'last', so that all silos
+    /// report on the same trace.
+    /// </summary>
     private static async Task<TraceDocument> FetchAsync(Uri[] endpoints, string id, CancellationToken cancelled)
     {
         if (endpoints.Length == 1)

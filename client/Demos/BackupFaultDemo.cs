@@ -37,12 +37,12 @@ internal abstract class BackupFaultDemo : Demo
             asked.Add(await stage.IncrementAsync(client, cancellationToken));
         await narrator.CheckAsync(
             asked
-                .Select(static one => one.Number)
+                .Select(static request => request.Number)
                 .SequenceEqual(Enumerable.Range(2, Additions).Select(static number => (long?)number)),
             "every answer is correct: 2, 3, 4"
         );
         await narrator.CheckAsync(
-            asked.All(one => one.Outcome?.Replicas.Count >= stage.Cluster.WeakQuorum),
+            asked.All(request => request.Outcome?.Replicas.Count >= stage.Cluster.WeakQuorum),
             $"each was final at f + 1 = {stage.Cluster.WeakQuorum} equal replies"
         );
         await CheckRepliesAsync(stage, faulty, asked);
@@ -65,7 +65,7 @@ internal abstract class BackupFaultDemo : Demo
     /// <summary>Checks that the faulty replica did what the demo says.</summary>
     protected abstract Task CheckRepliesAsync(DemoStage stage, int faulty, IReadOnlyList<ObservedRequest> asked);
 
-    /// <summary>Shows more while the replica is faulty. Misbehaviour nothing by default.</summary>
+    /// <summary>Plays additional steps while the replica is faulty. Does nothing by default.</summary>
     protected virtual Task ShowMoreAsync(
         DemoStage stage,
         int faulty,
@@ -89,7 +89,7 @@ internal sealed class SilentDemo : BackupFaultDemo
 
     protected override Task CheckRepliesAsync(DemoStage stage, int faulty, IReadOnlyList<ObservedRequest> asked) =>
         stage.Narrator.CheckAsync(
-            asked.All(one => one.VerdictOn(faulty) == Verdict.None),
+            asked.All(request => request.VerdictOn(faulty) == Verdict.None),
             $"replica {faulty} answered none of the requests"
         );
 }
@@ -108,8 +108,8 @@ internal class WrongDemo : BackupFaultDemo
 
     protected override Task CheckRepliesAsync(DemoStage stage, int faulty, IReadOnlyList<ObservedRequest> asked) =>
         stage.Narrator.CheckAsync(
-            asked.All(one => one.VerdictOn(faulty) != Verdict.Equal)
-                && asked.Any(one => one.VerdictOn(faulty) == Verdict.Different),
+            asked.All(request => request.VerdictOn(faulty) != Verdict.Equal)
+                && asked.Any(request => request.VerdictOn(faulty) == Verdict.Different),
             $"all answers of replica {faulty} were different, and no client accepted them"
         );
 }
@@ -129,7 +129,7 @@ internal sealed class StuckDemo : BackupFaultDemo
     protected override async Task CheckRepliesAsync(DemoStage stage, int faulty, IReadOnlyList<ObservedRequest> asked)
     {
         var said = asked
-            .Select(one => one.Exchange.TryGetReplyOf(faulty, out var reply, out _) ? reply : null)
+            .Select(request => request.Exchange.TryGetReplyOf(faulty, out var reply, out _) ? reply : null)
             .OfType<Reply>()
             .ToArray();
         await stage.Narrator.CheckAsync(
@@ -139,7 +139,7 @@ internal sealed class StuckDemo : BackupFaultDemo
             $"replica {faulty} gave the same answer to different requests"
         );
         await stage.Narrator.CheckAsync(
-            asked.Skip(1).All(one => one.VerdictOn(faulty) != Verdict.Equal),
+            asked.Skip(1).All(request => request.VerdictOn(faulty) != Verdict.Equal),
             "after the first time its answer was different, and no client accepted it"
         );
     }

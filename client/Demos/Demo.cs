@@ -5,16 +5,16 @@ namespace OrleansPbft.ClientConsole.Demos;
 /// </summary>
 internal abstract class Demo
 {
-    /// <summary>Its name on the command line.</summary>
+    /// <summary>The scenario's name on the command line.</summary>
     public abstract string Name { get; }
 
-    /// <summary>What happens in it, in one line.</summary>
+    /// <summary>A one-line description of what happens in the scenario.</summary>
     public abstract string Summary { get; }
 
-    /// <summary>What it teaches, in one sentence.</summary>
+    /// <summary>The lesson that the scenario teaches.</summary>
     public abstract string Point { get; }
 
-    /// <summary>True if it needs fault injection, which the silo must have enabled.</summary>
+    /// <summary>True if the scenario needs a silo with fault injection enabled.</summary>
     public virtual bool InjectsFaults => true;
 
     /// <summary>Plays the scenario. However it ends, the caller clears the faults that it injected.</summary>

@@ -71,7 +71,7 @@ internal sealed class DemoClient : IClientObserver, IAsyncDisposable
 
     void IClientObserver.OnReply(Reply reply)
     {
-        // A redirection is no answer, and the real one follows.
+        // Ignore a redirection to the primary. The replica's actual reply comes later.
         if (reply.Status != ReplyStatus.NotPrimary)
             Find(reply.Request).OnReply(reply);
     }

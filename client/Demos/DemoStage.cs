@@ -27,7 +27,7 @@ internal sealed class DemoStage(
 
     public ClusterSize Cluster => connection.Cluster.Cluster;
 
-    /// <summary>The key of an entry that nobody else uses.</summary>
+    /// <summary>The key of the scenario's own entry in the key-value store.</summary>
     public string Key { get; private set; } = "demo";
 
     /// <summary>Makes a client with a key of its own.</summary>
@@ -43,7 +43,9 @@ internal sealed class DemoStage(
     public Task<StatusDocument> StatusAsync(CancellationToken cancellationToken) =>
         StatusDocument.FetchAsync(endpoint, cancellationToken);
 
-    /// <summary>Says why no scenario can be played now, and what to do; null if one can.</summary>
+    /// <summary>
+    /// Returns the reason why the cluster cannot play a scenario now, with a remedy; null if the cluster is ready.
+    /// </summary>
     public async Task<string?> FindObstacleAsync(CancellationToken cancellationToken)
     {
         if (!connection.Cluster.Services.Contains(nameof(KeyValueStore)))
@@ -140,7 +142,8 @@ internal sealed class DemoStage(
     {
         cancellationToken.ThrowIfCancellationRequested();
         _faulty.Add(replica);
-        // Not cancelled, because it could then take effect after the healing.
+        // This request cannot be cancelled, because an abandoned request might inject the fault after the clean-up has
+        // healed the replica.
         var answer = await FaultAnswer.SetAsync(endpoint, replica, mode, CancellationToken.None);
         string[] warning = answer.Warning is null ? [] : [answer.Warning];
         await narrator.ObserveAsync(
@@ -189,7 +192,7 @@ internal sealed class DemoStage(
     {
         if (_faulty.Count == 0)
             return null;
-        // All at once, because a process that was told to end has little time.
+        // Heal the replicas in parallel, because the process has little time left after Ctrl-C.
         string?[] failures = await Task.WhenAll(_faulty.Select(HealAsync));
         foreach (var replica in _faulty)
             await narrator.ObserveAsync([$"healing replica {replica}"], new { kind = "healed", replica });

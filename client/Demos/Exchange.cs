@@ -20,7 +20,9 @@ internal sealed class Exchange(RequestId request, int replicas, TimeProvider tim
 
     public RequestId Request => request;
 
-    /// <summary>When it was sent to whom. Times count from the first time.</summary>
+    /// <summary>
+    /// Each transmission of the request with its recipients. Times are relative to the first transmission.
+    /// </summary>
     public ImmutableArray<(TimeSpan At, ReplicaSet To)> Sent
     {
         get
@@ -84,7 +86,7 @@ internal sealed class Exchange(RequestId request, int replicas, TimeProvider tim
             .Where(entry => entry.Reply.Status == ReplyStatus.Executed && answered.Contains(entry.Reply.Sender))
             .DistinctBy(static entry => entry.Reply.Sender)
             .Max(static entry => (TimeSpan?)entry.At)
-        ?? Elapsed; // a Byzantine replica may have used up the room for replies
+        ?? Elapsed; // a faulty replica may have filled the list up to MaxReplies
 
     /// <summary>Gets the last reply of a replica.</summary>
     public bool TryGetReplyOf(int replica, [NotNullWhen(true)] out Reply? reply, out TimeSpan at)
@@ -94,8 +96,8 @@ internal sealed class Exchange(RequestId request, int replicas, TimeProvider tim
     }
 
     /// <summary>True if a client counts two replies as the same answer.</summary>
-    public static bool AreEqual(Reply one, Reply other) =>
-        one.Sequence == other.Sequence
-        && one.Status == other.Status
-        && one.Results.Span.SequenceEqual(other.Results.Span);
+    public static bool AreEqual(Reply reply, Reply other) =>
+        reply.Sequence == other.Sequence
+        && reply.Status == other.Status
+        && reply.Results.Span.SequenceEqual(other.Results.Span);
 }

@@ -63,7 +63,11 @@ internal sealed class FourStepsDemo : Demo
                     $"  replica {replica.Id}   {before.Replicas[replica.Id].LastExecuted} -> {replica.LastExecuted}   state {Wording.ShortDigest(replica.StateDigest)}"
                 ),
             ],
-            new { kind = "broadcast-step", lastExecuted = after.Replicas.Select(static one => one.LastExecuted) }
+            new
+            {
+                kind = "broadcast-step",
+                lastExecuted = after.Replicas.Select(static replica => replica.LastExecuted),
+            }
         );
         await narrator.ObserveAsync(
             [
@@ -77,7 +81,7 @@ internal sealed class FourStepsDemo : Demo
                 agreed = outcome.Replicas,
             }
         );
-        // A planned rotation may have followed the first request.
+        // The primary may have rotated since the first request, so also accept the primary that the client last knew.
         var known = size.PrimaryOf(first.Outcome?.View ?? outcome.View).Index;
         await narrator.CheckAsync(
             wentTo.Count == 1 && (wentTo.Contains(new(before.Primary)) || wentTo.Contains(new(known))),

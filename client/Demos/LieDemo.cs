@@ -22,14 +22,14 @@ internal sealed class LieDemo : WrongDemo
     )
     {
         await stage.Narrator.StepAsync("Two clients read the counter. What do they get?", cancellationToken);
-        var one = await stage.ReadAsync(client, "one client", cancellationToken);
+        var first = await stage.ReadAsync(client, "one client", cancellationToken);
         var another = await stage.ReadAsync(other, "another client", cancellationToken);
         await stage.Narrator.CheckAsync(
-            one.Number is not null && one.Number == another.Number,
+            first.Number is not null && first.Number == another.Number,
             "both clients accept the same answer"
         );
         if (
-            !one.Exchange.TryGetReplyOf(faulty, out var toOne, out _)
+            !first.Exchange.TryGetReplyOf(faulty, out var toOne, out _)
             || !another.Exchange.TryGetReplyOf(faulty, out var toAnother, out _)
         )
             return;

@@ -26,12 +26,12 @@ internal sealed record LoyalGeneral(int General, string Order, string? Decision,
         {
             kind = "decisions",
             traitors = traitors.Order(),
-            loyal = loyal.Select(static one => new
+            loyal = loyal.Select(static general => new
             {
-                one.General,
-                proposed = one.Order,
-                decides = one.Decision,
-                one.Heard,
+                general.General,
+                proposed = general.Order,
+                decides = general.Decision,
+                general.Heard,
             }),
         };
 

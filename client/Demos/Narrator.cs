@@ -30,7 +30,7 @@ internal sealed class Narrator(ConsoleIo io, bool isJson, bool pauses)
         await WriteAsync(["", $"{_steps.Count}. {what}"], indent: "");
     }
 
-    /// <summary>Explains something.</summary>
+    /// <summary>Prints an explanatory sentence, which is left out of the JSON output.</summary>
     public Task SayAsync(string sentence) => WriteAsync([sentence], indent: "   ");
 
     /// <summary>Shows something that happened. Text from replicas cannot add lines.</summary>

@@ -83,7 +83,7 @@ internal sealed class ViewWatch : IAsyncDisposable
             }
             catch (OperationCanceledException)
             {
-                return; // it is over
+                return; // the watch was disposed
             }
             catch (PbftException)
             {

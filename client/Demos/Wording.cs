@@ -122,7 +122,11 @@ internal static class Wording
             kind = "request",
             asked.What,
             asked.Exchange.Request.Number,
-            sent = asked.Exchange.Sent.Select(static one => new { one.To, milliseconds = Milliseconds(one.At) }),
+            sent = asked.Exchange.Sent.Select(static attempt => new
+            {
+                attempt.To,
+                milliseconds = Milliseconds(attempt.At),
+            }),
             milliseconds = Milliseconds(asked.Elapsed),
             accepted = asked.Outcome is { } outcome
                 ? ConsoleJson.Merge(

@@ -31,9 +31,9 @@ internal static class FederationGenerator
         try
         {
             var file = members.Aggregate(
-                found([.. members.Select(static one => one.File)], [new(clientKey.PublicKey, client)]),
-                static (file, one) =>
-                    file.WithSignature(one.File.Name, SigningInput.Founding(file.Founding).Sign(one.Admin))
+                found([.. members.Select(static founder => founder.File)], [new(clientKey.PublicKey, client)]),
+                static (file, founder) =>
+                    file.WithSignature(founder.File.Name, SigningInput.Founding(file.Founding).Sign(founder.Admin))
             );
             KeyFolder.Create(root.FullName);
             KeyFolder.WritePublic(Path.Combine(root.FullName, ConfigFolder.Cluster), file.ToJson());
@@ -66,8 +66,10 @@ internal static class FederationGenerator
         }
     }
 
-    /// <summary>Makes the folder of one organisation.</summary>
-    /// <param name="cluster">The cluster that it will join; null if it founds one.</param>
+    /// <summary>Creates the folder and the keys of one member.</summary>
+    /// <param name="cluster">
+    /// The cluster that the member will join; null if the member is a founder of a new cluster.
+    /// </param>
     /// <exception cref="IOException">The folder is not empty, or cannot be written.</exception>
     public static CommandOutput MakeMember(
         DirectoryInfo folder,
@@ -103,21 +105,24 @@ internal static class FederationGenerator
     }
 
     /// <summary>
-    /// Checks and signs a founding document. Once all founders have, it goes into the member's folder.
+    /// Checks and signs a founding document. Once all founders have signed, the document is installed in the member's
+    /// folder.
     /// </summary>
     /// <param name="copies">
-    /// The document, and copies that others have signed. The first one gets all signatures.
+    /// The document, followed by copies that other founders have signed. All signatures are saved in the first file.
     /// </param>
     /// <exception cref="InvalidDataException">
-    /// The document does not have the member as its own file describes it.
+    /// The document does not list this member with the address and keys in the member's own file.
     /// </exception>
     public static CommandOutput Sign(FileInfo[] copies, string folder, string adminKey)
     {
         var own = MemberFile.Load(Path.Combine(folder, ConfigFolder.Member));
         var file = ClusterFile.Load(copies[0].FullName, allowsUnsigned: true);
-        foreach (var copy in copies.Skip(1).Select(static one => ClusterFile.Load(one.FullName, allowsUnsigned: true)))
+        foreach (
+            var copy in copies.Skip(1).Select(static path => ClusterFile.Load(path.FullName, allowsUnsigned: true))
+        )
         {
-            file = file.Newest(copy); // refuses another document
+            file = file.Newest(copy); // throws if the copy is a different document
             foreach (var (signer, signature) in copy.Signatures)
                 file = file.WithSignature(signer, signature);
         }
@@ -139,7 +144,7 @@ internal static class FederationGenerator
             file = file.WithSignature(own.Name, SigningInput.Founding(file.Founding).Sign(admin));
         }
 
-        // First, so that a refusal leaves no signature.
+        // Install before saving, so that no signature is written if the installation is refused.
         if (file.Unsigned is [])
             Install(file, copies[0].DirectoryName!, folder);
         file.Save(copies[0].FullName);
@@ -186,12 +191,13 @@ internal static class FederationGenerator
     {
         var path = Path.Combine(folder, ConfigFolder.Cluster);
         if (File.Exists(path))
-            ClusterFile.Load(path).Newest(file); // refuses the folder of another cluster
+            ClusterFile.Load(path).Newest(file); // throws if the folder belongs to another cluster
         else
             KeyFolder.WritePublic(path, file.ToJson());
         var state = Path.Combine(from, ConfigFolder.RecoveredState);
         var copy = Path.Combine(folder, ConfigFolder.Journals, ConfigFolder.RecoveredState);
-        // It has all data, so it stays out of the copies that people keep of their keys.
+        // The recovered state contains all of the cluster's data. It goes into the journal directory, so that it stays
+        // out of the backups that people make of their keys.
         if (
             file.Founding.Recovered != default
             && File.Exists(state)

@@ -38,8 +38,10 @@ internal sealed class FoundingOptions(Command command)
     public static Option<string[]> AddSettings(Command command) =>
         command.AddOption<string[]>("--option", "name=value", "An option that all replicas share: LogWindow=512.");
 
-    /// <summary>Reads the ids of a role authority as a setting; none if there are no values.</summary>
-    /// <exception cref="UsageException">A value is empty, or no client id.</exception>
+    /// <summary>
+    /// Converts the values of --role-authority to a configuration setting. The result is empty if there are no values.
+    /// </summary>
+    /// <exception cref="UsageException">A value is empty, or is not a client id.</exception>
     public static KeyValuePair<string, string>[] RoleAuthorityOf(string[]? values)
     {
         if (values is null or [])
@@ -52,7 +54,7 @@ internal sealed class FoundingOptions(Command command)
             : throw new UsageException($"--role-authority: {problem}");
     }
 
-    /// <summary>Changes options by texts such as LogWindow=512.</summary>
+    /// <summary>Applies assignments such as LogWindow=512 to protocol options.</summary>
     /// <exception cref="UsageException">There is no such option, or the options contradict each other.</exception>
     public static ProtocolOptions Apply(ProtocolOptions options, string[]? settings)
     {
@@ -80,7 +82,7 @@ internal sealed class FoundingOptions(Command command)
     }
 
     /// <summary>Makes a founding document, which nobody has signed yet.</summary>
-    /// <exception cref="UsageException">It describes no cluster.</exception>
+    /// <exception cref="UsageException">The arguments do not describe a valid cluster.</exception>
     public static ClusterFile Found(
         MemberFile[] members,
         string service,
@@ -93,10 +95,10 @@ internal sealed class FoundingOptions(Command command)
             throw new UsageException(unsupported);
         try
         {
-            var listed = clients is null ? [] : members.Select(static one => one.ToClient()).Concat(clients);
+            var listed = clients is null ? [] : members.Select(static member => member.ToClient()).Concat(clients);
             return ClusterFile.Of(
                 ClusterConfiguration.Found(
-                    [.. members.Select(static one => one.ToMember())],
+                    [.. members.Select(static member => member.ToMember())],
                     service,
                     options,
                     listed,
@@ -112,7 +114,7 @@ internal sealed class FoundingOptions(Command command)
 
     /// <summary>Makes the founding document that the command line describes.</summary>
     /// <param name="clients">The first listed clients besides the members' silos; null for an Orleans cluster.</param>
-    /// <param name="services">The services unless the command line names some; null for the built-in ones.</param>
+    /// <param name="services">The default for --service; null for the built-in services.</param>
     public ClusterFile Found(
         ParseResult parse,
         MemberFile[] members,
@@ -143,7 +145,8 @@ internal sealed class FoundingOptions(Command command)
             services ?? BuiltInServices,
             options,
             access == AccessMode.Open ? null : clients,
-            // Only the silos know the program of other services, and a quorum of them declares it.
+            // The console knows only the built-in program. For other services, a quorum of silos declares the program
+            // when they start.
             [.. RoleAuthorityOf(authority), .. services is null ? ClusterConfiguration.BuiltInProgram.ToArray() : []]
         );
     }

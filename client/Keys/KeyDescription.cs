@@ -43,7 +43,10 @@ internal static class KeyDescription
         return CommandOutput.Done(lines, new { files = described });
     }
 
-    /// <summary>Describes everything that a founder signs, or that applies in the file's last epoch.</summary>
+    /// <summary>
+    /// Describes the latest configuration in a cluster file. For a founding document, this is everything that a founder
+    /// signs.
+    /// </summary>
     public static string[] LinesOf(ClusterFile file)
     {
         var current = file.Current;
@@ -56,7 +59,7 @@ internal static class KeyDescription
             .. current.RoleAuthority.Select(static id => $"  role authority {id}"),
             $"  options {string.Join(", ", AgreedParameters.Names.Zip(AgreedParameters.ValuesOf(current.Options), static (name, value) => $"{name}={value}"))}",
             .. current
-                .Program.Select(static one => $"  {one.Key} {one.Value}")
+                .Program.Select(static setting => $"  {setting.Key} {setting.Value}")
                 .DefaultIfEmpty("  program: the one that a quorum of silos starts with"),
             .. current.Recovered == default
                 ? Array.Empty<string>()

@@ -7,7 +7,7 @@ using OrleansPbft.Storage;
 
 namespace OrleansPbft.ClientConsole.Keys;
 
-/// <summary>The new keys of one member, until they are in its folder.</summary>
+/// <summary>Generates the keys of a new member, and saves them in the member's folder.</summary>
 internal sealed class MemberKeys : IDisposable
 {
     private static readonly JsonSerializerOptions SettingsFormat = new() { WriteIndented = true };
@@ -22,7 +22,7 @@ internal sealed class MemberKeys : IDisposable
 
     public KeyPair Admin { get; } = KeyPair.Create();
 
-    /// <summary>The public file.</summary>
+    /// <summary>The member's public file, with its name, address and public keys.</summary>
     public MemberFile File { get; }
 
     /// <summary>Makes the member's folder.</summary>
@@ -70,7 +70,7 @@ internal sealed class MemberKeys : IDisposable
 /// <summary>Writes folders that have private keys. Nothing is ever overwritten.</summary>
 internal static class KeyFolder
 {
-    /// <exception cref="IOException">There is something at this path.</exception>
+    /// <exception cref="IOException">The path is a file, or a folder that is not empty.</exception>
     public static void RequireEmpty(DirectoryInfo folder)
     {
         if (File.Exists(folder.FullName) || (folder.Exists && folder.EnumerateFileSystemInfos().Any()))

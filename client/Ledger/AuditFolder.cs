@@ -11,9 +11,9 @@ namespace OrleansPbft.ClientConsole.Ledger;
 /// An auditor's copy of a ledger, as the files of c2sp.org/tlog-tiles (docs/reference/ledger-format.md).
 /// </summary>
 /// <remarks>
-/// What is appended stays in memory until a quorum has signed its root. The checkpoint is written last, so after a
-/// crash the folder is as it was. Damage is an <see cref="IOException"/>, so that nobody takes it for a false receipt
-/// or ledger.
+/// Appended entries stay in memory until they match a root that a quorum has signed. The checkpoint file is written
+/// last, so a crash leaves the previous checkpoint valid. Damage to the folder is reported as an
+/// <see cref="IOException"/>, so that it is not mistaken for a forged receipt or ledger.
 /// </remarks>
 internal sealed class AuditFolder : MerkleLog
 {
@@ -28,21 +28,27 @@ internal sealed class AuditFolder : MerkleLog
     private readonly Dictionary<(string Level, long Number), byte[]> _cached = [];
     private long _first; // the index of the first entry that was copied
 
-    private AuditFolder(string root, ClusterInfo cluster, CertifiedCheckpoint? pinned) =>
-        (_root, Cluster, Pinned, Size) = (root, cluster, pinned, pinned?.Note.Size ?? 0);
+    private AuditFolder(string root, ClusterInfo cluster, CertifiedCheckpoint? pinned)
+    {
+        _root = root;
+        Cluster = cluster;
+        Pinned = pinned;
+        Size = pinned?.Note.Size ?? 0;
+    }
 
     /// <summary>The cluster as it was when the audit began. Later epochs are trusted by their certificates.</summary>
     public ClusterInfo Cluster { get; }
 
     /// <summary>
-    /// The epoch of the pinned checkpoint. Keys that were retired before it may have been stolen since.
+    /// The epoch of the pinned checkpoint. Later checkpoints are verified from this epoch on, because the retired keys
+    /// of earlier epochs may have been stolen.
     /// </summary>
     public ClusterInfo PinnedEpoch => Pinned?.Verify(Cluster).Epoch ?? Cluster;
 
     /// <summary>The newest checkpoint that was verified; null before the first one.</summary>
     public CertifiedCheckpoint? Pinned { get; private set; }
 
-    /// <summary>How many entries the log has, with those that are not saved yet.</summary>
+    /// <summary>The number of entries in the log, including appended entries that are not saved yet.</summary>
     public long Size { get; private set; }
 
     public string CheckpointPath => Path.Combine(_root, CheckpointFile);
@@ -52,9 +58,9 @@ internal sealed class AuditFolder : MerkleLog
     private string ArchivedCountPath => Path.Combine(_root, Bodies, "count");
 
     /// <summary>Opens the folder of an audit, and verifies its checkpoint.</summary>
-    /// <param name="cluster">The cluster to trust if the audit is new; null if it must exist.</param>
-    /// <exception cref="InvalidDataException">It is no such folder.</exception>
-    /// <exception cref="IOException">It is damaged.</exception>
+    /// <param name="cluster">The cluster to trust if the audit is new; null if the audit must already exist.</param>
+    /// <exception cref="InvalidDataException">The folder has no audit, and no cluster is given.</exception>
+    /// <exception cref="IOException">The folder is damaged.</exception>
     public static async Task<AuditFolder> OpenAsync(string root, ClusterInfo? cluster, CancellationToken cancelled)
     {
         var (trusted, checkpoint) = (Path.Combine(root, "trusted.json"), Path.Combine(root, CheckpointFile));
@@ -87,8 +93,10 @@ internal sealed class AuditFolder : MerkleLog
         }
     }
 
-    /// <summary>Reads the checkpoint of such a folder, and the certificates beside it. Nothing is verified.</summary>
-    /// <exception cref="InvalidDataException">It is malformed.</exception>
+    /// <summary>
+    /// Reads the checkpoint file of an audit folder with its epoch certificates, without verifying them.
+    /// </summary>
+    /// <exception cref="InvalidDataException">A file is malformed.</exception>
     public static async Task<CertifiedCheckpoint> ReadCheckpointAsync(string path, CancellationToken cancelled)
     {
         var note = LedgerCheckpoint.Parse(NoteEncoding.SplitLines(await File.ReadAllTextAsync(path, cancelled)));
@@ -99,7 +107,10 @@ internal sealed class AuditFolder : MerkleLog
         );
     }
 
-    /// <summary>Begins a new copy at the first entry of a tile, with the hashes that stand for all before it.</summary>
+    /// <summary>
+    /// Begins a new copy at <paramref name="first"/>, which must be the first entry of a tile. Fetches the subtree
+    /// hashes that cover all earlier entries.
+    /// </summary>
     public async Task BeginAtAsync(long first, LedgerClient ledger, CancellationToken cancelled)
     {
         _unsaved.Clear();
@@ -114,7 +125,9 @@ internal sealed class AuditFolder : MerkleLog
         Size = _first = first;
     }
 
-    /// <summary>Appends leaves, each with its length as in an entry bundle.</summary>
+    /// <summary>
+    /// Appends leaves in the format of a tlog-tiles entry bundle, in which each leaf has a length prefix.
+    /// </summary>
     public void Append(ReadOnlySpan<byte> bundled)
     {
         for (; !bundled.IsEmpty; bundled = bundled[LedgerLeaf.BundledBytes..], Size++)
@@ -133,7 +146,7 @@ internal sealed class AuditFolder : MerkleLog
             ? []
             :
             [
-                .. _unsaved.Keys.Select(one => PathOf(one.Level, one.Number, before.Value)),
+                .. _unsaved.Keys.Select(key => PathOf(key.Level, key.Number, before.Value)),
                 EpochsPathOf(_root, before.Value),
             ];
         foreach (var ((level, number), tile) in _unsaved)
@@ -161,14 +174,14 @@ internal sealed class AuditFolder : MerkleLog
     {
         var path = BodyPathOf(index);
         Directory.CreateDirectory(Path.GetDirectoryName(path)!);
-        File.Delete(path); // an interrupted audit may have left it
+        File.Delete(path); // an interrupted audit may have left a partial file
         using var file = Backups.BackupFiles.CreatePrivate(path);
         file.Write(body);
         file.Flush();
         FileSync.Flush(file.SafeFileHandle, path);
     }
 
-    /// <summary>For how many entries the bodies were asked for.</summary>
+    /// <summary>Reads the index of the first entry whose body the audit has not yet tried to archive.</summary>
     /// <exception cref="InvalidDataException">The file is damaged.</exception>
     public long ReadArchivedCount() =>
         !File.Exists(ArchivedCountPath)
@@ -182,7 +195,8 @@ internal sealed class AuditFolder : MerkleLog
 
     /// <summary>Checks every entry, hash and archived body against the pinned root.</summary>
     /// <remarks>
-    /// Opening has checked the tiles at the right edge. Each other tile is checked against the one above it.
+    /// <see cref="OpenAsync"/> has checked the tiles at the right edge of the tree. Every other tile is checked against
+    /// its hash in the parent tile.
     /// </remarks>
     /// <exception cref="IOException">Something is damaged or missing.</exception>
     public void CheckAll(CancellationToken cancelled)
@@ -198,7 +212,7 @@ internal sealed class AuditFolder : MerkleLog
             }
         }
 
-        var archived = ReadArchivedCount(); // an interrupted audit may have left half a body behind that
+        var archived = ReadArchivedCount(); // an interrupted audit may have left a partial body beyond this count
         for (var index = _first; index < Size; index++)
         {
             cancelled.ThrowIfCancellationRequested();
@@ -212,7 +226,7 @@ internal sealed class AuditFolder : MerkleLog
     /// Makes the receipt of an entry under the pinned checkpoint. Its body is there if it was archived.
     /// </summary>
     /// <exception cref="InvalidDataException">The folder does not have the entry.</exception>
-    /// <exception cref="IOException">It is damaged.</exception>
+    /// <exception cref="IOException">The folder is damaged.</exception>
     public Receipt GetReceipt(long index)
     {
         if (index < _first || index >= Size)
@@ -224,10 +238,11 @@ internal sealed class AuditFolder : MerkleLog
     }
 
     /// <summary>
-    /// Verifies a receipt by the pinned checkpoint, or a later one from its epoch on. No older key is trusted.
+    /// Verifies a receipt against the pinned checkpoint. The receipt of a later entry is verified starting from
+    /// <see cref="PinnedEpoch"/>, so no older key is trusted.
     /// </summary>
-    /// <exception cref="InvalidDataException">It proves nothing.</exception>
-    /// <exception cref="UsageException">The folder cannot tell.</exception>
+    /// <exception cref="InvalidDataException">The receipt is not valid.</exception>
+    /// <exception cref="UsageException">The entry is older than the first entry of this audit.</exception>
     /// <exception cref="IOException">The folder is damaged.</exception>
     public VerifiedReceipt Verify(Receipt receipt)
     {
@@ -256,7 +271,7 @@ internal sealed class AuditFolder : MerkleLog
     private static IOException Damaged(string root, string problem, string otherRemedy = "") =>
         new($"The audit's folder {root} is damaged. {problem} Restore the folder from a copy{otherRemedy}.");
 
-    /// <summary>Reads a file with a number of 0 or more; null if there is no such file.</summary>
+    /// <summary>Reads a non-negative number from a file; null if the file is missing or malformed.</summary>
     private static long? ReadNumber(string path) =>
         File.Exists(path)
         && long.TryParse(File.ReadAllText(path), CultureInfo.InvariantCulture, out var number)

@@ -7,7 +7,8 @@ internal sealed class AuditFailedException(string message) : Exception(message);
 
 /// <summary>Brings an auditor's folder up to date, and checks that the cluster's ledger has only grown.</summary>
 /// <remarks>
-/// It computes each root itself, from the pinned tiles and the new leaves. So it needs no consistency proof.
+/// The auditor computes each Merkle root itself, from the stored tiles and the new leaves, so it needs no consistency
+/// proof.
 /// </remarks>
 internal sealed class Auditor(IPbftClient client, AuditFolder folder, ConsoleIo io)
 {
@@ -17,9 +18,10 @@ internal sealed class Auditor(IPbftClient client, AuditFolder folder, ConsoleIo 
     private readonly LedgerClient _ledger = new(client);
 
     /// <summary>
-    /// Says who has signed two checkpoints of one size with different roots; null if they are not such a pair.
+    /// Describes a fork, and names the members that signed it. Returns null unless the checkpoints have the same size
+    /// and different roots.
     /// </summary>
-    /// <exception cref="InvalidDataException">No quorum of the cluster has signed one of them.</exception>
+    /// <exception cref="InvalidDataException">A checkpoint is not signed by a quorum of the cluster.</exception>
     public static string? DescribeFork(CertifiedCheckpoint first, CertifiedCheckpoint second, ClusterInfo trusted)
     {
         var (ofFirst, ofSecond) = (SignersOf(first), SignersOf(second));
@@ -30,7 +32,8 @@ internal sealed class Auditor(IPbftClient client, AuditFolder folder, ConsoleIo 
             ? $"{fork} These members have signed both: {NamesOf(both)}."
             : $"{fork} One is signed by {NamesOf(ofFirst)}, and the other by {NamesOf(ofSecond)}.";
 
-        // The name is not enough: the liars may have made up an epoch in which it has a key of theirs.
+        // Compare keys as well as names. Faulty members could invent an epoch that gives an honest member's name a key
+        // that they control, and so frame that member.
         (string Name, PublicKey Key)[] SignersOf(CertifiedCheckpoint checkpoint)
         {
             var (epoch, signers) = checkpoint.Verify(trusted);
@@ -38,10 +41,10 @@ internal sealed class Auditor(IPbftClient client, AuditFolder folder, ConsoleIo 
         }
 
         static string NamesOf((string Name, PublicKey Key)[] signers) =>
-            string.Join(", ", signers.Select(static one => one.Name));
+            string.Join(", ", signers.Select(static signer => signer.Name));
     }
 
-    /// <exception cref="AuditFailedException">The ledger is not the pinned one with more entries.</exception>
+    /// <exception cref="AuditFailedException">The cluster's ledger does not extend the pinned checkpoint.</exception>
     /// <exception cref="InvalidDataException">
     /// The entries that follow the pinned ones are no longer retained.
     /// </exception>
@@ -76,7 +79,8 @@ internal sealed class Auditor(IPbftClient client, AuditFolder folder, ConsoleIo 
     }
 
     /// <summary>
-    /// Saves the bodies of all copied entries that are not archived yet. It says which ones are gone.
+    /// Archives the bodies (calls and results) of the copied entries that are not archived yet. Prints a notice for
+    /// entries that the cluster no longer retains.
     /// </summary>
     public async Task ArchiveBodiesAsync(CancellationToken cancelled)
     {
@@ -111,7 +115,10 @@ internal sealed class Auditor(IPbftClient client, AuditFolder folder, ConsoleIo 
         io.ShowProgress("");
     }
 
-    /// <summary>Copies the first entries. If the cluster drops them meanwhile, it retries from the middle.</summary>
+    /// <summary>
+    /// Copies the oldest retained entries. If the cluster deletes them meanwhile, retries from the middle of the
+    /// remaining range.
+    /// </summary>
     private async Task BeginAsync(LedgerRange range, CancellationToken cancelled)
     {
         for (var first = range.First; ; )
@@ -160,7 +167,10 @@ internal sealed class Auditor(IPbftClient client, AuditFolder folder, ConsoleIo 
         throw new AuditFailedException(problem);
     }
 
-    /// <summary>Asks for a new signature of the pinned size, and compares the roots.</summary>
+    /// <summary>
+    /// Fetches a newly signed checkpoint for the pinned number of entries. If its root differs, saves the proof of the
+    /// fork and throws.
+    /// </summary>
     private async Task CompareAsync(CancellationToken cancelled)
     {
         if (folder.Pinned is not { } pinned)

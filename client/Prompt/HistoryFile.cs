@@ -1,8 +1,8 @@
 namespace OrleansPbft.ClientConsole.Prompt;
 
 /// <summary>
-/// Keeps the lines that a user typed at all prompts, in a file that nobody else can read. If that fails, it shows one
-/// notice and keeps nothing.
+/// Saves the prompt's history across sessions, in a file that only the user can read. After an I/O error, shows one
+/// notice and stops saving.
 /// </summary>
 /// <param name="path">The path of the file; null for none.</param>
 internal sealed class HistoryFile(string? path, TextWriter notices)
@@ -15,7 +15,8 @@ internal sealed class HistoryFile(string? path, TextWriter notices)
     private string? _path = path;
 
     /// <summary>
-    /// The path of the user's file in the system's folder for state; null if there is no such folder.
+    /// The path of the history file in the user's state directory, such as ~/.local/state; null if there is no such
+    /// directory.
     /// </summary>
     public static string? DefaultPath(Func<string, string?> environment)
     {

@@ -11,7 +11,7 @@ internal sealed class LineBuffer(LineHistory history, Func<string, Completions> 
 {
     private readonly StringBuilder _text = new();
     private string _draft = "";
-    private int _historyIndex = history.Count; // Count for the new line
+    private int _historyIndex = history.Count; // equals history.Count while a new line is edited
 
     /// <summary>The line so far.</summary>
     public string Text => _text.ToString();
@@ -229,7 +229,7 @@ internal enum LineState
     /// <summary>The line is complete.</summary>
     Complete,
 
-    /// <summary>The user gave the line up.</summary>
+    /// <summary>The user discarded the line with Ctrl-C.</summary>
     Abandoned,
 
     /// <summary>There will be no more lines.</summary>

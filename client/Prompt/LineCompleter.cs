@@ -99,7 +99,7 @@ internal sealed class LineCompleter(Command root, IReadOnlyList<string> promptWo
             ? OptionsOf(root, command).FirstOrDefault(option => option.Name == word || option.Aliases.Contains(word))
             : null;
 
-    /// <summary>A place in a command line.</summary>
+    /// <summary>The parser's state after some words of a command line.</summary>
     private sealed class Place(Command command)
     {
         public Command Command { get; set; } = command;

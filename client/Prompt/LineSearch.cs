@@ -3,7 +3,7 @@ namespace OrleansPbft.ClientConsole.Prompt;
 /// <summary>Searches earlier lines, from the newest back, while the user types the pattern.</summary>
 internal sealed class LineSearch(LineHistory history)
 {
-    private int _index = history.Count; // of the found line; Count if there is none
+    private int _index = history.Count; // the index of the found line; history.Count if there is none
 
     /// <summary>The text to search for.</summary>
     public string Pattern { get; private set; } = "";

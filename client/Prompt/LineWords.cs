@@ -10,9 +10,7 @@ internal static class LineWords
     /// Splits a line at white space. "..." and '...' keep white space, and an empty pair is an empty word. Within "..."
     /// a backslash escapes a quote or a backslash. Elsewhere it is an ordinary character.
     /// </summary>
-    /// <param name="problem">
-    /// A sentence if a quote is not closed. The line must not run then, because it is incomplete.
-    /// </param>
+    /// <param name="problem">The error message if a quote is not closed, in which case the line must not run.</param>
     public static bool TrySplit(string line, out IReadOnlyList<string> words, [NotNullWhen(false)] out string? problem)
     {
         var found = Tokenize(line, out var quote);
@@ -24,7 +22,7 @@ internal static class LineWords
     /// <summary>Splits the text before the cursor while a line is typed.</summary>
     /// <param name="typed">The beginning of the word at the cursor; empty if there is none.</param>
     /// <param name="start">Where in the line that word begins.</param>
-    /// <returns>The words before it.</returns>
+    /// <returns>The complete words before the word at the cursor.</returns>
     public static IReadOnlyList<string> Before(string line, out string typed, out int start)
     {
         var found = Tokenize(line, out var quote);

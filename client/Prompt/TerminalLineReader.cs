@@ -3,8 +3,8 @@ using OrleansPbft.Admin;
 namespace OrleansPbft.ClientConsole.Prompt;
 
 /// <summary>
-/// Reads a line from the terminal, and shows it while it is typed. The line is escaped, because completion can insert
-/// keys that others wrote.
+/// Reads a line from the terminal, and shows it while it is typed. The line is escaped, because tab completion can
+/// insert untrusted text, such as store keys that other clients wrote.
 /// </summary>
 internal sealed class TerminalLineReader(
     TerminalWriter output,

@@ -17,7 +17,7 @@ internal sealed class TraceText
     private const int KindWidth = 14;
     private const int DurationWidth = 10;
     private const int WideLane = 16;
-    private const int LabelledLane = 14; // an arrow between two of these has room for every kind of message
+    private const int LabelledLane = 14; // the narrowest lane in which every message kind fits on an arrow
     private const int NarrowLane = 4;
     private const int PhaseWidth = 13;
 
@@ -187,7 +187,7 @@ internal sealed class TraceText
         var parts = new List<string>(4);
         if (message is { SentUs: { } sent, ArrivedUs: { } arrived })
             parts.Add($"+{Milliseconds(arrived - sent)}");
-        // The note of a missing message says it too.
+        // Omit the mark "missing" if there is a note, which already says that the message is missing.
         if (message.Mark is { } mark && (mark != TraceMessageDocument.Missing || message.Note is null))
             parts.Add(mark);
         if (message.Note is { } note)

@@ -10,7 +10,10 @@ internal static class ClusterTargetExtensions
         CancellationToken cancellationToken
     ) => target.FetchStatusAsync(keys: null, cancellationToken);
 
-    /// <summary>Also proves <paramref name="keys"/> to the replicas of a federation, which tell members more.</summary>
+    /// <summary>
+    /// Fetches the status, and authenticates with <paramref name="keys"/> in a federation, whose replicas give members
+    /// more details.
+    /// </summary>
     public static async Task<StatusDocument> FetchStatusAsync(
         this ClusterTarget target,
         KeyPair? keys,
@@ -20,7 +23,8 @@ internal static class ClusterTargetExtensions
         if (target.Endpoint is not null)
             return await target.AskAnyAsync(StatusDocument.FetchAsync, cancellationToken);
 
-        // Asks the members in the file, and meanwhile whether there are others by now.
+        // Query the members in the cluster file, and check for a newer epoch in parallel. If there is a newer epoch,
+        // query its members instead.
         var file = target.LoadFile();
         var status = FederationStatus.FetchAsync(file.Current, keys, cancellationToken);
         var newest = await target.FollowAsync(file, keys, cancellationToken);

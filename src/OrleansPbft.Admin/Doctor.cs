@@ -4,47 +4,60 @@ using static System.FormattableString;
 namespace OrleansPbft.Admin;
 
 /// <summary>Something that needs an operator's attention.</summary>
-/// <param name="Code">Its kind, for programs. docs/guides/health.md lists all.</param>
+/// <param name="Code">The machine-readable kind of finding. docs/guides/health.md lists all codes.</param>
 /// <param name="Replica">The replica to look at; null for the whole cluster.</param>
-/// <param name="Cause">What is wrong. It may quote a replica.</param>
+/// <param name="Cause">Describes the problem, and may quote untrusted text from a replica.</param>
 internal sealed record Finding(string Code, int? Replica, string Cause, string Remedy)
 {
-    /// <summary>True if the cluster does not work. Otherwise it still tolerates this.</summary>
+    /// <summary>
+    /// True if the cluster is unavailable. False for a warning about a problem that the cluster tolerates.
+    /// </summary>
     public bool IsError { get; init; }
 }
 
-/// <summary>Finds causes and remedies in what replicas report. A faulty one can cause a false finding.</summary>
+/// <summary>
+/// Diagnoses problems from the replicas' status reports, and suggests remedies. A faulty replica can cause a false
+/// finding.
+/// </summary>
 internal static class Doctor
 {
     private const double SlowFlushSeconds = 0.1;
     private const double QuotaWarning = 0.8;
-    private const long MinFreeBytes = 64L << 20; // for the next segment, a start, and a flush of the state
+    private const long MinFreeBytes = 64L << 20; // room for a journal segment, a restart and a state flush
     private const long AmpleFreeBytes = 10L << 30;
 
     private const string HistoryRemedy =
         "Other members may have lost acknowledged writes, as by starting from old copies of their journals. Stop this replica's silo and keep its journal, "
         + "or the next checkpoint replaces its state. If it has writes that the cluster lacks, recover from it (docs/guides/backups.md).";
 
-    /// <summary>The share of the tolerated skew from which a clock is reported: 5 s of 30.</summary>
+    /// <summary>
+    /// The fraction of the tolerated clock skew above which a clock is reported: 5 s if 30 s are tolerated.
+    /// </summary>
     private const double SkewWarning = 1.0 / 6;
 
     /// <summary>How long a flush may last before its replica is not ready.</summary>
     public static readonly TimeSpan HungFlush = TimeSpan.FromSeconds(5);
 
     /// <summary>
-    /// Examines all replicas, or the one of a federation that was asked, with what it has heard of the others.
+    /// Examines the reports of all replicas. If only one replica of a federation was asked, uses that replica's
+    /// observations of its peers.
     /// </summary>
-    /// <returns>The errors, and then the warnings. None if all is well.</returns>
+    /// <returns>The errors followed by the warnings, or an empty list for a healthy cluster.</returns>
     public static List<Finding> Examine(StatusDocument status)
     {
         List<Finding> found =
         [
             .. ExaminePrograms(status),
             .. ExamineHistories(status),
-            .. status.Replicas.SelectMany(one => ExamineReplica(status, one)),
-            .. status.Replicas.SelectMany(one => ExaminePeers(status, one)),
+            .. status.Replicas.SelectMany(replica => ExamineReplica(status, replica)),
+            .. status.Replicas.SelectMany(replica => ExaminePeers(status, replica)),
         ];
-        found = [.. found.DistinctBy(static one => (one.Code, one.Replica, one.Code == "link" ? one.Cause : null))];
+        found =
+        [
+            .. found.DistinctBy(static finding =>
+                (finding.Code, finding.Replica, finding.Code == "link" ? finding.Cause : null)
+            ),
+        ];
         if (status.FindContradiction() is { } contradiction)
             found.Add(
                 new(
@@ -54,22 +67,25 @@ internal static class Doctor
                     "At the next checkpoint the minority fetches the state of the others. Run this again then, to see which grains differed."
                 )
             );
-        if (status.FaultTolerance is null or < 0 || !status.Replicas.Any(static one => one.Health?.IsReady == true))
+        if (
+            status.FaultTolerance is null or < 0
+            || !status.Replicas.Any(static replica => replica.Health?.IsReady == true)
+        )
         {
             found.Insert(0, DescribeOutage(status, hasCause: found.Count > 0));
             return found;
         }
 
-        var unexplained = status.Replicas.Where(one =>
-            one.Health is { IsReady: false }
-            && !found.Exists(other => other.Replica == one.Id)
-            && !ExaminePeers(status, one).Any(static other => other.Code == "link")
+        var unexplained = status.Replicas.Where(replica =>
+            replica.Health is { IsReady: false }
+            && !found.Exists(other => other.Replica == replica.Id)
+            && !ExaminePeers(status, replica).Any(static other => other.Code == "link")
         );
         found.AddRange([
-            .. unexplained.Select(static one => new Finding(
+            .. unexplained.Select(static replica => new Finding(
                 "not-ready",
-                one.Id,
-                one.Health!.Detail,
+                replica.Id,
+                replica.Health!.Detail,
                 "It should catch up by itself. If it does not, read its log, and check whether its machine is overloaded."
             )),
         ]);
@@ -83,7 +99,8 @@ internal static class Doctor
             yield return clock;
         if (health.IsAheadOfQuorum)
             yield return new("history", replica, health.Detail, HistoryRemedy);
-        // If this clock is behind, the agreed time only seems to be ahead.
+        // Compare the agreed time with the median of all clocks. If only this replica's clock is behind, the agreed
+        // time merely seems to be ahead.
         var ahead = health.AgreedTimeOffsetSeconds + health.ClockOffsetSeconds;
         if (health is { IsReady: true, AgreedTimeOffsetSeconds: > 0 } && ahead > health.MaxClockSkewSeconds)
         {
@@ -162,9 +179,9 @@ internal static class Doctor
     private static Finding DescribeOutage(StatusDocument status, bool hasCause)
     {
         var detail = status
-            .Replicas.Select(static one => one.Health)
-            .Where(static one => one?.IsReady == false)
-            .MaxBy(static one => one!.FaultTolerance)
+            .Replicas.Select(static replica => replica.Health)
+            .Where(static health => health?.IsReady == false)
+            .MaxBy(static health => health!.FaultTolerance)
             ?.Detail;
         return new(
             "unavailable",
@@ -181,34 +198,38 @@ internal static class Doctor
 
     private static IEnumerable<Finding> ExaminePrograms(StatusDocument status)
     {
-        var known = status.Replicas.Where(static one => one.Program is not null).ToArray();
-        // A replica that votes has the agreed program, once there is one.
+        var known = status.Replicas.Where(static replica => replica.Program is not null).ToArray();
+        // Take the program with the most running replicas as the reference, because a replica runs only if it has the
+        // agreed program.
         var usual = known
-            .GroupBy(static one => one.Program)
-            .MaxBy(static same => (same.Count(static one => one.Health is not null), same.Count()))
+            .GroupBy(static replica => replica.Program)
+            .MaxBy(static same => (same.Count(static replica => replica.Health is not null), same.Count()))
             ?.Key;
-        return from one in known
-            where one.Program != usual
+        return from replica in known
+            where replica.Program != usual
             select new Finding(
                 "program",
-                one.Id,
-                $"Replica {one.Id} has another program than its peers. {one.HaltedBecause}".TrimEnd(),
+                replica.Id,
+                $"Replica {replica.Id} has another program than its peers. {replica.HaltedBecause}".TrimEnd(),
                 "Start the same build at all members. To change the program, follow docs/guides/upgrades.md."
             );
     }
 
-    /// <summary>In one history the agreed time never goes back, so a later batch cannot have an earlier time.</summary>
+    /// <summary>
+    /// Detects forked histories. The agreed time never goes back, so a replica with a higher sequence number but an
+    /// earlier agreed time than a peer must have executed a different history.
+    /// </summary>
     private static IEnumerable<Finding> ExamineHistories(StatusDocument status) =>
-        from one in status.Replicas
+        from replica in status.Replicas
         let others = status
-            .Replicas.Where(other => other.LastExecuted < one.LastExecuted && other.AgreedTime > one.AgreedTime)
+            .Replicas.Where(other => other.LastExecuted < replica.LastExecuted && other.AgreedTime > replica.AgreedTime)
             .Select(static other => other.Id)
             .ToArray()
         where others.Length > 0
         select new Finding(
             "history",
-            one.Id,
-            $"Replica {one.Id} has executed up to {one.LastExecuted}, in another history than replica {string.Join(", ", others)}.",
+            replica.Id,
+            $"Replica {replica.Id} has executed up to {replica.LastExecuted}, in another history than replica {string.Join(", ", others)}.",
             HistoryRemedy
         );
 
@@ -238,7 +259,7 @@ internal static class Doctor
             yield break;
         foreach (
             var finding in ExamineMachine(id, health)
-                .Where(one => replica.State != ReplicaStatusDocument.OutOfSpace || one.Code != "disk-slow")
+                .Where(candidate => replica.State != ReplicaStatusDocument.OutOfSpace || candidate.Code != "disk-slow")
         )
             yield return finding;
         if (health.Divergence is { } divergence)
@@ -274,7 +295,7 @@ internal static class Doctor
                 $"The disk of replica {id} is full, so it does not vote.",
                 "Free some space, or enlarge the volume. It then continues by itself."
             ),
-            ReplicaStatusDocument.Inactive when ExaminePrograms(status).Any(one => one.Replica == id) => null,
+            ReplicaStatusDocument.Inactive when ExaminePrograms(status).Any(finding => finding.Replica == id) => null,
             ReplicaStatusDocument.Inactive => new(
                 "inactive",
                 id,
@@ -292,7 +313,8 @@ internal static class Doctor
     }
 
     /// <summary>
-    /// Finds what only the peers of a replica show: broken links, and faults of those that were not asked.
+    /// Finds the problems that a replica reports about its peers: broken links, and faults of peers whose own status
+    /// was not fetched.
     /// </summary>
     private static IEnumerable<Finding> ExaminePeers(StatusDocument status, ReplicaStatusDocument replica)
     {
@@ -300,9 +322,9 @@ internal static class Doctor
             yield break;
         foreach (var peer in replica.Health!.Peers)
         {
-            var reported = status.Replicas.FirstOrDefault(one => one.Id == peer.Id);
+            var reported = status.Replicas.FirstOrDefault(other => other.Id == peer.Id);
             if (reported is not null && !IsSending(reported))
-                continue; // it has a finding of its own
+                continue; // the peer's own report already gives a finding
             var link =
                 peer.State == PeerHealthDocument.Silent ? $"Replica {replica.Id} hears nothing from replica {peer.Id}. "
                 : peer.State == PeerHealthDocument.OneWay && reported is null

@@ -12,12 +12,12 @@ internal static class EventFeed
     private static readonly TimeSpan ConnectTimeout = TimeSpan.FromSeconds(10);
 
     /// <summary>Returns events as they happen, until the silo ends the stream or the connection is lost.</summary>
-    /// <param name="after">The number of the last event that you know; 0 for all that the silo keeps.</param>
-    /// <exception cref="PbftRefusedException">
-    /// The silo refuses, because it records nothing or has too many listeners.
-    /// </exception>
+    /// <param name="after">
+    /// The id of the last event that the caller has seen. 0 starts with the oldest retained event.
+    /// </param>
+    /// <exception cref="PbftRefusedException">The silo does not record events, or has too many listeners.</exception>
     /// <exception cref="PbftConnectionException">
-    /// Nobody answers there, the answer is not a stream of events, or the stream breaks off within an event.
+    /// The silo cannot be reached, the response is not a valid event stream, or the connection fails.
     /// </exception>
     public static async IAsyncEnumerable<EventDocument> FollowAsync(
         Uri endpoint,
@@ -96,10 +96,10 @@ internal static class EventFeed
 /// <summary>
 /// Reads server-sent events, as the HTML standard of the WHATWG describes them, and limits how long they can be.
 /// </summary>
-/// <param name="stream">Not disposed.</param>
+/// <param name="stream">The response body, which the caller disposes of.</param>
 internal sealed class EventStreamReader(Stream stream)
 {
-    /// <summary>The longest line, and the most data of one event, in bytes.</summary>
+    /// <summary>The size limit in bytes for one line, and for the data of one event.</summary>
     public const int MaxBytes = 1 << 20;
 
     private byte[] _buffer = new byte[4096];

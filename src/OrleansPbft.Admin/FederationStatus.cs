@@ -18,7 +18,8 @@ internal static class FederationStatus
     private static readonly TimeSpan Timeout = TimeSpan.FromSeconds(5);
 
     /// <summary>
-    /// Asks all. With <paramref name="keys"/> of a member's client, the answers also have what only members may know.
+    /// Asks all replicas in parallel. If <paramref name="keys"/> is a member's client key, the replicas include the
+    /// details that only members may see.
     /// </summary>
     public static async Task<StatusDocument> FetchAsync(
         ClusterConfiguration configuration,
@@ -69,8 +70,10 @@ internal static class FederationStatus
         }
     }
 
-    /// <summary>Reads the answer of a replica that may lie. Null if it is not that replica's status.</summary>
-    /// <exception cref="JsonException">It is no status.</exception>
+    /// <summary>
+    /// Parses a replica's untrusted response. Returns null if the status names another replica, or has invalid values.
+    /// </summary>
+    /// <exception cref="JsonException">The response is not a status document.</exception>
     internal static ReplicaStatusDocument? Read(byte[] json, ReplicaId replica) =>
         JsonSerializer.Deserialize(json, StatusJson.Default.ReplicaStatusDocument)
             is { View: >= 0 and <= WireLimits.MaxNumber } status
@@ -100,7 +103,7 @@ internal static class FederationStatus
             );
             return Read(json, replica) is { } status ? (status, null) : (null, $"{name} answers for another replica.");
         }
-        catch (Exception e) when (e is not OperationCanceledException) // a faulty replica can cause many types
+        catch (Exception e) when (e is not OperationCanceledException) // a faulty replica can cause any exception
         {
             return (null, tls.Problem ?? $"{name} cannot be reached: {e.GetBaseException().Message.TrimEnd('.')}.");
         }

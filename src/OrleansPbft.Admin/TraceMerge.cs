@@ -16,43 +16,48 @@ internal static class TraceMerge
     {
         if (reports.Count == 1)
             return reports[0];
-        var start = reports.Min(static one => one.Start);
-        var latest = reports.MaxBy(static one => one.View)!;
-        var hosted = reports.SelectMany(static one => one.Hosted).Distinct().Order().ToArray();
+        var start = reports.Min(static report => report.Start);
+        var latest = reports.MaxBy(static report => report.View)!;
+        var hosted = reports.SelectMany(static report => report.Hosted).Distinct().Order().ToArray();
         var messages = reports
-            .SelectMany(one =>
-                one.Messages.Select(message => (Report: one, Message: Shift(message, OffsetOf(one, start))))
+            .SelectMany(report =>
+                report.Messages.Select(message => (Report: report, Message: Shift(message, OffsetOf(report, start))))
             )
-            .GroupBy(static one => (one.Message.Kind, one.Message.From, one.Message.To))
+            .GroupBy(static item => (item.Message.Kind, item.Message.From, item.Message.To))
             .Select(group => Join([.. group], hosted))
-            .OrderBy(static one => one.SentUs ?? one.ArrivedUs ?? long.MaxValue)
-            .ThenBy(static one => one.ArrivedUs ?? long.MaxValue)
-            .ThenBy(static one => one.Kind, StringComparer.Ordinal)
-            .ThenBy(static one => one.From)
-            .ThenBy(static one => one.To);
+            .OrderBy(static message => message.SentUs ?? message.ArrivedUs ?? long.MaxValue)
+            .ThenBy(static message => message.ArrivedUs ?? long.MaxValue)
+            .ThenBy(static message => message.Kind, StringComparer.Ordinal)
+            .ThenBy(static message => message.From)
+            .ThenBy(static message => message.To);
         return latest with
         {
             Title = FindDisagreement(reports) is { } disagreement ? $"{latest.Title}; {disagreement}" : latest.Title,
             Start = start,
-            DurationUs = reports.Max(one => OffsetOf(one, start) + one.DurationUs),
+            DurationUs = reports.Max(report => OffsetOf(report, start) + report.DurationUs),
             Hosted = hosted,
             Complete =
-                reports.Where(static one => one.Complete).SelectMany(static one => one.Hosted).Distinct().Count()
-                >= Math.Min(latest.Quorum, hosted.Length),
-            TraceId = reports.Select(static one => one.TraceId).FirstOrDefault(static id => id is not null),
+                reports
+                    .Where(static report => report.Complete)
+                    .SelectMany(static report => report.Hosted)
+                    .Distinct()
+                    .Count() >= Math.Min(latest.Quorum, hosted.Length),
+            TraceId = reports.Select(static report => report.TraceId).FirstOrDefault(static id => id is not null),
             Messages = [.. messages],
             Phases =
             [
                 .. reports
-                    .SelectMany(one => one.Phases.Select(phase => Shift(phase, OffsetOf(one, start))))
-                    .OrderBy(static one => one.Replica)
-                    .ThenBy(static one => one.BeganUs),
+                    .SelectMany(report => report.Phases.Select(phase => Shift(phase, OffsetOf(report, start))))
+                    .OrderBy(static phase => phase.Replica)
+                    .ThenBy(static phase => phase.BeganUs),
             ],
             Events =
             [
                 .. reports
-                    .SelectMany(one => one.Events.Select(what => what with { AtUs = what.AtUs + OffsetOf(one, start) }))
-                    .OrderBy(static one => one.AtUs),
+                    .SelectMany(report =>
+                        report.Events.Select(what => what with { AtUs = what.AtUs + OffsetOf(report, start) })
+                    )
+                    .OrderBy(static traceEvent => traceEvent.AtUs),
             ],
         };
     }
@@ -63,11 +68,11 @@ internal static class TraceMerge
     )
     {
         var first = reports[0].Message;
-        var sent = reports.FirstOrDefault(one => one.Report.Hosted.Contains(first.From)).Message?.SentUs;
-        var arrived = reports.FirstOrDefault(one => one.Report.Hosted.Contains(first.To)).Message?.ArrivedUs;
+        var sent = reports.FirstOrDefault(item => item.Report.Hosted.Contains(first.From)).Message?.SentUs;
+        var arrived = reports.FirstOrDefault(item => item.Report.Hosted.Contains(first.To)).Message?.ArrivedUs;
         var worst = reports
-            .Select(static one => one.Message)
-            .FirstOrDefault(static one => one.Mark is not null and not TraceMessageDocument.Unseen);
+            .Select(static item => item.Message)
+            .FirstOrDefault(static message => message.Mark is not null and not TraceMessageDocument.Unseen);
         var isSeen = IsKnown(first.From) && IsKnown(first.To);
         var (mark, note) =
             worst is not null ? (worst.Mark, worst.Note)
@@ -85,7 +90,9 @@ internal static class TraceMerge
             ToldBy =
             [
                 .. reports
-                    .SelectMany(one => one.Report.Hosted.Where(replica => replica == first.From || replica == first.To))
+                    .SelectMany(item =>
+                        item.Report.Hosted.Where(replica => replica == first.From || replica == first.To)
+                    )
                     .Distinct()
                     .Order(),
             ],
@@ -97,8 +104,8 @@ internal static class TraceMerge
     private static string? FindDisagreement(IReadOnlyList<TraceDocument> reports)
     {
         var digests = reports
-            .Where(static one => one.Digest is not null)
-            .GroupBy(static one => one.Digest!, StringComparer.Ordinal)
+            .Where(static report => report.Digest is not null)
+            .GroupBy(static report => report.Digest!, StringComparer.Ordinal)
             .ToArray();
         return digests.Length < 2
             ? null
@@ -106,7 +113,7 @@ internal static class TraceMerge
                 + string.Join(
                     ", ",
                     digests.Select(static group =>
-                        $"{group.Key} says {string.Join(" and ", group.SelectMany(static one => one.Hosted).Order().Select(static replica => $"replica {replica}"))}"
+                        $"{group.Key} says {string.Join(" and ", group.SelectMany(static report => report.Hosted).Order().Select(static replica => $"replica {replica}"))}"
                     )
                 );
     }

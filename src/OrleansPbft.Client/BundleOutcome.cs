@@ -3,14 +3,16 @@ using System.Collections.Immutable;
 namespace OrleansPbft;
 
 /// <summary>
-/// The accepted answer to a bundle of operations. It is final: f + 1 replicas gave it, so at least one correct replica
-/// did.
+/// The accepted answer to a bundle, which is a list of operations that are sent and executed together. The answer is
+/// final, because f + 1 replicas gave it and at least one of them is correct.
 /// </summary>
 /// <param name="Results">The result of each operation of the bundle, in order.</param>
-/// <param name="View">The view that the client believes the cluster is in. The replicas did not agree on this.</param>
+/// <param name="View">
+/// The client's estimate of the cluster's current view. The view is not part of the agreed answer.
+/// </param>
 /// <param name="Sequence">
-/// The sequence number at which the bundle was executed. After a quorum read: the last one whose effects the results
-/// include.
+/// The sequence number at which the bundle was executed. For a quorum read, the last sequence number whose effects the
+/// results include.
 /// </param>
 /// <param name="Replicas">The replicas that gave this answer, f + 1 or more.</param>
 public sealed record BundleOutcome(
@@ -20,15 +22,18 @@ public sealed record BundleOutcome(
     ReplicaSet Replicas
 )
 {
-    /// <summary>How the cluster found the answer.</summary>
+    /// <summary>Whether the operations were ordered, or answered by a quorum read.</summary>
     public AnswerPath Path { get; init; }
 }
 
 /// <summary>The accepted answer to a single operation. It is as final as a <see cref="BundleOutcome"/>.</summary>
 /// <param name="Result">The operation's result.</param>
-/// <param name="View">The view that the client believes the cluster is in. The replicas did not agree on this.</param>
+/// <param name="View">
+/// The client's estimate of the cluster's current view. The view is not part of the agreed answer.
+/// </param>
 /// <param name="Sequence">
-/// The sequence number at which it was executed. After a quorum read: the last one whose effects the result includes.
+/// The sequence number at which the operation was executed. For a quorum read, the last sequence number whose effects
+/// the result includes.
 /// </param>
 /// <param name="Replicas">The replicas that gave this answer, f + 1 or more.</param>
 public readonly record struct OperationOutcome(
@@ -38,7 +43,7 @@ public readonly record struct OperationOutcome(
     ReplicaSet Replicas
 )
 {
-    /// <summary>How the cluster found the answer.</summary>
+    /// <summary>Whether the operation was ordered, or answered by a quorum read.</summary>
     public AnswerPath Path { get; init; }
 }
 
@@ -48,6 +53,8 @@ public enum AnswerPath
     /// <summary>The replicas ordered the operations and executed them.</summary>
     Ordered = 0,
 
-    /// <summary>q replicas were asked for their state. Nothing was ordered.</summary>
+    /// <summary>
+    /// A quorum read: a quorum of replicas answered from their current state, and nothing was ordered.
+    /// </summary>
     Quorum,
 }

@@ -9,22 +9,22 @@ using OrleansPbft.Services;
 namespace OrleansPbft;
 
 /// <summary>
-/// What a client must know about a cluster: the keys of its replicas, and its limits. This is the answer of <c>GET
-/// /v1/cluster</c>, checked.
+/// Describes a cluster to a client: the replicas' public keys, the services and the request limits. This is the
+/// validated form of the response to <c>GET /v1/cluster</c>.
 /// </summary>
 /// <remarks>
-/// If you fetch it from a silo, you trust that silo for the replicas' keys. To trust no silo, load it from a file
-/// (<see cref="LoadAsync"/>) that you got in another way.
+/// With <see cref="FetchAsync"/>, you trust one silo to name the replicas' keys. To trust no silo, get the cluster file
+/// through another channel, and read it with <see cref="LoadAsync"/>.
 /// </remarks>
 public sealed class ClusterInfo
 {
-    /// <summary>Where a silo serves it.</summary>
+    /// <summary>The HTTP path at which a silo describes its cluster.</summary>
     internal const string Path = "/v1/cluster";
 
     private readonly string[] _services;
 
     /// <param name="options">The cluster's options. Only those that concern clients are kept.</param>
-    /// <param name="service">The names of the services, in their order, with commas.</param>
+    /// <param name="service">The comma-separated names of the services, in the cluster's order.</param>
     internal ClusterInfo(Membership membership, ProtocolOptions options, string service)
     {
         Membership = membership;
@@ -41,7 +41,7 @@ public sealed class ClusterInfo
         };
     }
 
-    /// <summary>Describes one epoch of a cluster of several processes.</summary>
+    /// <summary>Describes one epoch of a federation or an Orleans cluster.</summary>
     internal ClusterInfo(ClusterConfiguration configuration)
         : this(configuration.Membership, configuration.Options, configuration.AllServices) =>
         (Configuration, Founding) = (configuration, configuration.Epoch == 0 ? configuration : null);
@@ -56,7 +56,9 @@ public sealed class ClusterInfo
     /// <summary>The epoch's configuration; null for a local cluster, which has only one epoch.</summary>
     internal ClusterConfiguration? Configuration { get; }
 
-    /// <summary>All epochs up to this one, if it comes from a cluster file.</summary>
+    /// <summary>
+    /// The cluster file with all epochs up to the current epoch. Null unless this instance came from such a file.
+    /// </summary>
     internal ClusterFile? History { get; }
 
     /// <summary>The configuration of epoch 0, from which the certificates of all epochs can be verified.</summary>
@@ -69,26 +71,26 @@ public sealed class ClusterInfo
     public ClusterId Id => Membership.ClusterId;
 
     /// <summary>
-    /// The epoch that this describes, from 0. Each change of members, keys, options or code begins one.
+    /// The number of the described epoch, from 0. Each change of members, keys, options or code begins a new epoch.
     /// </summary>
     public long Epoch => Membership.Epoch;
 
-    /// <summary>n and its thresholds.</summary>
+    /// <summary>The number of replicas n, the number of tolerated faults f, and the quorum sizes.</summary>
     public ClusterSize Cluster => Membership.Cluster;
 
-    /// <summary>The names of the services, in their order, with commas.</summary>
+    /// <summary>The names in <see cref="Services"/>, separated by commas.</summary>
     internal string Service { get; }
 
-    /// <summary>The names of the services, in their order.</summary>
+    /// <summary>The names of the replicated services. A client addresses the first service by default.</summary>
     public IReadOnlyList<string> Services => _services;
 
     /// <summary>
-    /// The options that concern clients: session window and limits. The others have their defaults and mean nothing
-    /// here.
+    /// The session window and the request limits. All other options in this object have default values, which may
+    /// differ from the cluster's real values.
     /// </summary>
     internal ProtocolOptions Options { get; }
 
-    /// <summary>Addresses operations to a service.</summary>
+    /// <summary>Adds the service's index to each operation, so that the replicas can route the operation.</summary>
     internal ReadOnlyMemory<byte>[] Address(IReadOnlyList<ReadOnlyMemory<byte>> operations, int service) =>
         [.. operations.Select(operation => ServiceAddress.Add(operation, service, _services.Length))];
 
@@ -101,15 +103,20 @@ public sealed class ClusterInfo
                 nameof(service)
             );
 
-    /// <summary>Describes the epoch that some certificates lead to from this one, up to the first false one.</summary>
+    /// <summary>
+    /// Verifies the certificates of the following epochs, stops at the first invalid certificate, and returns the
+    /// newest proven epoch.
+    /// </summary>
     internal ClusterInfo Follow(EpochCertificate[] page) =>
         History is not null ? new(History.WithProven(page))
         : EpochCertificate.Verify(Configuration!, page) is [.., var newest] ? new(newest) { Founding = Founding }
         : this;
 
-    /// <summary>Describes the epoch that follows the certificates of all epochs before it.</summary>
+    /// <summary>
+    /// Returns the epoch in which a receipt was signed, given the certificates of all earlier epochs.
+    /// </summary>
     /// <exception cref="InvalidDataException">
-    /// One of them is false, or the epoch is older than what this knows.
+    /// A certificate is invalid, or the epoch is in the past and this instance has no <see cref="History"/>.
     /// </exception>
     internal ClusterInfo GetEpoch(EpochCertificate[] certificates)
     {
@@ -126,10 +133,12 @@ public sealed class ClusterInfo
         }
 
         var first = Configuration ?? throw new InvalidDataException("It names epochs, and a local cluster has none.");
-        return new(certificates[(int)Epoch..].Aggregate(first, static (current, one) => one.Verify(current)));
+        return new(
+            certificates[(int)Epoch..].Aggregate(first, static (current, certificate) => certificate.Verify(current))
+        );
     }
 
-    /// <summary>The names of replicas, for people: those of their members, if they have any.</summary>
+    /// <summary>Returns display names for replicas: the member's name, or "replica 2" in a local cluster.</summary>
     internal string[] NamesOf(ReplicaSet replicas) =>
         Array.ConvertAll(replicas.ToIndexes(), i => Configuration?.Members[i].Name ?? $"replica {i}");
 
@@ -157,12 +166,15 @@ public sealed class ClusterInfo
             ],
         };
 
-    /// <summary>The document as JSON.</summary>
+    /// <summary>Serializes this description in the format of <c>GET /v1/cluster</c>.</summary>
+    /// <returns>JSON that <see cref="TryParse"/> and <see cref="LoadAsync"/> accept.</returns>
     public string ToJson() => JsonSerializer.Serialize(ToDocument(), ClusterDocumentJson.Default.ClusterDocument);
 
-    /// <summary>
-    /// Reads the JSON of <c>GET /v1/cluster</c>. If it is something else, returns false and a sentence that says why.
-    /// </summary>
+    /// <summary>Parses and validates a response to <c>GET /v1/cluster</c>.</summary>
+    /// <param name="json">The JSON document in UTF-8.</param>
+    /// <param name="cluster">The described cluster, or null on failure.</param>
+    /// <param name="problem">The error message, or null on success.</param>
+    /// <returns>True if the document is well formed and its cluster id matches its contents.</returns>
     public static bool TryParse(
         ReadOnlySpan<byte> json,
         [NotNullWhen(true)] out ClusterInfo? cluster,
@@ -184,10 +196,12 @@ public sealed class ClusterInfo
     }
 
     /// <summary>
-    /// Reads a cluster file, or the saved JSON of <c>GET /v1/cluster</c>. Its keys are then pinned: others are accepted
-    /// only with the certificate of a later epoch.
+    /// Reads a cluster file, or a saved response to <c>GET /v1/cluster</c>. The replicas' keys in the file are pinned:
+    /// a client accepts other keys only if certificates prove that a later epoch has those keys.
     /// </summary>
-    /// <exception cref="InvalidDataException">The file has other content, or contradicts itself.</exception>
+    /// <returns>The cluster as of the newest epoch in the file.</returns>
+    /// <exception cref="InvalidDataException">The file does not describe a cluster, or fails verification.</exception>
+    /// <exception cref="UnauthorizedAccessException">This user may not read the file.</exception>
     /// <exception cref="IOException">The file cannot be read.</exception>
     public static async Task<ClusterInfo> LoadAsync(string path, CancellationToken cancellationToken = default)
     {
@@ -203,8 +217,9 @@ public sealed class ClusterInfo
     /// <summary>Asks a silo which cluster it serves.</summary>
     /// <param name="endpoint">The silo's address, such as http://127.0.0.1:5080.</param>
     /// <param name="cancellationToken">Cancels the request.</param>
+    /// <returns>The cluster as the silo describes it.</returns>
     /// <exception cref="PbftConnectionException">
-    /// Nobody answers there, or the answer does not describe a cluster. The message says what to do.
+    /// The silo cannot be reached within 10 s, or its response is not the expected JSON document.
     /// </exception>
     public static async Task<ClusterInfo> FetchAsync(Uri endpoint, CancellationToken cancellationToken = default)
     {
@@ -252,7 +267,7 @@ public sealed class ClusterInfo
         replica?.Id == id && PublicKey.TryParse(replica.PublicKey, out var key)
             ? key
             : throw new InvalidDataException(
-                $"Replica {id} is missing, out of order, or its key is not 64 bytes in base64."
+                $"Replica {id} is missing, out of order, or its key is not 128 hexadecimal digits."
             );
 
     private static ClusterInfo ReadEpoch(ClusterDocument document)

@@ -3,12 +3,12 @@ using OrleansPbft.Core;
 namespace OrleansPbft.Client;
 
 /// <summary>
-/// Observes everything that a <see cref="PbftClient"/> sends, and every single reply, even after f + 1 equal ones. It
-/// is for people and tests, and decides nothing.
+/// Observes the requests that a <see cref="PbftClient"/> sends and all their replies, including replies that arrive
+/// after the answer was accepted. An observer serves diagnostics and tests, and cannot influence the client.
 /// </summary>
 /// <remarks>
-/// Several threads may call it at the same time. It must be quick, must not throw, and must not call the client. A
-/// client with an observer verifies every reply. Without one it drops the replies that nobody waits for.
+/// The methods may be called concurrently. They must be quick, must not throw, and must not call the client. A client
+/// with an observer verifies every reply. Other clients drop late replies without verifying them.
 /// </remarks>
 internal interface IClientObserver
 {
@@ -18,13 +18,11 @@ internal interface IClientObserver
     /// </summary>
     void OnSent(RequestId request, ReplicaSet to);
 
-    /// <summary>
-    /// A replica answered, and the reply proves that it comes from that replica. Its content may still be false.
-    /// </summary>
-    /// <param name="reply">The reply. Others use it too, so do not change it.</param>
+    /// <summary>An authenticated reply has arrived. Its content may still be false if the sender is faulty.</summary>
+    /// <param name="reply">The reply, which is shared and must not be changed.</param>
     void OnReply(Reply reply);
 
-    /// <summary>A reply came that does not prove its sender.</summary>
-    /// <param name="request">The request that it claims to answer.</param>
+    /// <summary>A reply has failed authentication.</summary>
+    /// <param name="request">The request that the reply claims to answer.</param>
     void OnRejected(RequestId request, RejectReason reason);
 }

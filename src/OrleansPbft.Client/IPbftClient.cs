@@ -3,28 +3,33 @@ using OrleansPbft.Client;
 namespace OrleansPbft;
 
 /// <summary>
-/// Submits operations and reads to the cluster, and returns what f + 1 replicas agreed on. It is a
-/// <see cref="PbftClient"/>, or a grain that wraps one.
+/// Submits operations and reads to the cluster, and returns the results on which f + 1 replicas agree.
+/// <see cref="PbftClient"/> implements this interface, as does the proxy of a client grain inside a silo.
 /// </summary>
 public interface IPbftClient
 {
-    /// <summary>True if its key may change between two calls.</summary>
+    /// <summary>True if the client's signing key, and so the client's id, may change between two calls.</summary>
     internal bool HasTransientKey => false;
 
-    /// <summary>The client that this one wraps, or itself.</summary>
+    /// <summary>
+    /// The innermost client, which signs the requests. A client that wraps no other client returns itself.
+    /// </summary>
     internal IPbftClient Signer => this;
 
-    /// <summary>Waits until the service answers a read that waits for a change, or for some time.</summary>
+    /// <summary>
+    /// Sends a long poll, which completes when the service reports a change or after a time-out. The default
+    /// implementation only waits for the polling interval.
+    /// </summary>
     internal Task WaitAsync(ReadOnlyMemory<byte> operation, CancellationToken cancellationToken) =>
         Task.Delay(GrainClient.PollInterval, cancellationToken);
 
     /// <summary>
-    /// Gets a client of another service of the cluster, in the same session. Without it, operations are for the
-    /// cluster's first service.
+    /// Selects the service that operations are sent to. By default, a client addresses the cluster's first service.
     /// </summary>
     /// <param name="service">
-    /// The service's name, which is that of its class unless it was added under another one.
+    /// The name under which the service was registered, which is the name of its class by default.
     /// </param>
+    /// <returns>A client for that service, which shares this client's key and session.</returns>
     IPbftClient For(string service);
 
     /// <inheritdoc cref="PbftClient.SubmitAsync(IReadOnlyList{ReadOnlyMemory{byte}}, CancellationToken)"/>

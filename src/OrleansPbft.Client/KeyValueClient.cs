@@ -1,37 +1,65 @@
 namespace OrleansPbft;
 
-/// <summary>A client of a replicated <see cref="KeyValueStore"/>. Reads are linearizable, ordered or not.</summary>
+/// <summary>A client of a replicated <see cref="KeyValueStore"/>. All reads and writes are linearizable.</summary>
 /// <remarks>
 /// Every method throws what
 /// <see cref="PbftClient.SubmitAsync(IReadOnlyList{ReadOnlyMemory{byte}}, CancellationToken)"/> throws, and
 /// <see cref="PbftOperationException"/> for keys and values that the store does not accept.
 /// </remarks>
 /// <param name="client">The client of the cluster.</param>
-/// <param name="service">The name under which the cluster has the store.</param>
+/// <param name="service">The name under which the store is registered in the cluster.</param>
+/// <exception cref="ArgumentException">The cluster has no service with that name.</exception>
+/// <example>
+/// A compare-and-swap, which writes only if nobody has changed the entry since the read:
+/// <code>
+/// var store = new KeyValueClient(client);
+/// var read = await store.GetAsync("owner");
+/// var write = await store.PutAsync("owner", "alice"u8.ToArray(), ifVersion: read.Result.Version);
+/// if (write.Result.Outcome == KeyValueOutcome.VersionMismatch)
+///     Console.WriteLine("Another client wrote first.");
+/// </code>
+/// </example>
 public sealed class KeyValueClient(IPbftClient client, string service = nameof(KeyValueStore))
 {
     private readonly IPbftClient _client = client.For(service);
 
-    /// <summary>Reads one entry: Found or NotFound.</summary>
-    /// <param name="key">Its key.</param>
+    /// <summary>Reads the value and the version of a key.</summary>
+    /// <param name="key">The key: 1 to 1,024 bytes in UTF-8, without ASCII control characters.</param>
     /// <param name="ordered">
-    /// Whether to order the read in any case. Otherwise it is ordered only if the answers of the replicas do not
-    /// suffice.
+    /// True to order the read like a write. By default, the read is ordered only if the replicas' direct replies do not
+    /// match in time.
     /// </param>
-    /// <param name="cancellationToken">Stops waiting.</param>
+    /// <param name="cancellationToken">Cancels the wait for the answer.</param>
+    /// <returns>
+    /// <see cref="KeyValueOutcome.Found"/> with the value and its version, or <see cref="KeyValueOutcome.NotFound"/>
+    /// with version 0.
+    /// </returns>
+    /// <exception cref="PbftOperationException">The key is invalid.</exception>
+    /// <exception cref="PbftException">The client got no accepted answer. The derived type says why.</exception>
     public Task<KeyValueAnswer> GetAsync(
         string key,
         bool ordered = false,
         CancellationToken cancellationToken = default
     ) => ReadAsync(KeyValueOperation.Get(key), ordered, cancellationToken);
 
-    /// <summary>Writes one entry: Written, or VersionMismatch.</summary>
-    /// <param name="key">Its key.</param>
-    /// <param name="value">Its value.</param>
+    /// <summary>Creates or replaces the value of a key.</summary>
+    /// <param name="key">The key: 1 to 1,024 bytes in UTF-8, without ASCII control characters.</param>
+    /// <param name="value">The value, at most <see cref="KeyValueStore.MaxValueBytes"/> (64 KiB).</param>
     /// <param name="ifVersion">
-    /// Write only if the entry has this version. 0: only if there is no entry. Null: in any case.
+    /// The version that the entry must have. 0 requires that the key does not exist. Null writes unconditionally.
     /// </param>
-    /// <param name="cancellationToken">Stops waiting.</param>
+    /// <param name="cancellationToken">
+    /// Cancels the wait. An operation that was already sent may still be executed, at most once.
+    /// </param>
+    /// <returns>
+    /// <see cref="KeyValueOutcome.Written"/> with the new version, or <see cref="KeyValueOutcome.VersionMismatch"/>
+    /// with the current version if the condition failed.
+    /// </returns>
+    /// <exception cref="PbftOperationException">
+    /// The key is invalid, the value is too long, the version is negative, or the state has reached its quota.
+    /// </exception>
+    /// <exception cref="ArgumentException">The key or the value is too large even for a request.</exception>
+    /// <exception cref="PbftException">The client got no accepted answer. The derived type says why.</exception>
     public Task<KeyValueAnswer> PutAsync(
         string key,
         ReadOnlyMemory<byte> value,
@@ -39,26 +67,74 @@ public sealed class KeyValueClient(IPbftClient client, string service = nameof(K
         CancellationToken cancellationToken = default
     ) => SubmitAsync(KeyValueOperation.Put(key, value.Span, ifVersion), cancellationToken);
 
-    /// <summary>Deletes one entry: Deleted, NotFound or VersionMismatch.</summary>
+    /// <summary>Deletes a key and its value.</summary>
+    /// <param name="key">The key: 1 to 1,024 bytes in UTF-8, without ASCII control characters.</param>
+    /// <param name="ifVersion">The version that the entry must have. Null deletes unconditionally.</param>
+    /// <param name="cancellationToken">
+    /// Cancels the wait. An operation that was already sent may still be executed, at most once.
+    /// </param>
+    /// <returns>
+    /// <see cref="KeyValueOutcome.Deleted"/> with the version that the entry had,
+    /// <see cref="KeyValueOutcome.VersionMismatch"/> with the current version if the condition failed, or else
+    /// <see cref="KeyValueOutcome.NotFound"/>.
+    /// </returns>
+    /// <exception cref="PbftOperationException">The key is invalid, or the version is negative.</exception>
+    /// <exception cref="PbftException">The client got no accepted answer. The derived type says why.</exception>
     public Task<KeyValueAnswer> DeleteAsync(
         string key,
         long? ifVersion = null,
         CancellationToken cancellationToken = default
     ) => SubmitAsync(KeyValueOperation.Delete(key, ifVersion), cancellationToken);
 
-    /// <summary>Adds to an entry that holds a decimal number: Written, NotANumber or Overflow.</summary>
+    /// <summary>
+    /// Atomically adds <paramref name="by"/> to a 64-bit integer that is stored as decimal text. A missing key counts
+    /// as 0.
+    /// </summary>
+    /// <param name="key">The key: 1 to 1,024 bytes in UTF-8, without ASCII control characters.</param>
+    /// <param name="by">The amount to add, which may be negative.</param>
+    /// <param name="cancellationToken">
+    /// Cancels the wait. An operation that was already sent may still be executed, at most once.
+    /// </param>
+    /// <returns>
+    /// <see cref="KeyValueOutcome.Written"/> with the sum as text and the new version. Otherwise nothing changed, and
+    /// the outcome is <see cref="KeyValueOutcome.NotANumber"/> if the stored value is not such an integer, or
+    /// <see cref="KeyValueOutcome.Overflow"/> if the sum does not fit in 64 bits.
+    /// </returns>
+    /// <exception cref="PbftOperationException">The key is invalid, or the state has reached its quota.</exception>
+    /// <exception cref="PbftException">The client got no accepted answer. The derived type says why.</exception>
     public Task<KeyValueAnswer> IncrementAsync(
         string key,
         long by = 1,
         CancellationToken cancellationToken = default
     ) => SubmitAsync(KeyValueOperation.Increment(key, by), cancellationToken);
 
-    /// <summary>Reads entries in the order of their keys: Range.</summary>
-    /// <param name="prefix">Only keys that start with this.</param>
-    /// <param name="after">Only keys after this one; null for all.</param>
-    /// <param name="limit">The most entries to list.</param>
-    /// <param name="ordered">Whether to order the read in any case.</param>
-    /// <param name="cancellationToken">Stops waiting.</param>
+    /// <summary>Reads one page of entries, sorted by the UTF-8 bytes of their keys.</summary>
+    /// <param name="prefix">The prefix that the keys must have. An empty prefix matches all keys.</param>
+    /// <param name="after">The key after which the page starts, or null for the first page.</param>
+    /// <param name="limit">
+    /// The maximum number of entries, 1 to 1,000. A page also ends at <see cref="KeyValueStore.MaxRangeBytes"/> (96
+    /// KiB).
+    /// </param>
+    /// <param name="ordered">True to order the read like a write, as in <see cref="GetAsync"/>.</param>
+    /// <param name="cancellationToken">Cancels the wait for the answer.</param>
+    /// <returns>
+    /// <see cref="KeyValueOutcome.Range"/>, with the entries in <see cref="KeyValueResult.Items"/>. Unless
+    /// <see cref="KeyValueResult.Next"/> is null, pass that key as <paramref name="after"/> to get the next page.
+    /// </returns>
+    /// <exception cref="PbftOperationException">The limit is out of range.</exception>
+    /// <exception cref="PbftException">The client got no accepted answer. The derived type says why.</exception>
+    /// <example>
+    /// <code>
+    /// string? after = null;
+    /// do
+    /// {
+    ///     var page = (await store.ListAsync("users/", after)).Result;
+    ///     foreach (var item in page.Items)
+    ///         Console.WriteLine(item.Key);
+    ///     after = page.Next;
+    /// } while (after is not null);
+    /// </code>
+    /// </example>
     public Task<KeyValueAnswer> ListAsync(
         string prefix = "",
         string? after = null,
@@ -80,7 +156,8 @@ public sealed class KeyValueClient(IPbftClient client, string service = nameof(K
 /// <param name="Result">The result of the operation.</param>
 /// <param name="View">The view that the client believes the cluster is in.</param>
 /// <param name="Sequence">
-/// The sequence number at which it was executed. After a quorum read: the last one whose effects the result includes.
+/// The sequence number at which the operation was executed. For a quorum read, the last sequence number whose effects
+/// the result includes.
 /// </param>
 /// <param name="Replicas">The replicas that gave this answer, f + 1 or more.</param>
 public readonly record struct KeyValueAnswer(
@@ -90,18 +167,20 @@ public readonly record struct KeyValueAnswer(
     ReplicaSet Replicas
 )
 {
-    /// <summary>How the cluster found the answer.</summary>
+    /// <summary>Whether the operation was ordered, or answered by a quorum read.</summary>
     public AnswerPath Path { get; init; }
 
     /// <inheritdoc cref="OperationResult.LedgerIndex"/>
     public long? LedgerIndex { get; init; }
 
-    /// <summary>The result as text.</summary>
+    /// <inheritdoc cref="KeyValueResult.ToString"/>
     public override string ToString() => Result.ToString();
 
-    /// <summary>Reads the answer to one operation.</summary>
+    /// <summary>Decodes the result of one operation of a bundle.</summary>
     /// <param name="outcome">The outcome of a bundle of <see cref="KeyValueOperation"/>s.</param>
-    /// <param name="index">Which of them.</param>
+    /// <param name="index">The index of the operation in the bundle, from 0.</param>
+    /// <returns>The decoded result, with the bundle's view, sequence number and replicas.</returns>
+    /// <exception cref="IndexOutOfRangeException">The bundle has no operation at that index.</exception>
     /// <exception cref="PbftOperationException">The store refused the operation.</exception>
     /// <exception cref="PbftFaultyClusterException">
     /// This is not the answer of a key-value store. The cluster replicates another service, or too many replicas are
@@ -124,9 +203,9 @@ public readonly record struct KeyValueAnswer(
 }
 
 /// <summary>Why a replicated key-value store did not carry out an operation. Nothing changed.</summary>
-/// <param name="Code">The cause for programs: not-found, conflict, not-a-number or overflow.</param>
+/// <param name="Code">The machine-readable cause: not-found, conflict, not-a-number or overflow.</param>
 /// <param name="Version">
-/// The version of the entry, or 0 if a conflict is that there is no entry. Null for not-found.
+/// The entry's current version. For a missing entry, this is 0 with the code conflict, and null with not-found.
 /// </param>
 internal sealed record KeyValueRefusal(string Code, string Message, long? Version)
 {

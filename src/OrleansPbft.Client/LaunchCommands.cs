@@ -1,8 +1,8 @@
 namespace OrleansPbft.Client;
 
 /// <summary>
-/// How people start our programs, for messages that say what to do. Users of the packages do not have this repository's
-/// projects.
+/// The shell commands that error messages suggest. The commands differ between a clone of this repository and an
+/// installation of the packages.
 /// </summary>
 internal static class LaunchCommands
 {
@@ -11,10 +11,10 @@ internal static class LaunchCommands
     /// </summary>
     public static string? Repository { get; } = FindSolution(new(AppContext.BaseDirectory));
 
-    /// <summary>Starts the console. Its arguments can follow.</summary>
+    /// <summary>The command that starts the console. Arguments can be appended.</summary>
     public static string Console => IsInRepository ? "dotnet run --project client --" : "pbft";
 
-    /// <summary>Starts a silo.</summary>
+    /// <summary>The command that starts a silo.</summary>
     public static string Silo => IsInRepository ? "dotnet run --project silo" : "dotnet run --project YOUR-SILO";
 
     private static bool IsInRepository => Repository is not null;

@@ -6,15 +6,25 @@ using OrleansPbft.Services;
 namespace OrleansPbft;
 
 /// <summary>
-/// A client of a cluster. It has its own key, talks to all replicas, and accepts an answer when f + 1 of them give the
-/// same one.
+/// A client of a PBFT cluster. The client signs requests with its own key, and accepts an answer when f + 1 replicas
+/// send matching replies. At most f replicas are faulty, so at least one of those replies is correct.
 /// </summary>
 /// <remarks>
-/// Concurrent calls share requests by themselves (<see cref="PbftClientOptions.SharesRequests"/>). A request is sent
-/// again until it is answered or its time is over, if necessary over new connections. It is executed only once, because
-/// its session and number stay the same. That holds even if the cluster restarts or its members change.
-/// This machine's clock must be right to within five minutes. Thread-safe.
+/// <para>The client retransmits a request until the request is answered or times out, and reconnects if necessary. A
+/// retransmission has the same session and request number, so the cluster executes the request at most once, even if
+/// the cluster restarts or its members change.</para>
+/// <para>The client is thread-safe. It combines concurrent calls into shared requests
+/// (<see cref="PbftClientOptions.SharesRequests"/>), so keep one client for many calls.</para>
+/// <para>Sessions have an expiry time, so this machine's clock must be right to within five minutes.</para>
 /// </remarks>
+/// <example>
+/// <code>
+/// await using var client = await PbftClient.ConnectAsync("http://127.0.0.1:5080");
+/// var store = new KeyValueClient(client);
+/// await store.PutAsync("greeting", "hello"u8.ToArray());
+/// Console.WriteLine(await store.GetAsync("greeting")); // hello
+/// </code>
+/// </example>
 public sealed class PbftClient : IPbftClient, IAsyncDisposable
 {
     private readonly EpochFollower _follower;
@@ -24,18 +34,18 @@ public sealed class PbftClient : IPbftClient, IAsyncDisposable
     private readonly LongPollDispatcher _polls;
     private readonly ReceiptCollector _receipts;
 
-    // Both are replaced with each epoch, under the follower's lock.
+    // The context and the route are replaced when a new epoch begins, under the lock of the EpochFollower.
     private volatile ClientContext _context;
     private EpochRoute _route;
 
-    // Disposed with this client, as is its key; null if both belong to the caller.
+    // Set only by ConnectAsync. The client then owns the connection and the key pair, and disposes of both.
     private ClusterConnection? _ownConnection;
     private int _isDisposed;
 
     /// <param name="keyPair">The key of the client. Not disposed with the client.</param>
     /// <param name="transport">Reaches the replicas. Not disposed with the client.</param>
     /// <param name="verifier">
-    /// Verifies signatures. If clients share it, a signature under many replies is verified only once.
+    /// Verifies signatures. If clients share a verifier, a signature that covers many replies is verified only once.
     /// </param>
     /// <exception cref="ArgumentException">
     /// The options contradict themselves. The message lists all problems.
@@ -51,7 +61,8 @@ public sealed class PbftClient : IPbftClient, IAsyncDisposable
         : this(new(cluster, (_, _) => transport, verifier, time), keyPair, options, time) { }
 
     /// <summary>
-    /// Makes a client that follows the epochs, and shares its mailbox with other clients of the same key.
+    /// Creates a client that switches to each new epoch that <paramref name="follower"/> verifies. Clients with the
+    /// same follower and key share one <see cref="ClientMailbox"/>.
     /// </summary>
     internal PbftClient(EpochFollower follower, KeyPair keyPair, PbftClientOptions? options, TimeProvider? time)
     {
@@ -60,7 +71,9 @@ public sealed class PbftClient : IPbftClient, IAsyncDisposable
         if (options.Problems() is { Count: > 0 } problems)
             throw new ArgumentException(string.Join(' ', problems), nameof(options));
 
-        (_follower, _keyPair, _route) = (follower, keyPair, follower.Current);
+        _follower = follower;
+        _keyPair = keyPair;
+        _route = follower.Current;
         _context = new(_route, keyPair, options, new(time ?? TimeProvider.System));
         _requests = new(_context);
         _reads = new(_context);
@@ -69,22 +82,43 @@ public sealed class PbftClient : IPbftClient, IAsyncDisposable
         follower.Add(Enter);
     }
 
-    /// <summary>Connects to a cluster.</summary>
+    /// <summary>
+    /// Creates a client for the cluster at an address, or for the federation that a folder describes.
+    /// </summary>
+    /// <remarks>
+    /// With an address, the client trusts that silo to name the replicas' public keys. With a folder, the keys come
+    /// from the cluster file in the folder, and no replica is contacted before the first call.
+    /// </remarks>
     /// <param name="where">
-    /// The address of a silo, such as http://127.0.0.1:5080, or several of one Orleans cluster with commas. For a
-    /// federation, the path of the client's folder, which <c>pbft keys init</c> or <c>pbft keys client</c> made. Its
-    /// key is used, and a new one for a silo, unless <see cref="PbftClientOptions.KeyFile"/> is set.
+    /// The address of a silo, such as http://127.0.0.1:5080, or the comma-separated addresses of several silos of one
+    /// Orleans cluster. For a federation, the path of the client folder that <c>pbft keys init</c> or <c>pbft keys
+    /// client</c> created.
     /// </param>
-    /// <param name="options">How the client behaves.</param>
-    /// <param name="cancellationToken">Stops waiting.</param>
-    /// <exception cref="ArgumentException">There is neither an address nor such a folder.</exception>
+    /// <param name="options">
+    /// The client's options, or null for the defaults. Without <see cref="PbftClientOptions.KeyFile"/>, the client uses
+    /// the key in the folder, or a new key if <paramref name="where"/> is an address.
+    /// </param>
+    /// <param name="cancellationToken">Cancels the wait for the silo.</param>
+    /// <returns>A client that owns its connection and its key. Dispose of the client to release both.</returns>
+    /// <exception cref="ArgumentException">
+    /// <paramref name="where"/> is neither an address nor a client folder, or the options are invalid.
+    /// </exception>
     /// <exception cref="PbftConnectionException">
-    /// Nobody answers there, or the answer does not describe a cluster.
+    /// No silo answers at the address, or the response does not describe a cluster.
     /// </exception>
     /// <exception cref="System.Security.Cryptography.CryptographicException">
-    /// Others than its owner can read the key file, or it has no key.
+    /// Users other than the owner can read the key file, or the file contains no key.
     /// </exception>
-    /// <exception cref="IOException">The key file cannot be read or created.</exception>
+    /// <exception cref="InvalidDataException">The cluster file in the folder is invalid.</exception>
+    /// <exception cref="IOException">A file cannot be read, or the key file cannot be created.</exception>
+    /// <exception cref="OperationCanceledException"><paramref name="cancellationToken"/> was cancelled.</exception>
+    /// <example>
+    /// A key file gives the client the same id in every run:
+    /// <code>
+    /// var options = new PbftClientOptions { KeyFile = "client.key" };
+    /// await using var client = await PbftClient.ConnectAsync("http://127.0.0.1:5080", options);
+    /// </code>
+    /// </example>
     public static async Task<PbftClient> ConnectAsync(
         string where,
         PbftClientOptions? options = null,
@@ -110,10 +144,12 @@ public sealed class PbftClient : IPbftClient, IAsyncDisposable
         }
     }
 
-    /// <summary>The id of this client.</summary>
+    /// <summary>
+    /// The id by which the replicas know this client. The id is derived from the client's public key.
+    /// </summary>
     public ClientId Id => _context.Signer.Client;
 
-    /// <summary>The cluster that it talks to, in the newest epoch that it knows.</summary>
+    /// <summary>Describes the cluster, as of the newest epoch that this client has verified.</summary>
     public ClusterInfo Cluster => _context.Info;
 
     /// <summary>True if any request or read is unanswered.</summary>
@@ -123,14 +159,28 @@ public sealed class PbftClient : IPbftClient, IAsyncDisposable
     /// <exception cref="ArgumentException">The cluster has no such service.</exception>
     public IPbftClient For(string service) => new OfService(this, Cluster.IndexOfService(service));
 
-    /// <summary>Has one operation ordered and executed.</summary>
+    /// <summary>
+    /// Submits one operation to the cluster's first service, to be ordered and executed at most once.
+    /// </summary>
+    /// <param name="operation">
+    /// The operation in the service's encoding. The signed request must fit in the cluster's <c>MaxRequestBytes</c>
+    /// (default 256 KiB). Do not change the bytes before the task completes.
+    /// </param>
+    /// <param name="cancellationToken">
+    /// Cancels the wait. An operation that was already sent may still be executed, at most once.
+    /// </param>
+    /// <returns>
+    /// The result on which f + 1 replicas agree. If the service refuses the operation, the method does not throw, so
+    /// check the result's <see cref="OperationResult.Status"/>.
+    /// </returns>
     /// <inheritdoc cref="SubmitAsync(IReadOnlyList{ReadOnlyMemory{byte}}, CancellationToken)"/>
     public Task<OperationOutcome> SubmitAsync(
         ReadOnlyMemory<byte> operation,
         CancellationToken cancellationToken = default
     ) => SubmitAsync(operation, _context.Options.RequestTimeout, cancellationToken);
 
-    /// <summary>Has one operation ordered and executed, with a time-out of its own.</summary>
+    /// <summary>Submits one operation to be ordered and executed, with a time-out for this call.</summary>
+    /// <returns>The result on which f + 1 replicas agree. Check its <see cref="OperationResult.Status"/>.</returns>
     /// <inheritdoc cref="SubmitAsync(IReadOnlyList{ReadOnlyMemory{byte}}, TimeSpan, CancellationToken)"/>
     public async Task<OperationOutcome> SubmitAsync(
         ReadOnlyMemory<byte> operation,
@@ -142,21 +192,40 @@ public sealed class PbftClient : IPbftClient, IAsyncDisposable
         return new(outcome.Results[0], outcome.View, outcome.Sequence, outcome.Replicas);
     }
 
-    /// <summary>Has a bundle of operations ordered and executed, one after another with nothing in between.</summary>
+    /// <summary>
+    /// Submits a bundle of operations. The replicas execute the operations at most once, in the given order, with no
+    /// other operation in between.
+    /// </summary>
+    /// <remarks>
+    /// <para>A bundle is not a transaction. If the service refuses one operation, the others still take effect.</para>
+    /// <para>Calling this method again creates a new request, which the cluster executes again. So after a failure with
+    /// <see cref="PbftException.MayHaveExecuted"/>, read the state before you repeat an operation that is not
+    /// idempotent.</para>
+    /// </remarks>
     /// <param name="operations">
-    /// 1 to B operations, together at most MaxRequestBytes long. Do not change them before the task ends.
+    /// The operations in the service's encoding. The number of operations must be 1 to the cluster's
+    /// <c>MaxOperationsPerRequest</c> (default 1,024), and the signed request must fit in <c>MaxRequestBytes</c>
+    /// (default 256 KiB). Do not change the bytes before the task completes.
     /// </param>
     /// <param name="cancellationToken">
-    /// Stops waiting. Operations that were already sent may still be executed, once.
+    /// Cancels the wait. An operation that was already sent may still be executed, at most once.
     /// </param>
-    /// <exception cref="ArgumentException">There are no operations, too many, or they are too long.</exception>
+    /// <returns>
+    /// The results on which f + 1 replicas agree, in the order of the operations. If the service refuses an operation,
+    /// the method does not throw, so check the <see cref="OperationResult.Status"/> of each result.
+    /// </returns>
+    /// <exception cref="ArgumentException">
+    /// The bundle is empty, has too many operations, or has too many bytes.
+    /// </exception>
     /// <exception cref="OperationCanceledException"><paramref name="cancellationToken"/> was cancelled.</exception>
     /// <exception cref="PbftTimeoutException">
-    /// Fewer than f + 1 equal answers came within <see cref="PbftClientOptions.RequestTimeout"/>. The outcome is
-    /// unknown if <see cref="PbftException.MayHaveExecuted"/> is true.
+    /// Fewer than f + 1 matching replies arrived before the time-out, which is
+    /// <see cref="PbftClientOptions.RequestTimeout"/> by default. The outcome is unknown if
+    /// <see cref="PbftException.MayHaveExecuted"/> is true.
     /// </exception>
     /// <exception cref="PbftBusyException">
-    /// The cluster was too busy all that time, or too many requests wait in this client.
+    /// The cluster was too busy until the time-out, or <see cref="PbftClientOptions.MaxWaitingCalls"/> calls are
+    /// already queued in this client.
     /// </exception>
     /// <exception cref="PbftConnectionException">
     /// There was no connection to the cluster, or the client was disposed while the request waited.
@@ -167,22 +236,45 @@ public sealed class PbftClient : IPbftClient, IAsyncDisposable
     /// <exception cref="PbftResultDroppedException">
     /// The operations were executed, but the cluster no longer keeps their results.
     /// </exception>
+    /// <exception cref="PbftNotListedException">
+    /// This client is not on the cluster's list of allowed clients.
+    /// </exception>
+    /// <exception cref="PbftFaultyClusterException">
+    /// The replies show that more than f replicas are faulty, or that the service is not deterministic.
+    /// </exception>
+    /// <exception cref="OperationRejectedException">
+    /// The caller is replicated code, which must not use a client.
+    /// </exception>
     /// <exception cref="ObjectDisposedException">The client was already disposed.</exception>
+    /// <example>
+    /// <code>
+    /// BundleOutcome outcome = await client
+    ///     .For(nameof(KeyValueStore))
+    ///     .SubmitAsync([KeyValueOperation.Put("greeting", "hello"u8), KeyValueOperation.Increment("edits")]);
+    /// Console.WriteLine(KeyValueAnswer.Of(outcome, index: 1)); // the new number of edits
+    /// </code>
+    /// </example>
     public Task<BundleOutcome> SubmitAsync(
         IReadOnlyList<ReadOnlyMemory<byte>> operations,
         CancellationToken cancellationToken = default
     ) => SubmitAsync(operations, _context.Options.RequestTimeout, cancellationToken);
 
     /// <summary>
-    /// Has a bundle of operations ordered and executed, with a time-out of its own. Until then it waits through
-    /// restarts and outages.
+    /// Submits a bundle of operations to be ordered and executed, with a time-out for this call. Until the time-out,
+    /// the client keeps retransmitting the request, also through restarts and outages of the cluster.
     /// </summary>
     /// <param name="operations">
-    /// 1 to B operations, together at most MaxRequestBytes long. Do not change them before the task ends.
+    /// The operations in the service's encoding. The number of operations must be 1 to the cluster's
+    /// <c>MaxOperationsPerRequest</c> (default 1,024), and the signed request must fit in <c>MaxRequestBytes</c>
+    /// (default 256 KiB). Do not change the bytes before the task completes.
     /// </param>
-    /// <param name="timeout">How long it may take in all, instead of <see cref="PbftClientOptions.RequestTimeout"/>.
-    /// <see cref="Timeout.InfiniteTimeSpan"/> for ever.</param>
-    /// <param name="cancellationToken">Stops waiting.</param>
+    /// <param name="timeout">
+    /// The limit for the whole call, which replaces <see cref="PbftClientOptions.RequestTimeout"/>.
+    /// <see cref="Timeout.InfiniteTimeSpan"/> means no limit.
+    /// </param>
+    /// <param name="cancellationToken">
+    /// Cancels the wait. An operation that was already sent may still be executed, at most once.
+    /// </param>
     /// <exception cref="ArgumentOutOfRangeException">The time-out is neither above 0 nor infinite.</exception>
     /// <inheritdoc cref="SubmitAsync(IReadOnlyList{ReadOnlyMemory{byte}}, CancellationToken)"/>
     public Task<BundleOutcome> SubmitAsync(
@@ -191,14 +283,16 @@ public sealed class PbftClient : IPbftClient, IAsyncDisposable
         CancellationToken cancellationToken = default
     ) => SubmitAsync(service: 0, operations, timeout, cancellationToken);
 
-    /// <summary>Answers one read-only operation, without ordering it if possible.</summary>
+    /// <summary>Runs one read-only operation on the cluster's first service, without ordering if possible.</summary>
+    /// <returns>The result on which f + 1 replicas agree. Check its <see cref="OperationResult.Status"/>.</returns>
     /// <inheritdoc cref="QueryAsync(IReadOnlyList{ReadOnlyMemory{byte}}, CancellationToken)"/>
     public Task<OperationOutcome> QueryAsync(
         ReadOnlyMemory<byte> operation,
         CancellationToken cancellationToken = default
     ) => QueryAsync(operation, _context.Options.RequestTimeout, cancellationToken);
 
-    /// <summary>Answers one read-only operation, with a time-out of its own.</summary>
+    /// <summary>Runs one read-only operation, with a time-out for this call.</summary>
+    /// <returns>The result on which f + 1 replicas agree. Check its <see cref="OperationResult.Status"/>.</returns>
     /// <inheritdoc cref="QueryAsync(IReadOnlyList{ReadOnlyMemory{byte}}, TimeSpan, CancellationToken)"/>
     public async Task<OperationOutcome> QueryAsync(
         ReadOnlyMemory<byte> operation,
@@ -211,34 +305,61 @@ public sealed class PbftClient : IPbftClient, IAsyncDisposable
     }
 
     /// <summary>
-    /// Answers read-only operations from one state of the service, without ordering them if possible.
+    /// Runs read-only operations against a single state of the service, without ordering them if possible.
     /// </summary>
     /// <remarks>
-    /// The client asks all replicas. The answer is as new as if it had been ordered. The replicas may not agree in
-    /// time, because a write is under way, one of them lies, or too many are silent. Then the operations are ordered
-    /// like any others. So are operations that the service does not answer as a query, so an operation that writes does
-    /// write.
+    /// <para>The client asks all replicas directly. The read is linearizable: the results reflect every write that
+    /// completed before the call began.</para>
+    /// <para>The replies may not match in time, because a write is in progress, a replica lies, or too many replicas
+    /// are silent. The client then submits the operations as an ordered request. The client does the same if the
+    /// service does not accept an operation as a query, so a write that you pass to this method takes effect.</para>
     /// </remarks>
     /// <param name="operations">
-    /// 1 to B read-only operations, together at most MaxRequestBytes long. Do not change them before the task ends.
+    /// The read-only operations in the service's encoding. The number of operations must be 1 to the cluster's
+    /// <c>MaxOperationsPerRequest</c> (default 1,024), and the signed request must fit in <c>MaxRequestBytes</c>
+    /// (default 256 KiB). Do not change the bytes before the task completes.
     /// </param>
-    /// <param name="cancellationToken">Stops waiting.</param>
-    /// <exception cref="ArgumentException">There are no operations, too many, or they are too long.</exception>
-    /// <exception cref="PbftException">The operations had to be ordered, and
-    /// <see cref="SubmitAsync(IReadOnlyList{ReadOnlyMemory{byte}}, CancellationToken)"/> failed.</exception>
+    /// <param name="cancellationToken">Cancels the wait for the answer.</param>
+    /// <returns>
+    /// The results on which f + 1 replicas agree, in the order of the operations. Check the
+    /// <see cref="OperationResult.Status"/> of each result. <see cref="BundleOutcome.Path"/> says whether the read had
+    /// to be ordered.
+    /// </returns>
+    /// <exception cref="ArgumentException">
+    /// The bundle is empty, has too many operations, or has too many bytes.
+    /// </exception>
+    /// <exception cref="PbftException">
+    /// The client got no accepted answer, for one of the reasons that
+    /// <see cref="SubmitAsync(IReadOnlyList{ReadOnlyMemory{byte}}, CancellationToken)"/> lists.
+    /// </exception>
+    /// <exception cref="OperationCanceledException"><paramref name="cancellationToken"/> was cancelled.</exception>
+    /// <exception cref="ObjectDisposedException">The client was already disposed.</exception>
+    /// <example>
+    /// Reads two keys with no write in between:
+    /// <code>
+    /// BundleOutcome outcome = await client
+    ///     .For(nameof(KeyValueStore))
+    ///     .QueryAsync([KeyValueOperation.Get("greeting"), KeyValueOperation.Get("edits")]);
+    /// </code>
+    /// </example>
     public Task<BundleOutcome> QueryAsync(
         IReadOnlyList<ReadOnlyMemory<byte>> operations,
         CancellationToken cancellationToken = default
     ) => QueryAsync(operations, _context.Options.RequestTimeout, cancellationToken);
 
-    /// <summary>Answers read-only operations from one state of the service, with a time-out of its own.</summary>
+    /// <summary>
+    /// Runs read-only operations against a single state of the service, with a time-out for this call.
+    /// </summary>
     /// <param name="operations">
-    /// 1 to B read-only operations, together at most MaxRequestBytes long. Do not change them before the task ends.
+    /// The read-only operations in the service's encoding. The number of operations must be 1 to the cluster's
+    /// <c>MaxOperationsPerRequest</c> (default 1,024), and the signed request must fit in <c>MaxRequestBytes</c>
+    /// (default 256 KiB). Do not change the bytes before the task completes.
     /// </param>
     /// <param name="timeout">
-    /// How long it may take in all, including ordering. <see cref="Timeout.InfiniteTimeSpan"/> for ever.
+    /// The limit for the whole call, including a fallback to ordering. <see cref="Timeout.InfiniteTimeSpan"/> means no
+    /// limit.
     /// </param>
-    /// <param name="cancellationToken">Stops waiting.</param>
+    /// <param name="cancellationToken">Cancels the wait for the answer.</param>
     /// <exception cref="ArgumentOutOfRangeException">The time-out is neither above 0 nor infinite.</exception>
     /// <inheritdoc cref="QueryAsync(IReadOnlyList{ReadOnlyMemory{byte}}, CancellationToken)"/>
     public Task<BundleOutcome> QueryAsync(
@@ -247,13 +368,20 @@ public sealed class PbftClient : IPbftClient, IAsyncDisposable
         CancellationToken cancellationToken = default
     ) => QueryAsync(service: 0, operations, timeout, cancellationToken);
 
-    /// <summary>Has a quorum of replicas sign the receipt of an ordered operation (docs/guides/receipts.md).</summary>
-    /// <param name="ledgerIndex">Its <see cref="OperationResult.LedgerIndex"/>, or an index from a history.</param>
-    /// <param name="cancellationToken">Stops waiting.</param>
+    /// <summary>
+    /// Gets the receipt of an ordered operation: a proof, signed by a quorum of replicas, that the operation is in the
+    /// ledger (docs/guides/receipts.md).
+    /// </summary>
+    /// <param name="ledgerIndex">
+    /// The operation's <see cref="OperationResult.LedgerIndex"/>, or the <see cref="LedgerEntry.Index"/> of an entry in
+    /// a history.
+    /// </param>
+    /// <param name="cancellationToken">Cancels the wait for the answer.</param>
     /// <returns>
-    /// A verified receipt. It has the call and its result if this client's key made the call or may read it, unless
-    /// they were erased.
+    /// A verified receipt. The receipt includes the call and its result if this client made the call or may read the
+    /// call, unless they were erased from the ledger.
     /// </returns>
+    /// <exception cref="ArgumentOutOfRangeException">The index is negative.</exception>
     /// <exception cref="NotSupportedException">The cluster keeps no ledger.</exception>
     /// <exception cref="PbftOperationException">
     /// There is no such entry, or the replicas no longer retain it.
@@ -261,12 +389,23 @@ public sealed class PbftClient : IPbftClient, IAsyncDisposable
     /// <exception cref="PbftTimeoutException">
     /// No quorum signed within <see cref="PbftClientOptions.RequestTimeout"/>. It is safe to ask again.
     /// </exception>
+    /// <exception cref="PbftException">
+    /// Reading the ledger failed for another reason. The derived type says why.
+    /// </exception>
+    /// <exception cref="OperationCanceledException"><paramref name="cancellationToken"/> was cancelled.</exception>
+    /// <exception cref="ObjectDisposedException">The client was already disposed.</exception>
     public Task<Receipt> GetReceiptAsync(long ledgerIndex, CancellationToken cancellationToken = default) =>
         _receipts.CollectAsync(ledgerIndex, cancellationToken);
 
     /// <summary>
-    /// Gives up all requests and stops. A key and a transport that were given to the client stay open for their owners.
+    /// Closes the client. Pending calls fail with a <see cref="PbftConnectionException"/>, but requests that were
+    /// already sent may still be executed.
     /// </summary>
+    /// <remarks>
+    /// A client from <see cref="ConnectAsync"/> also disposes of its connection and its key. A client from
+    /// <see cref="ClusterConnection.CreateClient"/> leaves both to the caller.
+    /// </remarks>
+    /// <returns>A task that completes when the client is closed.</returns>
     public async ValueTask DisposeAsync()
     {
         if (Interlocked.Exchange(ref _isDisposed, 1) == 1)
@@ -283,7 +422,7 @@ public sealed class PbftClient : IPbftClient, IAsyncDisposable
         _keyPair.Dispose();
     }
 
-    /// <summary>Continues with the replicas of an epoch. What is under way is sent to them.</summary>
+    /// <summary>Switches to the replicas of a new epoch, and sends the unanswered requests to those replicas.</summary>
     private void Enter(EpochRoute route)
     {
         if (route == _route)
@@ -378,7 +517,7 @@ public sealed class PbftClient : IPbftClient, IAsyncDisposable
             );
     }
 
-    /// <summary>The same client, for one of the cluster's services.</summary>
+    /// <summary>A view of the client that addresses every operation to the service with the given index.</summary>
     private sealed class OfService(PbftClient client, int service) : IPbftClient
     {
         public IPbftClient For(string service) => client.For(service);

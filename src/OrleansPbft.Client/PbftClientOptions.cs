@@ -2,7 +2,8 @@ using OrleansPbft.Client;
 
 namespace OrleansPbft;
 
-/// <summary>How a <see cref="PbftClient"/> behaves.</summary>
+/// <summary>The key file, time-outs and limits of a <see cref="PbftClient"/>.</summary>
+/// <remarks>Creating a client with invalid options throws an <see cref="ArgumentException"/>.</remarks>
 public sealed record PbftClientOptions
 {
     /// <summary>
@@ -10,58 +11,61 @@ public sealed record PbftClientOptions
     /// run. If the file is missing, it is created with a new key, and only its owner can read it.
     /// </summary>
     /// <value>
-    /// Null by default: the key in the client's folder, or a new key for the address of a silo. Only
-    /// <see cref="PbftClient.ConnectAsync"/> accepts it. Methods that are given a key refuse it.
+    /// Null by default. The client then uses the key in its folder, or a new key if it connects to the address of a
+    /// silo. Only <see cref="PbftClient.ConnectAsync"/> accepts this option. Methods that take a key as an argument
+    /// require null.
     /// </value>
     public string? KeyFile { get; init; }
 
     /// <summary>
-    /// How long a request may take in all, including the wait for its turn, before the client gives it up.
+    /// The time limit for a whole call, including the wait in the client's queue and all retransmissions.
     /// </summary>
     /// <value>
-    /// 10 s by default; above 0 and at most 1 h, or <see cref="Timeout.InfiniteTimeSpan"/> for ever. A call can have
-    /// its own time-out.
+    /// 10 s by default. The value must be above 0 and at most 1 h, or <see cref="Timeout.InfiniteTimeSpan"/> for no
+    /// limit. A call can pass its own time-out instead.
     /// </value>
     public TimeSpan RequestTimeout { get; init; } = TimeSpan.FromSeconds(10);
 
     /// <summary>
-    /// How long to wait for f + 1 equal replies at first, before the request goes to all replicas. Once the client
-    /// knows how quick the answers are, it waits for 40 % of this and twice their usual time.
+    /// How long the client initially waits for f + 1 matching replies before it retransmits a request to all replicas.
+    /// After the first answers, the wait is 40 % of this value plus twice the average latency, up to four times this
+    /// value.
     /// </summary>
     /// <value>
-    /// 500 ms by default; above 0. It should be far below the replicas' own request time-out. Then a lost message makes
-    /// nobody suspect the primary, and the backups soon notice if the primary is silent.
+    /// 500 ms by default. The value must be above 0, and should be far below the replicas' request time-out. A lost
+    /// message then causes no view change, and the backups soon learn of requests that a silent primary ignores.
     /// </value>
     public TimeSpan RetransmitAfter { get; init; } = TimeSpan.FromMilliseconds(500);
 
-    /// <summary>The longest wait before a request is sent again. The waits double up to this.</summary>
-    /// <value>8 s by default; at least <see cref="RetransmitAfter"/>.</value>
+    /// <summary>The upper limit of the exponential backoff between retransmissions of a request.</summary>
+    /// <value>8 s by default. The value must be at least <see cref="RetransmitAfter"/> and at most 1 h.</value>
     public TimeSpan MaxRetransmitAfter { get; init; } = TimeSpan.FromSeconds(8);
 
     /// <summary>
-    /// Whether concurrent calls share requests. While two requests are unanswered, further calls of one operation
-    /// gather into the next one, and so do queries. Each keeps its own result, error, time-out and cancellation.
+    /// Whether the client combines concurrent calls into one signed request. While two requests are unanswered, further
+    /// single-operation calls wait and are sent together in the next request. Queries are combined in the same way.
+    /// Each call keeps its own result, error, time-out and cancellation.
     /// </summary>
     /// <value>
-    /// True by default. Without it, as many requests are under way as a session's window holds, which is quicker for
-    /// large operations over a long distance.
+    /// True by default. If false, each call gets its own request, and up to <c>SessionWindow</c> requests (default 64)
+    /// are in flight. That is faster for large operations on a network with high latency.
     /// </value>
     public bool SharesRequests { get; init; } = true;
 
-    /// <summary>How many calls can wait for room in the session's window. One more is refused at once.</summary>
+    /// <summary>
+    /// How many ordered calls may wait in the client's queue and, separately, how many queries may be pending. A
+    /// further call fails at once with a <see cref="PbftBusyException"/>.
+    /// </summary>
     /// <value>16,384 by default; 1 or more.</value>
     public int MaxWaitingCalls { get; init; } = 16_384;
 
-    /// <summary>Observes what is sent, and every single reply.</summary>
-    /// <value>Nobody by default.</value>
+    /// <summary>An optional observer of every request that is sent and every reply that arrives.</summary>
     internal IClientObserver? Observer { get; init; }
 
-    /// <summary>True if a client grain runs the client. Its spans then name that grain.</summary>
+    /// <summary>True if a <c>ClientGrain</c> hosts the client. The client's trace spans then name that grain.</summary>
     internal bool IsInClientGrain { get; init; }
 
-    /// <summary>
-    /// Lists everything that is wrong with these options, as sentences for people. Empty if nothing is.
-    /// </summary>
+    /// <summary>Validates the options, and returns an error message for each problem.</summary>
     internal IReadOnlyList<string> Problems()
     {
         var problems = new List<string>();

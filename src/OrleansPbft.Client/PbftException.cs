@@ -2,14 +2,27 @@ namespace OrleansPbft;
 
 /// <summary>A request to the cluster ended without an accepted answer. The derived types say why.</summary>
 /// <param name="code">See <see cref="Code"/>.</param>
-/// <param name="message">A sentence for a person, with what to do next.</param>
+/// <param name="message">A readable description of the failure, with advice on what to do next.</param>
 /// <param name="mayHaveExecuted">See <see cref="MayHaveExecuted"/>.</param>
-/// <param name="inner">The exception that caused it, if there is one.</param>
+/// <param name="inner">The underlying exception, if any.</param>
+/// <example>
+/// <code>
+/// try
+/// {
+///     await store.IncrementAsync("visits");
+/// }
+/// catch (PbftException failure) when (failure.MayHaveExecuted)
+/// {
+///     // The outcome is unknown. Repeating the call could count the visit twice.
+/// }
+/// </code>
+/// </example>
 public abstract class PbftException(string code, string message, bool mayHaveExecuted, Exception? inner = null)
     : Exception(message, inner)
 {
     /// <summary>
-    /// Names the kind of failure for programs. The HTTP API and the console's JSON use the same names.
+    /// A machine-readable name for the kind of failure, such as <c>no-quorum</c> or <c>busy</c>. The HTTP API and the
+    /// console's JSON output use the same names.
     /// </summary>
     public string Code { get; } = code;
 
@@ -25,14 +38,14 @@ public abstract class PbftException(string code, string message, bool mayHaveExe
 /// If <see cref="PbftException.MayHaveExecuted"/> is true, the outcome is unknown: read what the operations change
 /// before you repeat them.
 /// </remarks>
-/// <param name="message">What was waited for, and how long.</param>
+/// <param name="message">Says what the client waited for, and for how long.</param>
 /// <param name="mayHaveExecuted">False only if the request never left this client.</param>
-/// <param name="inner">What went wrong in this client in the meantime, if anything did.</param>
+/// <param name="inner">An exception that the client caught while handling messages during the wait, if any.</param>
 public sealed class PbftTimeoutException(string message, bool mayHaveExecuted, Exception? inner = null)
     : PbftException("no-quorum", message, mayHaveExecuted, inner);
 
 /// <summary>The cluster was too busy until the request's time was up, or the queue of this client is full.</summary>
-/// <param name="message">Says who is busy.</param>
+/// <param name="message">Says whether the cluster or the client is overloaded.</param>
 /// <param name="retryAfter">See <see cref="RetryAfter"/>.</param>
 /// <param name="mayHaveExecuted">False if the queue of this client is full.</param>
 public sealed class PbftBusyException(string message, TimeSpan retryAfter, bool mayHaveExecuted)
@@ -42,18 +55,20 @@ public sealed class PbftBusyException(string message, TimeSpan retryAfter, bool 
     public TimeSpan RetryAfter { get; } = retryAfter;
 }
 
-/// <summary>The cluster cannot be reached, or another one answers at its address.</summary>
+/// <summary>
+/// The cluster cannot be reached, a different cluster answers at the address, or the client was closed.
+/// </summary>
 /// <param name="message">The address, what happened there, and what to do.</param>
 /// <param name="mayHaveExecuted">Whether the request had been sent before the connection was lost.</param>
 /// <param name="inner">The cause.</param>
 public sealed class PbftConnectionException(string message, bool mayHaveExecuted, Exception? inner = null)
     : PbftException("unreachable", message, mayHaveExecuted, inner);
 
-/// <summary>The cluster serves only clients on its list, and this one is not on it.</summary>
+/// <summary>The cluster serves only the clients on its allow-list, and this client is not on that list.</summary>
 public sealed class PbftNotListedException : PbftException
 {
-    /// <summary>Makes the exception.</summary>
-    /// <param name="client">This client.</param>
+    /// <summary>Creates the exception, with a message that says how to get the client listed.</summary>
+    /// <param name="client">The id of the refused client.</param>
     /// <param name="mayHaveExecuted">
     /// Whether the request was sent. Replicas with another list may have executed it.
     /// </param>
@@ -69,11 +84,11 @@ public sealed class PbftNotListedException : PbftException
 }
 
 /// <summary>
-/// The cluster cannot say whether the request was executed: it expired long ago, or this machine's clock is wrong by
-/// several minutes.
+/// The cluster cannot say whether the request was executed. Usually the request's session expired long ago, or this
+/// machine's clock is wrong by several minutes.
 /// </summary>
 /// <remarks>
-/// The client opens a new session for the next requests. It does not repeat this one, because the cluster may have
+/// The client opens a new session for later requests. The failed request is not repeated, because the cluster may have
 /// executed it.
 /// </remarks>
 /// <param name="message">What the replicas said.</param>
@@ -89,24 +104,28 @@ public sealed class PbftResultDroppedException(SequenceNumber sequence)
         mayHaveExecuted: true
     )
 {
-    /// <summary>The sequence number at which they were executed.</summary>
+    /// <summary>The sequence number of the batch in which the operations were executed.</summary>
     public SequenceNumber Sequence { get; } = sequence;
 }
 
-/// <summary>The replicated service refused the operation. All replicas refused it alike, and nothing changed.</summary>
+/// <summary>
+/// The replicated service refused the operation. Every correct replica did the same, and nothing changed.
+/// </summary>
 /// <param name="status">See <see cref="Status"/>.</param>
 /// <param name="message">The service's reason.</param>
 public sealed class PbftOperationException(OperationStatus status, string message)
     : PbftException(status == OperationStatus.Rejected ? "rejected" : "failed", message, mayHaveExecuted: false)
 {
-    /// <summary>How it was refused.</summary>
+    /// <summary>
+    /// Says whether the service rejected the operation, failed, or produced a result that was too large.
+    /// </summary>
     public OperationStatus Status { get; } = status;
 
     /// <summary>The exception that a replicated grain threw; null if none did.</summary>
     internal ExceptionDetails? Details { get; init; }
 
     /// <summary>Returns the data of a result that is <see cref="OperationStatus.Done"/>.</summary>
-    /// <exception cref="PbftOperationException">It is not.</exception>
+    /// <exception cref="PbftOperationException">The result has any other status.</exception>
     internal static ReadOnlyMemory<byte> ThrowUnlessDone(in OperationResult result) =>
         result.Status switch
         {
@@ -132,7 +151,7 @@ public sealed class PbftOperationException(OperationStatus status, string messag
 /// f + 1 replicas agreed on an answer that no correct replica gives, or more than f of them disagree with the rest. So
 /// more than f are faulty, they run different versions, or the service is not deterministic.
 /// </summary>
-/// <param name="message">What they answered.</param>
+/// <param name="message">Describes the replicas' answers.</param>
 public sealed class PbftFaultyClusterException(string message)
     : PbftException("faulty-cluster", message, mayHaveExecuted: true);
 
@@ -148,23 +167,26 @@ public sealed class PbftRefusedException(int status, string code, string message
 }
 
 /// <summary>
-/// A call was executed, but its receipt could not be had. Ask for that again, and do not repeat the call.
+/// A call was executed, but the client could not get its receipt. Do not repeat the call. Request the receipt again
+/// with <see cref="LedgerIndex"/>.
 /// </summary>
 /// <param name="ledgerIndex">See <see cref="LedgerIndex"/>.</param>
-/// <param name="message">Says why.</param>
+/// <param name="message">Says why there is no receipt.</param>
 /// <param name="inner">The cause.</param>
 public sealed class PbftNoReceiptException(long? ledgerIndex, string message, Exception? inner = null)
     : PbftException("no-receipt", message, mayHaveExecuted: true, inner)
 {
-    /// <summary>The call's place in the ledger, for <see cref="IPbftClient.GetReceiptAsync"/>.</summary>
-    /// <value>Null if the call changed nothing and the ledger had no room for it. It then never gets a receipt.</value>
+    /// <summary>The index of the call's ledger entry, to pass to <see cref="IPbftClient.GetReceiptAsync"/>.</summary>
+    /// <value>
+    /// Null if the call changed nothing and the ledger had no room for an entry. Such a call never gets a receipt.
+    /// </value>
     public long? LedgerIndex { get; } = ledgerIndex;
 }
 
 /// <summary>A subscriber is so far behind that the replicas no longer keep its next events.</summary>
 public sealed class PbftEventsExpiredException : PbftException
 {
-    /// <summary>Makes the exception.</summary>
+    /// <summary>Creates the exception, with a message that says how to resume the subscription.</summary>
     /// <param name="grain">The name of the grain type.</param>
     /// <param name="resumeAfter">See <see cref="ResumeAfter"/>.</param>
     public PbftEventsExpiredException(string grain, EventPosition resumeAfter)
@@ -176,6 +198,8 @@ public sealed class PbftEventsExpiredException : PbftException
     internal PbftEventsExpiredException(EventPosition resumeAfter, string message)
         : base("events-expired", message, mayHaveExecuted: false) => ResumeAfter = resumeAfter;
 
-    /// <summary>The earliest position after which no event is missing yet.</summary>
+    /// <summary>
+    /// The position of the last dropped event. A subscription can resume after this position or a later one.
+    /// </summary>
     public EventPosition ResumeAfter { get; }
 }

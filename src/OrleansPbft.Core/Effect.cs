@@ -1,9 +1,9 @@
 namespace OrleansPbft.Core;
 
-/// <summary>What a machine can ask of its host.</summary>
+/// <summary>The actions that a replica or leader state machine can ask its host to perform.</summary>
 internal enum EffectKind : byte
 {
-    /// <summary>Nothing; never in an outbox.</summary>
+    /// <summary>No effect. An effect buffer never contains this kind.</summary>
     None = 0,
 
     /// <summary>
@@ -40,8 +40,8 @@ internal enum EffectKind : byte
     InformLeader,
 
     /// <summary>
-    /// Step with <see cref="Input.Tick"/> at <see cref="Effect.At"/> or soon after. A newer one replaces the older
-    /// ones.
+    /// Step with <see cref="Input.Tick"/> at <see cref="Effect.At"/> or soon after. This replaces any earlier wake-up
+    /// request.
     /// </summary>
     WakeAt,
 
@@ -49,12 +49,15 @@ internal enum EffectKind : byte
     Accuse,
 
     /// <summary>
-    /// Tell people and instruments of <see cref="Effect.Event"/>. Nothing in the protocol depends on it.
+    /// Pass <see cref="Effect.Event"/> to logs, traces and metrics. Nothing in the protocol depends on it.
     /// </summary>
     Report,
 }
 
-/// <summary>One thing that the host must do. It is a struct, so a full outbox costs no allocation.</summary>
+/// <summary>
+/// One action that the host must perform. It is a struct, so filling an <see cref="EffectBuffer"/> allocates no object
+/// for each effect.
+/// </summary>
 internal readonly struct Effect
 {
     private readonly object? _subject;
@@ -84,7 +87,9 @@ internal readonly struct Effect
     /// <summary>The destination of <see cref="EffectKind.Send"/> and <see cref="EffectKind.Relay"/>.</summary>
     public ReplicaId To { get; }
 
-    /// <summary>True when a vote is broadcast or sent, and not a message.</summary>
+    /// <summary>
+    /// True if the effect sends a PREPARE or COMMIT (<see cref="Vote"/>), and false for any other message.
+    /// </summary>
     public bool IsVote => _subject is null && _vote.Phase != 0;
 
     /// <summary>The vote that is broadcast or sent, if <see cref="IsVote"/>.</summary>
@@ -93,7 +98,7 @@ internal readonly struct Effect
     /// <summary>The message that is broadcast or sent, unless <see cref="IsVote"/>.</summary>
     public IPeerMessage Message => (IPeerMessage)_subject!;
 
-    /// <summary>The input that the receiver's machine gets from this. For observers.</summary>
+    /// <summary>Returns the input that the receiver of this message would be stepped with. Observers use it.</summary>
     public Input AsInput() =>
         IsVote ? Input.Of(_vote)
         : _subject is Request request ? Input.Of(request)

@@ -4,11 +4,12 @@ namespace OrleansPbft.Core;
 
 /// <summary>The effects of one step, in the order in which the host must perform them.</summary>
 /// <remarks>
-/// The host owns, drains and reuses it. The order is a contract: what is persisted comes before what relies on it.
+/// The host owns, drains and reuses the buffer. The order is a contract: a journal record comes before every message
+/// that relies on the record.
 /// </remarks>
 internal sealed class EffectBuffer
 {
-    /// <summary>Once it holds this many bytes of results, no more are added.</summary>
+    /// <summary>Once the buffered replies hold this many bytes of results, further replies are dropped.</summary>
     public const int MaxResultBytes = 64 << 20;
 
     private readonly List<Effect> _effects = new(capacity: 32);

@@ -4,7 +4,8 @@ namespace OrleansPbft.Core;
 internal static class ErrorHints
 {
     /// <summary>
-    /// For a replica that cannot use its journal. It never suggests giving up data that the others might lack.
+    /// Advice for the operator of a replica that cannot use its journal. The advice never suggests deleting data that
+    /// the other replicas might lack.
     /// </summary>
     public const string FetchFromOthers =
         "If all other replicas work, rename this replica's journal directory, and keep it. A member then runs 'pbft members declare-lost'. "

@@ -3,10 +3,10 @@ namespace OrleansPbft.Core;
 /// <summary>What a faulty replica did.</summary>
 internal enum EvidenceKind : byte
 {
-    /// <summary>A primary signed two different digests at one (v, n).</summary>
+    /// <summary>A primary signed two different digests for one view and sequence number.</summary>
     EquivocatingProposal = 1,
 
-    /// <summary>A replica voted for two digests in one phase at one (v, n).</summary>
+    /// <summary>A replica voted for two digests in one phase, view and sequence number.</summary>
     EquivocatingVote,
 
     /// <summary>A replica that is not the primary of the view proposed in it.</summary>
@@ -24,7 +24,7 @@ internal enum EvidenceKind : byte
     /// <summary>The primary of a view signed a NEW-VIEW that does not follow from its VIEW-CHANGEs.</summary>
     WrongNewView,
 
-    /// <summary>A donor sent a chunk that does not match its digest.</summary>
+    /// <summary>During a state transfer, a peer sent a chunk that does not match its certified digest.</summary>
     WrongChunk,
 
     /// <summary>

@@ -10,13 +10,15 @@ internal static class FormatVersions
     /// <summary>This build runs every version from 1 to this.</summary>
     public const int Newest = 1;
 
-    /// <summary>Says that a cluster's version is too new for this build; null if it is not.</summary>
+    /// <summary>
+    /// Returns an error message if the cluster's format version is too new for this build, and otherwise null.
+    /// </summary>
     public static string? FindUnsupported(ProtocolOptions options) =>
         options.FormatVersion <= Newest
             ? null
             : $"FormatVersion {options.FormatVersion} is newer than this build of OrleansPbft, which has version {Newest}. Use a newer release.";
 
-    /// <summary>Says that something has a version of its format that this build does not read.</summary>
+    /// <summary>Returns the error message for data in a format version that this build does not read.</summary>
     /// <param name="ofRc1">The version that 1.0.0-rc.1 wrote, if the format has changed since.</param>
     public static string DescribeOther(string what, long found, int own, int? ofRc1 = null)
     {

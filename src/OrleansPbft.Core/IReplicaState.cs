@@ -5,7 +5,7 @@ internal interface IReplicaState
 {
     // Agreement
 
-    /// <summary>v: the current view, or the one being changed to.</summary>
+    /// <summary>The current view, or during a view change the view that is to begin.</summary>
     View View { get; }
 
     /// <summary>True once this replica has the NEW-VIEW of the current view. View 0 needs none.</summary>
@@ -14,12 +14,15 @@ internal interface IReplicaState
     /// <summary>The NEW-VIEW of the last view that was active here. Null in view 0.</summary>
     NewView? LastNewView { get; }
 
-    /// <summary>The highest sequence number of this view with a proposal or with f + 1 votes, and at least h.</summary>
+    /// <summary>
+    /// The highest sequence number of this view with a proposal or with f + 1 votes, and at least the stable
+    /// checkpoint.
+    /// </summary>
     SequenceNumber HighestOpen { get; }
 
     /// <summary>
-    /// The highest sequence number that was ever prepared or stable here, or is executed. No restart forgets a prepared
-    /// one.
+    /// The highest sequence number that this replica has ever prepared, has executed, or knows to be stable. A prepared
+    /// number survives restarts.
     /// </summary>
     SequenceNumber HighestPrepared { get; }
 
@@ -35,19 +38,22 @@ internal interface IReplicaState
     View WantedView { get; }
 
     /// <summary>
-    /// True when f + 1 others want a later view. This one is about to end, or this replica missed its end.
+    /// True if f + 1 other replicas have given up the current view. The view is about to end, or this replica has
+    /// missed its end.
     /// </summary>
     bool IsViewOver { get; }
 
     // Checkpointer
 
-    /// <summary>The certificate of h, the last stable checkpoint.</summary>
+    /// <summary>The certificate of the last stable checkpoint.</summary>
     CheckpointCertificate Stable { get; }
 
     /// <summary>True while this replica's state differs from the certified one.</summary>
     bool IsDiverged { get; }
 
-    /// <summary>True while the state at h must be fetched, because our own is older, wrong or lost.</summary>
+    /// <summary>
+    /// True while the state at the stable checkpoint must be fetched, because our own state is older, wrong or lost.
+    /// </summary>
     bool NeedsState { get; }
 
     /// <summary>False while the journal has yet to save a fetched state. A crash would lose that state.</summary>
@@ -59,7 +65,9 @@ internal interface IReplicaState
     /// <summary>The state at the last stable checkpoint; null if this replica does not have it.</summary>
     StateSnapshot? StableState { get; }
 
-    /// <summary>The states that it keeps for peers, and its own where that was wrong.</summary>
+    /// <summary>
+    /// The snapshots whose rows must stay readable: those kept for peers, and our wrong snapshot after a divergence.
+    /// </summary>
     IEnumerable<StateSnapshot> KeptStates { get; }
 
     // Executor
@@ -92,6 +100,6 @@ internal interface IReplicaState
     /// <summary>True while something is under way that this replica or its peers may have missed.</summary>
     bool HasOpenWork { get; }
 
-    /// <summary>Where this replica stands, as it tells its peers.</summary>
+    /// <summary>This replica's view and progress, as a STATUS message for its peers.</summary>
     Status Status { get; }
 }

@@ -30,7 +30,10 @@ internal enum InputKind : byte
 
     FetchBatch,
 
-    /// <summary>A BATCH arrived, every request in it authenticated.</summary>
+    /// <summary>
+    /// A BATCH arrived. Its requests are not authenticated, so the replica takes the batch only if f + 1 replicas have
+    /// named its digest.
+    /// </summary>
     Batch,
 
     FetchChunks,
@@ -49,16 +52,17 @@ internal enum InputKind : byte
     Tick,
 
     /// <summary>
-    /// The journal now keeps the state at n. A crash can no longer lose it, nor what is executed after it.
+    /// The journal has saved the state at <see cref="Input.Saved"/>. From now on, recovery can rebuild that state and
+    /// the states that follow it.
     /// </summary>
     StateSaved,
 
     /// <summary>
-    /// The host's wall clock was set, or has drifted from the host's steady clock, which steps are told.
+    /// The host's wall clock was set, or has drifted from the monotonic clock that the host passes to each step.
     /// </summary>
     WallClock,
 
-    /// <summary>The host wants another primary, as when it is about to stop in good order.</summary>
+    /// <summary>The host asks the replica to step down as primary, for example before a graceful shutdown.</summary>
     Resign,
 
     /// <summary>The host lost its connection to a peer, and nobody listens at that peer's address now.</summary>
@@ -103,13 +107,13 @@ internal readonly struct Input
 
     public static Input Resign => ResignFor(SuspicionCause.PrimaryResigned);
 
-    /// <summary>Why it resigns; only of kind <see cref="InputKind.Resign"/>.</summary>
+    /// <summary>Why the primary resigns. Valid only for <see cref="InputKind.Resign"/>.</summary>
     public SuspicionCause Cause => (SuspicionCause)_number;
 
-    /// <summary>Who is gone; only of kind <see cref="InputKind.Gone"/>.</summary>
+    /// <summary>The peer that refuses connections. Valid only for <see cref="InputKind.Gone"/>.</summary>
     public ReplicaId Peer => new((int)_number);
 
-    /// <summary>n; only of kind <see cref="InputKind.StateSaved"/>.</summary>
+    /// <summary>The sequence number of the saved state. Valid only for <see cref="InputKind.StateSaved"/>.</summary>
     public SequenceNumber Saved => new(_number);
 
     /// <summary>What the wall clock shows; only of kind <see cref="InputKind.WallClock"/>.</summary>
@@ -167,7 +171,7 @@ internal readonly struct Input
 
     public static Input LeaderReplaced => new(InputKind.LeaderReplaced, null);
 
-    /// <param name="forwardedBy">The replica that passed it on; null if its client sent it.</param>
+    /// <param name="forwardedBy">The replica that forwarded the request; null if the client sent it directly.</param>
     public static Input Of(Request request, ReplicaId? forwardedBy = null) =>
         new(InputKind.Request, request, 1 + (forwardedBy?.Index ?? -1));
 

@@ -6,55 +6,64 @@ internal enum JournalRecordKind : byte
     /// <summary>Not a record.</summary>
     None = 0,
 
-    /// <summary>A proposal was made or accepted at (v, n): an entry of Q. The record has its batch.</summary>
+    /// <summary>
+    /// This replica made or accepted a proposal for the record's view and sequence number. The record contains the
+    /// batch.
+    /// </summary>
     PrePrepared,
 
-    /// <summary>d is prepared at (v, n): an entry of P.</summary>
+    /// <summary>The record's digest was prepared in the record's view and sequence number.</summary>
     Prepared,
 
     /// <summary>
-    /// d committed at (v, n), so it will be executed at n whatever happens. The record has its batch if no earlier one
-    /// does. Replies do not wait for its flush (ADR 0054).
+    /// The record's digest has committed at its sequence number. The record contains the batch if no earlier record
+    /// does. Replies do not wait for this record's flush, because the durable votes of a quorum already fix the batch
+    /// (ADR 0054).
     /// </summary>
     Committed,
 
     /// <summary>
-    /// The record has this replica's state at the stable checkpoint n. Once that is saved, everything up to n can go.
+    /// The record names this replica's state at a stable checkpoint. Once that state is saved, the records up to its
+    /// sequence number can be deleted.
     /// </summary>
     StableState,
 
-    /// <summary>This replica left all views before v for good. The record has its VIEW-CHANGE for v.</summary>
+    /// <summary>
+    /// This replica has permanently left all views before the record's view. The record contains the VIEW-CHANGE.
+    /// </summary>
     ViewLeft,
 
-    /// <summary>View v is active here. The record has its NEW-VIEW.</summary>
+    /// <summary>The record's view became active at this replica. The record contains the NEW-VIEW.</summary>
     ViewEntered,
 
     /// <summary>
-    /// The state at the stable checkpoint n was fetched or repaired. Its rows are durable after this record's flush.
-    /// The records before it may not lead to that state, so it is saved at once, and
+    /// The state at a stable checkpoint was fetched or repaired. Its rows are durable after this record's flush.
+    /// Replaying the earlier records may not rebuild that state, so the journal saves the state at once, and
     /// <see cref="InputKind.StateSaved"/> follows.
     /// </summary>
     StateFetched,
 
     /// <summary>
-    /// The checkpoint at n with digest d is stable, and the window begins behind it. The record has its certificate.
+    /// The checkpoint with the record's sequence number and digest is stable, and the log window begins after it. The
+    /// record contains the certificate.
     /// </summary>
     Certificate,
 
     /// <summary>
-    /// This replica gave up all views before v. It works on in its view until q replicas have given that up.
+    /// This replica has given up all views before the record's view. It keeps voting in its current view until a quorum
+    /// has given up that view.
     /// </summary>
     ViewsGivenUp,
 
     /// <summary>
-    /// This replica's state at n had the digest d, and a quorum certified another one. The journal saves a copy of
-    /// itself before it writes this record, because the state is replaced next.
+    /// This replica's state at a checkpoint had the record's digest, but a quorum certified a different digest. The
+    /// journal saves a copy of itself before it writes this record, because the wrong state is replaced next.
     /// </summary>
     StateDiverged,
 }
 
 /// <summary>One record of a replica's journal.</summary>
-/// <param name="View">v; <see cref="View.Initial"/> for a checkpoint.</param>
+/// <param name="View">The view that the record is about. Records about checkpoints do not depend on it.</param>
 /// <param name="Subject">
 /// What the record has beside these numbers, by <see cref="JournalRecordKind"/>. A <see cref="PrePrepare"/> for
 /// PrePrepared, and for a Committed whose batch no earlier record has. The <see cref="ViewChange"/> for ViewLeft. The

@@ -3,7 +3,10 @@ using static OrleansPbft.Core.ProtocolEventKind;
 
 namespace OrleansPbft.Core;
 
-/// <summary>What a machine reports to people and instruments.</summary>
+/// <summary>
+/// The events that a replica or leader reports for logs, traces and metrics. An event's sequence number names the
+/// batch, checkpoint or state that it is about.
+/// </summary>
 internal enum ProtocolEventKind : byte
 {
     /// <summary>Not an event.</summary>
@@ -19,10 +22,10 @@ internal enum ProtocolEventKind : byte
 
     Committed,
 
-    /// <summary>The batch at n was executed.</summary>
+    /// <summary>A batch was executed.</summary>
     Executed,
 
-    /// <summary>The checkpoint at n became stable.</summary>
+    /// <summary>A checkpoint became stable.</summary>
     CheckpointStable,
 
     /// <summary>An input was ignored, for an <see cref="ProtocolEvent.IgnoreReason"/>.</summary>
@@ -35,59 +38,68 @@ internal enum ProtocolEventKind : byte
     Resent,
 
     /// <summary>
-    /// This replica begins to fetch the state at n: its peers dropped log that it still needs, or its own state is
+    /// This replica begins to fetch a state: its peers have dropped batches that it still needs, or its own state is
     /// wrong.
     /// </summary>
     TransferStarted,
 
-    /// <summary>The state at n was fetched and saved.</summary>
+    /// <summary>A state was fetched and saved.</summary>
     TransferCompleted,
 
     /// <summary>
-    /// A donor did not answer in time, sent something wrong, or no longer has the state. Others are asked for its
-    /// chunks.
+    /// During a state transfer, a peer did not answer in time, sent something wrong, or no longer has the state. Other
+    /// peers are asked for the chunks instead.
     /// </summary>
     DonorDropped,
 
-    /// <summary>This replica's state differs from what q replicas certified.</summary>
+    /// <summary>This replica's state differs from the state that a quorum certified.</summary>
     StateDiverged,
 
     /// <summary>This replica suspects the view, for a <see cref="ProtocolEvent.SuspicionCause"/>.</summary>
     Suspected,
 
-    /// <summary>This replica left the view before v.</summary>
+    /// <summary>This replica has left all views before the event's view.</summary>
     ViewChangeStarted,
 
-    /// <summary>View v is active here. n is its starting checkpoint.</summary>
+    /// <summary>
+    /// The event's view is now active at this replica. The sequence number is the view's starting checkpoint.
+    /// </summary>
     ViewEntered,
 
     /// <summary>This replica asked <see cref="ProtocolEvent.About"/> for a batch that it lacks.</summary>
     BatchFetched,
 
     /// <summary>
-    /// This replica's state was wrong at n. <see cref="ProtocolEvent.Detail"/> names entries that differ from the state
-    /// that it fetched instead.
+    /// This replica's wrong state was replaced. <see cref="ProtocolEvent.Detail"/> names entries that differ from the
+    /// fetched state.
     /// </summary>
     DifferenceFound,
 
     /// <summary>
-    /// The replicas have so many different states at n that q equal ones are impossible. More than f are faulty, or the
-    /// service is not deterministic.
+    /// The replicas have so many different states at a checkpoint that no quorum can agree. More than f replicas are
+    /// faulty, or the service is not deterministic.
     /// </summary>
     StatesDiffer,
 
-    /// <summary>This replica has given up all views up to v. It works on until q replicas have done so.</summary>
+    /// <summary>
+    /// This replica has given up the event's view and all earlier views. It keeps voting until a quorum has done the
+    /// same.
+    /// </summary>
     ViewGivenUp,
 
     /// <summary>
-    /// The batch at n deferred requests. <see cref="ProtocolEvent.Detail"/> names one of their clients.
+    /// Some requests of a batch were deferred to a later batch. <see cref="ProtocolEvent.Detail"/> names one of their
+    /// clients.
     /// </summary>
     Deferred,
 
-    /// <summary>This replica verifies all ranges at n. <see cref="ProtocolEvent.Detail"/> says what is damaged.</summary>
+    /// <summary>
+    /// This replica has found damage in its stored state, and verifies all key ranges.
+    /// <see cref="ProtocolEvent.Detail"/> says what is damaged.
+    /// </summary>
     StateDamaged,
 
-    /// <summary>All ranges of the state at n are there again, and saved.</summary>
+    /// <summary>All key ranges of the damaged state are intact again, and saved.</summary>
     StateRepaired,
 }
 
@@ -127,25 +139,25 @@ internal enum IgnoreReason : byte
     /// <summary>Not ignored.</summary>
     None = 0,
 
-    /// <summary>Another view than the current one.</summary>
+    /// <summary>The message is for another view than the current view.</summary>
     OtherView,
 
-    /// <summary>At or below the stable checkpoint.</summary>
+    /// <summary>The sequence number is at or below the stable checkpoint.</summary>
     BelowWindow,
 
-    /// <summary>Beyond the sequence numbers for which anything is kept.</summary>
+    /// <summary>The sequence number is too far ahead for the log to buffer the message.</summary>
     AboveWindow,
 
     /// <summary>The same vote, proposal or checkpoint again.</summary>
     Duplicate,
 
-    /// <summary>It names a replica that is not in the cluster.</summary>
+    /// <summary>The sender is not one of this replica's peers.</summary>
     UnknownReplica,
 
     /// <summary>The sender may not send this kind.</summary>
     WrongSender,
 
-    /// <summary>It contradicts what the same replica said before; evidence was kept.</summary>
+    /// <summary>The message contradicts an earlier message of the same replica. Evidence was reported.</summary>
     Contradiction,
 
     /// <summary>The proposed timestamp is too far from this replica's clock.</summary>
@@ -160,7 +172,7 @@ internal enum IgnoreReason : byte
     /// <summary>The request is waiting already.</summary>
     AlreadyPending,
 
-    /// <summary>The sender was answered a moment ago.</summary>
+    /// <summary>The sender has asked again too soon after its last answer.</summary>
     TooSoon,
 
     /// <summary>This role does not take this kind of input.</summary>
@@ -176,9 +188,14 @@ internal enum IgnoreReason : byte
     UnauthenticatedRequest,
 }
 
-/// <summary>Something that happened, for logs, traces and metrics. Nothing in the protocol depends on one.</summary>
-/// <param name="About">The replica that it concerns, if any.</param>
-/// <param name="RawValue">The value of whichever typed property the kind has, for observers that store events.</param>
+/// <summary>
+/// Something that happened, for logs, traces and metrics. Nothing in the protocol depends on these events.
+/// </summary>
+/// <param name="About">The replica that the event concerns, if any.</param>
+/// <param name="RawValue">
+/// The number behind the typed property of this kind of event, such as <see cref="Requests"/>. It is for observers that
+/// store events.
+/// </param>
 /// <param name="Batch">The batch, with <see cref="ProtocolEventKind.Proposed"/>, PrePrepared and Executed.</param>
 internal readonly record struct ProtocolEvent(
     ProtocolEventKind Kind,
@@ -204,10 +221,13 @@ internal readonly record struct ProtocolEvent(
 
     public IgnoreReason IgnoreReason => (IgnoreReason)ValueIf(Kind is Ignored);
 
-    /// <summary>This replica's own cause. It may have none for giving up a view.</summary>
+    /// <summary>
+    /// Why this replica suspects the view. The cause is <c>None</c> if it gave up the view only because its peers
+    /// suspect the view.
+    /// </summary>
     public SuspicionCause SuspicionCause => (SuspicionCause)ValueIf(Kind is Suspected or ViewGivenUp);
 
-    // The generated one would read every property.
+    // The compiler's ToString would read every property, and the properties of other kinds throw.
     public override string ToString() => $"{Kind} {View} {Sequence} d:{Digest} {About} {RawValue} {Detail}";
 
     private long ValueIf(bool hasIt, [CallerMemberName] string property = "") =>

@@ -5,55 +5,69 @@ namespace OrleansPbft;
 /// <summary>
 /// Everything about the protocol that can be configured. All replicas of a cluster must have the same options.
 /// </summary>
+/// <remarks>Setting a property never throws. The limits are checked together before a replica starts.</remarks>
+/// <example>
+/// <code>
+/// var options = new ProtocolOptions { Cluster = new ClusterSize(4) };
+/// var forSlowLinks = options with { RequestTimeout = TimeSpan.FromSeconds(5) };
+/// </code>
+/// </example>
 public sealed record ProtocolOptions
 {
     internal const int DefaultRangeBytes = 4 << 20;
     internal const int DefaultMinHistoryBytes = 1 << 20;
 
-    /// <summary>n and its thresholds.</summary>
+    /// <summary>The number of replicas, and the quorum sizes that follow from it.</summary>
     public required ClusterSize Cluster { get; init; }
 
-    /// <summary>K: a checkpoint is taken every K sequence numbers.</summary>
-    /// <value>128 by default; 1 or more.</value>
+    /// <summary>The number of batches between two checkpoints (the paper's K).</summary>
+    /// <value>128 by default; 1 to 65,536, and at most half of <see cref="LogWindow"/>.</value>
     public int CheckpointInterval { get; init; } = 128;
 
-    /// <summary>L: how far the high watermark is above the low one.</summary>
+    /// <summary>
+    /// For how many sequence numbers beyond the last stable checkpoint a replica votes (the paper's L).
+    /// </summary>
     /// <value>
-    /// 256 by default. At least 2K, so that the primary need not pause while a checkpoint becomes stable.
+    /// 256 by default; at most 16,384. It is at least twice <see cref="CheckpointInterval"/>, so that the primary need
+    /// not pause while a checkpoint becomes stable.
     /// </value>
     public int LogWindow { get; init; } = 256;
 
     /// <summary>The most requests in one batch.</summary>
-    /// <value>512 by default; 1 or more.</value>
+    /// <value>512 by default; 1 to 65,535.</value>
     public int MaxBatchSize { get; init; } = 512;
 
     /// <summary>The most bytes in one batch. A single request always fits.</summary>
-    /// <value>1 MiB by default; at least <see cref="MaxRequestBytes"/>.</value>
+    /// <value>1 MiB by default; <see cref="MaxRequestBytes"/> to 128 MiB.</value>
     public int MaxBatchBytes { get; init; } = 1 << 20;
 
     /// <summary>
     /// How long the primary waits, at most, for a batch to fill. It waits that long only while the requests of many
     /// clients stream in.
     /// </summary>
-    /// <value>25 ms by default; 0 .. 1 s.</value>
+    /// <value>25 ms by default; 0 to 1 s.</value>
     public TimeSpan MaxBatchDelay { get; init; } = TimeSpan.FromMilliseconds(25);
 
     /// <summary>
     /// How many proposals may be outstanding (proposed and not yet executed) before the primary waits.
     /// </summary>
-    /// <value>4 by default; 1 .. L.</value>
+    /// <value>4 by default; 1 to <see cref="LogWindow"/>.</value>
     public int Pipeline { get; init; } = 4;
 
     /// <summary>
-    /// The most sessions at a time. One client may have a quarter of them, or with a list of clients a quarter of
-    /// the share of one client in the cluster file. A client's session lasts two minutes, and counts for five more.
+    /// The most client sessions that the cluster remembers at a time. A session lasts two minutes, and is remembered
+    /// for five more.
     /// </summary>
-    /// <remarks>Beyond that, requests that need a new session wait until an old one no longer counts.</remarks>
+    /// <remarks>
+    /// One client may have a quarter of the sessions. With an access list, the sessions are first divided among the
+    /// clients in the cluster file, and one client may have a quarter of such a share. Beyond these limits, a request
+    /// that needs a new session waits until an old session is forgotten.
+    /// </remarks>
     /// <value>262,144 by default; 1 to 1,000,000.</value>
     public int MaxSessions { get; init; } = 262_144;
 
-    /// <summary>W: how many requests of one session may be in flight, and how many results are kept.</summary>
-    /// <value>64 by default; 1 .. 1024.</value>
+    /// <summary>How many requests of one session may be in flight, and how many of its results are kept.</summary>
+    /// <value>64 by default; 1 to 1,024.</value>
     public int SessionWindow { get; init; } = 64;
 
     /// <summary>The most bytes of results kept for one session. Beyond this, the oldest are dropped.</summary>
@@ -62,41 +76,46 @@ public sealed record ProtocolOptions
     /// </value>
     public int MaxSessionReplyBytes { get; init; } = 512 << 10;
 
-    /// <summary>B: the most operations in one request.</summary>
-    /// <value>1024 by default.</value>
+    /// <summary>The most operations in one request.</summary>
+    /// <value>1,024 by default; 1 to 65,535.</value>
     public int MaxOperationsPerRequest { get; init; } = 1024;
 
-    /// <summary>The most bytes of one request's envelope.</summary>
-    /// <value>256 KiB by default.</value>
+    /// <summary>The most bytes of one request, including its header and signature.</summary>
+    /// <value>256 KiB by default; 1 KiB to 64 MiB.</value>
     public int MaxRequestBytes { get; init; } = 256 << 10;
 
     /// <summary>The most bytes of all results of one request together.</summary>
-    /// <value>128 KiB by default.</value>
+    /// <value>
+    /// 128 KiB by default; 1 KiB to 64 MiB. It must leave 5 bytes for each of <see cref="MaxOperationsPerRequest"/>
+    /// results, plus 4 bytes, or 12 with a ledger.
+    /// </value>
     public int MaxResultBytes { get; init; } = 128 << 10;
 
     /// <summary>
-    /// The quota of the state, in MiB of keys and values, with 14 bytes for each entry. Once the services have this
-    /// much together, calls that would make the state larger are refused. The batch that reaches it may exceed it.
+    /// The quota of the state, in MiB of keys and values, plus 14 bytes for each entry. Once all services together have
+    /// this size, calls that would make the state larger are refused. The quota is checked when a batch begins, so one
+    /// batch may exceed it.
     /// </summary>
     /// <value>8,192 by default; 1 or more.</value>
     public int MaxStateMiB { get; init; } = 8192;
 
     /// <summary>
-    /// How many MiB of the ledger each replica retains (docs/guides/receipts.md). The oldest entries beyond that are
-    /// dropped. A cluster that was founded without a ledger cannot get one, and the other way round.
+    /// How many MiB of the ledger each replica retains (docs/guides/receipts.md). The oldest entries beyond that size
+    /// are dropped. The ledger cannot be turned on or off after the cluster was founded.
     /// </summary>
     /// <value>0 by default, for no ledger; or 1 or more.</value>
     public int LedgerMiB { get; init; }
 
     /// <summary>
-    /// The version of the messages, records and results that the cluster uses (docs/reference/compatibility.md). Until it
-    /// is raised, a newer release of OrleansPbft behaves like the older one, and can be replaced by it again.
+    /// The version of the messages, records and results that the cluster uses (docs/reference/compatibility.md). Until
+    /// this version is raised, a newer release of OrleansPbft behaves like the older release, so an upgrade can be
+    /// rolled back.
     /// </summary>
     /// <value>By default the newest that this build has, which is 1.</value>
     public int FormatVersion { get; init; } = FormatVersions.Newest;
 
     /// <summary>How many requests may wait at one replica before it answers Busy.</summary>
-    /// <value>4096 by default.</value>
+    /// <value>4,096 by default; 1 to 1,000,000.</value>
     public int MaxPendingRequests { get; init; } = 4096;
 
     /// <summary>The most bytes of requests that may wait at one replica before it answers Busy.</summary>
@@ -104,68 +123,71 @@ public sealed record ProtocolOptions
     public int MaxPendingBytes { get; init; } = 16 << 20;
 
     /// <summary>How long a Busy answer tells the client to wait.</summary>
-    /// <value>50 ms by default.</value>
+    /// <value>50 ms by default; above 0, and at most 1 min.</value>
     public TimeSpan BusyRetryAfter { get; init; } = TimeSpan.FromMilliseconds(50);
 
     /// <summary>
     /// How long a replica lets a request wait, with nothing at all being executed, before it suspects the primary.
     /// </summary>
-    /// <value>2 s by default.</value>
+    /// <value>2 s by default; above <see cref="MaxBatchDelay"/>, and at most 1 h.</value>
     public TimeSpan RequestTimeout { get; init; } = TimeSpan.FromSeconds(2);
 
     /// <summary>
-    /// How long a replica with open work waits for progress before it tells the others where it stands, at least.
-    /// The wait grows while batches are slow or nothing is executed, up to 16 times this.
+    /// The shortest time that a replica with unfinished work waits for progress before it asks its peers to resend lost
+    /// messages. The wait grows while batches are slow or nothing is executed, up to 16 times this value.
     /// </summary>
-    /// <value>250 ms by default.</value>
+    /// <value>250 ms by default; above 0, and at most 1 min.</value>
     public TimeSpan StatusInterval { get; init; } = TimeSpan.FromMilliseconds(250);
 
     /// <summary>
-    /// How soon an idle replica tells the others where it stands. One that missed the last messages learns of it this
-    /// way. The interval doubles while it stays idle, up to 16 times this.
+    /// How soon an idle replica broadcasts its progress, so that a replica that missed the last messages notices. The
+    /// interval doubles while the replica stays idle, up to 16 times this value.
     /// </summary>
-    /// <value>1 s by default; at least <see cref="StatusInterval"/>.</value>
+    /// <value>1 s by default; <see cref="StatusInterval"/> to 1 h.</value>
     public TimeSpan HeartbeatInterval { get; init; } = TimeSpan.FromSeconds(1);
 
     /// <summary>
-    /// How long a backup hears nothing at all from the primary, while a request waits, before it suspects it. A primary
-    /// sends three heartbeats in that time. Every view without progress doubles it.
+    /// How long the primary may be completely silent, while a request waits, before a backup suspects it. A primary
+    /// sends three heartbeats in that time. The time-out doubles with every view without progress.
     /// </summary>
     /// <value>750 ms by default; 30 ms to 1 h.</value>
     public TimeSpan SilenceTimeout { get; init; } = TimeSpan.FromMilliseconds(750);
 
     /// <summary>
-    /// T: once q replicas are in a view, how long a replica waits for its NEW-VIEW and the first progress in it. Every
-    /// view without progress doubles it, up to <see cref="MaxViewChangeTimeout"/>. Progress resets it.
+    /// How long a replica waits for a new view to begin and make progress, once a quorum has left the old view. The
+    /// time-out doubles with every view without progress, and progress resets it.
     /// </summary>
-    /// <value>2 s by default.</value>
+    /// <value>2 s by default; above 0, and at most <see cref="MaxViewChangeTimeout"/>.</value>
     public TimeSpan ViewChangeTimeout { get; init; } = TimeSpan.FromSeconds(2);
 
     /// <summary>
-    /// The longest T. After any outage, the cluster commits again within twice this time once the network works.
+    /// The limit up to which <see cref="ViewChangeTimeout"/> doubles. After any outage, the cluster commits again
+    /// within twice this time once the network works.
     /// </summary>
-    /// <value>30 s by default; at least <see cref="ViewChangeTimeout"/>.</value>
+    /// <value>30 s by default; <see cref="ViewChangeTimeout"/> to 1 h.</value>
     public TimeSpan MaxViewChangeTimeout { get; init; } = TimeSpan.FromSeconds(30);
 
     /// <summary>How long a primary leads a busy cluster before the next replica takes over (ADR 0042).</summary>
     /// <remarks>
-    /// A slow or censoring primary does harm for no longer than this. A pause of this length begins the term again, so
-    /// an idle cluster keeps its primary. Use at least 100 times what a message between replicas takes.
+    /// A slow or censoring primary does harm for at most one term at a time. After a whole term without requests the
+    /// term begins again, so an idle cluster keeps its primary. Use at least 100 times the latency between replicas.
     /// </remarks>
     /// <value>5 s by default; 100 ms to 1 day.</value>
     public TimeSpan PrimaryTerm { get; init; } = TimeSpan.FromSeconds(5);
 
     /// <summary>How far a proposed timestamp may be from a backup's clock, in either direction.</summary>
-    /// <value>30 s by default.</value>
+    /// <value>30 s by default; above 0.</value>
     public TimeSpan MaxTimestampSkew { get; init; } = TimeSpan.FromSeconds(30);
 
     /// <summary>The weight above which a <see cref="StateRange"/> is split. Part of the protocol; only tests lower it.</summary>
     internal int RangeBytes { get; init; } = DefaultRangeBytes;
 
-    /// <summary>How much <see cref="ChangeHistory"/> is worth keeping beside a small state. Only tests lower it.</summary>
+    /// <summary>
+    /// How many bytes the <see cref="ChangeHistory"/> may take, however small the state is. Only tests lower it.
+    /// </summary>
     internal int MinHistoryBytes { get; init; } = DefaultMinHistoryBytes;
 
-    /// <summary>How many bytes a donor puts into one answer. Only tests lower it.</summary>
+    /// <summary>How many bytes a replica puts into one answer of a state transfer. Only tests lower it.</summary>
     internal int ChunkBytes { get; init; } = Chunks.MaxBytes;
 
     /// <summary>
@@ -178,8 +200,8 @@ public sealed record ProtocolOptions
     internal long MaxChangedWeightInBatch => MaxChangedWeight + (MaxChangedWeight / 4L);
 
     /// <summary>
-    /// How long the leader proposes no empty batches after it has reached a requested checkpoint. Any client can
-    /// request one, so this limits what that costs.
+    /// How long the leader waits after a requested checkpoint before it proposes empty batches to reach another. Any
+    /// client can request a checkpoint, and the pause limits the cost of such requests.
     /// </summary>
     internal TimeSpan CheckpointRequestPause => 2 * RequestTimeout;
 
@@ -187,11 +209,14 @@ public sealed record ProtocolOptions
 
     internal long LedgerBytes => (long)LedgerMiB << 20;
 
-    /// <summary>No setting: the checkpoint at which this epoch starts. The empty state in a new cluster.</summary>
+    /// <summary>
+    /// The checkpoint at which this epoch starts, which in a new cluster is the empty state. Users do not configure it.
+    /// </summary>
     internal CheckpointId Start { get; init; }
 
     /// <summary>
-    /// No setting, but part of the protocol. Only the simulator lowers it, so that its small requests reach it.
+    /// How much work one client's requests may cause in a batch before the rest are deferred. It is part of the
+    /// protocol. Only the simulator lowers it, so that small requests reach the limit.
     /// </summary>
     internal int MaxClientWork { get; init; } = Work.OfClientInBatch;
 

@@ -41,8 +41,8 @@ internal sealed class Replica : IReplicaState
         _agreement.Log.Truncate(options.Start.Sequence);
         _viewChanger = new(_context, _agreement);
 
-        // They are polled in this order. The leader must know that it leads before the pool sends it requests, and the
-        // pacemaker judges the primary only after everything else is up to date.
+        // The components are polled in this order. The leader must know that it leads before the pool sends it
+        // requests, and the pacemaker judges the primary only after execution and the pool are up to date.
         _components =
         [
             _executor = new(_context, state),
@@ -67,7 +67,7 @@ internal sealed class Replica : IReplicaState
 
     public SequenceNumber LastExecuted => _executor.LastExecuted;
 
-    /// <summary>h: the last stable checkpoint.</summary>
+    /// <summary>The sequence number of the last stable checkpoint.</summary>
     public SequenceNumber StableCheckpoint => _checkpointer.Stable.Sequence;
 
     public SequenceNumber HighestPrepared => _agreement.HighestPrepared;
@@ -158,19 +158,20 @@ internal sealed class Replica : IReplicaState
     bool IReplicaState.IsAllowed(ClientId client) => _executor.IsAllowed(client);
 
     /// <summary>
-    /// Restores what was durable before a restart, so that no vote is ever cast twice differently. The host calls it
-    /// once, before <see cref="Start"/>.
+    /// Restores the durable state after a restart, so that the replica never contradicts an earlier vote. The host
+    /// calls it once, before <see cref="Start"/>.
     /// </summary>
     /// <param name="records">
-    /// The journal, in order. It is read twice. It may lack the records that its newest state covers, and all but the
-    /// last record of each kind that is not about a sequence number.
+    /// The journal's records, in order. They are enumerated twice. Records up to the newest saved state may be missing.
+    /// Of the records about views, only the last of each kind is required.
     /// </param>
     /// <exception cref="ArgumentException">
     /// The journal is damaged, or was not written by this replica with these options.
     /// </exception>
     public void Recover(IEnumerable<JournalRecord> records)
     {
-        // The window comes first, because votes within it were appended before it moved there.
+        // Move the log window to the last stable checkpoint first. Votes within that window may precede its certificate
+        // in the journal, and a log that was still at the epoch's start would drop them.
         var checkpoints = RecoveredCheckpoints.Read(records, _context.Options.Start);
         var replay = _executor.BeginReplay(checkpoints);
         _agreement.Log.Truncate(checkpoints.Stable.Sequence);
@@ -217,7 +218,9 @@ internal sealed class Replica : IReplicaState
     }
 
     /// <summary>Handles one authenticated input.</summary>
-    /// <param name="now">The host's steady clock. If it is earlier than in the last step, the last one counts.</param>
+    /// <param name="now">
+    /// The host's monotonic clock. A time before that of the previous step is treated as no time having passed.
+    /// </param>
     public void Step(Instant now, in Input input, EffectBuffer output)
     {
         _context.Output = output;
@@ -229,7 +232,7 @@ internal sealed class Replica : IReplicaState
         RunToCompletion();
     }
 
-    /// <summary>Keeps a state for the host, until <see cref="Release"/>.</summary>
+    /// <summary>Keeps the rows of a snapshot readable for the host, until <see cref="Release"/>.</summary>
     public void Lease(StateSnapshot state) => _donor.LeasedByHost.Add(state);
 
     public void Release(StateSnapshot state) => _donor.LeasedByHost.Remove(state);
@@ -240,9 +243,7 @@ internal sealed class Replica : IReplicaState
     /// <summary>The slots of the message log, in the order of their numbers. Read them only between two steps.</summary>
     public IEnumerable<Slot> Slots => _agreement.Log.SlotsUpTo(_agreement.Log.LastKept);
 
-    /// <summary>
-    /// Says where this replica stands.
-    /// </summary>
+    /// <summary>Returns this replica's view, progress and load, for status pages.</summary>
     public ReplicaSnapshot Snapshot() =>
         new(
             _context.Self,
@@ -260,7 +261,8 @@ internal sealed class Replica : IReplicaState
         );
 
     /// <summary>
-    /// Only messages of the three phases may come from this replica itself: its leader's proposals do.
+    /// Returns true if the sender is a peer. Proposals and votes may also come from this replica itself, because the
+    /// host feeds our own leader's proposals back as inputs.
     /// </summary>
     private bool IsValidSender(ReplicaId sender, InputKind kind) =>
         _context.Options.Cluster.Contains(sender)
@@ -328,7 +330,7 @@ internal sealed class Replica : IReplicaState
                 break;
             case InputKind.LeaderReplaced:
                 _leader.OnLeaderReplaced();
-                _requests.OnPrimaryChanged(); // hands over all requests that no proposal has
+                _requests.OnPrimaryChanged(); // hands the new leader every waiting request that is not proposed yet
                 break;
             case InputKind.Gone:
                 _pacemaker.OnGone(input.Peer);
@@ -340,7 +342,7 @@ internal sealed class Replica : IReplicaState
                 _context.Clock.OnWoken();
                 break;
             case InputKind.Health:
-                break; // the host has read it
+                break; // only the host uses HEALTH messages
             default:
                 _context.Ignore(IgnoreReason.WrongRole, default);
                 break;

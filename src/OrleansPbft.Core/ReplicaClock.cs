@@ -1,7 +1,10 @@
 namespace OrleansPbft.Core;
 
 /// <summary>The time as a replica sees it. The host supplies it with each step.</summary>
-/// <remarks>Time-outs count only while the replica runs, so one that was paused blames nobody for the pause.</remarks>
+/// <remarks>
+/// Time-outs count only while the replica runs. So a replica whose process was paused does not suspect the primary
+/// because of that pause.
+/// </remarks>
 internal sealed class ReplicaClock(ProtocolOptions options)
 {
     private Instant _hostTime;
@@ -13,7 +16,7 @@ internal sealed class ReplicaClock(ProtocolOptions options)
     /// </summary>
     public Instant Now { get; private set; }
 
-    /// <summary>The time that replicas and clients share.</summary>
+    /// <summary>The host's wall-clock time, for timestamps that other replicas compare with their clocks.</summary>
     public Instant WallTime => new(_hostTime.Microseconds + _wallOffset);
 
     public void Start(Instant hostTime) => _hostTime = Now = hostTime;

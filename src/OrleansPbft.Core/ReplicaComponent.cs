@@ -56,7 +56,7 @@ internal abstract class ReplicaComponent(ReplicaContext context)
     /// <summary>When <see cref="Poll"/> next has something to do, if no input comes before.</summary>
     public virtual Instant NextDue => Instant.Never;
 
-    /// <summary>True while it waits for something that may have been lost.</summary>
+    /// <summary>True while the component waits for a message that may have been lost.</summary>
     public virtual bool HasOpenWork => false;
 
     protected ReplicaContext Context => context;
@@ -75,14 +75,15 @@ internal abstract class ReplicaComponent(ReplicaContext context)
 
     protected bool IsPrimary => Primary == Self;
 
-    /// <summary>h: the last stable checkpoint.</summary>
+    /// <summary>The sequence number of the last stable checkpoint.</summary>
     protected SequenceNumber LowWatermark => Replica.Stable.Sequence;
 
     /// <summary>The last view that was active here. Replies name it, so that clients find the primary.</summary>
     protected View LastActiveView => Replica.LastNewView?.View ?? View.Initial;
 
     /// <summary>
-    /// True when this replica may reply to clients: its state is right, and follows from one that is saved.
+    /// True if this replica may reply to clients: its state has not diverged, and does not rest on a fetched state that
+    /// a crash would lose.
     /// </summary>
     protected bool CanReply => !Replica.IsDiverged && Replica.IsStateDurable;
 

@@ -8,16 +8,18 @@ internal abstract record ReplicaEvent
     /// <summary>The primary of the current view has signed something that no correct primary signs.</summary>
     public sealed record PrimaryEquivocated : ReplicaEvent;
 
-    /// <summary>q replicas have given up all views before <paramref name="Next"/>.</summary>
+    /// <summary>A quorum has given up all views before <paramref name="Next"/>.</summary>
     public sealed record ViewEnded(View Next) : ReplicaEvent;
 
     /// <summary>This replica has left its view, and waits for a NEW-VIEW.</summary>
     public sealed record ViewChangeStarted : ReplicaEvent;
 
-    /// <summary>q replicas have sent a VIEW-CHANGE, so the new primary can be expected to begin its view.</summary>
+    /// <summary>A quorum has sent VIEW-CHANGEs, so the new primary can be expected to begin its view.</summary>
     public sealed record ViewChangeQuorumReached : ReplicaEvent;
 
-    /// <summary>A view begins at a checkpoint above h. The window must move there first.</summary>
+    /// <summary>
+    /// A view begins at a checkpoint above our stable checkpoint. The log window must move there first.
+    /// </summary>
     public sealed record StartingCheckpointChosen(CheckpointCertificate Certificate) : ReplicaEvent;
 
     /// <summary>The view is active now.</summary>
@@ -29,13 +31,13 @@ internal abstract record ReplicaEvent
     public sealed record BatchExecuted(SequenceNumber Sequence, Batch Batch, IReadOnlySet<RequestId> Deferred)
         : ReplicaEvent;
 
-    /// <summary>The digest of the state at a multiple of K is computed.</summary>
+    /// <summary>This replica has computed the digest of its state at a checkpoint.</summary>
     public sealed record CheckpointReached(StateSnapshot Snapshot) : ReplicaEvent;
 
     /// <summary>A quorum has signed a later checkpoint than any known before. It may not be stable here yet.</summary>
     public sealed record CheckpointCertified : ReplicaEvent;
 
-    /// <summary>h has advanced.</summary>
+    /// <summary>The stable checkpoint has advanced, and with it the log window.</summary>
     public sealed record CheckpointStable : ReplicaEvent;
 
     /// <summary>This replica's state differs from the certified one.</summary>
@@ -44,7 +46,7 @@ internal abstract record ReplicaEvent
     /// <summary>Too few peers still have the state that is being fetched.</summary>
     public sealed record StateUnavailable : ReplicaEvent;
 
-    /// <summary>The state at h was fetched, and has replaced this replica's own.</summary>
+    /// <summary>The state at the stable checkpoint was fetched, and has replaced this replica's own state.</summary>
     public sealed record StateRestored(StateSnapshot Snapshot) : ReplicaEvent;
 
     /// <summary>The journal has saved the fetched state.</summary>
@@ -53,7 +55,7 @@ internal abstract record ReplicaEvent
     /// <summary>A request left the pool although no batch executed it.</summary>
     public sealed record RequestEvicted(RequestId Id) : ReplicaEvent;
 
-    /// <summary>A peer has said where it stands, and is to be sent what it lacks.</summary>
+    /// <summary>A peer has sent its STATUS, and the components should resend the messages that it lacks.</summary>
     public sealed record RetransmissionRequested(Status Status) : ReplicaEvent;
 
     /// <summary>There is open work, and nothing was executed for a status interval.</summary>

@@ -14,7 +14,8 @@ internal sealed class EpochContext : IReplicaEpoch
     private readonly EnvelopeVerifier?[] _verifiers;
     private readonly ImmutableArray<KeyPair?> _keys; // null for the replicas that this process does not run
 
-    // In the order in which they joined. The index of each is the key of its grains.
+    // The names of all present and former members, in the order in which they joined. A member's index in this list is
+    // the key of its grains.
     private readonly ImmutableArray<string> _allMembersEver;
 
     private EpochContext(
@@ -33,7 +34,7 @@ internal sealed class EpochContext : IReplicaEpoch
         Options = options;
         _allMembersEver =
         [
-            .. file?.ValuesOf(Setting.Members).SelectMany(static one => one.Split(',')).Distinct() ?? [],
+            .. file?.ValuesOf(Setting.Members).SelectMany(static members => members.Split(',')).Distinct() ?? [],
         ];
         _access = Configuration is { Access: AccessMode.Listed }
             ? ClientAccess.Listed(Configuration.Clients.Select(static client => client.Key.ClientId))
@@ -43,7 +44,7 @@ internal sealed class EpochContext : IReplicaEpoch
         Verifier = new(Membership, options, Signatures, _access);
     }
 
-    /// <summary>What clients must know of this epoch.</summary>
+    /// <summary>The description of this epoch that clients need: membership, options and services.</summary>
     public ClusterInfo Info { get; }
 
     /// <summary>The cluster's history up to this epoch; null for a local cluster, which has no epochs.</summary>
@@ -65,17 +66,17 @@ internal sealed class EpochContext : IReplicaEpoch
     /// <summary>n, f, and the limits of the protocol.</summary>
     public ProtocolOptions Options { get; }
 
-    /// <summary>The names of all replicated services, with commas.</summary>
+    /// <summary>The names of all replicated services, separated by commas.</summary>
     public string Service => Info.Service;
 
     /// <summary>
-    /// The clients that alone may give clients names and roles, in ascending order. Empty if nobody can have roles.
+    /// The only clients that may assign names and roles to clients, in ascending order. Empty if roles are not used.
     /// </summary>
     public ImmutableArray<ClientId> RoleAuthority { get; private init; }
 
     /// <summary>
-    /// The replicas of this process, in the order of their ids: all of a local cluster, else one. None if its
-    /// organisation is no member in this epoch.
+    /// The replicas that this process hosts, in the order of their ids. A local cluster hosts all replicas, and any
+    /// other silo hosts one. Empty if this silo's organisation is not a member in this epoch.
     /// </summary>
     public ImmutableArray<ReplicaId> Hosted { get; }
 
@@ -107,13 +108,18 @@ internal sealed class EpochContext : IReplicaEpoch
     }
 
     /// <summary>Makes an epoch as one member sees it, in an Orleans cluster or a federation.</summary>
-    /// <param name="own">The silo's own options. The agreed ones replace those of the same names.</param>
-    /// <param name="votingKey">The key of its replica, which the caller disposes; null if none runs.</param>
-    /// <param name="inactive">Why none runs; null if one does.</param>
-    /// <param name="proposed">
-    /// A configuration to try in place of the file's. Nothing may run with the result then.
+    /// <param name="own">The silo's own options. The cluster's agreed options override them.</param>
+    /// <param name="votingKey">
+    /// The key of the member's replica; null if no replica runs. The caller disposes of the key.
     /// </param>
-    /// <param name="signatures">A cache that the members of a simulation share; null for a new one.</param>
+    /// <param name="inactive">Why the member runs no replica; null if it runs a replica.</param>
+    /// <param name="proposed">
+    /// A proposed configuration to use in place of the file's current configuration. The result is then only a trial,
+    /// and must not be used to run a replica.
+    /// </param>
+    /// <param name="signatures">
+    /// A verifier whose cache the members of a simulation share; null to create a new verifier.
+    /// </param>
     public static EpochContext CreateMember(
         ClusterFile file,
         string member,
@@ -130,7 +136,7 @@ internal sealed class EpochContext : IReplicaEpoch
             proposed is null ? new(file) : new(proposed),
             file,
             self is { } id ? [id] : [],
-            [.. configuration.Members.Select(one => one.Name == member ? votingKey : null)],
+            [.. configuration.Members.Select(listed => listed.Name == member ? votingKey : null)],
             AgreedParameters.Merge(own, configuration.Options) with
             {
                 Start = file.Start,
@@ -143,7 +149,7 @@ internal sealed class EpochContext : IReplicaEpoch
         };
     }
 
-    /// <summary>True if a service of this name is among those that are replicated.</summary>
+    /// <summary>Returns true if the cluster replicates a service of this name.</summary>
     public bool Replicates(string service) => Info.Services.Contains(service);
 
     /// <summary>The answer to <c>GET /v1/epochs</c>: a page of certificates. A local cluster has none.</summary>
@@ -153,12 +159,13 @@ internal sealed class EpochContext : IReplicaEpoch
     public string? NameOf(ReplicaId replica) => Configuration?.Members[replica.Index].Name;
 
     /// <summary>
-    /// The key of a replica's grains. It stays with its member, also when an epoch gives the replica another id.
+    /// Returns the key of a replica's grains. A member keeps its grain key even if a later epoch gives its replica
+    /// another id.
     /// </summary>
     public long GrainKeyOf(ReplicaId replica) =>
         NameOf(replica) is { } name ? _allMembersEver.IndexOf(name) : replica.Index;
 
-    /// <summary>The replica whose grains have this key; null if it is none of this epoch.</summary>
+    /// <summary>Returns the replica whose grains have this key; null if this epoch has no such replica.</summary>
     public ReplicaId? ReplicaOf(long grainKey)
     {
         if (Configuration is null)
@@ -169,7 +176,8 @@ internal sealed class EpochContext : IReplicaEpoch
     }
 
     /// <summary>
-    /// Makes the replicated list of clients for the only replica of this process, and lets in whoever is on it.
+    /// Creates the replicated list of clients for this process's only replica, and makes the verifiers admit the
+    /// clients on that list.
     /// </summary>
     internal ClientRegister CreateRegister()
     {

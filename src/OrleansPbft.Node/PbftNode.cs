@@ -13,7 +13,7 @@ internal sealed class PbftNode : IDisposable
     private readonly ReplicaHost? _onlyReplica;
     private readonly NodeScheduler? _scheduler;
 
-    /// <summary>Makes a node of a cluster that has no epochs, such as a local one.</summary>
+    /// <summary>Creates a node of a cluster that has no epochs, such as a local cluster.</summary>
     public PbftNode(ReplicaHost replica) => _onlyReplica = replica;
 
     /// <summary>Makes a member's node. It has no replica until <see cref="Epochs"/> has opened its directory.</summary>
@@ -28,10 +28,10 @@ internal sealed class PbftNode : IDisposable
     /// <summary>The replica of the current epoch; null while the member runs none. Any thread may ask.</summary>
     public ReplicaHost? Replica => _onlyReplica ?? Epochs?.Replica;
 
-    /// <summary>Null in a cluster without epochs.</summary>
+    /// <summary>Runs the member's replica from epoch to epoch; null in a cluster without epochs.</summary>
     public EpochManager? Epochs { get; }
 
-    /// <summary>Null in a cluster without epochs.</summary>
+    /// <summary>Reports the member's program and readiness to the cluster; null in a cluster without epochs.</summary>
     public MemberAgent? Agent { get; }
 
     /// <summary>When the next iteration is due, even if nothing arrives.</summary>
@@ -45,7 +45,9 @@ internal sealed class PbftNode : IDisposable
         _scheduler.Start(new EpochWatcher(Epochs.Host, Epochs, _scheduler).RunAsync);
     }
 
-    /// <summary>Keeps the member in its epoch from now on. Its replica goes on. Any thread may call it.</summary>
+    /// <summary>
+    /// Keeps the member in its current epoch from now on. The replica keeps running. Any thread may call it.
+    /// </summary>
     public void StopFollowingEpochs() => _scheduler?.Stop();
 
     /// <summary>Continues the change of epochs, and returns the loop of the current replica; null if none runs.</summary>
@@ -62,7 +64,9 @@ internal sealed class PbftNode : IDisposable
     /// <inheritdoc cref="ReplicaLoop.Flush"/>
     public void Flush() => Replica!.Loop.Flush();
 
-    /// <summary>Erases the session keys, and closes a member's directory. Nobody may step it any more.</summary>
+    /// <summary>
+    /// Erases the session keys, and closes a member's directory. The node must not be stepped afterwards.
+    /// </summary>
     public void Dispose()
     {
         _onlyReplica?.Dispose();

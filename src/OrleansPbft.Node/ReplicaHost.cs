@@ -92,8 +92,11 @@ internal sealed class ReplicaHost : IDisposable
     /// <inheritdoc cref="ReplicaMonitor.Health"/>
     public ReplicaHealthDocument Health => Monitor.Health;
 
-    /// <summary>Takes an envelope. Never waits, and never fails.</summary>
-    /// <remarks>A grain may still have one that was verified for the last epoch. That proves nothing here.</remarks>
+    /// <summary>Queues an envelope for the replica. Never waits, and never throws.</summary>
+    /// <remarks>
+    /// A grain may still hold an envelope that was verified for the previous epoch. That verification is not valid in
+    /// this epoch, so the envelope is verified again.
+    /// </remarks>
     public void Deliver(in IncomingEnvelope envelope)
     {
         var isOfOtherEpoch = envelope.Verified is not null && !EnvelopeEncoding.IsOf(envelope.Bytes.Span, _epochId);
@@ -111,7 +114,8 @@ internal sealed class ReplicaHost : IDisposable
     }
 
     /// <summary>
-    /// Lets the caller read the <see cref="StableState"/> for as long as it needs. Null if there is none.
+    /// Keeps the <see cref="StableState"/> readable until the lease is disposed of. Returns null if there is no stable
+    /// state, or if the replica has halted.
     /// </summary>
     public StateLease? LeaseStableState()
     {
@@ -144,7 +148,7 @@ internal sealed class ReplicaHost : IDisposable
             machine.IsStateLost ? throw new DamagedStateException() : read(_services.OfType<TService>().Single())
         );
 
-    /// <summary>Has the replica hand its view over, if it is the primary.</summary>
+    /// <summary>Makes the replica ask for a view change, if it is the primary.</summary>
     public void Resign() => Loop.Post(Input.Resign);
 
     /// <summary>Tells the replica that the process of a peer is gone.</summary>
@@ -182,14 +186,17 @@ internal sealed class ReplicaHost : IDisposable
         return GetFault();
     }
 
-    /// <summary>Erases the session keys. From then on nothing leaves, because the network may serve another epoch.</summary>
+    /// <summary>
+    /// Erases the session keys. The replica sends nothing afterwards, because the network may already serve another
+    /// epoch.
+    /// </summary>
     public void Dispose()
     {
         _isDisposed = true;
         _context.Sessions?.Dispose();
     }
 
-    // The replica's id is the seed. So a fault does the same again if the messages are the same.
+    // The replica's id is the random seed, so a fault behaves the same way whenever the messages are the same.
     private BehaviourContext MakeFaultContext(KeyPair votingKey) =>
         new(Id, _context.Options.Cluster, new FaultSigner(_epochId, Id, votingKey), new Prng((ulong)Id.Index))
         {

@@ -31,7 +31,7 @@ internal sealed class ReplicaMonitor : ILoopObserver
     private readonly LongestStep _longestStep;
     private readonly long[] _ignored = new long[IgnoreNames.Length];
 
-    // Replaced, never changed, because others read it while the loop runs.
+    // This array is immutable, because other threads read it while the loop runs.
     private ImmutableArray<string> _evidence = [];
     private long _accusations;
     private long _refusedBusy;
@@ -40,7 +40,7 @@ internal sealed class ReplicaMonitor : ILoopObserver
     private volatile DivergenceDocument? _divergence;
     private volatile LedgerDocument? _ledgerDocument;
     private volatile bool _hasStepped;
-    private View? _resignedIn; // because its disk is slow
+    private View? _resignedIn; // the view in which this replica last resigned because of a slow disk
 
     /// <param name="context">The context that <paramref name="loop"/> was made with.</param>
     public ReplicaMonitor(
@@ -67,10 +67,10 @@ internal sealed class ReplicaMonitor : ILoopObserver
     /// <inheritdoc cref="IReplicaEpoch.AwaitsProgram"/>
     public bool AwaitsProgram { get; init; }
 
-    /// <summary>Is called, perhaps often, once the replica has certified the end of its epoch.</summary>
+    /// <summary>Called after every iteration, once the replica has certified the end of its epoch.</summary>
     public Action? OnEnded { get; set; }
 
-    /// <summary>True once the first iteration is over. It executes all that the journal has.</summary>
+    /// <summary>True once the first iteration is over. That iteration replays the journal.</summary>
     public bool HasStepped => _hasStepped;
 
     /// <summary>The primary of the replica's view, as of the last iteration.</summary>
@@ -126,7 +126,7 @@ internal sealed class ReplicaMonitor : ILoopObserver
         var health = Health;
         lock (_loop.Stepping)
         {
-            // A halted machine may be inconsistent, so this shows its last known numbers.
+            // A halted replica's state may be inconsistent, so report the numbers from its last complete iteration.
             var snapshot = _loop.Halted is null ? _machine.Snapshot() : null;
             return new()
             {
@@ -224,7 +224,7 @@ internal sealed class ReplicaMonitor : ILoopObserver
             };
         }
 
-        // It leaves with the votes, so whatever holds those up also silences this.
+        // The HEALTH message is sent together with the votes, so a replica that cannot vote does not appear healthy.
         var progress = new ReplicaProgress(
             _machine.Condition,
             _machine.View,
@@ -300,7 +300,9 @@ internal sealed class ReplicaMonitor : ILoopObserver
         return counts.ToImmutable();
     }
 
-    /// <summary>The machine after one iteration of the loop. Readers never see half an update.</summary>
+    /// <summary>
+    /// An immutable copy of the replica's figures after one iteration, so that readers never see a partial update.
+    /// </summary>
     private sealed record Stats(
         ReplicaCondition Condition = default,
         View View = default,

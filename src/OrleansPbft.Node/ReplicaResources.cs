@@ -10,7 +10,7 @@ internal sealed record ReplicaResources
 {
     public required HostClock Clock { get; init; }
 
-    /// <summary>Reaches the peers and the clients. It gets nothing that the replica sends to itself.</summary>
+    /// <summary>Sends envelopes to peers and clients. Messages from the replica to itself bypass this sink.</summary>
     public required IEnvelopeSink Network { get; init; }
 
     /// <inheritdoc cref="LoopContext.Wake"/>
@@ -37,12 +37,12 @@ internal sealed record ReplicaResources
     /// <inheritdoc cref="LoopContext.VerifiesInParallel"/>
     public bool VerifiesInParallel { get; init; }
 
-    /// <summary>The disk of the journal; null if there is none, or nobody asks.</summary>
+    /// <summary>Monitors the journal's disk; null if there is no such disk, or if it is not monitored.</summary>
     public DiskMonitor? Disk { get; init; }
 
-    /// <summary>Is told when an envelope of a peer is refused, so that the network can disconnect it.</summary>
+    /// <summary>Called when a peer's envelope is rejected, so that the network can disconnect the peer.</summary>
     public Action<ReplicaId, RejectReason>? OnRejected { get; init; }
 
-    /// <summary>Is told of the exceptions of operations, except while the journal is executed again.</summary>
+    /// <summary>Called when an operation throws, except while the journal is replayed.</summary>
     public OperationFailureHandler? OnOperationFailed { get; init; }
 }

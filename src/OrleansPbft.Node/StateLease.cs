@@ -2,7 +2,9 @@ using OrleansPbft.Core;
 
 namespace OrleansPbft.Node;
 
-/// <summary>A stable state that the replica keeps until this is disposed of, or its epoch ends.</summary>
+/// <summary>
+/// Keeps the state of a stable checkpoint readable until the lease is disposed of, or the replica's epoch ends.
+/// </summary>
 internal sealed class StateLease(StateSnapshot state, CheckpointCertificate certificate, Action release) : IDisposable
 {
     private readonly long _damage = state.Storage.RepairedDamage;
@@ -11,10 +13,11 @@ internal sealed class StateLease(StateSnapshot state, CheckpointCertificate cert
 
     public CheckpointCertificate Certificate => certificate;
 
-    /// <summary>
-    /// Has the replica repair damage that the holder has found. Does nothing if a repair has begun since the lease did,
-    /// because that repair verifies all rows, and must not start again for a state that it replaces.
-    /// </summary>
+    /// <summary>Asks the replica to repair damage that the lease's holder has found.</summary>
+    /// <remarks>
+    /// Does nothing if a repair has begun since the lease was taken. That repair verifies all rows, and must not be
+    /// restarted for damage in the old state that it replaces.
+    /// </remarks>
     public void ReportDamage()
     {
         if (state.Storage.Damage == _damage)

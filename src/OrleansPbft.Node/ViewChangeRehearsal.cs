@@ -5,12 +5,12 @@ using OrleansPbft.Security;
 namespace OrleansPbft.Node;
 
 /// <summary>
-/// Plays a view change among four nodes that exist only for that, so that its code is compiled before a client waits
-/// for it (ADR 0031).
+/// Runs a view change among four throwaway nodes, so that the code is JIT-compiled before a client has to wait for a
+/// real view change (ADR 0031).
 /// </summary>
 /// <remarks>
-/// It runs on the calling thread, with keys of its own. Nothing leaves the process, and nothing is kept. Only the
-/// metrics of signatures count it.
+/// The rehearsal runs on the calling thread, with temporary keys. Nothing leaves the process, and nothing is kept. The
+/// only visible effect is on the metrics of signatures.
 /// </remarks>
 internal sealed class ViewChangeRehearsal : ILoopObserver
 {
@@ -20,10 +20,10 @@ internal sealed class ViewChangeRehearsal : ILoopObserver
 
     private ViewChangeRehearsal() { }
 
-    /// <summary>Has a request executed, the primary resign, and another request executed in the next view.</summary>
-    /// <returns>Where the replicas stand afterwards.</returns>
+    /// <summary>Executes a request, makes the primary resign, and executes another request in the next view.</summary>
+    /// <returns>A snapshot of each replica at the end.</returns>
     /// <exception cref="InvalidOperationException">
-    /// A replica halted. The real one would fail in the same way.
+    /// A replica halted. The silo's real replica would fail in the same way.
     /// </exception>
     public static ReplicaSnapshot[] Run()
     {
@@ -72,7 +72,10 @@ internal sealed class ViewChangeRehearsal : ILoopObserver
         return [.. _nodes.Select(static node => node.Replica!.Inspect(static replica => replica.Snapshot()))];
     }
 
-    /// <summary>Gives a request to all replicas, and runs them until none is woken. Nothing is lost here.</summary>
+    /// <summary>
+    /// Delivers a request to all replicas, and runs them until all are idle. No time-outs are needed, because no
+    /// message is lost.
+    /// </summary>
     private void Ask(Request request)
     {
         foreach (var node in _nodes)

@@ -5,16 +5,18 @@ using OrleansPbft.ReplicatedGrains;
 
 namespace OrleansPbft.Projections;
 
-/// <summary>Keeps one table equal to one member of the grains of a type.</summary>
+/// <summary>Copies the fields, a state or a collection of all grains of one type into a database table.</summary>
 internal abstract class Mapping(string grain, string member, Type row)
 {
-    /// <summary>As <see cref="ChangeReader"/> takes it.</summary>
+    /// <summary>The grain type and the member, in the form that <see cref="ChangeReader"/> takes.</summary>
     public string Source { get; } = $"{grain}/{member}";
 
     public Type Row => row;
 
-    /// <summary>Deletes the rows of values that have changed, and adds the new ones to the context.</summary>
-    /// <param name="isScan">True if the values were listed, and need not have changed.</param>
+    /// <summary>Deletes the rows of the changed values, and adds their new rows to the context.</summary>
+    /// <param name="isScan">
+    /// True if the values come from the initial scan, and false if they come from the change feed.
+    /// </param>
     public abstract Task ApplyAsync(
         DbContext database,
         GrainChange[] changes,
@@ -47,9 +49,10 @@ internal sealed class Mapping<TValue, TRow>(string grain, string member, Codec c
     )
     {
         var ofGrain = changes
-            .Where(one => one.Grain.Name == _source.Grain)
-            .ToLookup(static one => one.Collection?.Name);
-        // A collection that is cleared changes only its grain's record.
+            .Where(change => change.Grain.Name == _source.Grain)
+            .ToLookup(static change => change.Collection?.Name);
+        // Clearing a collection changes only the header in the grain's record, and the feed does not list the deleted
+        // entries. So delete all rows whose collection id differs from the id in the header.
         foreach (var record in _collection is null || isScan ? [] : ofGrain[null])
         {
             var (hash, id) = (
@@ -61,20 +64,18 @@ internal sealed class Mapping<TValue, TRow>(string grain, string member, Codec c
                 .ExecuteDeleteAsync(cancellationToken);
         }
 
-        var ids = ofGrain[_collection].Select(static one => HashOf(one.Location)).ToList();
+        var ids = ofGrain[_collection].Select(static change => HashOf(change.Location)).ToList();
         if (ids.Count > 0)
             await Rows(database).Where(row => ids.Contains(row.Id)).ExecuteDeleteAsync(cancellationToken);
         foreach (var (change, id) in ofGrain[_collection].Zip(ids))
         {
             if (Map(change, reader) is not { } row)
                 continue;
-            (row.Id, row.GrainKey, row.GrainHash, row.CollectionId) = (
-                id,
-                change.Grain.Key,
-                HashOf(change.Grain.Key),
-                change.Collection?.Id ?? 0
-            );
-            // PostgreSQL refuses this character, and one such text would stop the projection for good.
+            row.Id = id;
+            row.GrainKey = change.Grain.Key;
+            row.GrainHash = HashOf(change.Grain.Key);
+            row.CollectionId = change.Collection?.Id ?? 0;
+            // PostgreSQL refuses NUL in text, so a single such string would stop the projection permanently.
             foreach (var column in database.Add(row).Properties)
             {
                 if (column.CurrentValue is string text && text.Contains('\0'))

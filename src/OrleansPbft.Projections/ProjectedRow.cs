@@ -7,7 +7,10 @@ namespace OrleansPbft;
 [Index(nameof(GrainHash))]
 public abstract class ProjectedRow
 {
-    /// <summary>A hash of the grain's key, and of the entry's. Keys themselves can be too long for an index.</summary>
+    /// <summary>
+    /// The primary key: a hash of the grain's key and, for a collection, of the entry's key. The keys themselves can be
+    /// too long for a database index.
+    /// </summary>
     public Guid Id { get; set; }
 
     /// <summary>The key of the grain, as text.</summary>
@@ -16,13 +19,16 @@ public abstract class ProjectedRow
     /// <summary>A hash of the grain's key. It is the same in all tables, so joins can use its index.</summary>
     public Guid GrainHash { get; set; }
 
-    /// <summary>Tells the entries of a collection from those before it was cleared; 0 for a state.</summary>
+    /// <summary>
+    /// The id of the durable collection that holds the entry; 0 if the row maps a state or fields. A collection gets a
+    /// new id when it is refilled after being emptied, which identifies the obsolete rows.
+    /// </summary>
     public long CollectionId { get; set; }
 }
 
 /// <summary>
-/// How far a projection is. It commits with the rows. Add a <c>DbSet&lt;ProjectionPosition&gt;</c> to the context, and
-/// leave it alone.
+/// Records the progress of a projection, in the same transaction as the rows. Add a
+/// <c>DbSet&lt;ProjectionPosition&gt;</c> to the context, and do not modify that table.
 /// </summary>
 public sealed class ProjectionPosition
 {
@@ -31,16 +37,24 @@ public sealed class ProjectionPosition
     [MaxLength(200)]
     public string Name { get; set; } = "";
 
-    /// <summary>The cluster, the mappings and their version. If any of them changes, the tables are filled anew.</summary>
+    /// <summary>
+    /// Identifies the cluster, the mappings and their version. If any of these changes, the tables are rebuilt.
+    /// </summary>
     public string Source { get; set; } = "";
 
     /// <summary>The <see cref="EventPosition"/> up to which all changes are in the rows.</summary>
     public string Position { get; set; } = "";
 
-    /// <summary>While the tables are filled, the last value that was read, in base64. Null once they are complete.</summary>
+    /// <summary>
+    /// During the initial scan, the storage key of the last value that was read, in base64. Null once the scan is
+    /// complete.
+    /// </summary>
     public string? Scanned { get; set; }
 
-    /// <summary>Changes with each commit, so that of two processes only one writes each step.</summary>
+    /// <summary>
+    /// A concurrency token that changes with each commit. If several processes run the projection, only one of them can
+    /// commit each update.
+    /// </summary>
     [ConcurrencyCheck]
     public Guid Revision { get; set; }
 }

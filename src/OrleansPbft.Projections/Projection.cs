@@ -7,10 +7,14 @@ using OrleansPbft.ReplicatedGrains;
 
 namespace OrleansPbft;
 
-/// <summary>Keeps tables up to date with replicated grains. Inject it to wait for a write (docs/guides/projections.md).</summary>
+/// <summary>
+/// A background service that keeps database tables up to date with replicated grains. Inject the service to wait until
+/// the tables reflect a write (docs/guides/projections.md).
+/// </summary>
 /// <remarks>
-/// The rows always have all changes up to the stored position, and some may have later ones. Each step commits with its
-/// position, so a process that is killed repeats and skips nothing.
+/// The projection works in steps. Each step commits a page of rows together with its position in the change feed, so a
+/// process that is killed neither repeats nor skips a change. The rows reflect all changes up to the stored position,
+/// and some rows may reflect later changes.
 /// </remarks>
 /// <typeparam name="TContext">The context that has the tables.</typeparam>
 public sealed partial class Projection<TContext> : BackgroundService
@@ -18,7 +22,9 @@ public sealed partial class Projection<TContext> : BackgroundService
 {
     private static readonly string Name = typeof(TContext).Name;
     private static readonly TimeSpan MaxBackoff = TimeSpan.FromSeconds(30);
-    private static readonly TimeSpan Recheck = TimeSpan.FromMilliseconds(500); // another process may make the steps
+
+    // A waiting caller also polls the database, because another process may commit the steps.
+    private static readonly TimeSpan Recheck = TimeSpan.FromMilliseconds(500);
 
     private readonly IDbContextFactory<TContext> _databases;
     private readonly ProjectionBuilder _definition;
@@ -40,15 +46,31 @@ public sealed partial class Projection<TContext> : BackgroundService
     {
         _databases = services.GetRequiredService<IDbContextFactory<TContext>>();
         _log = services.GetRequiredService<ILogger<Projection<TContext>>>();
-        (_connect, _definition, _createsTables) = (connect, definition, createsTables);
+        _connect = connect;
+        _definition = definition;
+        _createsTables = createsTables;
     }
 
-    /// <summary>Why the last step has failed; null if it has not. The projection tries that step again, and skips nothing.</summary>
+    /// <summary>
+    /// The exception of the last step; null if the step succeeded. A failed step is retried with a backoff of up to 30
+    /// s, and is never skipped.
+    /// </summary>
     public Exception? Failure { get; private set; }
 
     /// <summary>Waits until the tables are complete, and have every write that was answered before this call.</summary>
-    /// <param name="cancellationToken">Ends the wait, which otherwise lasts as long as a <see cref="Failure"/> does.</param>
+    /// <param name="cancellationToken">
+    /// Cancels the wait. There is no time-out, even while <see cref="Failure"/> is set.
+    /// </param>
+    /// <returns>A task that completes when queries of the tables see those writes.</returns>
     /// <exception cref="PbftException">The cluster does not answer.</exception>
+    /// <exception cref="OperationCanceledException">The token was cancelled.</exception>
+    /// <example>
+    /// <code>
+    /// await shop.Restock("tea", 10);
+    /// await projection.WaitUntilCurrentAsync(cancellationToken);
+    /// var stock = await reports.Stock.ToListAsync(cancellationToken); // includes the tea
+    /// </code>
+    /// </example>
     public async Task WaitUntilCurrentAsync(CancellationToken cancellationToken = default)
     {
         var (changes, source) = await _connected.Task.WaitAsync(cancellationToken);
@@ -78,10 +100,11 @@ public sealed partial class Projection<TContext> : BackgroundService
             }
             catch (DbUpdateConcurrencyException)
             {
-                // Another process has made this step.
+                // Another process has already committed this step.
             }
-            catch (Exception failure) when (!stoppingToken.IsCancellationRequested) // of the cluster, the database or a mapping
+            catch (Exception failure) when (!stoppingToken.IsCancellationRequested)
             {
+                // The cluster, the database or a mapping has failed.
                 LogFailed(_log, Failure = failure, Name);
                 await Task.Delay(
                     TimeSpan.FromSeconds(Math.Min(0.25 * Math.Pow(2, failures++), MaxBackoff.TotalSeconds)),
@@ -101,13 +124,17 @@ public sealed partial class Projection<TContext> : BackgroundService
     )]
     private static partial void LogFilling(ILogger log, string name, string reason);
 
-    /// <summary>Applies a page of the feed. While the tables are filled, it also applies a page of the scan, or the feed could expire.</summary>
-    /// <returns>True if there was nothing to do, and it has waited.</returns>
+    /// <summary>
+    /// Applies one page of the change feed. If the initial scan is unfinished and the feed has no more changes, also
+    /// applies one page of the scan. The feed comes first, because its position could expire during a long scan.
+    /// </summary>
+    /// <returns>True if the step reached the end of the feed and waited for new changes.</returns>
     private async Task<bool> StepAsync(bool hasWaited, CancellationToken stop)
     {
         var (changes, source) = _connected.Task.IsCompleted ? await _connected.Task : await ConnectAsync(stop);
         var stored = await LoadAsync(stop);
-        // Otherwise the old and the new process of a deployment would empty each other's tables.
+        // Never take the tables back from another process. Otherwise the old and the new process of a deployment would
+        // keep deleting each other's rows.
         if (_hasOwnedTables && stored is not null && stored.Source != source)
             throw new InvalidOperationException(
                 "A process with other mappings, or of another cluster, has taken over the tables. Stop this one. Or stop that one, and restart this."
@@ -138,7 +165,9 @@ public sealed partial class Projection<TContext> : BackgroundService
                 Encoding.UTF8.GetString(Convert.FromBase64String(stored.Scanned)),
                 stop
             );
-            var last = scanned is [.., var one] ? Convert.ToBase64String(Encoding.UTF8.GetBytes(one.Location)) : null;
+            var last = scanned is [.., var value]
+                ? Convert.ToBase64String(Encoding.UTF8.GetBytes(value.Location))
+                : null;
             await CommitAsync(
                 stored,
                 database => ApplyAsync(database, scanned, isScan: true),
@@ -171,12 +200,15 @@ public sealed partial class Projection<TContext> : BackgroundService
 
         var (client, mappings) = (await _connect(), _definition.Mappings);
         var source =
-            $"{client.Cluster.Id} {_definition.Version} {string.Join(' ', mappings.Select(static one => $"{one.Source}={one.Row.Name}").Order(StringComparer.Ordinal))}";
-        _connected.SetResult((new(client, [.. mappings.Select(static one => one.Source).Distinct()]), source));
+            $"{client.Cluster.Id} {_definition.Version} {string.Join(' ', mappings.Select(static mapping => $"{mapping.Source}={mapping.Row.Name}").Order(StringComparer.Ordinal))}";
+        _connected.SetResult((new(client, [.. mappings.Select(static mapping => mapping.Source).Distinct()]), source));
         return await _connected.Task;
     }
 
-    /// <summary>Empties the tables. All that changes from now on is in the feed, and the scan brings the rest.</summary>
+    /// <summary>
+    /// Empties the tables and restarts the scan. The scan supplies the existing values, and the feed supplies all later
+    /// changes.
+    /// </summary>
     private async Task RestartAsync(
         ChangeReader changes,
         string source,
@@ -185,7 +217,7 @@ public sealed partial class Projection<TContext> : BackgroundService
     )
     {
         var latest = await changes.GetLatestAsync(stop);
-        await changes.ReadAsync(latest, stop); // nothing is deleted for a client that may not read
+        await changes.ReadAsync(latest, stop); // checks the right to read before any row is deleted
         LogFilling(
             _log,
             Name,
@@ -214,7 +246,8 @@ public sealed partial class Projection<TContext> : BackgroundService
     )
     {
         await using var database = await _databases.CreateDbContextAsync(stop);
-        // The strategy may repeat it. A commit that had succeeded then looks like that of another process.
+        // The execution strategy may retry the transaction. If the first attempt did commit, the retry fails the
+        // concurrency check, as if another process had committed.
         var revision = stored?.Revision;
         await database
             .Database.CreateExecutionStrategy()
@@ -228,7 +261,7 @@ public sealed partial class Projection<TContext> : BackgroundService
                 ).Entity;
                 advance(next);
                 next.Revision = Guid.NewGuid();
-                await database.SaveChangesAsync(stop); // first, because it locks the other processes out
+                await database.SaveChangesAsync(stop); // the position row goes first, to lock other processes out
                 await write(database);
                 await database.SaveChangesAsync(stop);
                 await transaction.CommitAsync(stop);
@@ -243,6 +276,6 @@ public sealed partial class Projection<TContext> : BackgroundService
         return await database
             .Set<ProjectionPosition>()
             .AsNoTracking()
-            .SingleOrDefaultAsync(one => one.Name == name, cancellationToken);
+            .SingleOrDefaultAsync(position => position.Name == name, cancellationToken);
     }
 }

@@ -8,20 +8,29 @@ public sealed class ProjectionBuilder
 {
     internal ProjectionBuilder() { }
 
-    /// <summary>Change it when a mapping computes other rows. The tables are then filled anew.</summary>
+    /// <summary>
+    /// The version of the mappings; 0 by default. Change the version when a mapping function changes its output, so
+    /// that the tables are rebuilt.
+    /// </summary>
     public int Version { get; set; }
 
     internal List<Mapping> Mappings { get; } = [];
 
-    /// <summary>Chooses a type of grains. Its class must allow the client to read <see cref="GrainData.Changes"/>.</summary>
+    /// <summary>
+    /// Selects the grain type to map. The grain class must allow the client to read <see cref="GrainData.Changes"/>.
+    /// </summary>
+    /// <typeparam name="TGrain">The grain's interface.</typeparam>
+    /// <returns>A builder for the mappings of that grain type.</returns>
+    /// <exception cref="OperationRejectedException">The type argument is not an interface.</exception>
     public GrainProjectionBuilder From<TGrain>()
         where TGrain : IReplicatedGrain => new(this, GrainInterface.Of(typeof(TGrain)).Name);
 }
 
 /// <summary>Maps the values of one type of grains. Each class of rows belongs to one mapping.</summary>
 /// <remarks>
-/// A mapping gets the grain's key and a value, and returns a new row, or null for none. The value's type is the grain's
-/// own, or one with some of its members under the same names or ids.
+/// A mapping function receives the grain's key and a value, and returns a new row, or null to leave the value out. The
+/// value's type is either the type that the grain stores, or a type with a subset of its members under the same names
+/// or ids.
 /// </remarks>
 public sealed class GrainProjectionBuilder
 {
@@ -31,17 +40,31 @@ public sealed class GrainProjectionBuilder
     internal GrainProjectionBuilder(ProjectionBuilder projection, string grain) =>
         (_projection, _grain) = (projection, grain);
 
-    /// <summary>Makes a row of the fields of each grain. A field <c>_cents</c> is the member <c>Cents</c>.</summary>
+    /// <summary>
+    /// Maps the stored fields of each grain to one row. A field <c>_cents</c> is read into the member <c>Cents</c>.
+    /// </summary>
+    /// <param name="map">Creates the row from the grain's key and fields.</param>
+    /// <returns>This builder.</returns>
     /// <exception cref="ArgumentException">The class of rows has a mapping already, or the value's type cannot be read.</exception>
+    /// <exception cref="ArgumentNullException"><paramref name="map"/> is null.</exception>
     public GrainProjectionBuilder MapFields<TFields, TRow>(Func<string, TFields, TRow?> map)
         where TRow : ProjectedRow => Add(GrainRecord.Fields, map);
 
-    /// <summary>Makes a row of a state of each grain. The name of <c>State</c> is <c>state</c>.</summary>
+    /// <summary>Maps a named state of each grain to one row.</summary>
+    /// <param name="name">The name of the state. For a grain's <c>State</c> property, pass <c>"state"</c>.</param>
+    /// <param name="map">Creates the row from the grain's key and state.</param>
+    /// <returns>This builder.</returns>
     /// <inheritdoc cref="MapFields" path="/exception"/>
     public GrainProjectionBuilder MapState<TState, TRow>(string name, Func<string, TState, TRow?> map)
         where TRow : ProjectedRow => Add(name, map);
 
-    /// <summary>Makes a row of each entry of a durable collection. That of a dictionary is a <see cref="KeyValuePair{TKey, TValue}"/>.</summary>
+    /// <summary>
+    /// Maps each entry of a durable collection to one row. An entry of a dictionary is a
+    /// <see cref="KeyValuePair{TKey, TValue}"/>.
+    /// </summary>
+    /// <param name="name">The name in the collection's <c>[FromKeyedServices]</c> attribute.</param>
+    /// <param name="map">Creates the row from the grain's key and the entry.</param>
+    /// <returns>This builder.</returns>
     /// <inheritdoc cref="MapFields" path="/exception"/>
     public GrainProjectionBuilder MapCollection<TEntry, TRow>(string name, Func<string, TEntry, TRow?> map)
         where TRow : ProjectedRow => Add(CollectionHeader.MemberOf(name), map);
@@ -50,14 +73,14 @@ public sealed class GrainProjectionBuilder
         where TRow : ProjectedRow
     {
         ArgumentNullException.ThrowIfNull(map);
-        if (_projection.Mappings.Exists(static one => one.Row == typeof(TRow)))
+        if (_projection.Mappings.Exists(static mapping => mapping.Row == typeof(TRow)))
             throw new ArgumentException(
                 $"{typeof(TRow).Name} has a mapping already. Give each its own class of rows.",
                 nameof(map)
             );
         var codec = Codecs.For(map.Method.Module.Assembly).Of(typeof(TValue));
         if (
-            Codecs.Walk(typeof(TValue).Name, codec).FirstOrDefault(static one => one.Codec.Problem is not null) is
+            Codecs.Walk(typeof(TValue).Name, codec).FirstOrDefault(static part => part.Codec.Problem is not null) is
             (var path, { } unsupported)
         )
             throw new ArgumentException($"{path} {unsupported.Problem}", nameof(map));

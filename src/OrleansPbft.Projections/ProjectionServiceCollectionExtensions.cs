@@ -7,14 +7,36 @@ namespace OrleansPbft;
 public static class ProjectionServiceCollectionExtensions
 {
     /// <summary>Keeps tables of a context up to date with replicated grains, while the host runs.</summary>
-    /// <param name="services">The host's services. They get the <see cref="Projection{TContext}"/>, the context and its factory.</param>
-    /// <param name="connect">Gets the client that reads, which you dispose. It is called until it succeeds.</param>
+    /// <param name="services">
+    /// The host's services, to which the <see cref="Projection{TContext}"/>, the context and its factory are added.
+    /// </param>
+    /// <param name="connect">
+    /// Returns the client that reads the changes, and is retried until it succeeds. The projection does not dispose the
+    /// client.
+    /// </param>
     /// <param name="map">Says which values become rows.</param>
     /// <param name="database">
     /// Chooses the database, whose tables your migrations create. Null for SQLite in <c>CONTEXT.db</c> in the working
     /// directory, which is created if it is missing.
     /// </param>
-    /// <typeparam name="TContext">It has a <c>DbSet</c> for each class of rows, and one of <see cref="ProjectionPosition"/>.</typeparam>
+    /// <typeparam name="TContext">
+    /// A context with a <c>DbSet</c> for each row class, and a <c>DbSet</c> of <see cref="ProjectionPosition"/>.
+    /// </typeparam>
+    /// <returns><paramref name="services"/>, for chaining.</returns>
+    /// <exception cref="ArgumentNullException">
+    /// <paramref name="connect"/> or <paramref name="map"/> is null.
+    /// </exception>
+    /// <exception cref="ArgumentException">
+    /// Two mappings share a row class, or a value's type cannot be deserialized.
+    /// </exception>
+    /// <example>
+    /// <code>
+    /// builder.Services.AddPbftProjection&lt;Reports&gt;(
+    ///     _ =&gt; PbftClient.ConnectAsync("http://127.0.0.1:5080", new() { KeyFile = "reports.pem" }),
+    ///     projection =&gt; projection.From&lt;IShop&gt;()
+    ///         .MapState("state", (string key, ShopState shop) =&gt; new ShopRow { City = shop.City }));
+    /// </code>
+    /// </example>
     public static IServiceCollection AddPbftProjection<TContext>(
         this IServiceCollection services,
         Func<IServiceProvider, Task<PbftClient>> connect,

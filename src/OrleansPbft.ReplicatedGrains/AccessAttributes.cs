@@ -4,7 +4,7 @@ namespace OrleansPbft;
 /// Lets only other replicated grains call a method, or all methods of a class or interface. Every replica checks this.
 /// Any other caller gets an <see cref="UnauthorizedAccessException"/>.
 /// </summary>
-/// <param name="callers">The interfaces of the grains that may call. Without any, all grains may.</param>
+/// <param name="callers">The interfaces of the grains that may call. An empty list allows all grains.</param>
 [AttributeUsage(AttributeTargets.Method | AttributeTargets.Class | AttributeTargets.Interface)]
 public sealed class GrainsOnlyAttribute(params Type[] callers) : Attribute
 {
@@ -13,11 +13,15 @@ public sealed class GrainsOnlyAttribute(params Type[] callers) : Attribute
 }
 
 /// <summary>
-/// Lets other replicated grains call a method although its <c>[Authorize]</c> would refuse the client, or although there
-/// is none, as in a reminder. Clients themselves still need their roles.
+/// Exempts calls from other replicated grains from <c>[Authorize]</c>. Such a call is allowed even if the transaction's
+/// client lacks the required role, or if there is no client, as in a reminder. Direct calls from clients still need the
+/// role.
 /// </summary>
-/// <remarks>Those grains must check who calls them, because whoever can make them call gets this right too. On a class or an interface, it lifts only the <c>[Authorize]</c> of such a type.</remarks>
-/// <param name="callers">The interfaces of the grains that may call. Without any, all grains may.</param>
+/// <remarks>
+/// The exempted grains must check their own callers, because anybody who can make them call the method gains this right
+/// too. On a class or an interface, the attribute does not lift an <c>[Authorize]</c> on an individual method.
+/// </remarks>
+/// <param name="callers">The interfaces of the grains that may call. An empty list allows all grains.</param>
 [AttributeUsage(AttributeTargets.Method | AttributeTargets.Class | AttributeTargets.Interface)]
 public sealed class AllowGrainsAttribute(params Type[] callers) : Attribute
 {
@@ -26,11 +30,14 @@ public sealed class AllowGrainsAttribute(params Type[] callers) : Attribute
 }
 
 /// <summary>
-/// Lets replicated grains get the stream items that this class publishes, whoever has made them subscribe. Otherwise
-/// the caller that made a subscription needs <see cref="AllowReadAttribute"/> for <see cref="GrainData.Events"/>.
+/// Lets replicated grains receive the stream items that this class publishes, regardless of which client made them
+/// subscribe. Without this attribute, an <see cref="AllowReadAttribute"/> must grant <see cref="GrainData.Events"/> to
+/// that client.
 /// </summary>
-/// <remarks>Those grains must check to whom they show the items. Implicit subscribers always get the items.</remarks>
-/// <param name="subscribers">The interfaces of the grains that may subscribe. Without any, all grains may.</param>
+/// <remarks>
+/// The subscribing grains must check to whom they reveal the items. Implicit subscribers always receive the items.
+/// </remarks>
+/// <param name="subscribers">The interfaces of the grains that may subscribe. An empty list allows all grains.</param>
 [AttributeUsage(AttributeTargets.Class)]
 public sealed class AllowSubscribersAttribute(params Type[] subscribers) : Attribute
 {
@@ -55,7 +62,7 @@ public enum GrainData
     Events = 4,
 
     /// <summary>
-    /// The ledger's entries that changed each grain, and the arguments and results of the calls that others made to it.
+    /// The ledger entries that changed each grain, and the arguments and results of other clients' calls to the grain.
     /// </summary>
     History = 8,
 
@@ -67,21 +74,29 @@ public enum GrainData
 }
 
 /// <summary>
-/// Lets clients read the keys, states, events or history of all grains of a class. Without it, no client can. The
-/// operator of a replica can always read everything.
+/// Lets clients read the keys, states, events, history or changes of all grains of a class. Without this attribute, no
+/// client can read them. The operator of a replica can always read everything.
 /// </summary>
-/// <param name="data">What they may read.</param>
+/// <param name="data">The kinds of data that clients may read.</param>
+/// <example>
+/// <code>
+/// [AllowRead(GrainData.Keys | GrainData.State, Roles = "auditor")]
+/// [AllowRead(GrainData.Events, OwnerOnly = true)]
+/// public sealed class Account : ReplicatedGrain, IAccount { /* ... */ }
+/// </code>
+/// </example>
 [AttributeUsage(AttributeTargets.Class, AllowMultiple = true)]
 public sealed class AllowReadAttribute(GrainData data) : Attribute
 {
-    /// <summary>What they may read.</summary>
+    /// <summary>The kinds of data that clients may read.</summary>
     public GrainData Data { get; } = data;
 
     /// <summary>Roles, separated by commas, of which the client needs one. Null lets every client read.</summary>
     public string? Roles { get; set; }
 
     /// <summary>
-    /// True to let a client read only of the grain whose key is its name. It then cannot list keys, or watch all grains.
+    /// True to restrict a client to the grain whose key equals the client's name. The attribute then does not allow
+    /// listing keys or watching all grains.
     /// </summary>
     public bool OwnerOnly { get; set; }
 }

@@ -7,17 +7,26 @@ namespace OrleansPbft;
 
 /// <summary>Reads the keys, states and events of replicated grains, and manages the roles of clients.</summary>
 /// <remarks>
-/// Each method throws <see cref="UnauthorizedAccessException"/> if the replicas do not let this client do that, and a
-/// <see cref="PbftException"/> for any other failure. A key is text: a string, a decimal number or a Guid, and after a
-/// plus sign the extension of a compound key.
+/// Grain keys are passed as text: a string, an integer in decimal notation, or a Guid. The extension of a compound key
+/// follows a plus sign, as in <c>42+savings</c>.
 /// </remarks>
 public static class GrainDataExtensions
 {
     /// <summary>Lists the grains of a type that exist. Their class must allow <see cref="GrainData.Keys"/>.</summary>
     /// <param name="client">The client that signs the read.</param>
     /// <param name="after"><see cref="KeyPage.Next"/> of the previous page; null for the first page.</param>
-    /// <param name="limit">How many keys at most, from 1 to 1,000.</param>
+    /// <param name="limit">The maximum number of keys, from 1 to 1,000.</param>
     /// <param name="cancellationToken">Cancels the wait.</param>
+    /// <returns>
+    /// A page of keys, sorted by their UTF-8 bytes. A page of long keys may be shorter than the limit.
+    /// </returns>
+    /// <exception cref="UnauthorizedAccessException">The client may not read the keys.</exception>
+    /// <exception cref="PbftOperationException">
+    /// The limit is out of range, or the cluster has no such grain type.
+    /// </exception>
+    /// <exception cref="PbftException">
+    /// The cluster did not answer, or refused the request for another reason.
+    /// </exception>
     public static Task<KeyPage> ListKeysAsync<TGrain>(
         this IPbftClient client,
         string? after = null,
@@ -27,7 +36,12 @@ public static class GrainDataExtensions
         where TGrain : IReplicatedGrain =>
         ReadAsync<KeyPage>(client, GrainCall.ListKeys(NameOf<TGrain>(), after, limit), cancellationToken);
 
-    /// <summary>True if anything is stored for a grain. Its class must allow <see cref="GrainData.Keys"/>.</summary>
+    /// <summary>Checks whether a grain exists. The grain class must allow <see cref="GrainData.Keys"/>.</summary>
+    /// <returns>True if fields, a state or a collection are stored for the grain.</returns>
+    /// <exception cref="UnauthorizedAccessException">The client may not read this key.</exception>
+    /// <exception cref="PbftException">
+    /// The cluster did not answer, or refused the request for another reason.
+    /// </exception>
     public static Task<bool> ExistsAsync<TGrain>(
         this IPbftClient client,
         string key,
@@ -41,6 +55,10 @@ public static class GrainDataExtensions
     /// An object with each state under its name, the fields under <c>$fields</c>, and <c>{"count":n}</c> for each
     /// collection. Null if the grain does not exist.
     /// </returns>
+    /// <exception cref="UnauthorizedAccessException">The client may not read this grain's state.</exception>
+    /// <exception cref="PbftException">
+    /// The cluster did not answer, or refused the request for another reason.
+    /// </exception>
     public static Task<JsonElement?> GetStateAsync<TGrain>(
         this IPbftClient client,
         string key,
@@ -50,17 +68,34 @@ public static class GrainDataExtensions
         ReadAsync<JsonElement?>(client, GrainCall.GetState(NameOf<TGrain>(), key), cancellationToken);
 
     /// <summary>
-    /// Streams the events of a grain type in order, each once. Their class must allow <see cref="GrainData.Events"/>.
-    /// The replicas tell it when there are new ones. It retries for at least a minute if the cluster does not answer.
+    /// Streams the events of a grain type in order, without duplicates. The grain class must allow
+    /// <see cref="GrainData.Events"/>. The replicas notify the client of new events. If the cluster does not answer,
+    /// the client retries for at least a minute.
     /// </summary>
     /// <param name="client">The client that signs the read.</param>
     /// <param name="key">Only the events of the grain with this key; null for all.</param>
-    /// <param name="after">The position of the last handled event; null for the oldest that is kept.</param>
+    /// <param name="after">
+    /// The position of the last handled event; null to start with the oldest retained event.
+    /// </param>
     /// <param name="cancellationToken">Ends the subscription.</param>
+    /// <returns>An endless sequence of events. The exceptions are thrown during its enumeration.</returns>
     /// <exception cref="PbftEventsExpiredException">
-    /// The next events have left the last 16 MiB of their type.
+    /// The next events were already deleted. Replicas retain the latest 16 MiB of events of each grain type.
     /// </exception>
     /// <exception cref="PbftOperationException"><paramref name="after"/> is beyond the newest event.</exception>
+    /// <exception cref="UnauthorizedAccessException">The client may not read these events.</exception>
+    /// <exception cref="PbftException">
+    /// The cluster did not answer, or refused the request for another reason.
+    /// </exception>
+    /// <example>
+    /// <code>
+    /// await foreach (var published in client.WatchAsync&lt;IAccount&gt;("alice"))
+    /// {
+    ///     if (published.TryGet&lt;Deposited&gt;(out var deposit))
+    ///         Console.WriteLine($"{published.Time}: {deposit.Cents}");
+    /// }
+    /// </code>
+    /// </example>
     public static async IAsyncEnumerable<GrainEvent> WatchAsync<TGrain>(
         this IPbftClient client,
         string? key = null,
@@ -81,9 +116,16 @@ public static class GrainDataExtensions
     }
 
     /// <summary>
-    /// Gets the position of the newest event of a grain type. To show a state with live updates, get this, then read
-    /// the state, and then watch after this position.
+    /// Gets the position of the newest event of a grain type. To show a state with live updates, first get the
+    /// position, then read the state, and then watch the events after the position.
     /// </summary>
+    /// <returns>The position; the default value if the grain type has never published an event.</returns>
+    /// <exception cref="UnauthorizedAccessException">
+    /// The client may not read the events of all grains of this type.
+    /// </exception>
+    /// <exception cref="PbftException">
+    /// The cluster did not answer, or refused the request for another reason.
+    /// </exception>
     public static Task<EventPosition> GetLatestEventPositionAsync<TGrain>(
         this IPbftClient client,
         CancellationToken cancellationToken = default
@@ -93,10 +135,20 @@ public static class GrainDataExtensions
 
     /// <summary>Replaces the name and the roles of a client.</summary>
     /// <param name="authority">A client with the key of the cluster's role authority.</param>
-    /// <param name="client">The client that gets them.</param>
-    /// <param name="name">Unique; 1 to 64 ASCII letters, digits and the signs <c>- _ . @ :</c>.</param>
-    /// <param name="roles">Up to 32, with the same characters as a name.</param>
+    /// <param name="client">The client that receives the name and the roles.</param>
+    /// <param name="name">
+    /// A name that no other client has: 1 to 64 ASCII letters, digits and the signs <c>- _ . @ :</c>.
+    /// </param>
+    /// <param name="roles">Up to 32 roles, each in the same format as a name.</param>
     /// <param name="cancellationToken">Cancels the wait.</param>
+    /// <returns>A task that completes when the replicas have executed the change.</returns>
+    /// <exception cref="UnauthorizedAccessException">
+    /// <paramref name="authority"/> is not the role authority.
+    /// </exception>
+    /// <exception cref="PbftOperationException">The name is in use, or the name or the roles are invalid.</exception>
+    /// <exception cref="PbftException">
+    /// The cluster did not answer, or refused the request for another reason.
+    /// </exception>
     public static Task SetRolesAsync(
         this IPbftClient authority,
         ClientId client,
@@ -105,11 +157,23 @@ public static class GrainDataExtensions
         CancellationToken cancellationToken = default
     ) => ChangeAsync(authority, GrainCall.SetRoles($"{client}", name, [.. roles]), cancellationToken);
 
-    /// <summary>Lets a named client call for users, with <see cref="UserClientExtensions.ForUser"/>.</summary>
+    /// <summary>
+    /// Lets a named client make calls on behalf of users, with <see cref="UserClientExtensions.ForUser"/>.
+    /// </summary>
     /// <param name="authority">A client with the key of the cluster's role authority.</param>
     /// <param name="client">The client, such as a web server.</param>
-    /// <param name="users">It replaces an earlier grant. Null takes that away.</param>
+    /// <param name="users">
+    /// The users' domain and the roles that they may have. This replaces an earlier grant, and null revokes the grant.
+    /// </param>
     /// <param name="cancellationToken">Cancels the wait.</param>
+    /// <returns>A task that completes when the replicas have executed the change.</returns>
+    /// <exception cref="UnauthorizedAccessException">
+    /// <paramref name="authority"/> is not the role authority.
+    /// </exception>
+    /// <exception cref="PbftOperationException">The client has no name, or the grant is malformed.</exception>
+    /// <exception cref="PbftException">
+    /// The cluster did not answer, or refused the request for another reason.
+    /// </exception>
     public static Task AllowUsersAsync(
         this IPbftClient authority,
         ClientId client,
@@ -117,14 +181,31 @@ public static class GrainDataExtensions
         CancellationToken cancellationToken = default
     ) => ChangeAsync(authority, GrainCall.AllowUsers($"{client}", users), cancellationToken);
 
-    /// <summary>Removes the name, the roles and the users of a client. Only the role authority can.</summary>
+    /// <summary>
+    /// Removes a client's name, its roles, and its right to call on behalf of users. Does nothing if the client has no
+    /// name.
+    /// </summary>
+    /// <returns>A task that completes when the replicas have executed the change.</returns>
+    /// <exception cref="UnauthorizedAccessException">
+    /// <paramref name="authority"/> is not the role authority.
+    /// </exception>
+    /// <exception cref="PbftException">
+    /// The cluster did not answer, or refused the request for another reason.
+    /// </exception>
     public static Task RemoveRolesAsync(
         this IPbftClient authority,
         ClientId client,
         CancellationToken cancellationToken = default
     ) => ChangeAsync(authority, GrainCall.RemoveRoles($"{client}"), cancellationToken);
 
-    /// <summary>Lists all clients that have a name, in the order of their ids. Only the role authority can.</summary>
+    /// <summary>Lists all clients that have a name.</summary>
+    /// <returns>The clients with their names and roles, sorted by id.</returns>
+    /// <exception cref="UnauthorizedAccessException">
+    /// <paramref name="authority"/> is not the role authority.
+    /// </exception>
+    /// <exception cref="PbftException">
+    /// The cluster did not answer, or refused the request for another reason.
+    /// </exception>
     public static Task<IReadOnlyList<ClientInfo>> ListRolesAsync(
         this IPbftClient authority,
         CancellationToken cancellationToken = default
@@ -134,7 +215,12 @@ public static class GrainDataExtensions
             new ClientGrainFactory(authority).Reader
         );
 
-    /// <summary>Gets the name and the roles of this client; null if it has none.</summary>
+    /// <summary>Gets the name and the roles of this client, or of the user on whose behalf it calls.</summary>
+    /// <returns>The name and roles; null if the role authority has not named the client.</returns>
+    /// <exception cref="UnauthorizedAccessException">The client may not call on behalf of its user.</exception>
+    /// <exception cref="PbftException">
+    /// The cluster did not answer, or refused the request for another reason.
+    /// </exception>
     public static Task<ClientInfo?> GetOwnRolesAsync(
         this IPbftClient client,
         CancellationToken cancellationToken = default

@@ -5,23 +5,27 @@ using OrleansPbft.ReplicatedGrains;
 namespace OrleansPbft;
 
 /// <summary>
-/// What the build calls in place of .NET's clock and random values. In a replicated call they are the agreed ones, and
-/// anywhere else those of the machine.
+/// Replacements for .NET's clock and random values, to which the build redirects the code of grains. In a replicated
+/// call they return values that all replicas agree on. Anywhere else they use the machine's clock and random numbers.
 /// </summary>
 [EditorBrowsable(EditorBrowsableState.Never)]
 [Experimental("PBFT903")]
 public static class GrainEnvironment
 {
     /// <summary>Replaces <see cref="DateTime.UtcNow"/>.</summary>
+    /// <returns>The agreed time in a replicated call; otherwise the machine's time.</returns>
     public static DateTime UtcNow() => UtcNowOffset().UtcDateTime;
 
     /// <summary>Replaces <see cref="DateTimeOffset.UtcNow"/>.</summary>
+    /// <returns>The agreed time in a replicated call; otherwise the machine's time.</returns>
     public static DateTimeOffset UtcNowOffset() => GetUtcNow(TimeProvider.System);
 
-    /// <summary>Replaces <see cref="TimeProvider.GetUtcNow"/>, whichever provider a service was given.</summary>
+    /// <summary>Replaces <see cref="TimeProvider.GetUtcNow"/> for every provider.</summary>
+    /// <returns>The agreed time in a replicated call; otherwise the provider's time.</returns>
     public static DateTimeOffset GetUtcNow(TimeProvider time) => GrainTransaction.Current?.Now ?? time.GetUtcNow();
 
     /// <summary>Replaces <see cref="Guid.NewGuid"/>.</summary>
+    /// <returns>A version 4 UUID, which is predictable in a replicated call.</returns>
     public static Guid NewGuid()
     {
         if (GrainTransaction.Current is not { } transaction)
@@ -32,26 +36,32 @@ public static class GrainEnvironment
     }
 
     /// <summary>Replaces <see cref="Guid.CreateVersion7()"/>.</summary>
+    /// <returns>A version 7 UUID, which is predictable in a replicated call.</returns>
     public static Guid CreateVersion7() => CreateVersion7(UtcNowOffset());
 
     /// <summary>Replaces <see cref="Guid.CreateVersion7(DateTimeOffset)"/>.</summary>
+    /// <returns>A version 7 UUID, which is predictable in a replicated call.</returns>
+    /// <exception cref="ArgumentOutOfRangeException">The timestamp is before the Unix epoch.</exception>
     public static Guid CreateVersion7(DateTimeOffset timestamp)
     {
         var guid = Guid.CreateVersion7(timestamp);
         if (GrainTransaction.Current is not { } transaction)
             return guid;
         var bytes = guid.ToByteArray(bigEndian: true);
-        transaction.Random.NextBytes(bytes.AsSpan(6)); // after the milliseconds
+        transaction.Random.NextBytes(bytes.AsSpan(6)); // the first six bytes hold the timestamp
         return WithVersion(bytes, 7);
     }
 
     /// <summary>Replaces <see cref="Random.Shared"/>.</summary>
+    /// <returns>The operation's deterministic generator in a replicated call; otherwise the shared generator.</returns>
     public static Random SharedRandom() => GrainTransaction.Current?.Random ?? Random.Shared;
 
     /// <summary>Replaces <see cref="Random()"/>.</summary>
+    /// <returns>The operation's deterministic generator in a replicated call; otherwise a new generator.</returns>
     public static Random NewRandom() => GrainTransaction.Current?.Random ?? new();
 
     /// <summary>Replaces <see cref="TimeProvider.System"/>.</summary>
+    /// <returns>A provider whose current time is <see cref="UtcNowOffset"/>.</returns>
     public static TimeProvider Time() => AgreedTime.Instance;
 
     /// <summary>Sets the version and the variant of RFC 9562.</summary>

@@ -4,7 +4,10 @@ using OrleansPbft.ReplicatedGrains;
 
 namespace OrleansPbft;
 
-/// <summary>An event that a replicated grain has published, as f + 1 or more replicas confirmed it.</summary>
+/// <summary>
+/// An event that a replicated grain has published. At least f + 1 replicas have confirmed the event, so at least one
+/// correct replica has.
+/// </summary>
 public sealed class GrainEvent
 {
     private readonly GrainEventDocument _event;
@@ -12,33 +15,41 @@ public sealed class GrainEvent
 
     internal GrainEvent(GrainEventDocument published, ValueReader reader) => (_event, _reader) = (published, reader);
 
-    /// <summary>Its position among all events. Keep it to resume after this event.</summary>
+    /// <summary>
+    /// The event's position among all events. Store the position to resume watching after this event.
+    /// </summary>
     public EventPosition Position => _event.Position;
 
-    /// <summary>The agreed time of its transaction.</summary>
+    /// <summary>The agreed time of the transaction that published the event.</summary>
     public DateTimeOffset Time => _event.Time;
 
-    /// <summary>The key of the grain that published it, as text.</summary>
+    /// <summary>The key of the publishing grain, as text.</summary>
     public string Key => _event.Key;
 
-    /// <summary>The name or <c>[Alias]</c> of its class.</summary>
+    /// <summary>The <c>[Alias]</c> of the event's class, or else the name of that class.</summary>
     public string Name => _event.Name;
 
     /// <summary>The event as JSON, with the names of its members.</summary>
     public JsonElement Data => _event.Data;
 
-    /// <summary>Reads the event if it is of this type, or of a derived one that is declared beside it.</summary>
-    /// <remarks>A class is known by its <c>[Alias]</c>, or else by its name with its namespace.</remarks>
-    /// <exception cref="OperationRejectedException">It is of that class, but the class lacks a member.</exception>
+    /// <summary>
+    /// Deserializes the event if its class is <typeparamref name="T"/>, or a derived class in the same assembly.
+    /// </summary>
+    /// <remarks>A class is identified by its <c>[Alias]</c>, or else by its namespace and name.</remarks>
+    /// <returns>True if <paramref name="value"/> is the event; false if the event has another class.</returns>
+    /// <exception cref="OperationRejectedException">
+    /// The class matches, but the data does not fit it, for example because the class lacks a member.
+    /// </exception>
     public bool TryGet<T>([NotNullWhen(true)] out T? value)
     {
         var codecs = Codecs.For(typeof(T).Assembly);
-        var type = Array.Find(Candidates<T>.Types, one => IsOf(one, _event));
+        var type = Array.Find(Candidates<T>.Types, candidate => IsOf(candidate, _event));
         value = type is null ? default : (T)_reader.ReadAll(codecs.Of(type), Data, "The event")!;
         return type is not null;
     }
 
-    /// <summary>Position, key, name and data in one line.</summary>
+    /// <summary>Formats the event for display.</summary>
+    /// <returns>The position, key, name and data, separated by spaces.</returns>
     public override string ToString() => $"{Position} {Key} {Name} {Data}";
 
     internal static string NameOf(Type type) => TypeNames.AliasOf(type) ?? TypeNames.Describe(type);

@@ -8,7 +8,8 @@ namespace OrleansPbft;
 
 /// <summary>
 /// Meters the code of replicated grains, so that a call that exceeds a limit is stopped at the same point at every
-/// replica. The weaver adds the calls of these methods (ADR 0030). Outside of a replicated call they do nothing.
+/// replica. Work is counted in steps: a method call or a loop iteration is one step. The weaver inserts the calls of
+/// these methods during the build (ADR 0030). Outside of a replicated call they do nothing.
 /// </summary>
 [EditorBrowsable(EditorBrowsableState.Never)]
 [Experimental("PBFT903")]
@@ -18,7 +19,7 @@ public static class GrainMeter
     internal const int MaxDepth = 250;
     internal const int MaxDepthWhilePaused = 100;
     internal const long MaxBytes = 64 << 20; // for one call, garbage included
-    private const int BytesPerStep = 64; // clearing them takes about as long
+    private const int BytesPerStep = 64; // zeroing this many bytes takes about as long as a step
     private const int JsonBytesPerStep = 4;
     private const int MaxStackBytes = 1024;
     private const int StepsPerStackByteInLoop = 20; // stackalloc is freed only when the method returns
@@ -33,12 +34,17 @@ public static class GrainMeter
     /// <summary>True if this thread runs code that must have the same result at every replica.</summary>
     internal static bool IsReplicated => _budget is { Outer: null };
 
-    /// <summary>True if the build has woven the assembly.</summary>
+    /// <summary>True if the weaver has added metering to the assembly.</summary>
     internal static bool IsCounted(Assembly assembly) =>
-        assembly.GetCustomAttributes<AssemblyMetadataAttribute>().Any(static one => one.Key == "OrleansPbft.Counted");
+        assembly
+            .GetCustomAttributes<AssemblyMetadataAttribute>()
+            .Any(static metadata => metadata.Key == "OrleansPbft.Counted");
 
     /// <summary>Charges one step at the start of a method.</summary>
     /// <returns>The method's depth in the stack, for <see cref="Leave"/> and <see cref="Catch"/>.</returns>
+    /// <exception cref="OperationRejectedException">
+    /// The call exceeds 5,000,000 steps or a depth of 250 methods.
+    /// </exception>
     public static int Enter()
     {
         if (_budget is not { } budget)
@@ -57,6 +63,7 @@ public static class GrainMeter
     }
 
     /// <summary>Restores the depth and charges 500 steps when a method catches an exception.</summary>
+    /// <exception cref="OperationRejectedException">The call exceeds its steps, or was stopped earlier.</exception>
     public static void Catch(int depth)
     {
         if (_budget is not { } budget)
@@ -66,6 +73,7 @@ public static class GrainMeter
     }
 
     /// <summary>Charges one step for a backward branch.</summary>
+    /// <exception cref="OperationRejectedException">The call exceeds its steps, or was stopped earlier.</exception>
     public static void Loop() => _budget?.Charge(1);
 
     /// <summary>Charges for an allocation, in bytes as <see cref="MemorySize"/> estimates them.</summary>
@@ -93,7 +101,14 @@ public static class GrainMeter
         }
     }
 
-    /// <summary>Like <see cref="Stack"/>, in a loop. It also charges 20 steps for each byte.</summary>
+    /// <summary>
+    /// Checks a <see langword="stackalloc"/> in a loop as <see cref="Stack"/> does, and also charges 20 steps for each
+    /// byte.
+    /// </summary>
+    /// <returns><paramref name="bytes"/>, unchanged.</returns>
+    /// <exception cref="OperationRejectedException">
+    /// The size exceeds 1,024 bytes, or the call exceeds its steps.
+    /// </exception>
     public static nuint StackInLoop(nuint bytes)
     {
         _budget?.Charge((((int)Math.Min(bytes, MaxStackBytes) + 15) & ~15) * StepsPerStackByteInLoop);
@@ -101,6 +116,8 @@ public static class GrainMeter
     }
 
     /// <summary>Stops the call before a <see langword="stackalloc"/> of more than 1,024 bytes.</summary>
+    /// <returns><paramref name="bytes"/>, unchanged.</returns>
+    /// <exception cref="OperationRejectedException">The size exceeds the limit.</exception>
     public static nuint Stack(nuint bytes) =>
         _budget is not { } budget || bytes <= MaxStackBytes
             ? bytes
@@ -109,8 +126,10 @@ public static class GrainMeter
             );
 
     /// <summary>
-    /// Notes that woven code throws an exception. Its message is equal at all replicas, unlike those of libraries.
+    /// Records that woven code throws an exception. The message of such an exception is equal at all replicas, which is
+    /// not certain for the exceptions of libraries.
     /// </summary>
+    /// <returns><paramref name="exception"/>, for the caller to throw.</returns>
     public static Exception? Throw(Exception? exception)
     {
         if (_budget is { } budget)
@@ -119,8 +138,12 @@ public static class GrainMeter
     }
 
     /// <summary>
-    /// Stops charging the call, for work that not every replica does in it, such as creating a service.
+    /// Suspends charging the call, for work that only some replicas do during this call, such as creating a singleton
+    /// service.
     /// </summary>
+    /// <returns>
+    /// The token to pass to <see cref="Resume"/>; null if no call runs, or if charging is already suspended.
+    /// </returns>
     public static object? Pause()
     {
         if (_budget is not { Outer: null } budget)
@@ -180,8 +203,10 @@ public static class GrainMeter
     }
 }
 
-/// <summary>The steps, memory and depth that one call from outside has used, and their limits.</summary>
-/// <param name="stepsTaken">How many steps the earlier calls of its request took.</param>
+/// <summary>
+/// The steps, memory and depth that one top-level grain call and its nested calls have used, and their limits.
+/// </summary>
+/// <param name="stepsTaken">The steps that earlier calls in the same request have used.</param>
 internal sealed class CallBudget(int stepsTaken = 0)
 {
     private readonly int _maxSteps = GrainMeter.MaxSteps - stepsTaken;
@@ -205,7 +230,7 @@ internal sealed class CallBudget(int stepsTaken = 0)
     /// <summary>For paused work, the budget of its call; otherwise null.</summary>
     public CallBudget? Outer { get; init; }
 
-    /// <summary>The call's context, saved while it is paused.</summary>
+    /// <summary>The call's synchronization context, saved while metering is paused.</summary>
     public SynchronizationContext? Context { get; set; }
 
     /// <summary>How deeply LINQ enumerators are nested now.</summary>
@@ -214,10 +239,16 @@ internal sealed class CallBudget(int stepsTaken = 0)
     /// <summary>The last exception that a grain's code has thrown, not a library.</summary>
     public Exception? Thrown { get; set; }
 
-    /// <summary>Why the call was stopped. Catching it does not help, because every later step throws.</summary>
+    /// <summary>
+    /// The reason why the call was stopped; null if it was not. A grain cannot continue by catching this exception,
+    /// because every later step throws it again.
+    /// </summary>
     public Exception? Failure { get; private set; }
 
-    /// <summary>Numbers the objects that the call hashes by reference.</summary>
+    /// <summary>
+    /// Returns a deterministic identity hash code: objects are numbered in the order in which the call first hashes
+    /// them.
+    /// </summary>
     public int NumberOf(object value)
     {
         _numbers ??= new(ReferenceEqualityComparer.Instance);
@@ -231,7 +262,8 @@ internal sealed class CallBudget(int stepsTaken = 0)
         if (Steps <= _maxSteps && Failure is null)
             return;
         Steps = Math.Min(Steps, _maxSteps);
-        // Earlier calls of the request have used steps, so this one may succeed in a request of its own.
+        // If earlier calls of the request have used steps, this call may still succeed in a request of its own.
+        // ResultTooLargeException tells the client to send the call again.
         if (_maxSteps < GrainMeter.MaxSteps)
             Failure ??= new ResultTooLargeException();
         throw Abort($"The call took more than {_maxSteps} steps, so it was stopped.");
@@ -239,7 +271,10 @@ internal sealed class CallBudget(int stepsTaken = 0)
 
     public Exception Abort(string problem) => Failure ??= new OperationRejectedException(problem);
 
-    /// <summary>Stops the call. The first reason stays, unless this one is a fault of the machine.</summary>
+    /// <summary>
+    /// Stops the call, and returns the exception to throw. An earlier failure takes precedence, unless the new problem
+    /// is a fault of this machine, such as a lack of memory.
+    /// </summary>
     public Exception Abort(Exception problem)
     {
         if (Failure is null || ReplicatedState.IsOfThisMachine(problem))

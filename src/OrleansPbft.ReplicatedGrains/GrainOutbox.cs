@@ -4,8 +4,11 @@ using OrleansPbft.ReplicatedGrains;
 
 namespace OrleansPbft;
 
-/// <summary>Something that a grain asks a member to do. Its class's <c>[Alias]</c>, or else its full name, names it.</summary>
-/// <typeparam name="TAnswer">What the member answers. Each of them takes up to 16 KiB as JSON.</typeparam>
+/// <summary>
+/// A request from a grain to a member of the cluster, of up to 16 KiB as JSON. The handler is chosen by the
+/// <c>[Alias]</c> of the request's class, or else by the full name of that class.
+/// </summary>
+/// <typeparam name="TAnswer">The type of the member's answer, which is also limited to 16 KiB as JSON.</typeparam>
 [SuppressMessage("Design", "CA1040", Justification = "It names the type of the answer.")]
 public interface IOutboxRequest<TAnswer>;
 
@@ -15,22 +18,27 @@ public enum OutboxStatus
     /// <summary>The member has answered, or f + 1 members have given the same answer.</summary>
     Answered,
 
-    /// <summary>The member has refused, or f + 1 members with the same reason.</summary>
+    /// <summary>The member has refused, or f + 1 members have refused with the same reason.</summary>
     Refused,
 
-    /// <summary>The deadline has passed, or the member has left the cluster. It may have acted nevertheless.</summary>
+    /// <summary>
+    /// The deadline has passed, or the member has left the cluster. The member may nevertheless have carried out the
+    /// request.
+    /// </summary>
     Expired,
 
     /// <summary>The members have answered so differently that no f + 1 can agree.</summary>
     Disagreed,
 }
 
-/// <summary>The outcome of a request of the outbox. The grain gets it once.</summary>
-/// <param name="Id">The id of the request, which the member has seen too.</param>
-/// <param name="Status">How it has ended.</param>
-/// <param name="Answer">The answer; the default unless the status is <see cref="OutboxStatus.Answered"/>.</param>
-/// <param name="Error">The reason if it is <see cref="OutboxStatus.Refused"/>; otherwise null.</param>
-/// <param name="Members">Whose word that is: the names of the members that have given the answer or the reason.</param>
+/// <summary>The outcome of an outbox request, which the grain's callback receives once.</summary>
+/// <param name="Id">The id of the request. The member's handler saw the same id.</param>
+/// <param name="Status">How the request ended.</param>
+/// <param name="Answer">The answer; the default value unless the status is <see cref="OutboxStatus.Answered"/>.</param>
+/// <param name="Error">The reason if the status is <see cref="OutboxStatus.Refused"/>; otherwise null.</param>
+/// <param name="Members">
+/// The names of the members that gave this answer or reason; empty for the other outcomes.
+/// </param>
 /// <typeparam name="TAnswer">The type of the answer.</typeparam>
 public sealed record OutboxResult<TAnswer>(
     Guid Id,
@@ -40,11 +48,16 @@ public sealed record OutboxResult<TAnswer>(
     IReadOnlyList<string> Members
 );
 
-/// <summary>A member's handler throws this to refuse a request for good. After any other exception it is retried.</summary>
+/// <summary>
+/// Thrown by a member's handler to refuse a request permanently. After any other exception, the handler is retried.
+/// </summary>
 /// <param name="message">The reason that the grain gets, up to 4,000 characters.</param>
 public sealed class OutboxRefusedException(string message) : Exception(message);
 
-/// <summary>Lets a grain ask the members of the cluster to do something outside of it (docs/guides/outbox.md).</summary>
+/// <summary>
+/// Lets a grain ask the cluster's members to act in the outside world, for example to call a web service
+/// (docs/guides/outbox.md).
+/// </summary>
 /// <remarks>A request commits with its transaction. The member's handler then runs at least once.</remarks>
 public sealed class GrainOutbox
 {
@@ -55,13 +68,36 @@ public sealed class GrainOutbox
     /// <summary>The names of the members. In a local cluster they are <c>replica-0</c> and so on.</summary>
     public IReadOnlyList<string> Members => _grain.RequireOpen().Transaction.Members.Names;
 
-    /// <summary>Asks one member. The answer is only that member's word.</summary>
+    /// <summary>Sends a request to one member. No other member checks the answer, so a faulty member can lie.</summary>
     /// <param name="member">One of <see cref="Members"/>.</param>
-    /// <param name="request">What to do.</param>
-    /// <param name="callback">A method of the grain, and no lambda. If it throws, it is retried like a reminder.</param>
-    /// <param name="timeout">After how long the request expires, up to ten years; null for never.</param>
+    /// <param name="request">The request for the member's handler, of up to 16 KiB as JSON.</param>
+    /// <param name="callback">
+    /// Receives the outcome. It is stored by name, so it must be an instance method of the grain that is not a lambda,
+    /// generic or overloaded. A callback that throws is retried with a backoff from 1 s to 1 h.
+    /// </param>
+    /// <param name="timeout">
+    /// The positive time after which the request expires, up to ten years; null for no deadline.
+    /// </param>
     /// <returns>The id of the request, which stays the same when the member tries again.</returns>
-    /// <exception cref="OperationRejectedException">An argument is invalid, 10,000 requests wait for the member, or this is a read.</exception>
+    /// <exception cref="OperationRejectedException">
+    /// An argument is invalid, 10,000 requests already wait for the member, or the call is read-only.
+    /// </exception>
+    /// <exception cref="ArgumentNullException">The request or the callback is null.</exception>
+    /// <example>
+    /// <code>
+    /// public Task Pay(string to, long cents)
+    /// {
+    ///     Outbox.Send("alice", new Payment(to, cents), OnPaid, timeout: TimeSpan.FromHours(1));
+    ///     return Task.CompletedTask;
+    /// }
+    ///
+    /// private Task OnPaid(OutboxResult&lt;string&gt; result)
+    /// {
+    ///     _isPaid = result.Status == OutboxStatus.Answered;
+    ///     return Task.CompletedTask;
+    /// }
+    /// </code>
+    /// </example>
     public Guid Send<TAnswer>(
         string member,
         IOutboxRequest<TAnswer> request,
@@ -74,11 +110,24 @@ public sealed class GrainOutbox
                 $"There is no member '{member}', only: {string.Join(", ", Members)}."
             );
 
-    /// <summary>Asks all members, and takes the answer that f + 1 of them give. So a correct one has given it.</summary>
-    /// <param name="request">What to do. Every member does it, so it should only read.</param>
-    /// <param name="callback">A method of the grain, and no lambda. If it throws, it is retried like a reminder.</param>
-    /// <param name="timeout">After how long the request expires, up to ten years.</param>
-    /// <inheritdoc cref="Send{TAnswer}(string, IOutboxRequest{TAnswer}, Func{OutboxResult{TAnswer}, Task}, TimeSpan?)"/>
+    /// <summary>
+    /// Sends a request to all members, and accepts the first answer that f + 1 of them give. At least one of those
+    /// members is correct.
+    /// </summary>
+    /// <param name="request">
+    /// The request, of up to 16 KiB as JSON. Every member handles it, so it should have no side effects.
+    /// </param>
+    /// <param name="callback">
+    /// Receives the outcome. It is stored by name, so it must be an instance method of the grain that is not a lambda,
+    /// generic or overloaded. A callback that throws is retried with a backoff from 1 s to 1 h.
+    /// </param>
+    /// <param name="timeout">The positive time after which the request expires, up to ten years.</param>
+    /// <returns>The id of the request, which is the same for all members and attempts.</returns>
+    /// <exception cref="OperationRejectedException">
+    /// An argument is invalid, the call is read-only, or fewer than 2f + 1 members are below their limit of 10,000
+    /// waiting requests.
+    /// </exception>
+    /// <exception cref="ArgumentNullException">The request or the callback is null.</exception>
     public Guid SendToAll<TAnswer>(
         IOutboxRequest<TAnswer> request,
         Func<OutboxResult<TAnswer>, Task> callback,
@@ -93,7 +142,7 @@ public sealed class GrainOutbox
         var answer = first?.Json is { } json
             ? grain.Transaction.Reader.ReadAll(codec, Encoding.UTF8.GetBytes(json), "The answer")
             : null;
-        string[] members = [.. callback.Answers.Select(static one => one.Member)];
+        string[] members = [.. callback.Answers.Select(static reply => reply.Member)];
         return GrainCallbacks.Invoke(
             method,
             instance,
@@ -125,7 +174,7 @@ public sealed class GrainOutbox
         if (
             Codecs
                 .Walk("The answer", OutboxStore.CallbackOf(_grain.Class, name).Answer)
-                .FirstOrDefault(static one => one.Codec.Problem is not null) is
+                .FirstOrDefault(static part => part.Codec.Problem is not null) is
             (var path, { } unsupported)
         )
             throw new OperationRejectedException($"{path} {unsupported.Problem}");

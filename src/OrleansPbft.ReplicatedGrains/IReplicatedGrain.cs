@@ -6,8 +6,20 @@ namespace OrleansPbft;
 /// </summary>
 /// <remarks>
 /// The interface also extends one of Orleans' key interfaces, such as <see cref="IGrainWithStringKey"/>. Methods return
-/// <see cref="Task"/>, <see cref="ValueTask"/>, or one of them with a result. A method with <c>[ReadOnly]</c> must
-/// change nothing, and is ordered only if it asks for the time or for random values. A <see cref="CancellationToken"/>
-/// comes last: it ends the wait, not the call.
+/// <see cref="Task"/> or <see cref="ValueTask"/>, with or without a result. A method with <c>[ReadOnly]</c> must change
+/// nothing. The replicas normally answer it without ordering, unless it uses the time or random values. A
+/// <see cref="CancellationToken"/> must be the last parameter. Cancelling ends the caller's wait, but the call may
+/// still execute.
 /// </remarks>
+/// <example>
+/// <code>
+/// public interface IAccount : IReplicatedGrain, IGrainWithStringKey
+/// {
+///     Task Deposit(long cents);
+///
+///     [ReadOnly]
+///     Task&lt;long&gt; GetBalance();
+/// }
+/// </code>
+/// </example>
 public interface IReplicatedGrain : IGrain;

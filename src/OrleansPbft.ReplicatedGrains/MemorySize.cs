@@ -14,22 +14,24 @@ internal static class MemorySize
     private const int Word = 8;
     private const int Header = 16;
     private const int PlatformObject = 64;
-    private const int Growth = 3; // a full array is copied into one of twice its size
+    private const int Growth = 3; // a full array, plus its replacement of twice the size
     private const int FirstCapacity = 4;
 
     private static readonly ConcurrentDictionary<Type, long> Values = new();
     private static readonly ConcurrentDictionary<Type, long> Objects = new();
 
-    /// <summary>An element of an array: a struct, or a reference.</summary>
+    /// <summary>The bytes of an array element of this type: a struct, or a reference.</summary>
     public static long OfValue(Type type) => Values.GetOrAdd(type, MeasureValue);
 
-    /// <summary>An object on the heap, without the objects that it refers to. For a struct, that is its box.</summary>
+    /// <summary>
+    /// The bytes of an object on the heap, without the objects that it refers to. A struct is measured as boxed.
+    /// </summary>
     public static long OfObject(Type type) => Objects.GetOrAdd(type, MeasureObject);
 
-    /// <summary>An element of a list, a queue or a stack, with the room to grow.</summary>
+    /// <summary>The bytes of an element in a list, a queue or a stack, including spare capacity.</summary>
     public static long InList(long valueBytes) => Growth * valueBytes;
 
-    /// <summary>An element of a hash table, a tree or a linked list.</summary>
+    /// <summary>The bytes of an element in a hash table, a tree or a linked list.</summary>
     public static long InNode(long valueBytes) => PlatformObject + InList(valueBytes);
 
     private static long MeasureValue(Type type) =>
@@ -63,7 +65,8 @@ internal static class MemorySize
     private static long OfFields(Type type) =>
         type.GetFields(Member.Own).Sum(static field => Align(OfValue(field.FieldType)));
 
-    private static long OfTypeArguments(Type type) => type.GenericTypeArguments.Sum(static one => Align(OfValue(one)));
+    private static long OfTypeArguments(Type type) =>
+        type.GenericTypeArguments.Sum(static argument => Align(OfValue(argument)));
 
     private static long Align(long bytes) => (bytes + Word - 1) / Word * Word;
 

@@ -5,9 +5,15 @@ using OrleansPbft.ReplicatedGrains;
 namespace OrleansPbft;
 
 /// <summary>One attempt of a member to handle a request of the outbox.</summary>
-/// <param name="Id">The same in every attempt, also after a restart. Pass it on as an idempotency key.</param>
+/// <param name="Id">
+/// The id of the request, which is the same in every attempt, also after a restart. Pass it to external systems as an
+/// idempotency key.
+/// </param>
 /// <param name="Member">The name of the member that is asked.</param>
-/// <param name="Attempt">From 1. A restart of the silo begins again at 1, so it does not tell that this is the first.</param>
+/// <param name="Attempt">
+/// The number of this attempt, from 1. The count starts again when the silo restarts, so 1 does not prove that there
+/// was no earlier attempt.
+/// </param>
 /// <param name="Services">A scope of the silo's services, for this attempt.</param>
 /// <param name="CancellationToken">Cancelled at the request's deadline, after five minutes, and when the silo stops.</param>
 public sealed record OutboxContext(
@@ -18,15 +24,24 @@ public sealed record OutboxContext(
     CancellationToken CancellationToken
 );
 
-/// <summary>Registers what a member does for the grains.</summary>
+/// <summary>Registers the handlers with which a member carries out the outbox requests of grains.</summary>
 public static class OutboxServiceCollectionExtensions
 {
     /// <summary>Handles the requests of a type that grains send to this silo's member (docs/guides/outbox.md).</summary>
     /// <param name="services">The silo's services.</param>
     /// <param name="handler">
-    /// Ordinary code, which runs at least once for each request, and for up to 16 at a time. After an exception it is
-    /// retried with a backoff from 1 s to 1 min, unless that is an <see cref="OutboxRefusedException"/>.
+    /// Carries out a request, and need not be deterministic. The handler runs at least once for each request, and for
+    /// up to 16 requests at a time. After an exception other than <see cref="OutboxRefusedException"/>, it is retried
+    /// with a backoff from 1 s to 1 min.
     /// </param>
+    /// <returns><paramref name="services"/>, for chaining.</returns>
+    /// <exception cref="ArgumentNullException"><paramref name="handler"/> is null.</exception>
+    /// <example>
+    /// <code>
+    /// silo.Services.AddOutboxHandler&lt;Payment, string&gt;((payment, context) =&gt;
+    ///     bank.PayAsync(payment.To, payment.Cents, idempotencyKey: context.Id, context.CancellationToken));
+    /// </code>
+    /// </example>
     public static IServiceCollection AddOutboxHandler<TRequest, TAnswer>(
         this IServiceCollection services,
         Func<TRequest, OutboxContext, Task<TAnswer>> handler
@@ -38,13 +53,15 @@ public static class OutboxServiceCollectionExtensions
     }
 }
 
-/// <summary>A member's code for the requests of one name.</summary>
+/// <summary>A member's handler for the outbox requests of one class.</summary>
 internal sealed record OutboxHandler(
     string Name,
     Func<OutboxRequest, OutboxContext, ValueReader, Task<MemberAnswer>> RunAsync
 )
 {
-    /// <summary>The <c>[Alias]</c> of a request's class, or else its name with what contains it.</summary>
+    /// <summary>
+    /// The <c>[Alias]</c> of a request's class, or else its name, qualified by its namespace or enclosing type.
+    /// </summary>
     public static string NameOf(Type request) =>
         TypeNames.AliasOf(request)
         ?? $"{request.DeclaringType?.FullName ?? request.Namespace}.{TypeNames.Describe(request)}".TrimStart('.');

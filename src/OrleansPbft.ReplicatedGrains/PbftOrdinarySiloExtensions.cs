@@ -17,11 +17,14 @@ public static class PbftOrdinarySiloExtensions
     /// clients that use its gateway. A <see cref="PbftClient"/> with its own connection works as in any program.
     /// On a silo that has a replica, this method changes nothing.
     /// </remarks>
+    /// <returns><paramref name="builder"/>, for chaining.</returns>
+    /// <exception cref="ArgumentNullException"><paramref name="builder"/> is null.</exception>
     public static ISiloBuilder WithoutPbftReplica(this ISiloBuilder builder)
     {
         ArgumentNullException.ThrowIfNull(builder);
         builder.Services.AddPbftSerializer().AddSingleton<RefusingGrainActivator>();
-        // Before Orleans' own activator, which would complain about the constructor's parameters instead.
+        // Registered before Orleans' own activator, which would fail with a misleading error about the constructor's
+        // parameters.
         builder.Services.Insert(
             0,
             ServiceDescriptor.Singleton<IConfigureGrainTypeComponents>(static provider =>

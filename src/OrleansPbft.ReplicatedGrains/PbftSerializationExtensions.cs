@@ -11,10 +11,16 @@ namespace OrleansPbft;
 public static class PbftSerializationExtensions
 {
     /// <summary>
-    /// Adds a serializer for the types in the interfaces of replicated grains that have none, such as those of NodaTime
-    /// and those without <c>[GenerateSerializer]</c>. It also lets Orleans send any exception of a namespace with its type and message.
-    /// A silo with replicas has this already. An Orleans client, or another silo, needs it.
+    /// Adds a fallback serializer for the argument and result types of replicated grains that Orleans cannot serialize,
+    /// such as NodaTime types and types without <c>[GenerateSerializer]</c>. Also lets Orleans send exceptions from any
+    /// namespace with their type and message.
     /// </summary>
+    /// <remarks>
+    /// Call this method for an Orleans client or a silo without replicas. A silo with replicas already has the
+    /// serializer.
+    /// </remarks>
+    /// <returns><paramref name="services"/>, for chaining.</returns>
+    /// <exception cref="ArgumentNullException"><paramref name="services"/> is null.</exception>
     public static IServiceCollection AddPbftSerializer(this IServiceCollection services)
     {
         services.TryAddEnumerable(ServiceDescriptor.Singleton<IGeneralizedCodec, OrleansFallbackCodec>());

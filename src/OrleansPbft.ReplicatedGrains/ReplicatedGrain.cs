@@ -13,7 +13,24 @@ namespace OrleansPbft;
 /// <para>Every replica runs the code by itself, so it must compute the same everywhere, and wait for nothing but other
 /// replicated grains. The build checks this (docs/guides/determinism.md).</para>
 /// </remarks>
-[StatelessWorker] // both are for the Orleans activation that only forwards calls to the replicas
+/// <example>
+/// <code>
+/// public sealed class Account : ReplicatedGrain, IAccount
+/// {
+///     private long _cents;
+///
+///     public Task Deposit(long cents)
+///     {
+///         ArgumentOutOfRangeException.ThrowIfNegativeOrZero(cents);
+///         _cents = checked(_cents + cents);
+///         return Task.CompletedTask;
+///     }
+///
+///     public Task&lt;long&gt; GetBalance() =&gt; Task.FromResult(_cents);
+/// }
+/// </code>
+/// </example>
+[StatelessWorker] // this and [Reentrant] apply only to the Orleans activation that forwards calls to the replicas
 [Reentrant]
 [RequiresReplica]
 public abstract class ReplicatedGrain : IGrainBase
@@ -36,8 +53,8 @@ public abstract class ReplicatedGrain : IGrainBase
     internal GrainActivation Activation => _activation.RequireOpen();
 
     /// <summary>
-    /// The grain's key as text: a string, a decimal number or a Guid with hyphens, and after a plus sign the extension
-    /// of a compound key.
+    /// The grain's key as text: a string, an integer in decimal notation, or a Guid with hyphens. The extension of a
+    /// compound key follows a plus sign, as in <c>42+savings</c>.
     /// </summary>
     protected string Key => Activation.Path.Key;
 
@@ -51,12 +68,12 @@ public abstract class ReplicatedGrain : IGrainBase
     protected Random Random => Transaction.Random;
 
     /// <summary>
-    /// The client that signed the call. Grains that call each other see the one outside. HTTP and Orleans callers act
-    /// as their silo.
+    /// The client that signed the call. In a call between grains, this is still the client that started the
+    /// transaction. For calls through HTTP or Orleans, the signing client is the silo.
     /// </summary>
     /// <exception cref="OperationRejectedException">
-    /// Nobody is the caller: in a reminder, an item of a stream, a callback of the outbox, or a one-way call whose caller
-    /// was revoked (docs/guides/callers.md).
+    /// The transaction has no caller. It runs a reminder, a stream item, an outbox callback, or a one-way call whose
+    /// caller was revoked (docs/guides/callers.md).
     /// </exception>
     protected ClientId Caller =>
         Transaction.Caller
@@ -65,18 +82,22 @@ public abstract class ReplicatedGrain : IGrainBase
         );
 
     /// <summary>
-    /// The name of the user for whom <see cref="Caller"/> calls, such as <c>ada@bank-a</c>, or else its
-    /// <see cref="ClientName"/>. No user has the name of a client.
+    /// The name of the user on whose behalf <see cref="Caller"/> calls, such as <c>ada@bank-a</c>. Without a user, this
+    /// is <see cref="ClientName"/>, which may be null. A user never has the same name as a client.
     /// </summary>
     protected string? CallerName => Transaction.CallerInfo?.Name;
 
     /// <summary>The name that the role authority gave to <see cref="Caller"/> itself; null if it has none.</summary>
     protected string? ClientName => Transaction.ClientInfo?.Name;
 
-    /// <summary>Asks the members of the cluster to do something outside of it, such as a payment.</summary>
+    /// <summary>
+    /// Sends requests to the cluster's members to act in the outside world, for example to make a payment.
+    /// </summary>
     protected GrainOutbox Outbox => new(Activation);
 
-    /// <summary>The replicated grain that makes this call; null if it comes from a client or is a reminder.</summary>
+    /// <summary>
+    /// The replicated grain that made this call; null for a call from a client, a reminder or an outbox callback.
+    /// </summary>
     protected IReplicatedGrain? CallingGrain => Transaction.CallingGrain;
 
     /// <summary>Gets other replicated grains. Calls join this transaction, unless they are <c>[OneWay]</c>.</summary>
@@ -88,22 +109,37 @@ public abstract class ReplicatedGrain : IGrainBase
     private GrainTransaction Transaction => Activation.Transaction;
 
     /// <summary>
-    /// Called before the first call, and again after <see cref="DeactivateOnIdle"/>. A replicated grain is never
-    /// deactivated otherwise. If that first call is read-only, what this changes is dropped, and it runs again, unless
-    /// it has used the time or random values.
+    /// Called before the grain's first call, and again after <see cref="DeactivateOnIdle"/> or
+    /// <see cref="DeleteGrain"/>. A replicated grain is never deactivated otherwise.
     /// </summary>
+    /// <remarks>
+    /// If the first call is read-only, the changes of this method are discarded, and the method runs again before the
+    /// next call. However, the changes are stored if the method has used the time or random values.
+    /// </remarks>
     /// <param name="cancellationToken">Never cancelled.</param>
+    /// <returns>A task that may wait only for other replicated grains. If the task fails, the call fails.</returns>
     [SuppressMessage("Naming", "CA1725", Justification = "Named as in Orleans' Grain, whose overrides are ported.")]
     public virtual Task OnActivateAsync(CancellationToken cancellationToken) => Task.CompletedTask;
 
     /// <summary>Schedules a call of the grain's <see cref="IRemindable"/>, as a transaction of its own.</summary>
-    /// <param name="reminderName">1 to 200 characters. It replaces a reminder of the same name.</param>
-    /// <param name="dueTime">How long from now, up to ten years.</param>
-    /// <param name="period">From a second to ten years; <see cref="Timeout.InfiniteTimeSpan"/> for once.</param>
+    /// <param name="reminderName">
+    /// A name of 1 to 200 characters. An existing reminder with this name is replaced.
+    /// </param>
+    /// <param name="dueTime">The delay until the first tick, from zero to ten years.</param>
+    /// <param name="period">
+    /// The time between ticks, from one second to ten years; <see cref="Timeout.InfiniteTimeSpan"/> for a single tick.
+    /// </param>
     /// <remarks>A reminder that throws is rolled back, and retried with a backoff from 1 s to 1 h.</remarks>
+    /// <returns>A handle to pass to <see cref="UnregisterReminder"/>.</returns>
     /// <exception cref="OperationRejectedException">
-    /// An argument is out of range, or the grain is not remindable.
+    /// An argument is out of range, the grain does not implement <see cref="IRemindable"/>, or the call is read-only.
     /// </exception>
+    /// <exception cref="ArgumentNullException"><paramref name="reminderName"/> is null.</exception>
+    /// <example>
+    /// <code>
+    /// await RegisterOrUpdateReminder("interest", dueTime: TimeSpan.FromDays(1), period: TimeSpan.FromDays(1));
+    /// </code>
+    /// </example>
     public Task<IGrainReminder> RegisterOrUpdateReminder(string reminderName, TimeSpan dueTime, TimeSpan period)
     {
         ArgumentNullException.ThrowIfNull(reminderName);
@@ -117,6 +153,9 @@ public abstract class ReplicatedGrain : IGrainBase
     }
 
     /// <summary>Removes a reminder, if it still exists.</summary>
+    /// <returns>A completed task.</returns>
+    /// <exception cref="OperationRejectedException">The call is read-only.</exception>
+    /// <exception cref="ArgumentNullException"><paramref name="reminder"/> is null.</exception>
     public Task UnregisterReminder(IGrainReminder reminder)
     {
         ArgumentNullException.ThrowIfNull(reminder);
@@ -126,7 +165,9 @@ public abstract class ReplicatedGrain : IGrainBase
         return Task.CompletedTask;
     }
 
-    /// <summary>Gets a reminder of this grain; null if there is none with that name.</summary>
+    /// <summary>Finds a reminder of this grain by name.</summary>
+    /// <returns>The reminder's handle; null if there is no such reminder.</returns>
+    /// <exception cref="ArgumentNullException"><paramref name="reminderName"/> is null.</exception>
     public Task<IGrainReminder?> GetReminder(string reminderName)
     {
         ArgumentNullException.ThrowIfNull(reminderName);
@@ -138,7 +179,8 @@ public abstract class ReplicatedGrain : IGrainBase
         );
     }
 
-    /// <summary>Lists the reminders of this grain, by name.</summary>
+    /// <summary>Lists the reminders of this grain.</summary>
+    /// <returns>The handles of the reminders, sorted by name.</returns>
     public Task<List<IGrainReminder>> GetReminders() =>
         Task.FromResult<List<IGrainReminder>>([
             .. new Reminders(Transaction.State)
@@ -146,28 +188,42 @@ public abstract class ReplicatedGrain : IGrainBase
                 .Select(static name => new ReminderHandle(name)),
         ]);
 
-    /// <summary>Runs when a method that may write, or the activation, has returned.</summary>
+    /// <summary>Runs after the grain is activated, and after each method that is not read-only has returned.</summary>
     internal virtual void OnCallEnding() { }
 
     /// <summary>
-    /// Has the next call run <see cref="OnActivateAsync"/> again. It saves no memory, because no grain stays in memory
-    /// between calls. The grain's states, collections and reminders stay.
+    /// Makes the next call run <see cref="OnActivateAsync"/> again. This saves no memory, because no grain stays in
+    /// memory between calls. The grain keeps its states, collections and reminders.
     /// </summary>
-    /// <exception cref="OperationRejectedException">The class has stored fields, which would be lost.</exception>
+    /// <exception cref="OperationRejectedException">
+    /// The class has stored fields, which would be lost, or the call is read-only.
+    /// </exception>
     protected void DeactivateOnIdle() => Activation.Deactivate();
 
     /// <summary>
-    /// Deletes the grain's fields, states, collections, reminders and subscriptions when this call ends. That costs the same at any
-    /// size. The events that it has published stay.
+    /// Deletes the grain's fields, states, collections, reminders and subscriptions when this call ends. Even very
+    /// large collections are cheap to delete. The events that the grain has published remain.
     /// </summary>
+    /// <exception cref="OperationRejectedException">The call is read-only.</exception>
     protected void DeleteGrain() => Activation.Delete();
 
-    /// <summary>True if <see cref="Caller"/> has this role, or the user for whom it calls.</summary>
+    /// <summary>
+    /// Checks a role of the user on whose behalf <see cref="Caller"/> calls, or of the client itself if there is no
+    /// user.
+    /// </summary>
+    /// <returns>
+    /// True if that user or client has the role; false otherwise, and if the transaction has no caller.
+    /// </returns>
     protected bool IsInRole(string role) => Transaction.CallerInfo?.Roles.Contains(role) == true;
 
     /// <summary>Publishes an event. Subscribers get it if the transaction commits, and only then.</summary>
-    /// <param name="event">Up to 16 KiB as JSON. Its class's name or <c>[Alias]</c> names the event.</param>
-    /// <exception cref="OperationRejectedException">It is too large or cannot be kept, or this is a read.</exception>
+    /// <param name="event">
+    /// The event, of up to 16 KiB as JSON. Its name is the <c>[Alias]</c> or the name of its class.
+    /// </param>
+    /// <exception cref="OperationRejectedException">
+    /// The event is too large or cannot be serialized, or the call is read-only.
+    /// </exception>
+    /// <exception cref="ArgumentNullException"><paramref name="event"/> is null.</exception>
     protected void Publish(object @event)
     {
         ArgumentNullException.ThrowIfNull(@event);
@@ -176,8 +232,12 @@ public abstract class ReplicatedGrain : IGrainBase
 
     /// <summary>Lists the keys of the grains of a type that exist, in the order of their UTF-8 bytes.</summary>
     /// <param name="after">The last key of the previous page; null for the first page.</param>
-    /// <param name="limit">How many keys at most, from 1 to 1,000.</param>
+    /// <param name="limit">The maximum number of keys, from 1 to 1,000.</param>
     /// <typeparam name="TGrain">The grains' interface.</typeparam>
+    /// <returns>A page of keys. A page of long keys may be shorter than the limit.</returns>
+    /// <exception cref="OperationRejectedException">
+    /// The limit is out of range, or the interface does not identify exactly one grain class.
+    /// </exception>
     protected KeyPage ListKeys<TGrain>(string? after = null, int limit = 100)
         where TGrain : IReplicatedGrain =>
         GrainRecord.ListKeys(
@@ -191,11 +251,14 @@ public abstract class ReplicatedGrain : IGrainBase
 }
 
 /// <summary>A replicated grain with one state, in place of Orleans' <see cref="Grain{TGrainState}"/>.</summary>
-/// <typeparam name="TState">Its new instance is the state of a grain that was never changed.</typeparam>
+/// <typeparam name="TState">
+/// The type of the state. A grain without a stored state starts with a new instance.
+/// </typeparam>
 public abstract class ReplicatedGrain<TState> : ReplicatedGrain
     where TState : class, new()
 {
-    /// <summary>The state. Change it, or put another object here: it is stored when the call returns.</summary>
+    /// <summary>The grain's state, which you can modify or replace. Changes are stored when the call returns.</summary>
+    /// <exception cref="OperationRejectedException">The grain's constructor uses the state.</exception>
     protected TState State
     {
         get => Storage.State;
@@ -204,12 +267,21 @@ public abstract class ReplicatedGrain<TState> : ReplicatedGrain
 
     private IPersistentState<TState> Storage => (IPersistentState<TState>)Activation.Facet(GrainFacet.DefaultState);
 
-    /// <inheritdoc cref="Orleans.Core.IStorage.ClearStateAsync()"/>
+    /// <summary>Deletes the stored state, so that <see cref="State"/> is a new instance again.</summary>
+    /// <returns>A completed task.</returns>
+    /// <exception cref="OperationRejectedException">The call is read-only.</exception>
     protected Task ClearStateAsync() => Storage.ClearStateAsync();
 
-    /// <summary>Stores the state even if it is still the default. A changed state is stored without this.</summary>
+    /// <summary>
+    /// Stores the state even if it is still the default. A changed state is stored without calling this method.
+    /// </summary>
+    /// <returns>A completed task.</returns>
+    /// <exception cref="OperationRejectedException">
+    /// The state cannot be serialized, or the call is read-only.
+    /// </exception>
     protected Task WriteStateAsync() => Storage.WriteStateAsync();
 
-    /// <summary>Drops what this call has changed in the state since it was last written.</summary>
+    /// <summary>Discards the changes that this call has made to the state since the state was last written.</summary>
+    /// <returns>A completed task.</returns>
     protected Task ReadStateAsync() => Storage.ReadStateAsync();
 }

@@ -4,7 +4,7 @@ using OrleansPbft.ReplicatedGrains;
 
 namespace OrleansPbft;
 
-/// <summary>Calls replicated grains from outside.</summary>
+/// <summary>Gets references through which a client calls replicated grains.</summary>
 /// <remarks>
 /// A call throws what the grain threw, with its type, message and fields, if this program has that type. Any other
 /// failure is a <see cref="PbftException"/>.
@@ -15,15 +15,25 @@ public static class ReplicatedGrainExtensions
     /// <param name="client">The client that signs the calls. The grain sees it as the caller.</param>
     /// <param name="key">The grain's key.</param>
     /// <param name="callId">
-    /// An idempotency key for one call that changes something, of 1 to 200 characters. Every call through the returned
-    /// grain has it, so get a grain for each call. Repeat the call if you do not know whether it was executed: within a
-    /// day, it returns the first result instead of being executed twice. Another call with that id is refused. A call
-    /// that failed has changed nothing, and is executed again.
+    /// An optional idempotency key of 1 to 200 characters, for one call that is not read-only. Every call through the
+    /// returned reference carries this id, so get a new reference for each call. If you do not know whether a call was
+    /// executed, repeat it with the same id: for one day, the replicas return the first result and do not execute the
+    /// call again. A different call with that id is refused. A call that failed has changed nothing, so repeating it
+    /// executes it again.
     /// </param>
+    /// <returns>A reference to the grain. Nothing is sent until a method is called.</returns>
+    /// <exception cref="ArgumentNullException">The client or the key is null.</exception>
     /// <exception cref="NotSupportedException">
-    /// There is an id, and the client is from <c>GetPbftClient</c>, whose key does not last.
+    /// A call id is given, and the client comes from <c>GetPbftClient</c>, whose signing key can change between calls.
     /// </exception>
     /// <typeparam name="TGrain">The grain's interface.</typeparam>
+    /// <example>
+    /// <code>
+    /// var account = client.GetGrain&lt;IAccount&gt;("alice");
+    /// await account.Deposit(100);
+    /// Console.WriteLine(await account.GetBalance());
+    /// </code>
+    /// </example>
     public static TGrain GetGrain<TGrain>(this IPbftClient client, string key, string? callId = null)
         where TGrain : class, IReplicatedGrain
     {
@@ -32,21 +42,28 @@ public static class ReplicatedGrainExtensions
     }
 
     /// <summary>Gets a replicated grain whose key is a number.</summary>
+    /// <returns>A reference to the grain. Nothing is sent until a method is called.</returns>
+    /// <exception cref="ArgumentNullException"><paramref name="client"/> is null.</exception>
     public static TGrain GetGrain<TGrain>(this IPbftClient client, long key)
         where TGrain : class, IReplicatedGrain, IGrainWithIntegerKey => client.GetGrainFactory().GetGrain<TGrain>(key);
 
     /// <summary>Gets a replicated grain whose key is a Guid.</summary>
+    /// <returns>A reference to the grain. Nothing is sent until a method is called.</returns>
+    /// <exception cref="ArgumentNullException"><paramref name="client"/> is null.</exception>
     public static TGrain GetGrain<TGrain>(this IPbftClient client, Guid key)
         where TGrain : class, IReplicatedGrain, IGrainWithGuidKey => client.GetGrainFactory().GetGrain<TGrain>(key);
 
     /// <summary>
-    /// Gets Orleans' interface for replicated grains with any kind of key, whose calls this client signs. So code that
-    /// takes an <see cref="IGrainFactory"/> works without an Orleans client.
+    /// Gets an <see cref="IGrainFactory"/> for replicated grains with any kind of key, so that code written for that
+    /// interface works without an Orleans client.
     /// </summary>
     /// <param name="client">The client that signs the calls.</param>
     /// <param name="log">
-    /// Where the client's observers report a gap. Without it, the next call that passes an observer throws that instead.
+    /// Receives an error when the client's grain observers have missed calls. Without a logger, the next grain call
+    /// that passes an observer throws that error instead.
     /// </param>
+    /// <returns>A factory whose references send their calls through <paramref name="client"/>.</returns>
+    /// <exception cref="ArgumentNullException"><paramref name="client"/> is null.</exception>
     public static IGrainFactory GetGrainFactory(this IPbftClient client, ILogger? log = null)
     {
         ArgumentNullException.ThrowIfNull(client);
@@ -55,6 +72,8 @@ public static class ReplicatedGrainExtensions
 
     /// <summary>Gets the streams of replicated grains, to subscribe to them (docs/guides/streams.md).</summary>
     /// <remarks>The classes that publish must allow this client to read <see cref="GrainData.Events"/>.</remarks>
+    /// <returns>A provider for subscribing. Only replicated grains can publish to its streams.</returns>
+    /// <exception cref="ArgumentNullException"><paramref name="client"/> is null.</exception>
     public static IStreamProvider GetStreamProvider(this IPbftClient client)
     {
         ArgumentNullException.ThrowIfNull(client);
@@ -65,13 +84,21 @@ public static class ReplicatedGrainExtensions
     /// Gives a call an id, so that it can be repeated safely:
     /// <c>grains.GetGrain&lt;IAccount&gt;("alice").WithCallId("invoice-4711").Deposit(100)</c>.
     /// </summary>
-    /// <param name="grain">A grain from Orleans, from a client or from a tester. It does not change.</param>
+    /// <param name="grain">
+    /// A reference from Orleans, from a client or from a tester. This reference is not modified.
+    /// </param>
     /// <param name="callId">
-    /// As for <see cref="GetGrain{TGrain}(IPbftClient, string, string)"/>. For a grain from Orleans it belongs to the
-    /// silo's key, so it is refused in an Orleans cluster with replicas on several silos. It is also refused in calls
-    /// between replicated grains, and in read-only calls.
+    /// An idempotency key of 1 to 200 characters, as in <see cref="GetGrain{TGrain}(IPbftClient, string, string)"/>. An
+    /// id is scoped to the key that signs the call. For a reference from Orleans that is the silo's key, so ids are
+    /// refused in an Orleans cluster with replicas on several silos. Ids are also refused in calls between replicated
+    /// grains, and in read-only calls.
     /// </param>
     /// <typeparam name="TGrain">The grain's interface.</typeparam>
+    /// <returns>A new reference to the same grain, whose calls carry the id.</returns>
+    /// <exception cref="ArgumentNullException">The grain or the id is null.</exception>
+    /// <exception cref="NotSupportedException">
+    /// The reference belongs to a client from <c>GetPbftClient</c>, whose signing key can change between calls.
+    /// </exception>
     public static TGrain WithCallId<TGrain>(this TGrain grain, string callId)
         where TGrain : class, IReplicatedGrain
     {

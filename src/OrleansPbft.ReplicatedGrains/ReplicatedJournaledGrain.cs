@@ -5,12 +5,14 @@ namespace OrleansPbft;
 
 /// <summary>A replicated grain whose state follows from its events, in place of Orleans' <c>JournaledGrain</c>.</summary>
 /// <remarks>
-/// An event commits with its transaction: one that is not confirmed by the end of the call is confirmed then. The state
-/// is stored too, so a call costs the same after any number of events. Unlike in Orleans, an exception in
-/// <see cref="TransitionState"/> fails the call.
+/// Events commit with their transaction. Events that are still unconfirmed at the end of the call are confirmed
+/// automatically. The state is stored too, so the cost of a call does not grow with the number of past events. Unlike
+/// in Orleans, an exception in <see cref="TransitionState"/> fails the call.
 /// </remarks>
-/// <typeparam name="TState">Its new instance is the state before the first event.</typeparam>
-/// <typeparam name="TEvent">The base type of the events. They must be declared beside it, or beside the grain.</typeparam>
+/// <typeparam name="TState">The type of the state. A new instance is the state before the first event.</typeparam>
+/// <typeparam name="TEvent">
+/// The base type of the events. The event classes must be declared in the assembly of this type or of the grain.
+/// </typeparam>
 [SuppressMessage("Naming", "CA1716", Justification = "Named as in Orleans, whose overrides are ported.")]
 [SuppressMessage("Design", "CA1030", Justification = "Named as in Orleans.")]
 public abstract class ReplicatedJournaledGrain<TState, TEvent> : ReplicatedGrain
@@ -30,7 +32,10 @@ public abstract class ReplicatedJournaledGrain<TState, TEvent> : ReplicatedGrain
     /// <summary>How many events are confirmed.</summary>
     protected int Version => Journal.Count;
 
-    /// <summary>The state after all raised events. While some are not confirmed, it is a copy.</summary>
+    /// <summary>
+    /// The state after all raised events. While there are unconfirmed events, this is a separate object from
+    /// <see cref="State"/>.
+    /// </summary>
     protected TState TentativeState
     {
         get
@@ -48,8 +53,14 @@ public abstract class ReplicatedJournaledGrain<TState, TEvent> : ReplicatedGrain
 
     private EventJournal<TEvent> Journal => (EventJournal<TEvent>)Activation.Facet(GrainFacet.Journal);
 
-    /// <summary>Raises an event. <see cref="TentativeState"/> has it at once, and <see cref="State"/> once it is confirmed.</summary>
-    /// <exception cref="OperationRejectedException">The call is read-only, or the event cannot be kept.</exception>
+    /// <summary>
+    /// Raises an event, which is applied to <see cref="TentativeState"/> at once, and to <see cref="State"/> when the
+    /// event is confirmed.
+    /// </summary>
+    /// <exception cref="OperationRejectedException">
+    /// The call is read-only, or an event cannot be serialized.
+    /// </exception>
+    /// <exception cref="ArgumentNullException">An event is null.</exception>
     protected virtual void RaiseEvent<T>(T @event)
         where T : TEvent => RaiseEvents([@event]);
 
@@ -64,8 +75,8 @@ public abstract class ReplicatedJournaledGrain<TState, TEvent> : ReplicatedGrain
         {
             ArgumentNullException.ThrowIfNull(@event);
             GrainMeter.Charge(GrainTransaction.StepsPerEntry);
-            var raised = Journal.Copy(@event); // it may share parts with a state, which changes
-            var tentative = Interlocked.Exchange(ref _tentative, null); // it is made anew if this throws
+            var raised = Journal.Copy(@event); // the event may share objects with a state that changes later
+            var tentative = Interlocked.Exchange(ref _tentative, null); // rebuilt if TransitionState throws
             if (tentative is not null)
                 TransitionState(tentative, Journal.Copy(raised));
             _unconfirmed.Enqueue(raised);
@@ -75,12 +86,14 @@ public abstract class ReplicatedJournaledGrain<TState, TEvent> : ReplicatedGrain
         OnTentativeStateChanged();
     }
 
-    /// <summary>Raises and confirms an event. The result is always true, because nobody else writes this grain.</summary>
+    /// <summary>Raises and confirms an event.</summary>
+    /// <returns>Always true, because no concurrent writer can cause a conflict.</returns>
     /// <inheritdoc cref="RaiseEvent"/>
     protected virtual Task<bool> RaiseConditionalEvent<T>(T @event)
         where T : TEvent => RaiseConditionalEvents([@event]);
 
-    /// <summary>Raises and confirms several events. The result is always true.</summary>
+    /// <summary>Raises and confirms several events.</summary>
+    /// <returns>Always true, because no concurrent writer can cause a conflict.</returns>
     /// <inheritdoc cref="RaiseEvent"/>
     protected virtual Task<bool> RaiseConditionalEvents<T>(IEnumerable<T> events)
         where T : TEvent
@@ -91,6 +104,10 @@ public abstract class ReplicatedJournaledGrain<TState, TEvent> : ReplicatedGrain
     }
 
     /// <summary>Appends the raised events to the journal, and applies them to <see cref="State"/>.</summary>
+    /// <returns>A completed task.</returns>
+    /// <exception cref="OperationRejectedException">
+    /// The state has no <c>Apply</c> method for an event, or an earlier confirmation in this call has failed.
+    /// </exception>
     protected Task ConfirmEvents()
     {
         Confirm();
@@ -98,12 +115,16 @@ public abstract class ReplicatedJournaledGrain<TState, TEvent> : ReplicatedGrain
     }
 
     /// <summary>The same as <see cref="ConfirmEvents"/>, because no other instance can have newer events.</summary>
+    /// <inheritdoc cref="ConfirmEvents"/>
     protected Task RefreshNow() => ConfirmEvents();
 
-    /// <summary>Reads a page of past events. It costs only what it returns, and changes to them are not kept.</summary>
-    /// <param name="fromVersion">The index of the first one; the oldest has 0.</param>
-    /// <param name="toVersion">The index after the last one; at most <see cref="Version"/>.</param>
-    /// <exception cref="ArgumentOutOfRangeException">There are no such events.</exception>
+    /// <summary>Reads a range of past events. Only these events are loaded.</summary>
+    /// <param name="fromVersion">The index of the first event. The oldest event has index 0.</param>
+    /// <param name="toVersion">The index after the last event; at most <see cref="Version"/>.</param>
+    /// <returns>Copies of the events, oldest first. Changes to the copies are not stored.</returns>
+    /// <exception cref="ArgumentOutOfRangeException">
+    /// The range is reversed, or is not within 0 to <see cref="Version"/>.
+    /// </exception>
     protected Task<IReadOnlyList<TEvent>> RetrieveConfirmedEvents(int fromVersion, int toVersion)
     {
         ArgumentOutOfRangeException.ThrowIfNegative(fromVersion);
@@ -115,9 +136,12 @@ public abstract class ReplicatedJournaledGrain<TState, TEvent> : ReplicatedGrain
         return Task.FromResult<IReadOnlyList<TEvent>>(page);
     }
 
-    /// <summary>Deletes all events, at the same cost for any number, and resets the state.</summary>
+    /// <summary>
+    /// Deletes all events and resets the state. The cost has a small bound, whatever the number of events.
+    /// </summary>
     /// <param name="cancellationToken">Not used.</param>
-    /// <inheritdoc cref="RaiseEvent"/>
+    /// <returns>A completed task.</returns>
+    /// <exception cref="OperationRejectedException">The call is read-only.</exception>
     protected Task ClearLogAsync(CancellationToken cancellationToken = default)
     {
         Journal.Clear();
@@ -167,6 +191,27 @@ public abstract class ReplicatedJournaledGrain<TState, TEvent> : ReplicatedGrain
 }
 
 /// <summary>A journaled grain whose events are the types for which its state has an <c>Apply</c> method.</summary>
-/// <typeparam name="TState">Its new instance is the state before the first event.</typeparam>
+/// <typeparam name="TState">The type of the state. A new instance is the state before the first event.</typeparam>
+/// <example>
+/// <code>
+/// public sealed record Added(int Amount);
+///
+/// public sealed class Total
+/// {
+///     public int Value { get; set; }
+///
+///     public void Apply(Added added) =&gt; Value += added.Amount;
+/// }
+///
+/// public sealed class Counter : ReplicatedJournaledGrain&lt;Total&gt;, ICounter
+/// {
+///     public Task Add(int amount)
+///     {
+///         RaiseEvent(new Added(amount));
+///         return ConfirmEvents();
+///     }
+/// }
+/// </code>
+/// </example>
 public abstract class ReplicatedJournaledGrain<TState> : ReplicatedJournaledGrain<TState, object>
     where TState : class, new();

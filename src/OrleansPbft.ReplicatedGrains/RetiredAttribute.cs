@@ -5,35 +5,38 @@ namespace OrleansPbft;
 /// the object is next written. Without this attribute, an upgrade that would lose them is refused.
 /// </summary>
 /// <remarks>
-/// Keep it for as long as a grain may not have been written since. The name or id cannot be used again.
+/// Keep the attribute as long as any grain may still have a stored value of the removed member. The retired name or id
+/// cannot be used for another member.
 /// </remarks>
 [AttributeUsage(AttributeTargets.Class | AttributeTargets.Struct, AllowMultiple = true, Inherited = false)]
 public sealed class RetiredAttribute : Attribute
 {
-    /// <summary>Retires what was stored under a name.</summary>
-    /// <param name="name">That of a field or property, such as <c>_cents</c>.</param>
+    /// <summary>Retires a member that was stored by name.</summary>
+    /// <param name="name">The name of the removed field or property, such as <c>_cents</c>.</param>
     public RetiredAttribute(string name) => Name = name;
 
     /// <summary>Retires the member of this class that had an <c>[Id]</c>.</summary>
     public RetiredAttribute(uint id) => Id = id;
 
-    /// <summary>The name; null if it has an id.</summary>
+    /// <summary>The name of the retired member; null if the member is retired by id.</summary>
     public string? Name { get; }
 
-    /// <summary>The id, if it has no name.</summary>
+    /// <summary>The <c>[Id]</c> of the retired member. Meaningful only if <see cref="Name"/> is null.</summary>
     public uint Id { get; }
 }
 
 /// <summary>Like <see cref="RetiredAttribute"/>, for a state or a durable collection of a grain.</summary>
-/// <param name="name">The name under which the grain has asked for it.</param>
+/// <param name="name">The name under which the state or collection was stored.</param>
 [AttributeUsage(AttributeTargets.Class, AllowMultiple = true)]
 public sealed class RetiredStateAttribute(string name) : Attribute
 {
-    /// <summary>The name under which the grain has asked for it.</summary>
+    /// <summary>The name under which the state or collection was stored.</summary>
     public string Name { get; } = name;
 }
 
-/// <summary>Lets an upgrade go ahead although subscribers can no longer read the kept events of one name.</summary>
+/// <summary>
+/// Allows an upgrade even though the new version cannot deserialize the retained events that have this name.
+/// </summary>
 /// <param name="name">The <see cref="GrainEvent.Name"/> of events that the grain has published.</param>
 [AttributeUsage(AttributeTargets.Class, AllowMultiple = true)]
 public sealed class RetiredEventAttribute(string name) : Attribute

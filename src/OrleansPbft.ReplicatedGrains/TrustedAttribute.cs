@@ -1,8 +1,9 @@
 namespace OrleansPbft;
 
 /// <summary>
-/// Tells the build not to check this code, nor what it calls. You promise that it has the same result at every replica,
-/// and that it ends soon. Its own methods and loops are still counted (docs/guides/determinism.md).
+/// Exempts this code, and the code that it calls, from the build's determinism check. You promise that the code has the
+/// same result at every replica, and finishes quickly. Its own method calls and loop iterations still count toward the
+/// step limit (docs/guides/determinism.md).
 /// </summary>
 /// <remarks>
 /// On an interface, the promise covers every class that implements it. On a parameter of a grain's constructor, it
@@ -21,8 +22,9 @@ namespace OrleansPbft;
 public sealed class TrustedAttribute : Attribute;
 
 /// <summary>
-/// Lets the grains of this project use a library. The build neither checks nor counts its code. You promise that all
-/// that they use of it has the same result at every replica, and ends soon (docs/guides/determinism.md).
+/// Lets the grains of this project use a library whose code the build neither checks for determinism nor meters. You
+/// promise that every library call of the grains has the same result at every replica, and finishes quickly
+/// (docs/guides/determinism.md).
 /// </summary>
 /// <param name="name">The name of the library's assembly, such as <c>FluentValidation</c>.</param>
 [AttributeUsage(AttributeTargets.Assembly, AllowMultiple = true)]

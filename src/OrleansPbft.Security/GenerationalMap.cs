@@ -2,7 +2,7 @@ using System.Diagnostics.CodeAnalysis;
 
 namespace OrleansPbft.Security;
 
-/// <summary>A bounded map that forgets roughly what was not used for the longest time. Thread-safe.</summary>
+/// <summary>A bounded map with approximate least-recently-used eviction. Thread-safe.</summary>
 /// <remarks>
 /// It has two generations, and drops the older one as a whole. An entry that is found in the old generation moves to
 /// the young one, so whatever is in use stays. There are never more entries than the capacity.

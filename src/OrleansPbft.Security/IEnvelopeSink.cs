@@ -3,7 +3,8 @@ using OrleansPbft.Core;
 namespace OrleansPbft.Security;
 
 /// <summary>
-/// Sends authenticated envelopes. Never waits and never throws. What is lost is repeated by the protocol.
+/// Sends authenticated envelopes. No method blocks or throws. An envelope may be lost, because the protocol
+/// retransmits.
 /// </summary>
 internal interface IEnvelopeSink
 {
@@ -12,7 +13,8 @@ internal interface IEnvelopeSink
     void ToReplica(ReplicaId to, ReadOnlyMemory<byte> envelope, string? traceParent);
 
     /// <summary>
-    /// Gives the sender its own proposal, which its replica need not verify: this process has made it.
+    /// Hands the primary's own proposal back to its replica. An implementation may skip the verification, because this
+    /// process has made the proposal.
     /// </summary>
     /// <param name="traceParent">The W3C trace context it belongs to, or null.</param>
     void ToSelf(PrePrepare proposal, string? traceParent) => ToReplica(proposal.Sender, proposal.Envelope, traceParent);

@@ -5,15 +5,19 @@ namespace OrleansPbft.Security;
 /// run. Thread-safe.
 /// </summary>
 /// <remarks>
-/// It reads no clock. Each call gets the time of a monotonic one, which counts <paramref name="ticksPerSecond"/>.
+/// The bucket reads no clock. Each call is given a timestamp of a monotonic clock with
+/// <paramref name="ticksPerSecond"/> ticks in a second.
 /// </remarks>
 internal sealed class TokenBucket(int burst, double perSecond, long ticksPerSecond)
 {
-    /// <summary>The longest wait, however many tokens were taken. Correct callers may share the bucket.</summary>
+    /// <summary>
+    /// The longest wait, however many tokens were taken. The debt is capped because well-behaved callers may share the
+    /// bucket with a flooding caller.
+    /// </summary>
     public static readonly TimeSpan MaxWait = TimeSpan.FromSeconds(10);
 
     private readonly long _ticksPerToken = Math.Max(1, (long)(ticksPerSecond / perSecond));
-    private long _emptyAt = long.MinValue; // when it had no tokens; in the future while it is in debt
+    private long _emptyAt = long.MinValue; // the time at which the balance is zero; in the future while in debt
 
     public bool HasToken(long now) => Volatile.Read(ref _emptyAt) <= now - _ticksPerToken;
 

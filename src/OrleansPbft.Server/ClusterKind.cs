@@ -9,7 +9,7 @@ namespace OrleansPbft.Server;
 /// <see cref="IPeers"/>, <see cref="IClientGateway"/>, <see cref="IClientConnector"/>, <see cref="INodeProvider"/> and, for
 /// a member, <see cref="MemberNetwork"/>.
 /// </summary>
-/// <param name="Method">The name of that method, for messages.</param>
+/// <param name="Method">The name of the builder method that chose the kind, for error messages.</param>
 /// <param name="Folder">The member's folder; null for a local cluster.</param>
 internal record ClusterKind(string Method, ReplicaFolder? Folder = null)
 {
@@ -23,7 +23,7 @@ internal record ClusterKind(string Method, ReplicaFolder? Folder = null)
 /// <summary>Makes the nodes of a silo and adds them to <see cref="SiloNodes"/>, for one kind of cluster.</summary>
 internal interface INodeProvider
 {
-    /// <summary>Does what must be done while the silo is stopping and its nodes still run.</summary>
+    /// <summary>Prepares for shutdown. Called while the silo is stopping and its nodes are still running.</summary>
     /// <param name="cancellationToken">The host's shutdown time-out. It ends the wait without an exception.</param>
     Task DrainAsync(CancellationToken cancellationToken);
 }

@@ -1,7 +1,7 @@
 namespace OrleansPbft.Server;
 
 /// <summary>
-/// The log messages of this project, except those of its transports. It shares the ids with NodeLog.
+/// The log messages of this project, except those of its transports. The event ids use the same ranges as NodeLog.
 /// </summary>
 internal static partial class Log
 {

@@ -10,7 +10,8 @@ internal abstract class PeriodicService(TimeSpan interval, TimeProvider time) : 
     protected sealed override async Task ExecuteAsync(CancellationToken stoppingToken)
     {
         using var timer = new PeriodicTimer(interval, time);
-        // After a failed start, the host would log a cancellation as an error.
+        // End the loop by disposing of the timer. After a failed start, the host would log a cancellation exception as
+        // an error.
         await using var stopping = stoppingToken.Register(timer.Dispose);
         while (await timer.WaitForNextTickAsync(CancellationToken.None))
             await OnTickAsync(stoppingToken);

@@ -1,8 +1,8 @@
 namespace OrleansPbft.Services;
 
 /// <summary>
-/// Marks code that a replica runs for an operation, and the tasks that it starts. Such code must not call out: every
-/// replica would send its own call, and no rollback could take those back.
+/// Marks the code that a replica runs for an operation, including the tasks that this code starts. Such code must not
+/// make external calls: every replica would send its own call, and a rollback could not undo those calls.
 /// </summary>
 internal sealed class ExecutionScope : IDisposable
 {
@@ -20,8 +20,8 @@ internal sealed class ExecutionScope : IDisposable
     public static ExecutionScope Enter() => new();
 
     /// <summary>
-    /// Runs code that belongs to the process and not to the operation, because other replicas may not run it at this
-    /// point.
+    /// Runs code outside the current scope. This is for work that belongs to the process and not to the operation, and
+    /// that other replicas may do at a different time.
     /// </summary>
     public static T RunOutside<T>(Func<T> code)
     {

@@ -5,11 +5,13 @@ using OrleansPbft.Core;
 
 namespace OrleansPbft.Services;
 
-/// <summary>One line of an export, which is JSON Lines (docs/reference/cluster-file.md).</summary>
-/// <param name="Service">The name of its table.</param>
+/// <summary>
+/// One row of the replicated state, as a line of an export in JSON Lines (docs/reference/cluster-file.md).
+/// </summary>
+/// <param name="Service">The name of the service's table that has the row.</param>
 internal readonly record struct ExportedEntry(string Service, Row Entry)
 {
-    /// <exception cref="InvalidDataException">It is no such line.</exception>
+    /// <exception cref="InvalidDataException">The line is malformed, or the row is too large.</exception>
     public static ExportedEntry Parse(string line)
     {
         try
@@ -19,11 +21,12 @@ internal readonly record struct ExportedEntry(string Service, Row Entry)
             var value = json.TryGetProperty("json", out var raw)
                 ? JsonSerializer.SerializeToUtf8Bytes(raw)
                 : ReadBytes(json, "value");
-            StateEntry.RequireFit(key, value.Length <= ServiceState.MaxBytes ? [] : value); // a grain's large value is split
+            // A grain's value of up to ServiceState.MaxBytes is split into several rows, so it need not fit in one row.
+            StateEntry.RequireFit(key, value.Length <= ServiceState.MaxBytes ? [] : value);
             if (
                 json.EnumerateObject()
-                    .FirstOrDefault(static one =>
-                        one.Name
+                    .FirstOrDefault(static property =>
+                        property.Name
                             is not (
                                 "service"
                                 or "key"
@@ -102,7 +105,7 @@ internal readonly record struct ExportedEntry(string Service, Row Entry)
         }
         catch (JsonException)
         {
-            return null; // a service may store anything
+            return null; // a service's values need not be JSON
         }
     }
 }

@@ -3,7 +3,10 @@ using System.Text.Json;
 
 namespace OrleansPbft.Services;
 
-/// <summary>A writer of JSON with its memory. Each thread reuses one, because most values are tiny.</summary>
+/// <summary>
+/// A <see cref="Utf8JsonWriter"/> with its output buffer. Each thread reuses one instance, because most values are too
+/// small to justify a new writer.
+/// </summary>
 internal sealed class JsonBuffer : IDisposable
 {
     private const int MaxKeptBytes = 64 << 10;
@@ -17,7 +20,7 @@ internal sealed class JsonBuffer : IDisposable
 
     public Utf8JsonWriter Writer { get; }
 
-    /// <summary>All that was written. It is valid until <see cref="Dispose"/>.</summary>
+    /// <summary>The JSON written so far. The span is valid until <see cref="Dispose"/>.</summary>
     public ReadOnlySpan<byte> Written
     {
         get

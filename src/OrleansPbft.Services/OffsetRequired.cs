@@ -5,11 +5,12 @@ using System.Text.Json.Serialization.Metadata;
 namespace OrleansPbft.Services;
 
 /// <summary>
-/// Refuses a time without an offset. JSON would give it that of the machine, which differs between replicas.
+/// Rejects a time without a UTC offset. The default converter would assume the machine's time zone, which can differ
+/// between replicas.
 /// </summary>
 internal sealed class OffsetRequired : JsonConverter<DateTimeOffset>
 {
-    private const int DateChars = 10; // the date has hyphens, too
+    private const int DateChars = 10; // the search for an offset skips the date, which has hyphens too
 
     private static readonly JsonConverter<DateTimeOffset> Inner = JsonMetadataServices.DateTimeOffsetConverter;
 

@@ -17,7 +17,7 @@ internal sealed class OperationRandom : Random
         _s3;
 
     public OperationRandom(in OperationContext context)
-        : base(0) // not used: every virtual method is overridden
+        : base(0) // the base generator is unused, because every virtual method is overridden
     {
         Span<byte> seed = stackalloc byte[20];
         BinaryPrimitives.WriteUInt64LittleEndian(seed, context.Seed);

@@ -10,10 +10,16 @@ namespace OrleansPbft.Services;
 /// </remarks>
 internal sealed class OrderedStore
 {
-    /// <summary>Begins the key of a row that names a hidden prefix. It is never valid UTF-8.</summary>
+    /// <summary>
+    /// The first byte of the key of a marker row. A marker row hides all keys with a deleted prefix until
+    /// <see cref="Purge"/> has removed them. The byte never occurs in valid UTF-8.
+    /// </summary>
     public const byte HiddenMark = 0xFE;
 
-    /// <summary>How many bytes one <see cref="Purge"/> visits, or one row more. That is about 1,000 small rows.</summary>
+    /// <summary>
+    /// The budget of one <see cref="Purge"/>, in visited bytes, which is enough for about 1,000 small rows. The last
+    /// row may exceed the budget.
+    /// </summary>
     private const int PurgeBytes = 1 << 20;
 
     private static readonly KeyRange Marks = KeyRange.OfPrefix([HiddenMark]);
@@ -23,7 +29,7 @@ internal sealed class OrderedStore
     private EmptyRanges _withoutHidden = EmptyRanges.None; // a cache of keys that no hidden prefix covers
     private long _revisionBefore;
     private bool _inTransaction;
-    private bool _mayHaveHidden; // it only saves searches, which are not charged
+    private bool _mayHaveHidden; // only avoids searches that are not metered, so replicas may differ in it
 
     /// <summary>The revision of the last write; 0 in a new store.</summary>
     public long Revision { get; set; }
@@ -33,10 +39,16 @@ internal sealed class OrderedStore
     /// <inheritdoc cref="StateTable.Size"/>
     public long Size => _table.Size;
 
-    /// <summary>Grows by the size of the rows that name hidden prefixes. Only its changes within a transaction mean something.</summary>
+    /// <summary>
+    /// Counts the bytes of the marker rows that <see cref="DeletePrefix"/> adds. Only the difference between two values
+    /// in the same transaction is meaningful.
+    /// </summary>
     public long MarkBytes { get; private set; }
 
-    /// <summary>True if <see cref="Purge"/> may have something to do. Replicas may differ in this.</summary>
+    /// <summary>
+    /// True if <see cref="Purge"/> may have work. This is a hint that may differ between replicas, so no result may
+    /// depend on it.
+    /// </summary>
     public bool MayHaveHidden => _mayHaveHidden;
 
     /// <inheritdoc cref="StateTable.BytesVisited"/>
@@ -65,10 +77,12 @@ internal sealed class OrderedStore
         }
     }
 
-    /// <summary>The keys that the last transaction has written, some perhaps several times.</summary>
+    /// <summary>
+    /// The keys that the last transaction has written or deleted. The sequence may contain duplicates.
+    /// </summary>
     public IEnumerable<ReadOnlyMemory<byte>> ChangedKeys => ChangedKeysSince(default);
 
-    /// <summary>The keys that were written after a savepoint, some perhaps several times.</summary>
+    /// <summary>The keys that were written or deleted after a savepoint. The sequence may contain duplicates.</summary>
     public IEnumerable<ReadOnlyMemory<byte>> ChangedKeysSince(Savepoint savepoint) =>
         _undo
             .Take(_undo.Count - savepoint.Changes)
@@ -97,7 +111,9 @@ internal sealed class OrderedStore
     }
 
     /// <summary>Writes a copy of the key and the value, and returns the entry.</summary>
-    /// <exception cref="ArgumentException">It is larger than a <see cref="StateEntry"/> may be.</exception>
+    /// <exception cref="ArgumentException">
+    /// The key or the value exceeds the limits of a <see cref="StateEntry"/>.
+    /// </exception>
     /// <exception cref="InvalidOperationException">The key has a prefix that is still being deleted.</exception>
     public Row Put(ReadOnlySpan<byte> key, ReadOnlySpan<byte> value)
     {
@@ -117,8 +133,13 @@ internal sealed class OrderedStore
             ? null
             : Apply(Row.Removal(key))?.Version;
 
-    /// <summary>Hides all entries with a prefix at once, however many they are. <see cref="Purge"/> deletes them.</summary>
-    /// <remarks>Until then they count in <see cref="Count"/> and <see cref="Size"/>, and the prefix cannot be written.</remarks>
+    /// <summary>
+    /// Hides all entries with a prefix by writing one marker row. <see cref="Purge"/> deletes the entries later.
+    /// </summary>
+    /// <remarks>
+    /// Until they are purged, the entries count in <see cref="Count"/> and <see cref="Size"/>, and no key with the
+    /// prefix can be written.
+    /// </remarks>
     /// <exception cref="ArgumentException">The prefix is empty, or too long.</exception>
     public void DeletePrefix(ReadOnlySpan<byte> prefix)
     {
@@ -127,7 +148,8 @@ internal sealed class OrderedStore
         StateEntry.RequireFit(mark, []);
         if (HiddenPrefixOf(prefix) is not null)
             return;
-        // No hidden prefix begins with another, so the one before a key is the only one that can cover it.
+        // The markers of longer prefixes are removed, so that hidden prefixes never nest. A look-up then needs to check
+        // only the nearest marker that sorts before its key.
         foreach (var longer in _table.Scan(KeyRange.OfPrefix(mark)))
             Apply(Row.Removal(longer.KeySpan));
         Apply(new(mark, Revision + 1, []));
@@ -135,7 +157,10 @@ internal sealed class OrderedStore
         (_mayHaveHidden, MarkBytes) = (true, MarkBytes + Row.HeadBytes + mark.Length);
     }
 
-    /// <summary>Deletes some hidden entries: the same ones at every replica. Call it outside of transactions.</summary>
+    /// <summary>
+    /// Deletes a bounded number of hidden entries, and the same entries at every replica. Call this outside
+    /// transactions.
+    /// </summary>
     public void Purge()
     {
         var (before, limit) = (BytesVisited, BytesVisited + PurgeBytes);
@@ -190,7 +215,7 @@ internal sealed class OrderedStore
     }
 
     /// <summary>Replaces the contents. The store owns <paramref name="state"/> from then on.</summary>
-    /// <returns>False if it is not the state of a store. Then nothing changes.</returns>
+    /// <returns>False if the table's header is not a revision. The store is then unchanged.</returns>
     public bool Restore(StateTable state)
     {
         ArgumentNullException.ThrowIfNull(state);
@@ -206,9 +231,10 @@ internal sealed class OrderedStore
         return true;
     }
 
+    /// <summary>Returns the range of the hidden prefix that covers a key, or null if the key is visible.</summary>
     /// <remarks>
-    /// The search is not charged, or one client's hidden entries could make the calls of others fail. So it must be rare:
-    /// it is made once for all keys between two hidden prefixes.
+    /// The search is not charged to the operation, or one client's deletions could exhaust the work budget of other
+    /// clients. Uncharged work must be rare, so the whole gap between two hidden prefixes is cached after one search.
     /// </remarks>
     private KeyRange? HiddenPrefixOf(ReadOnlySpan<byte> key)
     {

@@ -5,15 +5,20 @@ using System.Text.Json.Serialization.Metadata;
 
 namespace OrleansPbft.Services;
 
-/// <summary>The JSON of grains and of the client list. It is strict, so all replicas read the same or refuse.</summary>
+/// <summary>
+/// The JSON settings for grains and for the client list. Parsing is strict, so all replicas either read the same value
+/// or reject the input.
+/// </summary>
 internal static class ServiceJson
 {
     public const int MaxDepth = 32;
 
-    /// <summary>For operations, results and the records that services store.</summary>
+    /// <summary>The options for operations, results and the records that services store.</summary>
     public static JsonSerializerOptions Options { get; } = CreateOptions();
 
-    /// <summary>For single numbers and dates in the values of grains, which may also be infinite or NaN.</summary>
+    /// <summary>
+    /// The options for single numbers and dates inside the values of grains. These options also allow NaN and infinity.
+    /// </summary>
     public static JsonSerializerOptions Scalars { get; } =
         new(Options) { NumberHandling = JsonNumberHandling.AllowNamedFloatingPointLiterals };
 
@@ -25,8 +30,13 @@ internal static class ServiceJson
         JsonSerializer.Serialize(writer, value, Options);
     }
 
-    /// <summary>Encodes a record of the state, and reads it back, because one that cannot be read would stay for good.</summary>
-    /// <exception cref="OperationRejectedException">Raw JSON in it has two equal names, or is nested too deeply.</exception>
+    /// <summary>
+    /// Encodes a record for the replicated state, and checks that the record can be decoded. An unreadable record would
+    /// otherwise stay in the state for good.
+    /// </summary>
+    /// <exception cref="OperationRejectedException">
+    /// Raw JSON in the record has duplicate property names, or is nested too deeply.
+    /// </exception>
     public static byte[] EncodeRecord<T>(T value)
     {
         try
@@ -43,11 +53,11 @@ internal static class ServiceJson
         }
     }
 
-    /// <summary>Reads what a correct replica has written: a result, or a stored record.</summary>
+    /// <summary>Decodes trusted JSON that a correct replica has written: a result, or a stored record.</summary>
     public static T Decode<T>(ReadOnlySpan<byte> json) => JsonSerializer.Deserialize<T>(json, Options)!;
 
-    /// <summary>Reads what a client has sent.</summary>
-    /// <exception cref="OperationRejectedException">It is malformed.</exception>
+    /// <summary>Decodes an untrusted operation from a client.</summary>
+    /// <exception cref="OperationRejectedException">The operation is malformed.</exception>
     public static T DecodeOperation<T>(ReadOnlySpan<byte> operation)
         where T : class
     {

@@ -4,32 +4,37 @@ using OrleansPbft.Core;
 
 namespace OrleansPbft.Services;
 
-/// <summary>JSON values by key, in the order of the keys' UTF-8 bytes. Replicated grains are stored in it.</summary>
+/// <summary>
+/// The storage of replicated grains: a map from text keys to JSON values, sorted by the keys' UTF-8 bytes.
+/// </summary>
 /// <param name="onUnseenBytes">
-/// Gets the size of each value that is loaded but not returned, and for which the caller therefore cannot charge.
+/// Called with the size of each value that is loaded but not returned, so that the caller can meter that work too.
 /// </param>
 internal sealed class ServiceState(OrderedStore store, Action<long>? onUnseenBytes = null)
 {
     /// <summary>The size limit of one value.</summary>
     public const int MaxBytes = 64 * PartBytes;
 
-    // A large value is split, because the size of an entry is limited. All parts but the last have
-    // PartBytes. The first is at the key. The keys of the others begin with FurtherPart, which is never valid UTF-8.
+    // A large value is split into several rows, because the size of a row is limited. Every part but the last has
+    // PartBytes. The first part is stored under the value's key. The keys of the other parts start with the byte
+    // FurtherPart, which never occurs in valid UTF-8.
     private const int PartBytes = 128 << 10;
     public const byte FurtherPart = 0xFF;
 
-    // Their last byte numbers them. It cannot follow a whole character in UTF-8, so no other key's prefix has it.
+    // The key of a further part ends with the byte FirstPartByte + part number. That is a UTF-8 continuation byte,
+    // which cannot follow a complete character, so the part's key never matches the prefix of a longer key.
     private const byte FirstPartByte = 0x7F;
 
-    // Serializing a record takes a few microseconds, and each of its bytes takes much longer than loading that byte.
+    // The metered cost of encoding or decoding a record, expressed in loaded bytes. Each record takes a few
+    // microseconds, and parsing a byte takes much longer than loading it.
     private const int CostOfRecord = 4 << 10;
     private const int CostOfRecordByte = 8;
 
     private long _recordCost;
 
     /// <summary>
-    /// Grows with each access, in the unit of <see cref="StateTable.BytesVisited"/>. Only its growth during an operation
-    /// is equal at all replicas.
+    /// The accumulated cost of all accesses, in the unit of <see cref="StateTable.BytesVisited"/>. Replicas agree only
+    /// on the increase during an operation, and not on the absolute value.
     /// </summary>
     public long Cost => store.BytesVisited + _recordCost;
 
@@ -49,7 +54,9 @@ internal sealed class ServiceState(OrderedStore store, Action<long>? onUnseenByt
     /// <summary>Decodes a value of <see cref="FindJson"/>, and counts that in <see cref="Cost"/>.</summary>
     public T Decode<T>(ReadOnlyMemory<byte> json) => ServiceJson.Decode<T>(CountRecord(json).Span);
 
-    /// <summary>Returns false if there is no value at <paramref name="key"/>.</summary>
+    /// <summary>
+    /// Deletes a value with all its parts. Returns false if there is no value at <paramref name="key"/>.
+    /// </summary>
     public bool Delete(string key) => DeleteParts(BytesOf(key), 0);
 
     /// <summary>Enumerates the keys with a prefix, and their values. The state must not change meanwhile.</summary>
@@ -61,7 +68,7 @@ internal sealed class ServiceState(OrderedStore store, Action<long>? onUnseenByt
         Entries(prefix, from: "").Select(entry => (Encoding.UTF8.GetString(entry.Key.Span), JsonOf(entry)));
 
     /// <summary>Enumerates the keys with a prefix, without that prefix, from <paramref name="from"/> on.</summary>
-    /// <param name="to">The first key beyond them; null for none.</param>
+    /// <param name="to">The exclusive upper bound, without the prefix. Null for no bound.</param>
     /// <param name="isDescending">True to begin with the last key, and end at <paramref name="from"/>.</param>
     public IEnumerable<string> Keys(string prefix, string from = "", string? to = null, bool isDescending = false) =>
         Entries(prefix, from, to, isDescending)
@@ -78,7 +85,10 @@ internal sealed class ServiceState(OrderedStore store, Action<long>? onUnseenByt
         store.DeletePrefix([FurtherPart, .. BytesOf(prefix)]);
     }
 
-    /// <summary>Grows and shrinks with the size of the state, except that deleting a prefix does not enlarge it.</summary>
+    /// <summary>
+    /// A size in bytes for measuring how much an operation grows the state. The marker rows of deleted prefixes are
+    /// subtracted, so that a deletion never counts as growth.
+    /// </summary>
     public long Size => store.Size - store.MarkBytes;
 
     /// <inheritdoc cref="OrderedStore.Revision"/>
@@ -102,8 +112,9 @@ internal sealed class ServiceState(OrderedStore store, Action<long>? onUnseenByt
     public void RollbackTo(Savepoint savepoint) => store.RollbackTo(savepoint);
 
     /// <summary>The value at <paramref name="key"/> as it is stored; null if there is none.</summary>
+    /// <remarks>The code avoids a plain <c>null</c>, which would convert to an empty memory.</remarks>
     public ReadOnlyMemory<byte>? FindJson(string key) =>
-        store.Find(BytesOf(key)) is { } entry ? JsonOf(entry) : default(ReadOnlyMemory<byte>?); // null would be empty
+        store.Find(BytesOf(key)) is { } entry ? JsonOf(entry) : default(ReadOnlyMemory<byte>?);
 
     /// <exception cref="OperationRejectedException">The value is too large, or the key is not Unicode.</exception>
     public void PutJson(string key, ReadOnlySpan<byte> json)
@@ -122,7 +133,8 @@ internal sealed class ServiceState(OrderedStore store, Action<long>? onUnseenByt
     }
 
     /// <summary>
-    /// Refuses a name with half a surrogate pair. In UTF-8 it would become U+FFFD, and so the same as another name.
+    /// Rejects a name with an unpaired surrogate. UTF-8 would replace the surrogate with U+FFFD, so two different names
+    /// would collide.
     /// </summary>
     public static void RequireUnicode(string name, string what)
     {

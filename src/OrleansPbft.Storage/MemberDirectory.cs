@@ -7,19 +7,22 @@ namespace OrleansPbft.Storage;
 /// <summary>What a member's voting key allows it to do in the current epoch.</summary>
 internal enum MemberStanding
 {
-    /// <summary>It has the epoch's voting key and its journal, so its replica may run.</summary>
+    /// <summary>The directory has the epoch's voting key and journal, so the replica may run.</summary>
     Voting,
 
-    /// <summary>It is no member yet.</summary>
+    /// <summary>The organisation is waiting for an epoch that makes it a member.</summary>
     Joining,
 
-    /// <summary>Its journal was declared lost. It waits for an epoch with its new voting key.</summary>
+    /// <summary>
+    /// The member's journal was declared lost. This directory has a new voting key, and waits for an epoch that
+    /// installs the key.
+    /// </summary>
     Renewing,
 
-    /// <summary>Its journal was declared lost, and another directory has its voting key.</summary>
+    /// <summary>This directory's voting key was replaced, and another directory has the member's current key.</summary>
     Superseded,
 
-    /// <summary>It is no member any more.</summary>
+    /// <summary>The organisation was removed from the cluster.</summary>
     Removed,
 }
 
@@ -28,18 +31,23 @@ internal enum MemberStanding
 /// (ADR 0049).
 /// </summary>
 /// <remarks>
-/// <para>The promise: a voting key signs in an epoch only beside the one journal of that epoch. The key is here, so it
-/// is lost with the journal. The cluster file is the pointer to that journal. It moves forward only, and only after the
-/// journal exists. So a journal that the pointer has not reached has no votes, and one that is missing may have
-/// some.</para>
-/// <para>A missing journal may only be elsewhere. So this refuses to open, and an operator decides.</para>
-/// <para>One caller at a time. After an exception, dispose of it and open it again.</para>
+/// <para>This class guarantees that a voting key is used with only one journal in each epoch. With a second, empty
+/// journal, the replica could contradict its own votes. The key is stored in this directory, so losing the disk loses
+/// the key together with the journal.</para>
+/// <para>The cluster file acts as the pointer to the current journal. The file advances to an epoch only after that
+/// epoch's journal exists. So a journal of a later epoch has no votes and can be recreated, whereas a missing current
+/// journal may have had votes.</para>
+/// <para>A missing journal may merely be in another place. So the directory refuses to open, and an operator must
+/// decide.</para>
+/// <para>Not thread-safe. After an exception, dispose of the instance and open the directory again.</para>
 /// </remarks>
 internal sealed class MemberDirectory : IDisposable
 {
     private const string RetiredFile = "retired";
 
-    /// <summary>The next cluster file, while the state and the journal of its epoch are written.</summary>
+    /// <summary>
+    /// The temporary name of the next epoch's cluster file, while that epoch's state and journal are being written.
+    /// </summary>
     private const string NextClusterFile = "cluster.next.json";
 
     private static readonly string NextKeyFile = ConfigFolder.NextOf(ConfigFolder.VotingKey);
@@ -59,17 +67,24 @@ internal sealed class MemberDirectory : IDisposable
         IDisposable held
     )
     {
-        (_storage, Name, Cluster, _options, _createKey, _lock) = (storage, name, cluster, options, createKey, held);
+        _storage = storage;
+        Name = name;
+        Cluster = cluster;
+        _options = options;
+        _createKey = createKey;
+        _lock = held;
         _bootstrapMarker = new(storage);
         State = new(storage.CreateEngine());
     }
 
-    /// <summary>The member's state. All epochs share it, so a handover copies nothing.</summary>
+    /// <summary>
+    /// The member's state database. All epochs share the database, so an epoch change copies no rows.
+    /// </summary>
     public BufferedStateStorage State { get; }
 
     public string Name { get; }
 
-    /// <summary>Where it is, for messages.</summary>
+    /// <summary>The directory's path.</summary>
     public string Path => _storage.Name;
 
     /// <summary>The cluster, up to the epoch that this member is in.</summary>
@@ -109,7 +124,7 @@ internal sealed class MemberDirectory : IDisposable
     }
 
     /// <summary>Locks a member's directory, which may be read-only, until the result is disposed of.</summary>
-    /// <exception cref="JournalInUseException">A silo uses it.</exception>
+    /// <exception cref="JournalInUseException">A running silo has locked the directory.</exception>
     public static IDisposable? LockForReading(DirectoryStorage storage) =>
         !storage.List().Contains(FileNames.Lock)
             ? null
@@ -123,10 +138,14 @@ internal sealed class MemberDirectory : IDisposable
         storage.WriteText(ConfigFolder.VotingKey, votingKey.ToPem());
     }
 
-    /// <summary>Checks that a directory can take the place of a lost one: it has neither a journal nor a key.</summary>
-    /// <remarks>An unused key must not be replaced, because the cluster may have installed it, or may still do so. It
-    /// must not be used again either, because a copy of it may have voted.</remarks>
-    /// <exception cref="JournalMismatchException">It has a key, or what is left of a journal.</exception>
+    /// <summary>
+    /// Checks that a directory has neither a journal nor a voting key, so that it can replace a lost directory.
+    /// </summary>
+    /// <remarks>
+    /// Even a key that has not voted here is refused. Overwriting the key is wrong, because the cluster may have
+    /// installed it or may still do so. Reusing the key is unsafe, because a copy may have voted elsewhere.
+    /// </remarks>
+    /// <exception cref="JournalMismatchException">The directory has a key, or the remains of a journal.</exception>
     public static void RequireEmpty(IJournalStorage storage)
     {
         var files = storage.List().Except([FileNames.Lock, FileNames.Owner]).ToArray();
@@ -144,14 +163,18 @@ internal sealed class MemberDirectory : IDisposable
         );
     }
 
-    /// <summary>Takes ownership of the directory, and finishes what a crash has interrupted.</summary>
-    /// <param name="known">The cluster. If the directory has a file already, it stays in the epoch of that.</param>
+    /// <summary>Locks the directory, and completes an epoch change that a crash has interrupted.</summary>
+    /// <param name="known">
+    /// The cluster file for a new directory. A directory that has its own cluster file stays in that file's epoch.
+    /// </param>
     /// <param name="loadStart">
-    /// Copies the state at which a recovered cluster starts into the storage; null if it is not there.
+    /// Copies the initial state of a recovered cluster into the database. Returns null if that state is not available.
     /// </param>
     /// <param name="createKey">Makes a voting key; a random one by default.</param>
     /// <exception cref="JournalLostException">The voting key or its journal is missing.</exception>
-    /// <exception cref="JournalException">It is in use, damaged, of another cluster, or of a newer release.</exception>
+    /// <exception cref="JournalException">
+    /// The directory is in use or damaged, or belongs to another cluster or a newer release.
+    /// </exception>
     public static MemberDirectory Open(
         IJournalStorage storage,
         string name,
@@ -161,7 +184,8 @@ internal sealed class MemberDirectory : IDisposable
         Func<KeyPair>? createKey = null
     )
     {
-        // Before the lock, which would make the directory, and so be in the way of the real one.
+        // This check precedes the lock, which would create a missing directory. That empty directory would be in the
+        // way when the operator restores the real directory.
         var files = storage.List();
         var isRetired = files.Contains(RetiredFile);
         if (!isRetired && !files.Contains(ConfigFolder.VotingKey))
@@ -187,13 +211,14 @@ internal sealed class MemberDirectory : IDisposable
             directory = new MemberDirectory(storage, name, own ?? known, options, createKey ?? KeyPair.Create, held);
             directory.RequireOwnKey();
             if (isRetired)
-                directory.EraseKeys(); // a crash may have left them, and an older cluster file would let them vote again
+                directory.EraseKeys(); // keys left by a crash could vote again with an older cluster file
             else
                 directory.RequireJournal(hasPointer: own is not null);
             storage.WriteText(FileNames.Owner, options.Owner + "\n");
             if (own is null)
                 directory.Enter(known, directory.HasVotingKeyOf(known) ? loadStart?.Invoke(directory.State) : null);
-            // Once the next epoch's first state has replaced the one that the journal builds on, there is no way back.
+            // The crash came after the next epoch's initial state had replaced the state that the old journal builds
+            // on. The old epoch cannot be replayed, so the epoch change must be completed.
             else if (next is not null && new StateStore(directory.State).State is { } state && state.Id == next.Start)
                 directory.Enter(next, state);
             else
@@ -207,7 +232,10 @@ internal sealed class MemberDirectory : IDisposable
         }
     }
 
-    /// <summary>Loads the epoch's voting key, or the one that waits for an epoch. The caller disposes of it.</summary>
+    /// <summary>
+    /// Loads the voting key, which a joining or renewing member has before any epoch lists it. The caller disposes of
+    /// the key.
+    /// </summary>
     public KeyPair LoadVotingKey() =>
         Load(ConfigFolder.VotingKey) ?? throw new InvalidOperationException($"{Name} is {Standing}.");
 
@@ -222,8 +250,8 @@ internal sealed class MemberDirectory : IDisposable
     }
 
     /// <summary>
-    /// Moves to a later epoch. This is the only way into one. The replica of the current epoch must have stopped, and
-    /// its journal must be closed.
+    /// Moves the directory to a later epoch. The replica of the current epoch must have stopped, and its journal must
+    /// be closed.
     /// </summary>
     /// <param name="state">
     /// The state with which the current epoch has ended; null if the replica did not get there.
@@ -236,8 +264,8 @@ internal sealed class MemberDirectory : IDisposable
         Enter(cluster, state);
     }
 
-    /// <summary>Deletes the journals of earlier epochs, once that of the current one has a state.</summary>
-    /// <returns>True if none is left to delete later.</returns>
+    /// <summary>Deletes the journals of earlier epochs, once the current epoch has a durable state.</summary>
+    /// <returns>False if the deletion must wait for that state, so that the caller should try again later.</returns>
     public bool DeleteOldJournals(bool hasState)
     {
         if (Standing != MemberStanding.Voting || !hasState)
@@ -261,7 +289,8 @@ internal sealed class MemberDirectory : IDisposable
         _storage.WriteText(NextClusterFile, cluster.ToJson());
         if (HasVotingKeyOf(cluster))
         {
-            // What is there is left from a crash before the pointer moved, so it has no votes.
+            // Any existing journal of this epoch was left by a crash before the cluster file advanced. No replica has
+            // run with that journal, so deleting it loses no vote.
             var journal = JournalOf(_storage, cluster.Current.Epoch);
             journal.DeleteAll();
             var isStart = state is not null && state.Id == cluster.Start;
@@ -275,13 +304,16 @@ internal sealed class MemberDirectory : IDisposable
             );
         }
 
+        // This rename commits the epoch change. Afterwards the journal may get votes, and must never be recreated.
         _storage.Rename(NextClusterFile, ConfigFolder.Cluster);
         _storage.FlushDirectory();
         Cluster = cluster;
         ReconcileKeys();
     }
 
-    /// <summary>Reads the cluster up to the epoch that a crash has kept this member from entering; null if there is none.</summary>
+    /// <summary>
+    /// Reads the next cluster file that an interrupted epoch change has left. Returns null if there is none.
+    /// </summary>
     private static ClusterFile? ReadNextCluster(IJournalStorage storage, ClusterFile own) =>
         ReadCluster(storage, ClusterFile.ParseVerified, NextClusterFile) is { } next
         && next.Id == own.Id
@@ -289,11 +321,17 @@ internal sealed class MemberDirectory : IDisposable
             ? next
             : null;
 
-    /// <summary>Refuses another member's directory, whose key would otherwise pass for our next one.</summary>
+    /// <summary>
+    /// Refuses the directory of another member. Its key would otherwise be mistaken for a new key of this member that
+    /// is waiting to be installed.
+    /// </summary>
     private void RequireOwnKey()
     {
         var key = KeyIn(ConfigFolder.VotingKey);
-        if (Cluster.Current.Members.FirstOrDefault(one => one.VotingKey == key && one.Name != Name) is { } owner)
+        if (
+            Cluster.Current.Members.FirstOrDefault(member => member.VotingKey == key && member.Name != Name) is
+            { } owner
+        )
             throw new JournalMismatchException(
                 $"The journal in {_storage.Name} is of {owner.Name}, and this is {Name}. Nothing was changed."
             );
@@ -310,7 +348,10 @@ internal sealed class MemberDirectory : IDisposable
             throw Lost(_storage, Name, $"epoch-{Cluster.Current.Epoch}");
     }
 
-    /// <summary>Makes the keys fit the epoch, and erases those that are retired. It can be repeated.</summary>
+    /// <summary>
+    /// Activates the next voting key if the epoch lists it, erases retired keys, and sets <see cref="Standing"/>.
+    /// Idempotent.
+    /// </summary>
     private void ReconcileKeys()
     {
         var member = Cluster.Current.Find(Name);
@@ -333,7 +374,8 @@ internal sealed class MemberDirectory : IDisposable
         }
         else
         {
-            // Without this file the next start would take it for a lost disk.
+            // The marker is written before the keys are erased. Without the marker, the next start would mistake the
+            // missing key for a lost disk.
             _storage.WriteText(
                 RetiredFile,
                 "The voting key of this directory was retired, and is erased. No replica runs from here again.\n"

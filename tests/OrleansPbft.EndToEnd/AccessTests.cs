@@ -5,8 +5,8 @@ using System.Text;
 namespace OrleansPbft.EndToEnd;
 
 /// <summary>
-/// Who may use the HTTP API: those who know the token. If there is none, anybody on the same machine, except pages of
-/// other sites.
+/// Tests access to the HTTP API. If a token is configured, callers must present it. Otherwise any caller on the same
+/// machine is allowed, except web pages of other sites.
 /// </summary>
 [Trait("Category", "Long")]
 public sealed class AccessTests(SharedSilos silos)
@@ -114,7 +114,7 @@ public sealed class AccessTests(SharedSilos silos)
         }
     }
 
-    /// <summary>A request from another machine counts as such, whatever its headers claim.</summary>
+    /// <summary>A request from another machine is treated as remote, whatever its headers claim.</summary>
     [Fact]
     public async Task Without_a_token_other_machines_are_refused_and_the_silo_says_so_at_its_start()
     {

@@ -21,7 +21,7 @@ public sealed class AlertTests
         await using var prometheus = new Prometheus(port, monitoring);
         await prometheus.ReadyAsync();
 
-        // Healthy. Rates need two scrapes, and the disk of this machine may really be nearly full.
+        // First the cluster is healthy. Rates need two scrapes, and this machine's disk may really be nearly full.
         await prometheus.SeesAsync(
             "count(pbft_fault_tolerance == 1) == 4 and count(rate(pbft_batch_size_count[1m])) == 4"
         );
@@ -35,7 +35,7 @@ public sealed class AlertTests
         await prometheus.FiresAsync("PbftNoFaultTolerance");
         await prometheus.IsQuietAsync("PbftNoQuorum|PbftReplicaNotReady|PbftClockOffset");
 
-        // The alert comes while the cluster still tolerates the clock.
+        // The alert must fire while the clock's offset is still within the allowed skew.
         await StartAsync(3, "--Pbft:FaultInjection:Enabled=true", "--Pbft:FaultInjection:ClockOffset=00:00:15");
         await prometheus.FiresAsync("PbftClockOffset", "pbft_member='replica-3'");
         await prometheus.SeesAsync("count(ALERTS{alertname='PbftClockOffset'}) == 1");
@@ -46,7 +46,7 @@ public sealed class AlertTests
         await prometheus.FiresAsync("PbftNoQuorum");
         await prometheus.FiresAsync("PbftReplicaNotReady", "pbft_member='replica-0'");
 
-        // As after a 'declare-lost' that has failed: no epoch has this key.
+        // Give the member a voting key that no epoch lists, as after a failed 'declare-lost'.
         using (var key = KeyPair.Create())
             MemberDirectory.Create(new DirectoryStorage(federation.JournalOf(2)), key);
         await StartAsync(2);

@@ -6,7 +6,9 @@ using OrleansPbft.Services;
 
 namespace OrleansPbft.EndToEnd;
 
-/// <summary>Whoever adds a kind of message or a built-in operation must add its costliest input to OrleansPbft.Attacks.</summary>
+/// <summary>
+/// Checks that OrleansPbft.Attacks has a worst-case input for every kind of message and every built-in operation.
+/// </summary>
 [Trait("Category", "Long")]
 public sealed class AttackCatalogTests
 {

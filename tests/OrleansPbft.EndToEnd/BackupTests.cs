@@ -2,7 +2,7 @@ using System.Net.Http.Json;
 
 namespace OrleansPbft.EndToEnd;
 
-/// <summary>Backups between members whose links are long, and at one that is behind.</summary>
+/// <summary>Tests backups over high-latency links, and at a member whose replica is behind.</summary>
 [Trait("Category", "Nightly")]
 public sealed class BackupTests
 {
@@ -29,7 +29,7 @@ public sealed class BackupTests
             TestContext.Current.CancellationToken
         );
         paused.EnsureSuccessStatusCode();
-        Assert.Equal(before + 2, await PutAsync("bob")); // the ledger has one request of the backup
+        Assert.Equal(before + 2, await PutAsync("bob")); // the backup's own request added one ledger entry
         string[] backup = ["backup", "--out", cluster.PathOf("stale.pbft")];
         var (exitCode, output) = await Federation.RunAsync([.. backup, "--config", cluster.PathOf("replica-3")]);
         Assert.True(exitCode == 1 && output.Contains("It lacks the cluster's last", StringComparison.Ordinal), output);

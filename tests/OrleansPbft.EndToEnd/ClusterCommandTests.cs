@@ -7,9 +7,9 @@ using OrleansPbft.Tests;
 namespace OrleansPbft.EndToEnd;
 
 /// <summary>
-/// <c>pbft cluster</c> with real silos. The commands of docs/guides/running.md are followed with other ports, another
-/// folder and the silo that is built already. Each command's output is read to its end, so a silo that kept the pipe
-/// would fail the test.
+/// Tests <c>pbft cluster</c> with real silos, by running the commands of docs/guides/running.md with other ports,
+/// another folder and a prebuilt silo. Each command's output is read to its end, so the test fails if a background silo
+/// keeps the output pipe open.
 /// </summary>
 [Trait("Category", "Nightly")]
 public sealed class ClusterCommandTests : IAsyncDisposable
@@ -145,7 +145,7 @@ public sealed class ClusterCommandTests : IAsyncDisposable
             command = Regex
                 .Replace(command, "(?<=cluster (start|stop))$| cluster(?=/)| orleans\\b", $" {Folder}")
                 .Replace("dotnet run --project client --", Pbft, StringComparison.Ordinal)
-                // The build of these tests has built them already.
+                // The programs were already built together with these tests.
                 .Replace("dotnet run", "dotnet run --no-build", StringComparison.Ordinal);
             outputs.Add(await RunAsync(outputs is [] ? $"{command} {Ports} -- {StandardSilo}" : command));
         }

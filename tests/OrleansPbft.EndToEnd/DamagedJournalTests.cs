@@ -5,7 +5,8 @@ using OrleansPbft.Storage;
 namespace OrleansPbft.EndToEnd;
 
 /// <summary>
-/// What a silo does with a damaged journal and with one that belongs to another. The console says the same.
+/// Tests how a silo treats a damaged journal or another replica's journal, and that the console reports the same
+/// problem.
 /// </summary>
 [Trait("Category", "Nightly")]
 public sealed class DamagedJournalTests(DamagedJournalTests.Journals fixture)
@@ -65,7 +66,7 @@ public sealed class DamagedJournalTests(DamagedJournalTests.Journals fixture)
     public async Task The_error_for_a_missing_segment_names_its_file()
     {
         using var journal = fixture.Copy();
-        // The federation filled only one segment, so this writes small ones.
+        // The federation filled only one segment, so write a new journal with several small segments.
         Directory.Delete(journal.Path, recursive: true);
         using (
             var directory = JournalDirectory.Acquire(

@@ -1,6 +1,6 @@
 namespace OrleansPbft.EndToEnd;
 
-/// <summary>Guided scenarios as teachers start them, with a console process and a silo process.</summary>
+/// <summary>Runs the guided demos as a user would, with a console process and a silo process.</summary>
 [Trait("Category", "Nightly")]
 public sealed class DemoTests(FaultySiloFixture fixture) : IClassFixture<FaultySiloFixture>
 {

@@ -2,8 +2,8 @@ namespace OrleansPbft.EndToEnd;
 
 /// <summary>A primary that is absent is replaced without waiting for a request's time-out.</summary>
 /// <remarks>
-/// Nothing is timed. The time-outs that would replace it anyway are an hour long, and so the load goes on only if the
-/// rule under test works.
+/// The tests measure no durations. All other time-outs that could replace the primary are an hour long, so the load
+/// continues only if the rule under test works.
 /// </remarks>
 [Trait("Category", "Long")]
 public sealed class FailoverTests

@@ -36,7 +36,7 @@ public sealed class FaultyPrimaryTests(FaultyPrimaryTests.QuickSilo fixture)
             endpoint,
             cancellationToken: TestContext.Current.CancellationToken
         );
-        using var keys = KeyPair.Create(); // one key for all clients, because a censor names one
+        using var keys = KeyPair.Create(); // shared by all clients, because the censor fault targets a single key
         var before = await StatusDocument.FetchAsync(endpoint, TestContext.Current.CancellationToken);
         var primary = (int)(before.View % before.N);
         var prefix = $"faulty-primary/{mode.Split(':')[0]}/";

@@ -5,8 +5,7 @@ using OrleansPbft.Admin;
 namespace OrleansPbft.EndToEnd;
 
 /// <summary>
-/// What the silos of a real federation report about one request: each its own end of the messages, and together all of
-/// them.
+/// Each silo of a federation reports only its own end of a request's messages. Joined, the reports show all messages.
 /// </summary>
 [Trait("Category", "Nightly")]
 public sealed class FederationHistoryTests

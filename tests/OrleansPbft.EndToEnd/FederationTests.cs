@@ -152,7 +152,7 @@ public sealed class FederationTests
     public async Task A_silo_does_not_start_with_an_invalid_configuration_and_says_why()
     {
         if (OperatingSystem.IsWindows())
-            return; // file modes
+            return; // the test needs Unix file modes
         await using var federation = await Federation.StartAsync(without: [0, 1, 2, 3]);
         var folder = federation.PathOf("replica-0");
         File.SetUnixFileMode(Path.Combine(folder, "client.pem"), UnixFileMode.UserRead | UnixFileMode.OtherRead);
@@ -254,7 +254,7 @@ public sealed class FederationTests
         {
             while (!await holds())
             {
-                // Asks again at once: each question takes time anyway.
+                // No pause is needed, because each check takes time anyway.
             }
         }
     }

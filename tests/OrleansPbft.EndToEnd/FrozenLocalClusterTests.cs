@@ -7,8 +7,13 @@ using OrleansPbft.Tests;
 
 namespace OrleansPbft.EndToEnd;
 
-/// <summary>A silo goes on from the directory of a local cluster of each release (docs/reference/compatibility.md).</summary>
-/// <remarks>Its keys follow from the replicas' numbers, so the archive has none. If this fails, never change the archive.</remarks>
+/// <summary>
+/// A silo can start from the local-cluster directory of each earlier release (docs/reference/compatibility.md).
+/// </summary>
+/// <remarks>
+/// The keys are derived from the replicas' numbers, so the archive contains none. If this test fails, fix the product
+/// and never change the archive.
+/// </remarks>
 [Trait("Category", "Long")]
 public sealed class FrozenLocalClusterTests : IDisposable
 {
@@ -53,7 +58,7 @@ public sealed class FrozenLocalClusterTests : IDisposable
         WriteKeys();
         for (var replica = 0; replica < Replicas; replica++)
             new BootstrapMarker(ConfigFolder.JournalOf(_data, replica)).Create();
-        await StartAndIncrementAsync(stopsCleanly: true); // that saves the state
+        await StartAndIncrementAsync(stopsCleanly: true); // a clean stop saves the state
         await StartAndIncrementAsync(stopsCleanly: false);
         Directory.Delete(Keys, recursive: true);
         string[] unneeded = ["LOG*", "OPTIONS*", "owner", "*.new"];

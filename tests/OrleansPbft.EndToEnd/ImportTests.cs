@@ -12,7 +12,7 @@ public sealed class ImportTests
     [Fact]
     public async Task A_million_grains_found_a_cluster_with_bounded_memory_and_a_bad_line_founds_nothing()
     {
-        await using var scratch = await Federation.CreateAsync(); // for its folder and its client's key
+        await using var scratch = await Federation.CreateAsync(); // provides only a folder and a client key
         var (few, all, (port, httpPort)) = (
             scratch.PathOf("few.jsonl"),
             scratch.PathOf("all.jsonl"),

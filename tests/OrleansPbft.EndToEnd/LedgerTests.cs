@@ -19,7 +19,7 @@ public sealed class LedgerTests
             program: "Register"
         );
         await cluster.StartAllAsync();
-        await cluster[0].SaidAsync("of epoch 1"); // which names the program
+        await cluster[0].SaidAsync("of epoch 1"); // epoch 1 records the program in the configuration
         var (founding, copy) = (cluster.PathOf(ConfigFolder.Cluster), cluster.PathOf("audit"));
         await using var audit = ProgramProcess.Start(
             "Client",
@@ -31,7 +31,8 @@ public sealed class LedgerTests
         await cluster.StartAllAsync();
         await ProveAgainAsync(bolt, "Bolt");
 
-        // Replica 3 misses more than the others keep in their logs. Without replica 2, every quorum needs it.
+        // Replica 3 misses more than the others keep in their logs. Once replica 2 is down, every quorum needs replica
+        // 3.
         await cluster.KillAsync(3);
         var nut = await IssueAsync("Nut");
         await FillAsync(cluster, batches: 40);
@@ -142,7 +143,8 @@ public sealed class LedgerTests
                 ? long.Parse(File.ReadLines(checkpoint).ElementAt(1), CultureInfo.InvariantCulture)
                 : 0;
 
-        // A console that starts must find one of the members that its folder names.
+        // Updates the client's cluster file, because a new console process must reach at least one member that the file
+        // lists.
         void TrustClusterOf(string member) =>
             File.Copy(
                 cluster.PathOf(member, ConfigFolder.Cluster),

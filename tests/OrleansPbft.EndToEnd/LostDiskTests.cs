@@ -2,7 +2,10 @@ using System.Diagnostics;
 
 namespace OrleansPbft.EndToEnd;
 
-/// <summary>A silo without its journal has forgotten what it said. It waits for the journal, or for its operator's word.</summary>
+/// <summary>
+/// A silo without its journal has forgotten its votes. It must not vote until the journal is back, or its operator has
+/// declared the journal lost.
+/// </summary>
 [Trait("Category", "Nightly")]
 public sealed class LostDiskTests(ITestOutputHelper output)
 {
@@ -32,7 +35,7 @@ public sealed class LostDiskTests(ITestOutputHelper output)
             Assert.Contains(string.Join(' ', declare), mistaken.Errors, StringComparison.Ordinal);
         }
 
-        // The operator takes the wrong remedy, but nothing is signed without a quorum.
+        // The operator wrongly declares the journal lost, but that has no effect without a quorum.
         Assert.NotEqual(0, (await Federation.RunAsync([.. declare, "--timeout", "3"])).ExitCode);
         Assert.False(Directory.Exists(empty));
         await federation.StartAsync(2);
@@ -60,7 +63,7 @@ public sealed class LostDiskTests(ITestOutputHelper output)
             );
         }
 
-        await cluster.KillAsync(3); // now there is no quorum without both
+        await cluster.KillAsync(3); // now a quorum needs both recovered members
         Assert.Equal(0, (await cluster.AskAsync("put", "other", "yours")).ExitCode);
         Assert.StartsWith("deed = mine", (await cluster.AskAsync("get", "deed")).Output, StringComparison.Ordinal);
     }

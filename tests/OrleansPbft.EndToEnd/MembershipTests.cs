@@ -4,8 +4,10 @@ using OrleansPbft.Tests;
 
 namespace OrleansPbft.EndToEnd;
 
-/// <summary>Members, keys, options and code change while clients go on, as administrators do it with the console.</summary>
-/// <remarks>They run alone, because up to eight silos leave other tests no processor time.</remarks>
+/// <summary>
+/// Administrators change members, keys, options and code with the console, while clients keep working.
+/// </summary>
+/// <remarks>These tests run alone, because up to eight silos leave other tests no processor time.</remarks>
 [Collection(nameof(MembershipTests))]
 [CollectionDefinition(nameof(MembershipTests), DisableParallelization = true)]
 public sealed class MembershipTests(ITestOutputHelper output) : IDisposable
@@ -141,7 +143,9 @@ public sealed class MembershipTests(ITestOutputHelper output) : IDisposable
         await federation.SettledAsync();
     }
 
-    /// <summary>It prints how long each change has made a caller wait, beside a frozen primary in the same run.</summary>
+    /// <summary>
+    /// Also prints how long each change delayed a caller, and for comparison the delay that a frozen primary causes.
+    /// </summary>
     [Theory]
     [InlineData(false)]
     [InlineData(true)]
@@ -161,7 +165,7 @@ public sealed class MembershipTests(ITestOutputHelper output) : IDisposable
         await using var load = new TransferLoad(cluster, history, timeout: SafetyNet.Limit / 2);
         load.Start();
         await load.GoesOnAsync();
-        await cluster[0].SaidAsync("of epoch 1"); // which names the program
+        await cluster[0].SaidAsync("of epoch 1"); // epoch 1 records the program in the configuration
         await load.GoesOnAsync();
         var frozen = await FreezePrimaryAsync(cluster, load);
         output.WriteLine($"a frozen primary: {frozen.TotalSeconds:F2} s");
@@ -216,7 +220,7 @@ public sealed class MembershipTests(ITestOutputHelper output) : IDisposable
 
         async Task ChangeAsync(int proposer, params string[] proposal)
         {
-            await load.GoesOnAsync(); // so the start of a silo does not count
+            await load.GoesOnAsync(); // excludes the new silo's start from the measured delay
             var quorum = (await cluster.StatusAsync()).Quorum;
             await cluster.DecideAsync([proposer, .. members.Except([proposer]).TakeLast(quorum - 1)], proposal);
             await ReportAsync(string.Join(' ', proposal.TakeWhile(static word => !Path.IsPathRooted(word))));

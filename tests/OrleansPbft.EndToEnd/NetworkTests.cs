@@ -14,7 +14,7 @@ public sealed class NetworkTests(NetworkTests.ProxiedFederation fixture) : IClas
     private Network Network => Federation.Network!;
 
     /// <summary>
-    /// One direction alone can fail. Here the primary hears all until its links time out, but nobody hears it.
+    /// Only one direction fails: the primary receives messages until its links time out, but its own messages are lost.
     /// </summary>
     [Fact]
     public async Task A_primary_that_cannot_send_is_replaced_and_catches_up_later()

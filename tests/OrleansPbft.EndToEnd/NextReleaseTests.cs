@@ -5,7 +5,10 @@ using OrleansPbft.Tests;
 
 namespace OrleansPbft.EndToEnd;
 
-/// <summary>OrleansPbft itself can be upgraded. The next release is this source with another STATUS and other records.</summary>
+/// <summary>
+/// Tests an upgrade of OrleansPbft itself. The "next release" is built from this source, with changed formats for
+/// STATUS messages and journal records.
+/// </summary>
 /// <remarks>No call may fail with a client's default time-out, so no other test shares the processors.</remarks>
 [CollectionDefinition(nameof(NextReleaseTests), DisableParallelization = true)]
 [Collection(nameof(NextReleaseTests))]
@@ -13,7 +16,10 @@ public sealed class NextReleaseTests(ITestOutputHelper output) : IDisposable
 {
     private const string ThisRelease = "Silo";
 
-    /// <summary>What a release with a new version of the formats does: each change applies only from that version on.</summary>
+    /// <summary>
+    /// The source patches that make the next release. Each changed format applies only once the cluster has raised its
+    /// format version.
+    /// </summary>
     private static readonly (string File, string Old, string New)[] Changes =
     [
         ("Core/FormatVersions.cs", "Newest = 1;", "Newest = 2;"),
@@ -49,7 +55,7 @@ public sealed class NextReleaseTests(ITestOutputHelper output) : IDisposable
             "return TryReadStatus(frame,",
             "return frame.Body.Length != StatusBodyBytes + limits.MoreStatusBytes ? RejectReason.Malformed : TryReadStatus(frame.InPack(frame.Kind, frame.Body[..StatusBodyBytes]),"
         ),
-        // A record has the complement of its view, in a segment of the next version.
+        // In segments of the next version, a record stores the bitwise complement of its view number.
         (
             "Storage/Journal/JournalOptions.cs",
             "public bool Inline { get; init; }",
@@ -137,7 +143,7 @@ public sealed class NextReleaseTests(ITestOutputHelper output) : IDisposable
         await federation.StartAsync(1);
         await federation.CaughtUpAsync(1);
 
-        // One silo of this release keeps the new formats off.
+        // The new formats stay off while any silo still runs the current release.
         var id = (await federation.AdministerAsync(0, "members", "propose", "--option", "FormatVersion=2"))
             .GetProperty("id")
             .GetString()!;
@@ -150,7 +156,7 @@ public sealed class NextReleaseTests(ITestOutputHelper output) : IDisposable
         await Poll.UntilNoneAsync(async () =>
             federation.Newest().Current.Options.FormatVersion == 2 ? null : federation.Logs()
         );
-        await ReplaceAsync(next, 1); // which reads the new records
+        await ReplaceAsync(next, 1); // the restarted silo reads records in the new format
         Assert.Equal(SegmentHead.Version + 1, VersionOfJournal());
 
         await StopAsync(1);
@@ -159,7 +165,7 @@ public sealed class NextReleaseTests(ITestOutputHelper output) : IDisposable
         await federation.BeginAnother(1).AssertRefusesAsync(2, "FormatVersion 2 is newer than this build");
         Assert.Equal(before, DigestJournal());
 
-        // A silo that went back too late stays in its epoch, and so writes nothing of the new one.
+        // A silo that is downgraded too late stays in its old epoch, and so writes nothing in the new epoch.
         SwapFolders();
         await federation.Begin(1).SaidAsync("FormatVersion 2 is newer than this build");
         await StopAsync(1);

@@ -61,7 +61,7 @@ public sealed class OrleansClusterTests
 
         await silos.KillAllAsync();
         await silos.StartAllAsync(without: 1);
-        await load.GoesOnAsync(); // also while one is still missing
+        await load.GoesOnAsync(); // the cluster works although silo 1 is still down
         await silos.StartAllAsync();
         await silos.EndAsync(load);
     }
@@ -93,7 +93,7 @@ public sealed class OrleansClusterTests
                 : $"silo 2 has the accounts of replicas {string.Join(", ", trace.Hosted)}, and no message from 1 to 3";
         });
 
-        // A call that is lost with the connection waits for its time-out. The next ones fail without one.
+        // A call that is lost with the connection waits for its time-out. Later calls fail at once.
         await silos.KillAsync(0);
         await Poll.UntilNoneAsync(async () =>
         {

@@ -4,7 +4,9 @@ using OrleansPbft.Tests;
 
 namespace OrleansPbft.EndToEnd;
 
-/// <summary>A federation pays through a real HTTP server, and is killed at each step of that.</summary>
+/// <summary>
+/// A grain makes a payment through the outbox and a real HTTP server. Silos are killed at each step of the payment.
+/// </summary>
 [Trait("Category", "Nightly")]
 public sealed class OutboxTests : IDisposable
 {
@@ -66,13 +68,13 @@ public sealed class OutboxTests : IDisposable
         var member = federation.File.Current.Members[3].Name;
         await federation.StartAllAsync(without: 3);
 
-        // Committed while its member is down, and then all are killed.
+        // The request commits while the member that must send it is down. Then all silos are killed.
         var id = (await CallAsync("Pay", member)).Split('\n')[0].Trim('"');
         Assert.Contains($"1 for {member}", (await federation.AskAsync("status")).Output, StringComparison.Ordinal);
         await federation.KillAllAsync();
         await federation.StartAllAsync();
 
-        // Killed while the bank has the request.
+        // The member is killed while the bank is handling the request.
         await NextRequestAsync();
         await federation.KillAsync(3);
         await federation.StartAsync(3);
@@ -87,7 +89,7 @@ public sealed class OutboxTests : IDisposable
         await federation.KillAsync(3);
         await federation.StartAllAsync();
 
-        // Killed after the answer is ordered, and before the grain has taken it.
+        // The next kill comes after the answer is ordered, but before the grain has processed it.
         (await NextRequestAsync()).Close(Encoding.UTF8.GetBytes("paid"), willBlock: true);
         await Poll.UntilNoneAsync(async () =>
             (await federation.AskAsync("status")).Output is var status
@@ -106,7 +108,7 @@ public sealed class OutboxTests : IDisposable
             TimeSpan.FromMinutes(5)
         );
 
-        // And after that.
+        // Finally, all silos are killed after the grain has processed the answer.
         await federation.KillAllAsync();
         await federation.StartAllAsync();
         Assert.Equal($"[paid says {member}]", (await CallAsync("Results")).Split('\n')[0].Trim('"'));

@@ -33,12 +33,15 @@ public sealed class ProcessTests(SharedSilos silos)
             StringComparison.Ordinal
         );
         Assert.DoesNotContain("fail:", said, StringComparison.Ordinal);
-        // On a good start, log lines of its libraries help nobody.
+        // A successful start must not print log lines of the silo's libraries.
         Assert.DoesNotContain(" Orleans.", said, StringComparison.Ordinal);
         Assert.DoesNotContain("Polly", said, StringComparison.Ordinal);
     }
 
-    /// <summary>Orleans always listens, and trusts whoever connects. So the silo lets it read no messages.</summary>
+    /// <summary>
+    /// Orleans always opens a port, and trusts whoever connects. So the silo must close those connections before
+    /// Orleans reads from them.
+    /// </summary>
     [Fact]
     [Trait("Category", "Long")]
     public async Task Orleans_listens_only_on_loopback_and_closes_every_connection()
@@ -54,7 +57,7 @@ public sealed class ProcessTests(SharedSilos silos)
         using var stranger = new TcpClient();
         await stranger.ConnectAsync(orleans, Cancelled);
 
-        // It closes the connection without an answer.
+        // The silo closes the connection without an answer.
         Assert.Equal(0, await stranger.GetStream().ReadAsync(new byte[1], Cancelled).AsTask().InTime());
         Assert.Equal(200, (await silo.SendAsync(HttpMethod.Get, "/health/ready")).Status);
     }
@@ -209,7 +212,7 @@ public sealed class ProcessTests(SharedSilos silos)
             );
         var goOn = new byte[25];
         await slow.GetStream().ReadExactlyAsync(goOn, Cancelled).AsTask().InTime();
-        // The silo is reading its body, so it holds the only place.
+        // The silo is now reading this request's body, so the request occupies the only slot.
         Assert.Equal("HTTP/1.1 100 Continue\r\n\r\n"u8.ToArray(), goOn);
 
         using var answer = await silo.Http.GetAsync("/v1/kv/b", Cancelled);
@@ -232,7 +235,7 @@ public sealed class ProcessTests(SharedSilos silos)
         for (var i = 0; i < 64; i++)
             idle.Add(await ConnectAsync(silo));
 
-        // The silo ends all of them: those beyond the limit at once, the others after they were silent for too long.
+        // The silo closes all idle connections: those beyond the limit at once, and the others after a time-out.
         foreach (var connection in idle)
             Assert.Equal(0, await ReadToTheEndAsync(connection));
 
@@ -319,7 +322,9 @@ public sealed class ProcessTests(SharedSilos silos)
         return connection;
     }
 
-    /// <summary>A place becomes free only a moment after its connection has ended.</summary>
+    /// <summary>
+    /// Retries a PUT until it is admitted, because a slot becomes free only a moment after its connection has ended.
+    /// </summary>
     private static async Task<int> PutOnceThereIsRoomAsync(SiloProcess silo)
     {
         while (true)
@@ -330,7 +335,7 @@ public sealed class ProcessTests(SharedSilos silos)
             }
             catch (HttpRequestException)
             {
-                await Task.Yield(); // refused: the place was not free yet
+                await Task.Yield(); // refused, because the slot was not free yet
             }
         }
     }

@@ -120,7 +120,9 @@ public sealed class ReplicatedGrainTests
         }
     }
 
-    /// <summary>An id belongs to the client's key, which a federation's console keeps.</summary>
+    /// <summary>
+    /// A call id is scoped to the client's key, and a federation's console uses the same key in every run.
+    /// </summary>
     [Fact]
     [Trait("Category", "Long")]
     public async Task A_repeated_call_returns_the_first_result()

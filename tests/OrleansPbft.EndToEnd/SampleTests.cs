@@ -38,7 +38,7 @@ public sealed class SampleTests
                 .AssertRefusesAsync(1, "replica-0 seems to run already");
             await ProgramProcess.Start("Warehouse", [keys, "4"]).AssertRefusesAsync(1, "There is no folder");
 
-            await silos[1].TypeAsync("apples 5\n"u8.ToArray()); // and the end of its input, so it stops
+            await silos[1].TypeAsync("apples 5\n"u8.ToArray()); // also closes standard input, so the silo stops
             await silos[1].LineAsync("apples: 5");
             Assert.Equal(0, await silos[1].ExitAsync());
             await silos[3].TypeAsync("apples -2\n"u8.ToArray());

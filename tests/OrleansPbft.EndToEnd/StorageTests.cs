@@ -7,7 +7,9 @@ using OrleansPbft.Tests;
 
 namespace OrleansPbft.EndToEnd;
 
-/// <summary>A federation whose state is larger than its caches survives kills and rot, and obeys its quota.</summary>
+/// <summary>
+/// A federation whose state is larger than its caches survives kills and damaged files, and obeys its quota.
+/// </summary>
 [Trait("Category", "Nightly")]
 public sealed class StorageTests
 {
@@ -25,7 +27,7 @@ public sealed class StorageTests
         await federation.StartAllAsync();
         await using var values = new Values(federation);
         await using var load = federation.BeginLoad(clients: 2);
-        // So much that each replica has saved a state, and does not only execute its log again.
+        // Write enough that each replica saves its state, so that a restart does not only replay the journal.
         await values.AddAsync(mebibytes: 72);
 
         var writing = values.AddAsync(mebibytes: 4);
@@ -79,7 +81,7 @@ public sealed class StorageTests
         await federation.StartAllAsync();
         await using var values = new Values(federation);
         await values.AddAsync(mebibytes: 4);
-        // A new epoch saves the state, so no start makes these rows again from its log.
+        // A new epoch saves the state, so a restart cannot rebuild these rows from the journal.
         await federation.DecideAsync([0, 1, 2], "members", "propose", "--option", "MaxStateMiB=100");
         await federation.SettledAsync();
 
@@ -109,7 +111,7 @@ public sealed class StorageTests
             (await federation.AskAsync("doctor")).Output,
             StringComparison.Ordinal
         );
-        await federation.KillAsync(0); // now there is no quorum without both
+        await federation.KillAsync(0); // now a quorum needs both repaired replicas
         await values.VerifyAsync();
         await values.AddAsync(mebibytes: 1);
     }

@@ -86,7 +86,7 @@ public sealed class SurvivalTests : IDisposable
         for (var i = 0; i < CallsBetween; i++)
         {
             var answer = _answers.WaitAsync(Cancelled);
-            // A call ends before it is told to only if it fails.
+            // A client's loop ends early only if it has failed.
             if (await Task.WhenAny(answer, ended).InTime() == ended)
                 await await ended;
         }
@@ -105,7 +105,8 @@ public sealed class SurvivalTests : IDisposable
             );
             Assert.All(together, static answer => Assert.Equal(KeyValueOutcome.Written, answer.Result.Outcome));
 
-            // The three may be executed in any order. Each is executed once, so the highest value is their number.
+            // The three increments may execute in any order. Each executes once, so the highest result equals the total
+            // number of increments.
             _acknowledged[number] += together.Length;
             Assert.Equal(
                 _acknowledged[number],

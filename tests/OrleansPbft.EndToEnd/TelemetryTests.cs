@@ -67,7 +67,7 @@ public sealed class TelemetryTests
         Assert.Equal(client.Attributes["pbft.sequence"], order.Attributes["pbft.sequence"]);
         foreach (var phase in new[] { "pre-prepare", "commit", "execute", "reply" })
             Assert.Equal(AllReplicas, PhaseOf(order, phase));
-        // A replica that q COMMITs reach first need not be prepared any more.
+        // A replica that gets a quorum of COMMITs first may skip the prepare phase.
         Assert.InRange(PhaseOf(order, "prepare").Length, 3, 4);
 
         AssertResources(spans);
@@ -128,7 +128,7 @@ public sealed class TelemetryTests
         Assert.NotEqual(request[0].Trace, changes[0].Trace);
         Assert.All(changes, static span => Assert.Equal("", span.Parent));
         Assert.Contains(changes, change => change.Links.Contains(request[0].Trace));
-        // Silence comes first, unless a replica is held up.
+        // The silence time-out normally expires first, but the request time-out can if a replica is delayed.
         Assert.Contains(changes, static change => change.Attributes["pbft.cause"] is "PrimarySilent" or "NoProgress");
         Assert.Contains(request, static span =>
             span.Name == "ReplicaGrain forward" && span.Attributes["pbft.peer"] == "0"
@@ -143,7 +143,9 @@ public sealed class TelemetryTests
         }
     }
 
-    /// <summary>The same over gRPC, from the HTTP API of a local cluster, in the trace that the caller began.</summary>
+    /// <summary>
+    /// A local cluster exports a request's spans over gRPC, as part of the trace that the HTTP caller began.
+    /// </summary>
     [Fact]
     public async Task A_local_cluster_exports_over_gRPC_in_its_callers_trace()
     {
@@ -167,7 +169,7 @@ public sealed class TelemetryTests
         await receiver.UntilAsync(all =>
         {
             spans = [.. all.Where(static span => span.Trace == Trace)];
-            // The span that ends last.
+            // Wait for all replies and for the outermost span, which ends last.
             var isWhole =
                 spans.Count(static span => span.Name == "ReplicaGrain reply") == 4
                 && spans.Any(static span => span.Parent == "b7ad6b7169203331");
@@ -210,7 +212,8 @@ public sealed class TelemetryTests
         using var listener = new TcpListener(IPAddress.Loopback, 0);
         listener.Start();
         var endpoint = listener.LocalEndpoint.ToString();
-        // Then it refuses connections; otherwise its backlog accepts them, and nobody reads from them.
+        // A stopped listener refuses connections. A running listener accepts them into its backlog, but never reads
+        // from them.
         if (!accepts)
             listener.Stop();
         (string, string)[] environment =
@@ -238,7 +241,7 @@ public sealed class TelemetryTests
         Assert.Equal(0, await client.ExitAsync());
         Assert.Contains("99 = b", client.Output, StringComparison.Ordinal);
         if (OperatingSystem.IsWindows())
-            return; // signals
+            return; // the rest needs POSIX signals
         silo.Signal(ProgramProcess.Terminate);
         Assert.Equal(0, await silo.ExitAsync());
     }
@@ -302,7 +305,7 @@ public sealed class TelemetryTests
     private static async Task AssertMetricsAndLogsAsync(OtlpReceiver receiver, Federation federation)
     {
         if (OperatingSystem.IsWindows())
-            return; // signals
+            return; // the rest needs POSIX signals
         for (var i = 0; i < Federation.Replicas; i++)
             federation[i].Signal(ProgramProcess.Terminate);
         // On exit, a silo exports what is left.
@@ -323,7 +326,7 @@ public sealed class TelemetryTests
         ];
         // The receiver's output is read in the background.
         await Poll.UntilNoneAsync(async () => FindMissing().FirstOrDefault());
-        // Either side may dial, so one replica may never have.
+        // Either end may open a link, so not every replica reports this metric.
         Assert.Contains(receiver.Metrics(), static metric => metric is (_, "pbft.link.dials", "{dial}", not ""));
 
         IEnumerable<string> FindMissing()

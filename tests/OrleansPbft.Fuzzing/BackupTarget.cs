@@ -7,12 +7,13 @@ using static OrleansPbft.Tests.TestMembers;
 namespace OrleansPbft.Fuzzing;
 
 /// <summary>
-/// A backup: its cluster file, its certificates and its ranges. It is refused with an
-/// <see cref="InvalidDataException"/>. An accepted state is complete, and its header has only one encoding.
+/// Fuzzes the reader of backups: the cluster file, the certificates and the ranges. An invalid backup must cause an
+/// <see cref="InvalidDataException"/>. An accepted state must be complete, and its header canonically encoded.
 /// </summary>
 /// <remarks>
-/// An input is the JSON of the head, the state's header, its index and its ranges, with separators between them. An input without
-/// a separator is the file itself. One without a head goes straight to the reader of states, which is much faster.
+/// An input consists of the JSON of the backup's head, the state's header, its index and its ranges, with separators
+/// between them. An input without a separator is used as the whole file. An input without a head goes straight to the
+/// reader of states, which is much faster.
 /// </remarks>
 internal sealed class BackupTarget : ITarget
 {
@@ -122,7 +123,10 @@ internal sealed class BackupTarget : ITarget
         return [.. chunks, .. ranges.Select(static rows => new Chunk(ChunkId.Index, rows))];
     }
 
-    /// <summary>Lets the members sign the head, up to its first malformed part. The decoder must refuse that.</summary>
+    /// <summary>
+    /// Adds the members' signatures to the backup's head, up to the first malformed part, which the decoder must
+    /// reject.
+    /// </summary>
     private static byte[] RepairHead(byte[] json, byte[] header)
     {
         if (Parse(json) is not { } head)

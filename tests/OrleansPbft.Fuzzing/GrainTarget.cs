@@ -6,12 +6,13 @@ using OrleansPbft.ReplicatedGrains;
 namespace OrleansPbft.Fuzzing;
 
 /// <summary>
-/// Calls of grains, with arguments of every kind that can be kept. A call is done, or it is rejected with a reason.
-/// <see cref="Sink"/> throws nothing, so an answer that names an exception shows a mistake of a decoder.
+/// Fuzzes grain calls with arguments of every supported type. A call must succeed, or be rejected with a reason.
+/// <see cref="Sink"/> throws nothing, so an answer that names an exception shows a bug in a decoder.
 /// </summary>
 /// <remarks>
-/// Each line of an input is a call, which a new replica gets as a read and then in order. Most mutations of a long JSON
-/// text break it. So a line may be short for a call: <c>Method arguments</c>, with a dot in front if it is built in.
+/// Each line of an input is a call, which a new replica executes as a read and then as an ordered request. Most
+/// mutations make long JSON invalid, so a line may use the short form <c>Method arguments</c>. A leading dot marks a
+/// built-in method.
 /// </remarks>
 internal sealed class GrainTarget : ITarget
 {

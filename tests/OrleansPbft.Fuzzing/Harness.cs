@@ -29,7 +29,10 @@ internal sealed class Harness(ITarget target)
         Fuzzer.Run((Stream _) => Run(File.ReadAllBytes("/dev/stdin")));
     }
 
-    /// <summary>Runs a file or those of a folder, and prints their figures. Only instrumented code has edges.</summary>
+    /// <summary>
+    /// Runs one input file, or all files in a folder, and prints statistics. Edge coverage is counted only in
+    /// instrumented code.
+    /// </summary>
     public void Replay(string path)
     {
         WarmUp();
@@ -73,7 +76,7 @@ internal sealed class Harness(ITarget target)
     private (bool IsAccepted, long Allocated, long Limit) Measure(byte[] input)
     {
         var test = target.Prepare([.. input]);
-        Coverage.Reset(); // the repair uses the product's code, too
+        Coverage.Reset(); // discards the coverage from preparing the input, which also runs product code
         var before = GC.GetAllocatedBytesForCurrentThread();
         var isAccepted = test.Decode();
         return (isAccepted, GC.GetAllocatedBytesForCurrentThread() - before, target.Limit.For(test.Bytes));

@@ -12,7 +12,9 @@ internal interface ITarget
     /// <summary>Makes the valid inputs from which the fuzzer starts.</summary>
     IEnumerable<byte[]> Seeds();
 
-    /// <summary>Makes a test case of an input, whose checksums, digests and signatures it repairs.</summary>
+    /// <summary>
+    /// Turns an input into a test case, and repairs the checksums, digests and signatures that mutation has broken.
+    /// </summary>
     TestCase Prepare(byte[] input);
 }
 

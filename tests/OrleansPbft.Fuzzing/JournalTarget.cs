@@ -7,8 +7,8 @@ using OrleansPbft.Storage.Tests;
 namespace OrleansPbft.Fuzzing;
 
 /// <summary>
-/// The segments of a journal, as a start and the inspector read them. A start refuses them with a
-/// <see cref="JournalDamagedException"/> or a <see cref="JournalMismatchException"/>. The inspector never throws.
+/// Fuzzes the reading of journal segments, at start-up and by the inspector. Start-up may throw only a
+/// <see cref="JournalDamagedException"/> or a <see cref="JournalMismatchException"/>. The inspector must never throw.
 /// </summary>
 /// <remarks>An input has the segments without the zeroes that fill their heads and their ends.</remarks>
 internal sealed class JournalTarget : ITarget

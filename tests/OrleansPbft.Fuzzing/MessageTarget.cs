@@ -8,8 +8,8 @@ using static OrleansPbft.Security.Tests.TestKeys;
 namespace OrleansPbft.Fuzzing;
 
 /// <summary>
-/// What replicas and clients receive. It is refused with a <see cref="RejectReason"/>, and never with an exception.
-/// An accepted message has only one encoding.
+/// Fuzzes the messages that replicas and clients receive. An invalid message must yield a <see cref="RejectReason"/>,
+/// and never an exception. An accepted message must be canonically encoded.
 /// </summary>
 /// <remarks>An input is its <see cref="Form"/> (u8) ‖ the bytes.</remarks>
 [SuppressMessage("Design", "CA1001", Justification = "It lives as long as the process.")]
@@ -80,7 +80,7 @@ internal sealed class MessageTarget : ITarget
 
     private bool Decode(EnvelopeVerifier verifier, ReadOnlyMemory<byte> envelope)
     {
-        // What ports and clients read before a replica's verifier would.
+        // Also run the parsers that ports and clients apply to unverified envelopes.
         _ = EnvelopeEncoding.IsRepeated(envelope.Span, relayedBy: 1, R0);
         _ = ReplyHeader.TryRead(envelope, Limits, Membership.Id, out _, out _);
         _ = ReplyHeader.AnyInPack(envelope, Limits, static (_, _) => false);
@@ -191,7 +191,9 @@ internal sealed class MessageTarget : ITarget
         return envelope.AsMemory(0, writer.Position);
     }
 
-    /// <summary>Repairs an envelope, and before that the nested ones. Each of those follows its length.</summary>
+    /// <summary>
+    /// Repairs the nested envelopes, which are found by their length prefixes, and then the outer envelope.
+    /// </summary>
     private void RepairAll(ReadOnlyMemory<byte> envelope)
     {
         for (var at = envelope.Length - 1; at > 0; at--)
@@ -226,7 +228,9 @@ internal sealed class MessageTarget : ITarget
         }
     }
 
-    /// <summary>Adds a signature to the cache of valid ones. That does what signing would, and is far faster.</summary>
+    /// <summary>
+    /// Adds a signature to the cache of verified signatures. That has the effect of signing, and is far faster.
+    /// </summary>
     private void Vouch(in EnvelopeFrame frame)
     {
         PublicKey key;

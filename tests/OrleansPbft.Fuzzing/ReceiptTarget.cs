@@ -8,8 +8,8 @@ using static OrleansPbft.Tests.TestMembers;
 namespace OrleansPbft.Fuzzing;
 
 /// <summary>
-/// Receipts, and the operations of the ledger. A receipt is refused with an <see cref="InvalidDataException"/>, or it
-/// can be shown to people. An operation is done or rejected, and never fails.
+/// Fuzzes receipts and ledger operations. A receipt must cause an <see cref="InvalidDataException"/>, or be fit for
+/// display. An operation must succeed or be rejected, and never fail.
 /// </summary>
 /// <remarks>An input is its <see cref="Form"/> (u8) ‖ the bytes.</remarks>
 internal sealed class ReceiptTarget : ITarget
@@ -51,8 +51,8 @@ internal sealed class ReceiptTarget : ITarget
         Text,
 
         /// <summary>
-        /// What a receipt has in base64, and its other lines: body, leaf, epochs and lines, with separators between
-        /// them. Parts that are missing are valid ones.
+        /// The decoded parts of a receipt (body, leaf, epochs and remaining lines), with separators between them.
+        /// Missing parts are taken from a valid receipt.
         /// </summary>
         Parts,
 

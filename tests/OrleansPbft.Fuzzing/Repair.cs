@@ -9,7 +9,10 @@ namespace OrleansPbft.Fuzzing;
 /// </summary>
 internal static class Repair
 {
-    /// <summary>A field that begins with 0xFF stays as it is. So the fuzzer reaches both sides of each check.</summary>
+    /// <summary>
+    /// Returns true if a field should be repaired. A field that begins with 0xFF stays broken, so that the fuzzer
+    /// reaches both outcomes of each check.
+    /// </summary>
     public static bool IsWanted(ReadOnlySpan<byte> field) => field is not [0xFF, ..];
 
     /// <summary>Makes a slice of the input writable.</summary>

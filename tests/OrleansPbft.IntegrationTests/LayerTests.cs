@@ -5,7 +5,9 @@ using OrleansPbft.Tests;
 
 namespace OrleansPbft.IntegrationTests;
 
-/// <summary>What projects and folders may know of each other (ARCHITECTURE.md, "The projects").</summary>
+/// <summary>
+/// Checks the allowed dependencies between projects and between folders (ARCHITECTURE.md, "The projects").
+/// </summary>
 public sealed partial class LayerTests
 {
     private const string Client = "Core Security Services Client";

@@ -81,7 +81,7 @@ public sealed class TlsPolicyTests
         Assert.Null(options.RemoteCertificateValidationCallback);
     }
 
-    /// <summary>Each row also matches a call that is allowed, so it fails if the search finds nothing.</summary>
+    /// <summary>Each case also matches one allowed call, so a pattern that matches nothing fails the test.</summary>
     [Theory]
     [InlineData(
         @"Ssl\w+AuthenticationOptions::(\.ctor|set_)|SslStreamCertificateContext::Create|X509Chain(Policy)?::"

@@ -8,7 +8,7 @@ public interface IAccount : IReplicatedGrain, IGrainWithStringKey
 
     ValueTask Transfer(string to, long cents);
 
-    /// <summary>Catches that the other account refuses.</summary>
+    /// <summary>Transfers money, and catches the exception if the other account refuses.</summary>
     Task<string> TryTransfer(string to, long cents);
 
     Task Rename(Profile profile, CancellationToken cancellationToken = default);
@@ -88,5 +88,5 @@ public sealed class Account(Fees fees) : ReplicatedGrain<AccountState>, IAccount
     public Task Close() => ClearStateAsync();
 }
 
-/// <summary>Something that the constructor of a grain asks for.</summary>
+/// <summary>A service that is injected into a grain's constructor.</summary>
 public sealed record Fees(long Cents);

@@ -13,7 +13,9 @@ using OrleansPbft.Tests;
 
 namespace OrleansPbft.ReplicatedGrains.Tests;
 
-/// <summary>The rows of docs/guides/callers.md: nobody acts with rights that were not lent to them.</summary>
+/// <summary>
+/// Tests each case in docs/guides/callers.md: no caller acts with rights that were not delegated to it.
+/// </summary>
 public sealed class CallerTests
 {
     private const string AdaName = "ada@bank";

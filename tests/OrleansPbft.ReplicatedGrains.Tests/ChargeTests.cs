@@ -3,7 +3,9 @@ using OrleansPbft.Testing;
 
 namespace OrleansPbft.ReplicatedGrains.Tests;
 
-/// <summary>Work outside a grain's methods counts, too, unless it happens only once in a process.</summary>
+/// <summary>
+/// Work outside a grain's methods also counts towards a call's step limit, unless it happens only once in a process.
+/// </summary>
 public sealed class ChargeTests
 {
     private const string Stopped = "The call took more than 5000000 steps, so it was stopped";
@@ -28,7 +30,10 @@ public sealed class ChargeTests
     public async Task The_name_of_a_reminder_counts() =>
         Assert.Matches(Stopped, (await Assert.ThrowsAsync<PbftOperationException>(() => Busy.Cancel(6))).Message);
 
-    /// <summary>Only the first replica makes the tables. Each takes more steps than the call has left.</summary>
+    /// <summary>
+    /// Only the first replica constructs the <c>Table</c> services. If their constructors counted, each would exceed
+    /// the call's remaining steps.
+    /// </summary>
     [Fact]
     [Trait("Category", "Long")]
     public async Task Constructors_of_grains_count_but_not_those_of_their_services()

@@ -236,6 +236,6 @@ public sealed class Shelf(
     {
         if (!stock.TryGetValue(key, out var found))
             stock.Add(key, found = new());
-        found.Pieces++; // in place
+        found.Pieces++; // changes the stored object in place
     }
 }

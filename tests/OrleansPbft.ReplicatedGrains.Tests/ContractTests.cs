@@ -7,7 +7,9 @@ using OrleansPbft.Testing;
 
 namespace OrleansPbft.ReplicatedGrains.Tests;
 
-/// <summary>What cannot work is refused before anything runs, with its place and the alternative.</summary>
+/// <summary>
+/// Unsupported grain code is rejected before anything runs, with an error that names the location and an alternative.
+/// </summary>
 public sealed class ContractTests
 {
     [Theory]
@@ -47,7 +49,10 @@ public sealed class ContractTests
             StringComparison.Ordinal
         );
 
-    /// <summary>Sessions keep results, and the list is no part of the agreed state.</summary>
+    /// <summary>
+    /// Results of ordered calls are stored in the replicated sessions, but the list of grains is not part of the agreed
+    /// state.
+    /// </summary>
     [Fact]
     public void The_list_of_grains_is_never_the_result_of_an_ordered_call()
     {

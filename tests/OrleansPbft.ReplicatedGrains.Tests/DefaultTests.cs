@@ -169,7 +169,9 @@ public sealed class Badge : ReplicatedGrain, IBadge
 
     public Task Deactivate() => Task.FromResult(Helper.Deactivate(this));
 
-    /// <summary>The build does not see which grain this gets.</summary>
+    /// <summary>
+    /// A helper outside the grain, so that the build-time check cannot tell which grain is passed to it.
+    /// </summary>
     private static class Helper
     {
         public static int Deactivate(IGrainBase grain)

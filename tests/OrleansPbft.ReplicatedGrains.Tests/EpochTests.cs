@@ -2,7 +2,6 @@ using System.Collections.Concurrent;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Logging;
 using Orleans.TestingHost;
-using OrleansPbft.Client;
 using OrleansPbft.Core;
 using OrleansPbft.Security;
 using OrleansPbft.Server;
@@ -43,7 +42,7 @@ public sealed class EpochTests : IAsyncDisposable
     [Fact]
     public async Task A_proposal_that_refuses_the_answers_of_silos_holds_up_no_other()
     {
-        // The record of a fills a whole result, so it has no room for the name of a silo that is ready.
+        // Pad member a's record to the maximum result size, so that it has no room for the name of a ready silo.
         var padding = Changes(
             (Setting.RoleAuthority, string.Join(',', Enumerable.Range(1, 200).Select(static i => $"{i:x32}")))
         );
@@ -80,7 +79,8 @@ public sealed class EpochTests : IAsyncDisposable
     public async Task A_silo_that_was_upgraded_early_joins_when_two_replicas_have_the_state_and_reports_what_it_cannot_read()
     {
         await DeployAsync(Found(service: "Grains", hasProgram: false));
-        await Task.WhenAll(_logs.Values.Select(static log => log.LineAsync("of epoch 1"))); // which names the program
+        // Epoch 1 records the program in the configuration.
+        await Task.WhenAll(_logs.Values.Select(static log => log.LineAsync("of epoch 1")));
         await UpgradeAsync("a");
         var program = Get<SiloEnvironment>("a").Program;
         foreach (var member in Founders[1..])
@@ -184,7 +184,10 @@ public sealed class EpochTests : IAsyncDisposable
     private T Get<T>(string member)
         where T : notnull => SiloOf(member).ServiceProvider.GetRequiredService<T>();
 
-    /// <summary>What a grain injects is part of the program, so one assembly can have two programs.</summary>
+    /// <summary>
+    /// An injected service. Injected services count as part of the program, so one assembly can provide two different
+    /// programs.
+    /// </summary>
     public sealed class Leaves
     {
         public string Kind { get; } = "green";

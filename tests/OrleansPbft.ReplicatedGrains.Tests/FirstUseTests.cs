@@ -21,7 +21,8 @@ public sealed class FirstUseTests
         Assert.Equal("not opened yet", await GetShop().Name());
 
     /// <summary>
-    /// Only one replica of a process makes it. If that could fail the call, the replicas would differ.
+    /// Only one replica in a process constructs the singleton. If the construction could fail the call, the replicas
+    /// would diverge.
     /// </summary>
     [Fact]
     public async Task A_singleton_is_made_outside_of_the_call_that_first_needs_it() =>

@@ -139,7 +139,10 @@ public sealed class FrozenTests : IDisposable, IGrainServiceObserver
         );
     }
 
-    /// <summary>The tests of the wire format verify and decode each vector of that page.</summary>
+    /// <summary>
+    /// A release's messages must remain test vectors in docs/reference/wire-format.md, because the wire-format tests
+    /// verify and decode those vectors.
+    /// </summary>
     [Theory, MemberData(nameof(Releases))]
     public void Each_message_is_still_a_test_vector(string release)
     {
@@ -238,7 +241,10 @@ public sealed class FrozenTests : IDisposable, IGrainServiceObserver
         Assert.Equal(before, FrozenFiles.Fingerprint(_copy));
     }
 
-    /// <summary>The tests of releases are skipped while there is none. This ends that with the changelog's entry.</summary>
+    /// <summary>
+    /// The compatibility tests are skipped while no release is frozen. This test demands the frozen files as soon as
+    /// the changelog lists the release.
+    /// </summary>
     [Fact]
     public void From_rc2_on_each_version_of_the_formats_has_its_files()
     {
@@ -266,7 +272,8 @@ public sealed class FrozenTests : IDisposable, IGrainServiceObserver
 
     void IGrainServiceObserver.OnOutboxChanged() { }
 
-    void IGrainServiceObserver.OnHalting(string call, in OperationContext context, Exception failure) { } // the test gets it
+    // The exception reaches the test anyway.
+    void IGrainServiceObserver.OnHalting(string call, in OperationContext context, Exception failure) { }
 
     private static string PathOf(string release, string name) => Path.Combine(release, name);
 

@@ -76,7 +76,7 @@ public sealed class FuzzTests
             catch (OperationRejectedException) { }
         }
 
-        Assert.InRange(done, 1_000, 9_500); // or it would test only one side
+        Assert.InRange(done, 1_000, 9_500); // both accepted and rejected calls must be common
         Assert.True(
             new ReplicatedGrainService(
                 new([typeof(Account)], new ServiceCollection().AddSingleton(new Fees(0)).BuildServiceProvider())
@@ -85,8 +85,8 @@ public sealed class FuzzTests
     }
 
     /// <summary>
-    /// Calls have their own reader and writer. The serializer's are the reference, because the digest of a call is part
-    /// of the state.
+    /// Calls have a hand-written JSON reader and writer. These must match the serializer exactly, because the digest of
+    /// a call is part of the state.
     /// </summary>
     [Fact]
     public void A_call_is_read_and_written_as_the_serializer_would()
@@ -127,7 +127,7 @@ public sealed class FuzzTests
             {
                 return Encoding.UTF8.GetString(ServiceJson.Encode(read));
             }
-            // An argument has a text that is not Unicode.
+            // An argument contains a string that is not valid Unicode.
             catch (Exception problem) when (problem is JsonException or InvalidOperationException)
             {
                 return problem.GetType().Name;

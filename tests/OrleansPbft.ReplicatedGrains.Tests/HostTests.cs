@@ -6,7 +6,6 @@ using Orleans.Serialization.Configuration;
 using Orleans.TestingHost;
 using OrleansPbft.Admin;
 using OrleansPbft.Client;
-using OrleansPbft.Node;
 using OrleansPbft.Server;
 using OrleansPbft.Tests;
 
@@ -62,7 +61,7 @@ public sealed class HostTests
         Assert.Equal(2, await kettle.Fill(1));
         Assert.Equal(1, await kettle.WithCallId("a").Fill(1));
         Assert.Equal(3, await kettle.WithCallId("a").WithCallId("b").Fill(1));
-        // As over HTTP: the silo's own key has the id.
+        // The HTTP API calls with the same key, the silo's own, so the call id is recognized on that path too.
         Assert.Equal(
             1,
             (
@@ -145,7 +144,9 @@ public sealed class HostTests
         await silo.StopAsync(TestContext.Current.CancellationToken);
     }
 
-    /// <summary>Nobody uses the cluster when the reminder is due. The silo asks for it.</summary>
+    /// <summary>
+    /// The cluster is idle when the reminder is due, so the silo itself must submit the request that runs it.
+    /// </summary>
     [Fact]
     [Trait("Category", "Long")]
     public async Task A_reminder_comes_in_an_idle_cluster()
@@ -214,7 +215,7 @@ public sealed class HostTests
     internal static void AddGrain(ISiloBuilder silo, Type grain) =>
         silo.Services.PostConfigure<TypeManifestOptions>(types =>
         {
-            // Some in this project are bad on purpose.
+            // Some grain classes in this project are invalid on purpose.
             types.InterfaceImplementations.RemoveWhere(static type =>
                 type.IsSubclassOf(typeof(ReplicatedGrain)) || type.IsAssignableTo(typeof(IReplicatedGrain))
             );

@@ -5,7 +5,9 @@ using OrleansPbft.Testing;
 
 namespace OrleansPbft.ReplicatedGrains.Tests;
 
-/// <summary>An import takes only what the classes can read, and names the first line that they cannot.</summary>
+/// <summary>
+/// An import accepts only data that the grain classes can read, and its error names the first unreadable line.
+/// </summary>
 public sealed class ImportTests : IDisposable
 {
     private const string Service = $"\"service\":\"{ReplicatedGrainService.TableName}\"";
@@ -30,8 +32,8 @@ public sealed class ImportTests : IDisposable
         var old = new ReplicatedGrainTester(Grains);
         old.SignInAs("ada", "reader");
         await old.GetGrain<ILarder>("a").Fill(300);
-        await old.GetGrain<ILarder>("a").Replace("rice"); // some of the others are not deleted yet
-        await old.GetGrain<ILarder>("b").Label(new('x', 200_000)); // which is stored in parts
+        await old.GetGrain<ILarder>("a").Replace("rice"); // some replaced entries are not purged yet
+        await old.GetGrain<ILarder>("b").Label(new('x', 200_000)); // a value this large is stored in parts
         await old.GetGrain<IListener>("ada").TuneIn("jazz");
         await old.GetGrain<IKettle>("a").Boil();
         var lines = old.Export();

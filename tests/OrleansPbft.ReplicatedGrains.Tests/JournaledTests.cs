@@ -19,7 +19,7 @@ public sealed class JournaledTests
     {
         Assert.Equal(["0 5 v0 u1", "0 3 v0 u2", "3 3 v2 u0", "3 13 v2 u1"], await Tab.Observe());
 
-        Assert.Equal((13, 3), await Tab.Read()); // the end of the call has confirmed the last one
+        Assert.Equal((13, 3), await Tab.Read()); // the end of the call has confirmed the last event
         Assert.Equal(["Paid { Cents = 2 }", "Ordered { Cents = 10 }"], await Tab.History(1, 3));
         await Assert.ThrowsAsync<ArgumentOutOfRangeException>(() => Tab.History(1, 4));
     }

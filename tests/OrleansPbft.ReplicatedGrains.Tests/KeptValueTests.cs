@@ -300,7 +300,9 @@ public sealed class KeptValueTests
 
         public List<string> Items { get; } = [];
 
-        /// <summary>It would double again if loading ran the setter.</summary>
+        /// <summary>
+        /// The setter doubles the value, so this property reveals whether loading the state runs setters.
+        /// </summary>
         public long Doubled
         {
             get;

@@ -92,8 +92,8 @@ public sealed class OddState
 }
 
 /// <summary>
-/// Breaks the rules on purpose: a static field is not replicated. So one of four replicas in a process keeps something
-/// else.
+/// A deliberately nondeterministic grain. It uses a static field, so one of the four replicas in a process stores a
+/// different value.
 /// </summary>
 [Trusted]
 public sealed class Odd : ReplicatedGrain<OddState>, IOdd

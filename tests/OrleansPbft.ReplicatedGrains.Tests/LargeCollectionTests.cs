@@ -84,7 +84,7 @@ public sealed class LargeCollectionTests
         for (; _service.State.Count > 1 + (4 * 3); batches++)
         {
             Assert.InRange(batches, 0, 10);
-            for (var poll = 0; poll < 5; poll++) // only the first of a batch purges
+            for (var poll = 0; poll < 5; poll++) // only the first poll in a batch purges entries
                 _service.Apply(GrainCall.Remind.Encode(), default, new ArrayBufferWriter<byte>());
             ((IStateMachine)_service).EndBatch();
         }
@@ -184,7 +184,7 @@ public sealed class Depot(
         return Task.CompletedTask;
     }
 
-    /// <returns>The first step after which they differ.</returns>
+    /// <returns>The first step after which the durable collections differ from their .NET counterparts.</returns>
     public Task<int> CompareWithDotNet(int seed, int steps)
     {
         var (random, plainQueue, plainSet) = (new Random(seed), new Queue<int>(queue), new SortedSet<int>(set));

@@ -53,7 +53,10 @@ public sealed class LimitTests
         Assert.StartsWith(error, refusal.Message, StringComparison.Ordinal);
     }
 
-    /// <summary>Queries over queries take stack when they run. As many as a call may make must fit.</summary>
+    /// <summary>
+    /// Nested LINQ queries use stack space when they are enumerated. The deepest nesting that a call may create must
+    /// fit on the stack.
+    /// </summary>
     [Fact]
     public void Piled_up_queries_fit_on_the_stack() =>
         _grains.Run(new(nameof(Wild), "few", nameof(IWild.PileUp), []), isReadOnly: false);
@@ -206,7 +209,7 @@ public sealed class Wild : ReplicatedGrain<WildState>, IWild
 
     public Task CountUp() => Task.FromResult(Enumerable.Range(0, int.MaxValue).Sum(static one => one % 2));
 
-#pragma warning disable CA1307 // so most people write it
+#pragma warning disable CA1307 // the test needs the overload that most people use
     public Task Replace() => Task.FromResult(new string('x', 100_000).Replace("x", new string('y', 100_000)));
 #pragma warning restore CA1307
 
@@ -266,7 +269,7 @@ public sealed class Wild : ReplicatedGrain<WildState>, IWild
         var sum = 0;
         for (var i = 0; i < 2_000_000; i++)
         {
-#pragma warning disable CA2014 // that is the point
+#pragma warning disable CA2014 // stackalloc in a loop is the case under test
             Span<byte> bytes = stackalloc byte[16];
 #pragma warning restore CA2014
             sum += bytes.Length + bytes[i % 16];
@@ -304,7 +307,7 @@ public sealed class Wild : ReplicatedGrain<WildState>, IWild
 
     public Task CallYourself() => GrainFactory.GetGrain<IWild>("a").CallYourself();
 
-    [Trusted] // what the build does not see must fail at run time
+    [Trusted] // bypasses the build-time check, to test the check at run time
     public async Task Wait() => await new TaskCompletionSource().Task;
 
     public Task Parse() => Task.FromResult(int.Parse(Key, System.Globalization.CultureInfo.InvariantCulture));

@@ -3,7 +3,9 @@ using OrleansPbft.Testing;
 
 namespace OrleansPbft.ReplicatedGrains.Tests;
 
-/// <summary>A time without an offset would be in the time zone of each replica's machine.</summary>
+/// <summary>
+/// Tests times without a UTC offset, which must not be interpreted in each replica's local time zone.
+/// </summary>
 public sealed class OffsetTests
 {
     private const string Refusal = "A time needs an offset, such as 2030-12-31T00:00:00Z.";

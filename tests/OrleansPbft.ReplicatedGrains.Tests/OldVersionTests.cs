@@ -2,7 +2,10 @@ using OrleansPbft.Testing;
 
 namespace OrleansPbft.ReplicatedGrains.Tests;
 
-/// <summary>A test loads what an earlier version has stored. What that would lose must be retired on purpose.</summary>
+/// <summary>
+/// Loads state that an earlier version of a grain has stored. Data that the new version would drop must be explicitly
+/// marked as retired.
+/// </summary>
 public sealed class OldVersionTests
 {
     private const string Line = """{"service":"ReplicatedGrains/4","key":"KEY","version":1,"json":JSON}""";

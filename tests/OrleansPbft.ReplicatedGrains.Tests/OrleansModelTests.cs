@@ -113,7 +113,10 @@ public sealed class OrleansModelTests
         Assert.Equal(3, await room.Bounce("peek"));
     }
 
-    /// <summary>The change in the waiting grain's objects cannot be taken back, so it must not commit them.</summary>
+    /// <summary>
+    /// A failed nested call has changed the waiting grain's objects in memory. That change cannot be undone, so the
+    /// waiting grain must not commit.
+    /// </summary>
     [Fact]
     public async Task A_grain_cannot_catch_the_failure_of_a_call_that_has_changed_it()
     {

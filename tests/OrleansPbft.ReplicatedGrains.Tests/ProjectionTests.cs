@@ -8,7 +8,9 @@ using OrleansPbft.Tests;
 
 namespace OrleansPbft.ReplicatedGrains.Tests;
 
-/// <summary>The tables of a projection equal the grains, in SQLite and in PostgreSQL, wherever its process ends.</summary>
+/// <summary>
+/// The tables of a projection match the grains, in SQLite and in PostgreSQL, at whatever point its process is killed.
+/// </summary>
 [Trait("Category", "Long")]
 public sealed class ProjectionTests : IAsyncLifetime
 {
@@ -224,7 +226,9 @@ public sealed class ProjectionTests : IAsyncLifetime
         );
     }
 
-    /// <summary>Lets so many commands and commits succeed. The process then learns nothing more of its database.</summary>
+    /// <summary>
+    /// Simulates a killed process: after the given number of commands and commits, all database access fails.
+    /// </summary>
     private sealed class Killer(int commands) : DbCommandInterceptor, IDbTransactionInterceptor
     {
         private readonly TaskCompletionSource _killed = new();

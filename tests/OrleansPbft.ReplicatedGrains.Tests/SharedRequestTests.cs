@@ -44,7 +44,8 @@ public sealed class SharedRequestTests
             ["4000000", "4000000"],
             Read(new(new() { Cluster = new(4) }, default, _service), out var cost, size, size)
         );
-        // Each loads the rows, reads the state, and writes it to see that it is unchanged.
+        // Each of the two reads loads the rows, deserializes the state, and serializes it again to check that it is
+        // unchanged.
         Assert.InRange(cost, 4_252_000, 4_253_000);
     }
 
@@ -72,7 +73,7 @@ public sealed class SharedRequestTests
         Assert.Equal(("1", Instant.Never), (Apply(Call(nameof(Egg), nameof(IEgg.Rung)), at: Second), _clock.Next.Due));
     }
 
-    /// <summary>Any client may ask for reminders.</summary>
+    /// <summary>Any client may trigger due reminders, so the answer must not reveal their errors.</summary>
     [Fact]
     public void The_failure_of_a_reminder_is_not_in_the_answer()
     {

@@ -5,7 +5,10 @@ using OrleansPbft.Server;
 
 namespace OrleansPbft.ReplicatedGrains.Tests;
 
-/// <summary>A replicated grain never runs outside a replica, and a silo without one says which line it lacks.</summary>
+/// <summary>
+/// A replicated grain never runs outside a replica. A silo without a replica names the configuration call that is
+/// missing.
+/// </summary>
 public sealed class SiloWithoutReplicaTests
 {
     private const string MissingLine = "silo.AddPbftReplica(folder)";

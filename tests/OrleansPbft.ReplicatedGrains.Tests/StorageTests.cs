@@ -176,7 +176,7 @@ public interface IPantry : IReplicatedGrain, IGrainWithStringKey
 {
     Task<int> Stock(int length);
 
-    /// <summary>Stocks it in a reminder.</summary>
+    /// <summary>Stocks the pantry later, from a reminder.</summary>
     Task StockLater(int length);
 
     /// <summary>Stocks another pantry in a one-way call.</summary>

@@ -220,13 +220,14 @@ public sealed class StreamTests
             await Task.Delay(50, Cancelled);
         }
 
-        // One for the position, one for the first page, and one whenever a long poll has timed out.
+        // The subscriber reads once for its position, once for the first page, and once whenever a long poll has timed
+        // out.
         Assert.InRange(
             counted.Reads.Value,
             1,
             2 + (TimeProvider.System.GetElapsedTime(began) / Core.LongPolls.Timeout)
         );
-        await PlayAsync().InTime(); // which the time-outs alone would exceed
+        await PlayAsync().InTime(); // would time out if each item waited for a long poll to expire
         await subscription.UnsubscribeAsync();
         await silo.StopAsync(Cancelled);
 

@@ -13,7 +13,7 @@ public sealed class TestClusterTests
 {
     private static CancellationToken Cancelled => TestContext.Current.CancellationToken;
 
-    /// <summary>As docs/guides/grains.md shows it.</summary>
+    /// <summary>Follows the TestCluster example in docs/guides/grains.md.</summary>
     [Fact]
     public async Task A_TestCluster_of_one_silo_serves_its_own_client_and_clients_with_roles()
     {
@@ -45,7 +45,7 @@ public sealed class TestClusterTests
         Assert.Equal(3, await kettle.Fill(1));
     }
 
-    /// <summary>Both have found the membership table empty before either writes itself into it.</summary>
+    /// <summary>Both silos find the membership table empty before either adds itself.</summary>
     [Fact]
     public async Task Two_silos_that_start_at_once_do_not_both_run()
     {

@@ -9,7 +9,10 @@ using OrleansPbft.Testing;
 
 namespace OrleansPbft.ReplicatedGrains.Tests;
 
-/// <summary>The tester finds what would go wrong in a cluster. The grain here is trusted, so the build has not.</summary>
+/// <summary>
+/// The tester finds nondeterminism that would break a cluster. The grain here is marked as trusted, so the build has
+/// not rejected it.
+/// </summary>
 public sealed class TesterTests
 {
     [Fact]
@@ -26,7 +29,7 @@ public sealed class TesterTests
         Assert.Equal("1", await careless.Use("fees"));
         foreach (var what in new[] { "zone", "culture", "hash" })
             await Assert.ThrowsAsync<ReplicasDisagreeException>(() => careless.Use(what));
-        // The build has made these the same.
+        // The weaver has rewritten these calls to give the same result in every process.
         Assert.Equal("True", await careless.Use("log level"));
         Assert.Equal(nameof(ICareless), await careless.Use("type"));
         await careless.Use("record's hash");

@@ -92,7 +92,7 @@ public sealed class UserTests
             entry.Call.OperationText,
             (await LedgerTests.HistoryAsync(web, "Guestbook", "b")).Single().Call!.OperationText
         );
-        // Although the authority's key signs this.
+        // The call is refused although the role authority's key signs it.
         await Assert.ThrowsAsync<UnauthorizedAccessException>(() =>
             call.SetRolesAsync(web.Id, "web", ["owner"], Cancelled)
         );

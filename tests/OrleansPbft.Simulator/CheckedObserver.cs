@@ -5,7 +5,7 @@ using OrleansPbft.Simulator.Cluster;
 
 namespace OrleansPbft.Simulator;
 
-/// <summary>Tells every checker what happens, and counts how often it does.</summary>
+/// <summary>Passes the events of a simulation to the checkers, and counts the events for the report.</summary>
 internal sealed class CheckedObserver : Observer
 {
     private readonly SimulationPlan _plan;
@@ -28,10 +28,12 @@ internal sealed class CheckedObserver : Observer
     private readonly Dictionary<(ClientId Client, long Number), ClientCall> _reads = [];
     private readonly Dictionary<RequestId, List<(Request Request, ClientCall Call)>> _madeUp = [];
 
-    // Effects are seen after their step, which may have executed a batch both before and after it restored a state.
+    // The operations that each replica's service has applied, until an effect reports their batch. Effects are seen
+    // only after their step, which may execute a batch, restore a state, and execute the same batch again. The number
+    // of restores distinguishes the two executions.
     private readonly Dictionary<ReplicaId, List<(int Restores, OperationContext Context, byte[] Operation)>> _applied =
     [];
-    private readonly Dictionary<ReplicaId, int> _restores = []; // as far as the effects have shown them
+    private readonly Dictionary<ReplicaId, int> _restores = []; // counts the restores seen in effects so far
     private readonly HashSet<ReplicaId> _startedWithoutState = [];
     private readonly Dictionary<ReplicaId, HashSet<SequenceNumber>> _prePrepared = [];
     private readonly Dictionary<ReplicaId, HashSet<SequenceNumber>> _prepared = [];
@@ -73,10 +75,10 @@ internal sealed class CheckedObserver : Observer
     /// <summary>The batches that the cluster agreed on.</summary>
     public IReadOnlyList<Batch> History => _agreement.History;
 
-    /// <summary>Tries restarts of replicas without restarting them.</summary>
+    /// <summary>Checks what a replica would recover after a crash, by starting a copy from its disk.</summary>
     public ShadowChecker Shadows { get; }
 
-    /// <summary>Checks that no row is lost that is needed.</summary>
+    /// <summary>Checks that the stored state of a correct replica stays complete and correct.</summary>
     public StorageChecker Storage { get; }
 
     public bool IsHonest(ReplicaId replica) =>
@@ -132,7 +134,7 @@ internal sealed class CheckedObserver : Observer
             case EffectKind.Persist
                 when effect.Record is { Kind: JournalRecordKind.ViewEntered, Subject: NewView entered }
                     && IsHonest(replica.Id):
-                _accounts.Shown(entered); // a Byzantine replica may have sent another one than its machine decided
+                _accounts.Shown(entered); // a Byzantine primary may have sent a different NEW-VIEW
                 break;
             case EffectKind.Persist
                 when effect.Record is { Kind: JournalRecordKind.StateFetched, Subject: StateSnapshot restored }
@@ -168,7 +170,8 @@ internal sealed class CheckedObserver : Observer
             _accounts.Shown(message.NewView);
         if (from >= _plan.Options.Cluster.Replicas || !IsHonest(new(from)))
             return;
-        // It did not know better.
+        // A CHECKPOINT of a corrupt state is no double vote, although the repaired replica may later sign another
+        // digest.
         if (message.Kind == InputKind.Checkpoint && _rotten.Contains(message.Checkpoint))
             return;
         _doubleVotes.Sent(new(from), message);
@@ -210,8 +213,7 @@ internal sealed class CheckedObserver : Observer
         _atMostOnce.Restarted(replica.Id, executed);
     }
 
-    /// <remarks>This was a real crash, so everything that was not flushed is lost. A shadow,
-    /// in contrast, finds everything that was written.</remarks>
+    /// <remarks>This was a real crash, so the replica may have lost any record that was not flushed.</remarks>
     public override void OnRecovered(SimulatedReplica replica)
     {
         if (!_plan.IsFaulty(replica.Id) && !_startedWithoutState.Contains(replica.Id))
@@ -319,7 +321,8 @@ internal sealed class CheckedObserver : Observer
         if (accepted is null)
             return;
         var call = _reads[(read.Client, read.Number)];
-        // After its batch. A read may be the first to show a version, and is then a choice like a write.
+        // Place the read after all operations of the last batch that it saw. A read needs this hint because it may be
+        // the first call to reveal a version, and the search must then choose its position as for a write.
         call.Suggest((accepted.Sequence.Value << 16) + ushort.MaxValue);
         Complete(call, accepted.Results);
     }
@@ -327,7 +330,7 @@ internal sealed class CheckedObserver : Observer
     /// <summary>Compares the final state of a replica.</summary>
     public void Digested(SimulatedReplica replica)
     {
-        // The run may have ended before the job of the last checkpoint.
+        // The run may have ended before the background job that hashes the last checkpoint, so do that work here.
         var state = replica.State;
         while (
             !state.IsLost
@@ -442,7 +445,10 @@ internal sealed class CheckedObserver : Observer
         }
     }
 
-    /// <summary>The state may be older than the corrupt or lost one. Whatever is executed again is compared again.</summary>
+    /// <summary>
+    /// Notes that a replica has restored a fetched state. That state may be older than the corrupt or lost state that
+    /// it replaces, so batches may be executed and compared a second time.
+    /// </summary>
     private void OnRestored(ReplicaId replica, StateSnapshot state)
     {
         _restores[replica]++;

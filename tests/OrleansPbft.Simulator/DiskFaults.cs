@@ -11,7 +11,7 @@ internal sealed class DiskFaults(SimulationPlan plan, SimulatedCluster cluster, 
 
     private readonly PowerLost?[] _armed = new PowerLost?[plan.Options.Cluster.Replicas];
 
-    /// <summary>Starts to count the operations of the trigger's disk.</summary>
+    /// <summary>Schedules a power failure at a later disk operation of the incident's trigger replica.</summary>
     public void Begin(PowerLost incident)
     {
         var replica = cluster.Replicas[incident.Trigger.Index];
@@ -77,7 +77,7 @@ internal sealed class DiskFaults(SimulationPlan plan, SimulatedCluster cluster, 
         replica.Disk as JournalDisk
         ?? throw new InvalidOperationException($"{replica.Id} keeps no journal: the plan is not durable.");
 
-    /// <summary>Picks a byte, mostly one that is in use or right after those.</summary>
+    /// <summary>Picks an offset in a file, usually within or just after the part that has been written.</summary>
     private static int PickByte(byte[] content, Prng random)
     {
         var used = Array.FindLastIndex(content, static one => one != 0) + 1;

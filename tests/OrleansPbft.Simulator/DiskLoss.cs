@@ -2,11 +2,11 @@ using OrleansPbft.Node;
 
 namespace OrleansPbft.Simulator;
 
-/// <summary>
-/// Sets one replica back. Either it loses its disk and its memory, and votes again at once: then it is one of the f
-/// faulty replicas for the whole run. Or its state becomes corrupt: then it is one of them until it has repaired its
-/// state, and must be correct after that.
-/// </summary>
+/// <summary>A replica's loss of its disk, or the corruption of its state.</summary>
+/// <remarks>
+/// A replica that loses its disk forgets its votes and votes again at once, so it counts as one of the f faulty
+/// replicas for the whole run. A replica with a corrupt state counts as faulty only until it has repaired the state.
+/// </remarks>
 /// <param name="At">When it happens.</param>
 /// <param name="For">How long the replica is down.</param>
 /// <param name="Replica">The replica. It has no other fault.</param>
@@ -25,7 +25,9 @@ internal sealed record DiskLoss(
     ReplicaId? HeldBack
 )
 {
-    /// <summary>Draws one. Null for most seeds, and if the cluster could not recover from it.</summary>
+    /// <summary>
+    /// Draws a disk loss or a corruption. Returns null for most seeds, and if the cluster could not recover.
+    /// </summary>
     public static DiskLoss? Draw(
         ulong seed,
         ProtocolOptions options,
@@ -34,7 +36,7 @@ internal sealed record DiskLoss(
         bool? wanted
     )
     {
-        var random = new Prng(seed ^ 0xD15C_1055); // its own generator, so that everything else is drawn as before
+        var random = new Prng(seed ^ 0xD15C_1055); // a separate generator leaves the seed's other draws unchanged
         var isDrawn = random.Chance(300);
         var at = random.Between(TimeSpan.Zero, safetyPhase / 2);
         var span = random.Between(TimeSpan.FromMilliseconds(5), TimeSpan.FromMilliseconds(500));
@@ -57,7 +59,7 @@ internal sealed record DiskLoss(
             if (!isCorruption)
                 return null;
 
-            // A slow disk or a wrong clock cannot begin later.
+            // Slowness and a wrong clock apply from the start of the run, so these faults cannot be postponed.
             var canWait = faults
                 .Where(static fault => fault.Value is not (FaultKind.Slow or FaultKind.ClockFarOff))
                 .Select(static fault => fault.Key)
@@ -73,7 +75,8 @@ internal sealed record DiskLoss(
         return new(at, span, new(drawn), isCorruption, isCorruption ? downAgain : null, heldBack);
     }
 
-    // A corrupt state is noticed only at a checkpoint, which takes this many batches.
+    // The largest checkpoint interval for this fault. A corrupt state is noticed only at a checkpoint, so checkpoints
+    // must be frequent.
     private const int MaxInterval = 8;
 
     public override string ToString() =>

@@ -18,9 +18,7 @@ internal sealed class DiskPlanGenerator
         _crashes = random.Fork();
     }
 
-    /// <summary>
-    /// Segments are small, so that there are many. Snapshots come often or rarely.
-    /// </summary>
+    /// <summary>Draws the journal settings. Segments are small, so that even a short run fills many of them.</summary>
     public DiskConditions DrawConditions() =>
         new()
         {
@@ -44,7 +42,9 @@ internal sealed class DiskPlanGenerator
             faults[faults.First().Key] = FaultKind.DamagedDisk;
     }
 
-    /// <summary>One, some or all replicas lose power while a disk is working, or right after one has fetched a state.</summary>
+    /// <summary>
+    /// Draws crashes of one, some or all replicas, during a disk operation or right after a state transfer or repair.
+    /// </summary>
     public IEnumerable<Incident> DrawCrashes(ClusterSize cluster, TimeSpan safetyPhase)
     {
         var every = Math.Max(1, (int)(safetyPhase.TotalSeconds / 3));

@@ -12,7 +12,7 @@ internal enum FaultKind
     /// <summary>No fault.</summary>
     None = 0,
 
-    /// <summary>It receives everything, but sends nothing.</summary>
+    /// <summary>The replica receives everything, but sends nothing.</summary>
     Silent,
 
     /// <summary>It crashes at some moment, loses what was not durable, and stays down.</summary>
@@ -37,8 +37,8 @@ internal enum FaultKind
     Wrong,
 
     /// <summary>
-    /// It votes for different digests towards different peers, and towards some for two. Each client gets its own wrong
-    /// result.
+    /// The replica sends different peers votes for different digests, and sends some peers two conflicting votes. Each
+    /// client gets a different wrong result.
     /// </summary>
     Lie,
 
@@ -48,7 +48,7 @@ internal enum FaultKind
     /// <summary>It drops the requests of one client.</summary>
     Censor,
 
-    /// <summary>It loses a third of what it sends.</summary>
+    /// <summary>The replica drops 30 % of its outgoing messages.</summary>
     Drop,
 
     /// <summary>It sends old messages again, its own and those of others.</summary>
@@ -68,11 +68,11 @@ internal enum FaultKind
     /// </summary>
     Equivocate,
 
-    /// <summary>As the primary, it orders requests again that were executed long ago.</summary>
+    /// <summary>As the primary, the replica orders some requests a second time, up to 200 ms later.</summary>
     OrderTwice,
 
     /// <summary>
-    /// As the primary of a new view, it starts the view with choices that do not follow from the VIEW-CHANGEs.
+    /// As the primary of a new view, the replica sends re-proposals that do not follow from the VIEW-CHANGEs.
     /// </summary>
     WrongNewViews,
 
@@ -91,12 +91,12 @@ internal enum FaultKind
     SpoilRequests,
 
     /// <summary>
-    /// It mostly tells the truth, but not to everybody. It also changes its past, proposes too early, or sends damaged
-    /// states. Each run draws some of these tricks.
+    /// The replica sends mostly correct messages, but only to some peers. It may also falsify its VIEW-CHANGEs, propose
+    /// before its NEW-VIEW, or send damaged state chunks. Each run draws some of these behaviours.
     /// </summary>
     Deceive,
 
-    /// <summary>As the primary, it orders old requests again that open sessions.</summary>
+    /// <summary>As the primary, the replica adds requests that it has seen earlier to its batches.</summary>
     ReplayRequests,
 
     /// <summary>

@@ -21,7 +21,7 @@ internal sealed class FaultSchedule(
     private readonly DiskFaults _disks = new(plan, cluster, line => trace?.Note(line));
     private readonly Prng _rot = new(plan.Seed ^ 0x2077_E9A6);
     private readonly Queue<CrashAfterReport> _awaitingReports = [];
-    private bool _isCorrupted; // the replica of the plan's DiskLoss
+    private bool _isCorrupted; // true once the plan's DiskLoss has corrupted its replica's state
 
     /// <summary>The replicas that the plan never makes faulty.</summary>
     public IEnumerable<SimulatedReplica> Correct => cluster.Replicas.Where(replica => !plan.IsFaulty(replica.Id));
@@ -87,10 +87,10 @@ internal sealed class FaultSchedule(
                 SpoilRows(spoiled);
                 break;
             case Pause:
-                _report.Count(Occurrence.ProcessesPaused); // LoopOptions.Pauses does it
+                _report.Count(Occurrence.ProcessesPaused); // LoopOptions.Pauses applies the pause
                 break;
             case ClockSet:
-                _report.Count(Occurrence.ClocksSet); // LoopOptions.ClocksSet does it
+                _report.Count(Occurrence.ClocksSet); // LoopOptions.ClocksSet applies the change
                 break;
             default:
                 CutOff(incident);
@@ -120,7 +120,10 @@ internal sealed class FaultSchedule(
         _time.After(loss.For, () => Restart(replica));
     }
 
-    /// <summary>Not beside a replica that is set back, because then no correct one might have a range.</summary>
+    /// <summary>
+    /// Damages rows of a correct replica. Skipped if the plan has a <see cref="DiskLoss"/>, because then no correct
+    /// replica might have an intact copy of the rows.
+    /// </summary>
     private void SpoilRows(RowsSpoiled incident)
     {
         var replica = cluster.Replicas[incident.Replica.Index];
@@ -156,8 +159,8 @@ internal sealed class FaultSchedule(
     }
 
     /// <summary>
-    /// While a state is corrupt, f replicas are faulty. So the last fault waits until that state is repaired.
-    /// From then on its votes are needed.
+    /// Starts a fault only after the replica with the corrupt state has been repaired, so that at most f replicas are
+    /// faulty at a time. From then on the cluster needs the repaired replica's votes.
     /// </summary>
     private void SpoilAfterReturn(SimulatedReplica replica, FaultKind kind, Prng random)
     {
@@ -173,8 +176,8 @@ internal sealed class FaultSchedule(
     }
 
     /// <summary>
-    /// True if no state still has to be corrupted or repaired. A replica has returned when it takes part again and
-    /// everything is on its disk, because it could still forget the rest.
+    /// True if the plan corrupts no state, or if the corrupted replica is repaired, running and has finished writing to
+    /// its disk, so that a crash cannot undo the repair.
     /// </summary>
     public bool HasReturned =>
         plan.DiskLoss is not { IsCorruption: true } loss

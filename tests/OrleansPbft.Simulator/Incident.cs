@@ -47,11 +47,11 @@ internal sealed record Outage(TimeSpan At, TimeSpan For, ReplicaSet Replicas) : 
 internal sealed record PrimaryLost(TimeSpan At, TimeSpan For, bool GoesDown) : Incident(At, For)
 {
     /// <summary>
-    /// True if the others find their connections to it refused, as when a process is killed or a firewall rejects them.
+    /// True if connections to the primary are refused, as when a process is killed or a firewall rejects them.
     /// </summary>
     public bool IsNoticed { get; init; }
 
-    /// <summary>How long before that it resigns; null if it does not.</summary>
+    /// <summary>How long before its failure the primary resigns; null if it does not resign.</summary>
     public TimeSpan? Notice { get; init; }
 
     public override string ToString() =>
@@ -110,11 +110,13 @@ internal sealed record PowerLost(
         + $"{(Again is { } again ? $"and at operation {again} of its new start, " : "")}{When}";
 }
 
-/// <summary>Rows on the disk of a running replica rot. The replica still counts as correct.</summary>
-/// <param name="At">When it happens.</param>
-/// <param name="For">How long the replica is down afterwards; zero if it goes on.</param>
-/// <param name="Replica">The replica. It is the same one in a whole run, so that another correct one has each row.</param>
-/// <param name="PerMille">How many of a thousand rows.</param>
+/// <summary>Rows on the disk of a running replica are damaged. The replica still counts as correct.</summary>
+/// <param name="At">When the damage happens.</param>
+/// <param name="For">How long the replica is down afterwards; zero if it keeps running.</param>
+/// <param name="Replica">
+/// The replica. A run damages only one replica, so that other correct replicas still have each row.
+/// </param>
+/// <param name="PerMille">The share of damaged rows, in thousandths.</param>
 internal sealed record RowsSpoiled(TimeSpan At, TimeSpan For, ReplicaId Replica, int PerMille) : Incident(At, For)
 {
     public override string ToString() =>
@@ -122,7 +124,7 @@ internal sealed record RowsSpoiled(TimeSpan At, TimeSpan For, ReplicaId Replica,
 }
 
 /// <summary>The next replica that reports a transfer or a repair as done crashes right after that.</summary>
-/// <param name="At">From when on reports count.</param>
+/// <param name="At">The earliest time at which a report triggers the crash.</param>
 /// <param name="For">How long the replicas are down.</param>
 /// <param name="With">The replicas that crash at the same moment.</param>
 internal sealed record CrashAfterReport(TimeSpan At, TimeSpan For, ReplicaSet With) : Incident(At, For)

@@ -1,7 +1,8 @@
 namespace OrleansPbft.Simulator;
 
 /// <summary>
-/// Events that a run can meet. A sweep in which one of them never happened has proven nothing about it.
+/// The events that a simulation counts to measure its coverage. A sweep of seeds proves nothing about an event that
+/// never occurred.
 /// </summary>
 internal enum Occurrence
 {
@@ -43,7 +44,7 @@ internal enum Occurrence
     /// <summary>A call found its place in an order that explains all results.</summary>
     CallsLinearized,
 
-    /// <summary>Among the calls on a set of keys was one without a known answer.</summary>
+    /// <summary>A linearizability check included a call that never got an answer.</summary>
     OpenCallsConsidered,
 
     /// <summary>A client was told that its session had expired, and sent the request again in a new one.</summary>
@@ -127,7 +128,7 @@ internal enum Occurrence
     /// <summary>A run in which a replica suspected a view, but no replica left one.</summary>
     RunsWithSuspicionOnly,
 
-    /// <summary>A new view began with choices carried over.</summary>
+    /// <summary>A new view began with re-proposals from earlier views.</summary>
     ChoicesCarriedOver,
 
     NullBatchesExecuted,
@@ -212,7 +213,7 @@ internal enum Occurrence
     /// <summary>A wrong replica sent a client a wrong result, or peers a wrong digest of its state.</summary>
     ActedWrong,
 
-    /// <summary>A Byzantine replica told a peer or a client a lie of its own.</summary>
+    /// <summary>A Byzantine replica sent a peer or a client a false value that differs for each receiver.</summary>
     ActedLie,
 
     /// <summary>A stuck replica repeated an old message.</summary>
@@ -238,7 +239,7 @@ internal enum Occurrence
     /// <summary>A primary proposed different batches to different peers.</summary>
     ActedEquivocate,
 
-    /// <summary>A primary began a view with choices that do not follow from the VIEW-CHANGEs.</summary>
+    /// <summary>A primary began a view with re-proposals that do not follow from the VIEW-CHANGEs.</summary>
     ActedWrongNewViews,
 
     /// <summary>A faulty primary ordered a request again.</summary>
@@ -276,7 +277,7 @@ internal enum Occurrence
     /// <summary>A restarted replica had entered a later view than the first.</summary>
     RestartsInLaterView,
 
-    /// <summary>A restarted replica repeated something from before the crash, and it was the same.</summary>
+    /// <summary>A replica that had restarted sent a protocol message again, with unchanged content.</summary>
     SaidAgainAfterRestart,
 
     /// <summary>All replicas were down at the same time, and came back.</summary>
@@ -289,48 +290,47 @@ internal enum Occurrence
     DisksLost,
 
     /// <summary>
-    /// A replica became faulty after one that had a corrupt state was back. Now f replicas were faulty, and the votes of
-    /// the returned one were needed.
+    /// A replica became faulty after another replica had repaired its corrupt state. With f replicas faulty, the
+    /// cluster then needed the repaired replica's votes.
     /// </summary>
     FaultyAfterReturn,
 
     /// <summary>
-    /// A deceiver sent a vote to some peers only. The occurrences up to <see cref="LaterViewsClaimed"/> are its
-    /// other tricks.
+    /// A deceiver, which is a replica with <see cref="FaultKind.Deceive"/>, sent a vote to some peers only.
     /// </summary>
     VotesToSomeOnly,
 
-    /// <summary>It sent a CHECKPOINT to some peers only.</summary>
+    /// <summary>A deceiver sent a CHECKPOINT to some peers only.</summary>
     CheckpointsToSomeOnly,
 
-    /// <summary>It sent a true CHECKPOINT, and then a false one for the same sequence number.</summary>
+    /// <summary>A deceiver sent a true CHECKPOINT, and then a false CHECKPOINT for the same sequence number.</summary>
     CheckpointsTakenBack,
 
-    /// <summary>It sent a SUSPECT to some peers only, with or without a cause.</summary>
+    /// <summary>A deceiver sent a SUSPECT to some peers only, with or without a cause.</summary>
     SuspectsToSomeOnly,
 
-    /// <summary>It sent its NEW-VIEW to some peers only.</summary>
+    /// <summary>A deceiver sent its NEW-VIEW to some peers only.</summary>
     NewViewsToSomeOnly,
 
-    /// <summary>Before it sent its NEW-VIEW, it proposed other batches than that one chose.</summary>
+    /// <summary>Before sending its NEW-VIEW, a deceiver proposed batches that conflict with the re-proposals.</summary>
     ProposedBeforeNewView,
 
-    /// <summary>Its VIEW-CHANGE had none of its votes.</summary>
+    /// <summary>A deceiver's VIEW-CHANGE omitted all of its votes.</summary>
     PastForgotten,
 
-    /// <summary>Its VIEW-CHANGE had the right digests, but with a later view.</summary>
+    /// <summary>A deceiver's VIEW-CHANGE had the right digests, but claimed them for a later view.</summary>
     PastInLaterViews,
 
-    /// <summary>Its VIEW-CHANGE had a wrong stable checkpoint, or checkpoints that nobody has.</summary>
+    /// <summary>A deceiver's VIEW-CHANGE claimed an outdated or invented stable checkpoint.</summary>
     PastWithFalseWindow,
 
-    /// <summary>Asked for chunks of a state, it claimed to have none.</summary>
+    /// <summary>A deceiver that was asked for chunks of a state claimed to have none.</summary>
     ChunksWithheld,
 
-    /// <summary>Asked for chunks of a state, it sent damaged ones.</summary>
+    /// <summary>A deceiver sent damaged chunks of a state.</summary>
     ChunksDamaged,
 
-    /// <summary>It told a peer that it is in a later view.</summary>
+    /// <summary>A deceiver falsely claimed to be in a later view.</summary>
     LaterViewsClaimed,
 
     /// <summary>A faulty primary ordered an old request again.</summary>
@@ -339,10 +339,10 @@ internal enum Occurrence
     /// <summary>A faulty primary proposed requests that it had damaged.</summary>
     ActedSpoilRequests,
 
-    /// <summary>For a request in a proposal, neither the MAC nor the signature convinced a replica.</summary>
+    /// <summary>A replica could verify neither the MAC nor the signature of a request in a proposal.</summary>
     ProposalsDoubted,
 
-    /// <summary>A replica that had doubted a proposal crashed and started again.</summary>
+    /// <summary>A replica restarted after it had failed to authenticate a request in a proposal.</summary>
     RestartsAfterDoubt,
 
     /// <summary>
@@ -350,14 +350,14 @@ internal enum Occurrence
     /// </summary>
     StatesRepaired,
 
-    /// <summary>A replica that had just returned crashed again.</summary>
+    /// <summary>A replica crashed soon after it had repaired its corrupt state.</summary>
     CrashedAfterReturn,
 
     /// <summary>A correct replica started again from its disk while f others were faulty.</summary>
     RestartsBesideFaulty,
 
     /// <summary>
-    /// A shadow of a correct replica started from what was durable, and could account for everything that the replica
+    /// A copy of a correct replica started from that replica's disk, and could account for everything that the replica
     /// had sent.
     /// </summary>
     ShadowsStarted,
@@ -368,16 +368,20 @@ internal enum Occurrence
     /// <summary>Somebody set the wall clock of a correct replica.</summary>
     ClocksSet,
 
-    /// <summary>A donor sent a change set.</summary>
+    /// <summary>A replica that served a state transfer sent a change set.</summary>
     ChangeSetsSent,
 
-    /// <summary>A donor sent a later piece of a chunk that did not fit into one answer.</summary>
+    /// <summary>
+    /// A replica that served a state transfer sent a later piece of a chunk that did not fit into one answer.
+    /// </summary>
     ChunksContinued,
 
     /// <summary>The first range of a table was compared with its checksum.</summary>
     RangesVerified,
 
-    /// <summary>The same for a later one, so a range was split.</summary>
+    /// <summary>
+    /// A range other than a table's first was compared with its checksum, which shows that ranges were split.
+    /// </summary>
     SplitRangesVerified,
 
     /// <summary>
@@ -389,13 +393,13 @@ internal enum Occurrence
     /// <summary>A row on the disk of a running, correct replica was damaged.</summary>
     RowsSpoiled,
 
-    /// <summary>A replica took a step after it had found such a row, and before the repair.</summary>
+    /// <summary>A replica took a step after it had found a damaged row, and before the repair.</summary>
     StepsWithLostState,
 
     /// <summary>A replica started with rows that were damaged, or that it had been fetching.</summary>
     RestartsWithoutState,
 
-    /// <summary>A replica fetched what it had found damaged.</summary>
+    /// <summary>A replica repaired damaged ranges by fetching them from peers.</summary>
     RangesRepaired,
 
     /// <summary>A machine lost power at an operation of its disk.</summary>
@@ -413,7 +417,7 @@ internal enum Occurrence
     /// <summary>A replica crashed right after it had reported a transfer or a repair as done.</summary>
     CrashedAfterReport,
 
-    /// <summary>All replicas crashed right after one had reported that.</summary>
+    /// <summary>All replicas crashed right after one of them had reported a transfer or a repair as done.</summary>
     AllCrashedAfterReport,
 
     /// <summary>The end of a journal was torn, and was cut off.</summary>
@@ -431,7 +435,7 @@ internal enum Occurrence
     /// <summary>A VIEW-CHANGE was checked against a vote that the replica had sent before.</summary>
     VotesAccountedFor,
 
-    /// <summary>The same, with a crash between the vote and the VIEW-CHANGE.</summary>
+    /// <summary>A VIEW-CHANGE was checked against a vote that the replica had sent before a crash.</summary>
     VotesAccountedForAfterRestart,
 
     /// <summary>The final store of a correct replica was compared with the model.</summary>

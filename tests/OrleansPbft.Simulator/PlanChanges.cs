@@ -82,7 +82,7 @@ internal sealed record PlanChanges
     /// <summary>Changes nothing.</summary>
     public static PlanChanges None { get; } = new();
 
-    /// <summary>n.</summary>
+    /// <summary>The number of replicas.</summary>
     public int? Replicas { get; init; }
 
     /// <summary>How many replicas are faulty in ways that can do harm. This may be more than f.</summary>

@@ -9,8 +9,8 @@ namespace OrleansPbft.Simulator;
 /// bug that hides at one setting shows at another.</summary>
 internal static class PlanGenerator
 {
-    // The checkpoint interval K in a third of the runs. No checkpoint is ever taken, so
-    // nothing is dropped, and whoever fell behind can always catch up.
+    // The checkpoint interval in a third of the runs. Short runs do not reach it, so the log is not truncated and a
+    // lagging replica can catch up without a state transfer.
     private const int IntervalNeverReached = 128;
 
     // How far drift alone may put a proposal's timestamp off at the end of a run. This is well below MaxTimestampSkew.
@@ -34,8 +34,8 @@ internal static class PlanGenerator
         changes.IsCalm == true ? Calm(DrawAny(seed, changes)) : DrawAny(seed, changes);
 
     /// <summary>
-    /// Leaves of a plan what must not end a view: one faulty backup or client, full queues, slow disks, and a machine
-    /// that stands still as a whole.
+    /// Reduces a plan to the faults that must not cause a view change: one faulty backup or client, full queues, slow
+    /// disks, and simultaneous pauses of all replicas.
     /// </summary>
     private static SimulationPlan Calm(SimulationPlan plan)
     {
@@ -114,7 +114,7 @@ internal static class PlanGenerator
         incidents.AddRange(DrawStandstills(new(seed ^ 0xC10C_57E9), options, safetyPhase));
         incidents.AddRange(DrawSpoiledRows(new(seed ^ 0x5B01_1ED0), cluster, drawnFaults, safetyPhase));
         var isDurable = changes.IsDurable == true;
-        // Its own generator, so that a seed draws everything else as without journals.
+        // A separate generator, so that the rest of a seed's plan is the same with and without journals.
         var disks = new DiskPlanGenerator(new(seed ^ 0x9E6C63D0876A9A47));
         if (isDurable && changes.Faults is null && changes.Byzantine is null)
             disks.DrawDamage(faults, cluster);
@@ -311,8 +311,9 @@ internal static class PlanGenerator
         return faults;
     }
 
-    /// <summary>With MACs, sometimes makes one of the faulty replicas spoil requests. It has its own
-    /// generator, so that everything else is drawn as before.</summary>
+    /// <summary>
+    /// Sometimes gives one faulty replica the fault <see cref="FaultKind.SpoilRequests"/>. Used in runs with MACs.
+    /// </summary>
     private static void DrawSpoiler(Prng random, SortedDictionary<ReplicaId, FaultKind> faults)
     {
         if (faults.Count > 0 && random.Chance(250))
@@ -403,7 +404,10 @@ internal static class PlanGenerator
         );
     }
 
-    /// <summary>The first replicas have the smallest caches, so they meet the damage most often.</summary>
+    /// <summary>
+    /// Draws damage to the rows of one correct replica. Prefers the lowest id, because that replica has the smallest
+    /// cache and so reads damaged rows most often.
+    /// </summary>
     private static IEnumerable<Incident> DrawSpoiledRows(
         Prng random,
         ClusterSize cluster,
@@ -459,8 +463,8 @@ internal static class PlanGenerator
     )
     {
         var loops = new LoopOptions[cluster.Replicas];
-        // A slow disk with a flush for each input would be slower than the drawn time-outs allow. Nothing is owed to a
-        // cluster that cannot keep up.
+        // A slow disk needs many inputs per flush. Otherwise the cluster could not meet the drawn time-outs, and the
+        // protocol would promise no progress.
         var flush = TimeSpan.FromMicroseconds(random.Pick(0, 50, 5000));
         var inputs = flush > TimeSpan.FromMilliseconds(1) ? random.Pick(16, 64) : random.Pick(1, 8, 64);
         var maxDrift = (int)Math.Min(50_000, MaxDriftSeconds / (safetyPhase + LivenessPhase).TotalSeconds * 1_000_000);

@@ -1,8 +1,7 @@
 namespace OrleansPbft.Simulator;
 
 /// <summary>
-/// Makes a failing plan smaller for as long as it still breaks the same property. What is left is what the failure
-/// needs.
+/// Reduces a failing plan step by step while it still breaks the same property, to find a minimal reproduction.
 /// </summary>
 internal static class PlanShrinker
 {
@@ -19,7 +18,7 @@ internal static class PlanShrinker
         CancellationToken cancellationToken = default
     ) => Shrink(failing, BrokenProperty, maxRuns, cancellationToken);
 
-    /// <summary>The same with any definition of a failure.</summary>
+    /// <summary>Shrinks a plan with a custom definition of failure.</summary>
     /// <param name="failing">A plan that fails.</param>
     /// <param name="broken">Returns the property that a plan breaks; null for none.</param>
     /// <param name="maxRuns">How often <paramref name="broken"/> may be called.</param>

@@ -8,6 +8,6 @@ internal static class PrngExtensions
     public static T Pick<T>(this Prng random, params ReadOnlySpan<T> choices) =>
         choices[random.Between(0, choices.Length - 1)];
 
-    /// <summary>Makes another generator. What one of them draws does not change what the other draws.</summary>
+    /// <summary>Makes an independent generator, seeded from this generator.</summary>
     public static Prng Fork(this Prng random) => new(random.Next());
 }

@@ -81,10 +81,12 @@ internal sealed record SimulationPlan
     /// <summary>What happens to the cluster while the network is bad, each with its number.</summary>
     internal IReadOnlyList<(int Number, Incident Incident)> Incidents { get; init; } = [];
 
-    /// <summary>The replica that is set back; null if none is.</summary>
+    /// <summary>The loss of a replica's disk or the corruption of its state; null if the plan has neither.</summary>
     internal DiskLoss? DiskLoss { get; init; }
 
-    /// <summary>True if the replica has a fault or loses its disk, so that it is one of the f.</summary>
+    /// <summary>
+    /// True if the replica has a fault or loses its disk, and so counts towards the f faulty replicas.
+    /// </summary>
     internal bool IsFaulty(ReplicaId replica) =>
         Faults.ContainsKey(replica) || (DiskLoss is { IsCorruption: false } loss && loss.Replica == replica);
 
@@ -94,11 +96,10 @@ internal sealed record SimulationPlan
 
     internal IReadOnlyList<LoopOptions> Loops { get; init; } = [];
 
-    /// <summary>How long it takes to write a fetched state to the disk, if a model stands for the journal. The
-    /// replica must not answer for the state before that.</summary>
+    /// <summary>How long it takes to write a fetched state to the disk, in runs without real journals.</summary>
     public TimeSpan StateWriting { get; internal init; }
 
-    /// <summary>The options for real journals; null if a model stands for them.</summary>
+    /// <summary>The options for real journals; null if the run uses a simplified model of a journal.</summary>
     internal DiskConditions? Disks { get; init; }
 
     /// <summary>The argument that gives this plan again, for example <c>seed=48,clients=1</c>.</summary>

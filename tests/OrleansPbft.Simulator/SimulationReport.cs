@@ -23,7 +23,9 @@ internal sealed class SimulationReport : IEquatable<SimulationReport>
     /// <summary>A hash of everything that was delivered, in order. Equal runs have equal hashes.</summary>
     public ulong TraceHash { get; internal set; }
 
-    /// <summary>What can happen. Occurrences of journals and of MACs count only if a run had any.</summary>
+    /// <summary>
+    /// The occurrences that were possible. Those that need real journals or MACs are included only if a run used them.
+    /// </summary>
     public IReadOnlyList<Occurrence> Expected =>
         [
             .. Enum.GetValues<Occurrence>()

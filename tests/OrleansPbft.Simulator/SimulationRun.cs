@@ -36,7 +36,7 @@ internal sealed class SimulationRun : IDisposable
     private readonly FaultyClient[] _faultyClients;
     private readonly Workload _workload;
     private readonly Prng _random;
-    private int _services; // how many were made so far
+    private int _services; // how many service instances have been created
 
     private SimulationRun(SimulationPlan plan, Action<string>? trace, Observer? observer)
     {
@@ -165,10 +165,11 @@ internal sealed class SimulationRun : IDisposable
     /// <summary>True if no more than f replicas are faulty. Then everything must complete.</summary>
     private bool OwesLiveness => _plan.Faults.Count <= _plan.Options.Cluster.MaxFaulty;
 
-    /// <summary>True if requests wait at a replica, and the protocol promises that they go away.</summary>
+    /// <summary>True if a replica has pending requests that the protocol guarantees to resolve.</summary>
     /// <remarks>
-    /// A faulty primary can ignore a request that only f correct replicas have, once its client has an answer and stops
-    /// sending it. That needs a refusal that no state records, such as <see cref="ReplyStatus.ExpiryTooFar"/>.
+    /// There is no guarantee if the primary is faulty and at most f correct replicas have the request. That can last if
+    /// the client has stopped retransmitting after a refusal that the replicated state does not record, such as
+    /// <see cref="ReplyStatus.ExpiryTooFar"/>.
     /// </remarks>
     private bool IsOwedProgress(SimulatedReplica replica)
     {
@@ -219,7 +220,7 @@ internal sealed class SimulationRun : IDisposable
         _report.Elapsed = _time.Elapsed;
         _report.Events = _time.Events;
         _report.TraceHash = _cluster.Network.TraceHash;
-        // Real signatures vary.
+        // Real signatures differ from run to run, so the disks are hashed only in runs without signatures.
         if (!_plan.IsSigned)
             _report.TraceHash ^= _cluster.Replicas.Aggregate(0UL, static (hash, replica) =>
                 (hash * 31) + replica.Disk.Hash
@@ -227,7 +228,9 @@ internal sealed class SimulationRun : IDisposable
         return _report;
     }
 
-    /// <summary>At random moments, checks that a correct replica could crash right then.</summary>
+    /// <summary>
+    /// Schedules checks, at random moments, that a correct replica would recover if it crashed right then.
+    /// </summary>
     private void PlanShadows(Prng random)
     {
         for (var i = random.Between(1, 4); i > 0; i--)
@@ -291,7 +294,10 @@ internal sealed class SimulationRun : IDisposable
         }
     }
 
-    /// <summary>Some clients' clocks are wrong, until the cluster tells them so.</summary>
+    /// <summary>
+    /// The offset of a client's wall clock. Every second client is an hour off, and must learn the time from the
+    /// cluster's replies.
+    /// </summary>
     private static TimeSpan ClockErrorOf(int client) =>
         TimeSpan.FromHours(
             (client % 4) switch

@@ -57,7 +57,7 @@ public sealed class AllowListTests : IDisposable
         Assert.Contains("newer than the list", PlatformRules.Check(known, added)?.Message);
     }
 
-    /// <summary>A pattern that decides nothing is misspelled, or hidden by an earlier line.</summary>
+    /// <summary>A pattern that never decides about any member is misspelled, or shadowed by an earlier line.</summary>
     [Fact]
     [Trait("Category", "Long")]
     public void Each_pattern_decides_about_a_member()

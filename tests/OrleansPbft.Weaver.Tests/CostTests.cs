@@ -5,8 +5,8 @@ using System.Text;
 namespace OrleansPbft.Weaver.Tests;
 
 /// <summary>
-/// A call of .NET whose cost depends on an argument is charged first. Each of these is just beyond a limit, and would
-/// be harmless without it.
+/// A call into .NET whose cost depends on an argument is charged before it runs. Each test case is just beyond a limit,
+/// so it is harmless even if the limit fails.
 /// </summary>
 public sealed class CostTests
 {

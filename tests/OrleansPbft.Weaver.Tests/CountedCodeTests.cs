@@ -1,6 +1,6 @@
 namespace OrleansPbft.Weaver.Tests;
 
-/// <summary>The build changes this project too, so each method below counts.</summary>
+/// <summary>The build weaves this test project too, so each method below counts its steps.</summary>
 public sealed class CountedCodeTests
 {
     [Fact]
@@ -13,7 +13,7 @@ public sealed class CountedCodeTests
         var nothing = StepsOf(static () => 0);
 
         Assert.Equal(10, StepsOf(static () => Sum(10)) - StepsOf(static () => Sum(0)));
-        // The method, and the question whether its loop begins at all.
+        // One step is for entering the method, and one for the first check of its loop condition.
         Assert.Equal(nothing + 2, StepsOf(static () => Sum(0)));
     }
 

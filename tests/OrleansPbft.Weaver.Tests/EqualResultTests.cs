@@ -83,7 +83,10 @@ public sealed partial class EqualResultTests
             [Cases["local kind"].Work(), Cases["casing"].Work(), Cases["no year"].Work()]
         );
 
-    /// <summary>Otherwise the cases above would pass without the weaver.</summary>
+    /// <summary>
+    /// Shows that ICU and the time zone are in effect in this process. Otherwise the other test cases would pass
+    /// without the weaver.
+    /// </summary>
     [Fact]
     public void Outside_of_a_call_ICU_and_the_time_zone_decide()
     {

@@ -19,7 +19,7 @@ public sealed class MemoryTests
     private static readonly BigInteger Huge = BigInteger.One << 100_000;
     private static readonly string Text = string.Concat(Enumerable.Repeat("a,", Many));
 
-#pragma warning disable IDE0028, IDE0305, IDE0306, CA1859 // each of these calls is meant
+#pragma warning disable IDE0028, IDE0305, IDE0306, CA1859 // the tests need exactly these calls
     private static readonly Dictionary<string, Func<object>> Cases = new()
     {
         ["array"] = static () => new Row[Many],
@@ -68,7 +68,7 @@ public sealed class MemoryTests
 
     public static TheoryData<string> Names => [.. Cases.Keys];
 
-    /// <summary>The real number includes the arrays that a growing collection has dropped.</summary>
+    /// <summary>The measured allocation includes the arrays that a growing collection has discarded.</summary>
     [Theory]
     [MemberData(nameof(Names))]
     public void Memory_is_charged(string name)
@@ -102,7 +102,10 @@ public sealed class MemoryTests
             ]
         );
 
-    /// <summary>Its size is not known before, and afterwards the memory may be gone.</summary>
+    /// <summary>
+    /// A query's size is unknown until it is enumerated, and a check after copying could come when memory is already
+    /// exhausted.
+    /// </summary>
     [Fact]
     public void A_query_is_stopped_while_it_is_copied()
     {

@@ -3,7 +3,7 @@ using Mono.Cecil;
 
 namespace OrleansPbft.Weaver.Tests;
 
-/// <summary>What people usually write in grains passes the check, and does what it did.</summary>
+/// <summary>Ordinary grain code passes the weaver's check, and behaves the same after weaving.</summary>
 public sealed class OrdinaryCodeTests : IDisposable
 {
     private const string Program = """

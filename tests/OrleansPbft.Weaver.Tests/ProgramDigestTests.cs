@@ -4,7 +4,9 @@ using OrleansPbft.Tests;
 
 namespace OrleansPbft.Weaver.Tests;
 
-/// <summary>A patch release does not make the same grains another program (docs/reference/compatibility.md).</summary>
+/// <summary>
+/// A patch release must not change the program digest of unchanged grains (docs/reference/compatibility.md).
+/// </summary>
 public sealed class ProgramDigestTests
 {
     public static TheoryData<string> Releases => FrozenFiles.Releases;

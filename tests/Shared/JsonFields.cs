@@ -7,8 +7,9 @@ namespace OrleansPbft.Tests;
 /// The members of each command's JSON: those that docs/reference/console.md lists, and those that a document really has.
 /// </summary>
 /// <remarks>
-/// A row: | `put`, `delete` | `key`, `items[].{key,version?}`, `errors.*` |. A question mark: may be missing. A star:
-/// names that are not known in advance. A command has the members of all rows that name it.
+/// A row of the documented table looks like this: | `put`, `delete` | `key`, `items[].{key,version?}`, `errors.*` |. A
+/// question mark makes a member optional, and a star matches any name. A command has the members of all rows that name
+/// it.
 /// </remarks>
 internal static partial class JsonFields
 {
@@ -23,7 +24,7 @@ internal static partial class JsonFields
         var documented = Documented[command];
         var names = documented.Select(static one => one.TrimEnd('?')).ToArray();
         var actual = new SortedSet<string>(StringComparer.Ordinal);
-        // Null, or an array or object without members, so nothing can be below.
+        // The paths of nulls, empty arrays and empty objects. Documented members below these paths cannot appear.
         var empty = new HashSet<string>(StringComparer.Ordinal);
         Walk(json, "", actual, empty);
         return

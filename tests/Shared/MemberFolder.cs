@@ -7,7 +7,9 @@ namespace OrleansPbft.Tests;
 /// <summary>The folder of one of the <see cref="TestMembers"/>.</summary>
 internal static class MemberFolder
 {
-    /// <summary>Makes it under the member's name, and returns its path.</summary>
+    /// <summary>
+    /// Creates the member's configuration folder below <paramref name="parent"/>, and returns its path.
+    /// </summary>
     public static string Make(DirectoryInfo parent, ClusterFile file, string member)
     {
         var folder = parent.CreateSubdirectory(member).FullName;

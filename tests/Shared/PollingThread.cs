@@ -2,7 +2,9 @@ using OrleansPbft.Client;
 
 namespace OrleansPbft.Tests;
 
-/// <summary>A thread that polls until it is disposed of, as a replica's does.</summary>
+/// <summary>
+/// A thread that polls sockets until it is disposed of, like the thread of a replica in a federation.
+/// </summary>
 internal sealed class PollingThread : IDisposable
 {
     private readonly Thread _thread;

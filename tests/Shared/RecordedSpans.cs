@@ -3,7 +3,7 @@ using OrleansPbft.Client;
 
 namespace OrleansPbft.Tests;
 
-/// <summary>Listens like an exporter that records a span only if its caller recorded it.</summary>
+/// <summary>Listens to spans with parent-based sampling: a span is recorded only if its parent is recorded.</summary>
 internal static class RecordedSpans
 {
     /// <summary>Reports each span that ends, until the returned listener is disposed.</summary>

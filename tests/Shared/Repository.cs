@@ -15,7 +15,10 @@ internal static class Repository
     public static IEnumerable<string> FrozenReleases =>
         Directory.GetDirectories(Frozen).Except([FrozenRc1, FrozenUnreleased]);
 
-    /// <summary>The folders that the tests of compatibility check: that which eng/freeze is making, or else all releases.</summary>
+    /// <summary>
+    /// The folders that compatibility tests check: the folder that eng/freeze is creating, or else those of all
+    /// releases.
+    /// </summary>
     public static IEnumerable<string> FrozenUnderTest => Freezing is null ? FrozenReleases : [Freezing];
 
     /// <summary>The folder that eng/freeze is making, into which tests record their files; null in any other run.</summary>

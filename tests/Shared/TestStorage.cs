@@ -1,6 +1,9 @@
 namespace OrleansPbft.Core.Tests;
 
-/// <summary>Keeps rows in memory, counts what is read and written, ends old readers, and lets a test damage rows.</summary>
+/// <summary>
+/// An in-memory state storage that counts reads and writes, invalidates readers that are not retained, and lets a test
+/// damage rows.
+/// </summary>
 internal sealed class TestStorage : IStateStorage
 {
     private const long Unreadable = long.MinValue; // the version of a row whose checksum is wrong
@@ -37,7 +40,10 @@ internal sealed class TestStorage : IStateStorage
         _readers.RemoveAll(reader => reader.HasEnded = !needed.Contains(reader));
     }
 
-    /// <summary>Changes or removes a row in all states, as if its checksum had been made afterwards.</summary>
+    /// <summary>
+    /// Changes or removes a row in all retained states. Reads still succeed, as if the damage had preceded the
+    /// checksum.
+    /// </summary>
     public void Corrupt(byte space, Row row) =>
         _readers.ForEach(reader => reader.Rows = reader.Rows.With([new(space, [row])]));
 

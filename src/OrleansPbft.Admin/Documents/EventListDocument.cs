@@ -7,7 +7,9 @@ namespace OrleansPbft.Admin;
 [Experimental("PBFT902")]
 public sealed record EventListDocument
 {
-    /// <summary>Where a silo serves it. A request that accepts text/event-stream gets events as they happen.</summary>
+    /// <summary>
+    /// The HTTP path of this document. A request that accepts text/event-stream gets events as they happen.
+    /// </summary>
     public const string Path = "/v1/events";
 
     /// <summary>How many events are listed by default.</summary>
@@ -18,10 +20,15 @@ public sealed record EventListDocument
 
     /// <summary>Asks a silo for the newest events.</summary>
     /// <param name="endpoint">The silo's address, such as http://127.0.0.1:5080.</param>
-    /// <param name="limit">The most events to get.</param>
+    /// <param name="limit">The maximum number of events.</param>
     /// <param name="cancellationToken">Cancels the request.</param>
-    /// <exception cref="PbftRefusedException">The silo refuses, because it records nothing.</exception>
-    /// <exception cref="PbftConnectionException">Nobody answers there, or the answer is not this document.</exception>
+    /// <returns>The most recent events, oldest first.</returns>
+    /// <exception cref="PbftRefusedException">
+    /// The silo does not record events, or the caller is not its operator.
+    /// </exception>
+    /// <exception cref="PbftConnectionException">
+    /// The silo cannot be reached within 10 s, or its response is not the expected JSON document.
+    /// </exception>
     public static async Task<EventListDocument> FetchAsync(
         Uri endpoint,
         int limit = LimitDefault,
@@ -40,33 +47,39 @@ public sealed record EventDocument
     /// <summary>A <see cref="Severity"/>: normal work of the protocol.</summary>
     public const string Info = "info";
 
-    /// <summary>A <see cref="Severity"/>: something is late, lost or full, and the protocol handles it.</summary>
+    /// <summary>
+    /// A <see cref="Severity"/>: a problem that the protocol handles, such as a time-out, a lost message or a full
+    /// queue.
+    /// </summary>
     public const string Warning = "warning";
 
     /// <summary>A <see cref="Severity"/>: a replica is faulty.</summary>
     public const string Fault = "fault";
 
-    /// <summary>Its number. A silo counts its events from 1 after every start.</summary>
+    /// <summary>The event's number. A silo counts its events from 1 after every start.</summary>
     public required long Id { get; init; }
 
-    /// <summary>When: UTC, by the silo's clock.</summary>
+    /// <summary>The time of the event in UTC, by the silo's clock.</summary>
     public required DateTime At { get; init; }
 
-    /// <summary>The replica at which it happened.</summary>
+    /// <summary>The id of the replica at which the event occurred.</summary>
     public required int Replica { get; init; }
 
     /// <summary>
-    /// The kind, for programs: the name of a ProtocolEventKind, or Accused, MadeFaulty, Healed or Halted.
+    /// The machine-readable kind of event: the name of a <c>ProtocolEventKind</c>, or Accused, MadeFaulty, Healed or
+    /// Halted.
     /// </summary>
     public required string Kind { get; init; }
 
-    /// <summary>v.</summary>
+    /// <summary>The view number of the event.</summary>
     public required long View { get; init; }
 
-    /// <summary>n, or 0.</summary>
+    /// <summary>The sequence number that the event concerns, or 0 if there is none.</summary>
     public required long Sequence { get; init; }
 
-    /// <summary>The replica that it concerns, such as the accused one; null if none.</summary>
+    /// <summary>
+    /// The id of another replica that the event concerns, such as an accused replica. Null if there is none.
+    /// </summary>
     public int? About { get; init; }
 
     /// <summary><see cref="Info"/>, <see cref="Warning"/> or <see cref="Fault"/>.</summary>

@@ -10,30 +10,35 @@ namespace OrleansPbft.Admin;
 [Experimental("PBFT902")]
 public sealed record FaultsDocument
 {
-    /// <summary>Where a silo serves it.</summary>
+    /// <summary>The HTTP path of this document.</summary>
     public const string Path = "/v1/faults";
 
     /// <summary>How many replicas have injected faults.</summary>
     public required int Faulty { get; init; }
 
-    /// <summary>f: how many the cluster tolerates.</summary>
+    /// <summary>The number f of faulty replicas that the cluster tolerates.</summary>
     public required int Tolerated { get; init; }
 
-    /// <summary>A warning for people if more than f are faulty; else null.</summary>
+    /// <summary>A warning to display if more than f replicas are faulty. Otherwise null.</summary>
     [JsonIgnore(Condition = JsonIgnoreCondition.Never)]
     public required string? Warning { get; init; }
 
     /// <summary>The replicas in the order of their ids.</summary>
     public required FaultDocument[] Replicas { get; init; }
 
-    /// <summary>All modes of faults, as people write them.</summary>
+    /// <summary>The faults that can be injected, in the notation that an operator types.</summary>
     public required string[] Modes { get; init; }
 
     /// <summary>Asks a silo which replicas have injected faults.</summary>
     /// <param name="endpoint">The silo's address, such as http://127.0.0.1:5080.</param>
     /// <param name="cancellationToken">Cancels the request.</param>
-    /// <exception cref="PbftRefusedException">Fault injection is disabled there.</exception>
-    /// <exception cref="PbftConnectionException">Nobody answers there, or the answer is not this document.</exception>
+    /// <returns>The injected fault of each replica, and the available faults.</returns>
+    /// <exception cref="PbftRefusedException">
+    /// Fault injection is disabled, or the caller is not the silo's operator.
+    /// </exception>
+    /// <exception cref="PbftConnectionException">
+    /// The silo cannot be reached within 10 s, or its response is not the expected JSON document.
+    /// </exception>
     public static Task<FaultsDocument> FetchAsync(Uri endpoint, CancellationToken cancellationToken = default) =>
         SiloHttp.GetAsync(endpoint, Path, FaultJson.Default.FaultsDocument, cancellationToken);
 }
@@ -42,14 +47,14 @@ public sealed record FaultsDocument
 [Experimental("PBFT902")]
 public sealed record FaultDocument
 {
-    /// <summary>i.</summary>
+    /// <summary>The replica's id.</summary>
     public required int Replica { get; init; }
 
-    /// <summary>What it does wrong, such as <c>lie</c> or <c>drop:0.3</c>; null if nothing.</summary>
+    /// <summary>The injected fault, such as <c>lie</c> or <c>drop:0.3</c>. Null if the replica has none.</summary>
     [JsonIgnore(Condition = JsonIgnoreCondition.Never)]
     public required string? Mode { get; init; }
 
-    /// <summary>How often it did something wrong since the fault was injected.</summary>
+    /// <summary>How many times the replica has misbehaved since the fault was injected.</summary>
     public required long Acts { get; init; }
 
     internal static FaultDocument None(int replica) =>
@@ -77,33 +82,36 @@ public sealed record FaultRequest
 [Experimental("PBFT902")]
 public sealed record FaultAnswer
 {
-    /// <summary>i.</summary>
+    /// <summary>The replica's id.</summary>
     public required int Replica { get; init; }
 
-    /// <summary>What it does wrong now; null if it was healed.</summary>
+    /// <summary>The replica's injected fault after the change. Null if the fault was cleared.</summary>
     [JsonIgnore(Condition = JsonIgnoreCondition.Never)]
     public required string? Mode { get; init; }
 
     /// <summary>How many replicas have injected faults now.</summary>
     public required int Faulty { get; init; }
 
-    /// <summary>f: how many the cluster tolerates.</summary>
+    /// <summary>The number f of faulty replicas that the cluster tolerates.</summary>
     public required int Tolerated { get; init; }
 
-    /// <summary>A warning for people if more than f are faulty; else null.</summary>
+    /// <summary>A warning to display if more than f replicas are faulty. Otherwise null.</summary>
     [JsonIgnore(Condition = JsonIgnoreCondition.Never)]
     public required string? Warning { get; init; }
 
     /// <summary>Injects a fault into a replica, or clears it.</summary>
     /// <param name="endpoint">The silo's address, such as http://127.0.0.1:5080.</param>
-    /// <param name="replica">i.</param>
-    /// <param name="mode">What it shall do wrong, as in <see cref="FaultRequest.Mode"/>; null heals it.</param>
+    /// <param name="replica">The replica's id.</param>
+    /// <param name="mode">The fault to inject, as in <see cref="FaultRequest.Mode"/>. Null clears the fault.</param>
     /// <param name="cancellationToken">Cancels the request.</param>
+    /// <returns>The replica's fault and the number of faulty replicas after the change.</returns>
     /// <exception cref="PbftRefusedException">
     /// The token is wrong (401), fault injection is disabled there (403), there is no such replica (404), or no
     /// such mode (400).
     /// </exception>
-    /// <exception cref="PbftConnectionException">Nobody answers there, or the answer is not this document.</exception>
+    /// <exception cref="PbftConnectionException">
+    /// The silo cannot be reached within 10 s, or its response is not the expected JSON document.
+    /// </exception>
     public static async Task<FaultAnswer> SetAsync(
         Uri endpoint,
         int replica,
@@ -126,7 +134,7 @@ public sealed record FaultAnswer
     }
 }
 
-/// <summary>Reads and writes the JSON of injected faults. It writes members that are null.</summary>
+/// <summary>Serializes the documents about injected faults. Null properties are included.</summary>
 [JsonSourceGenerationOptions(
     PropertyNamingPolicy = JsonKnownNamingPolicy.CamelCase,
     DefaultIgnoreCondition = JsonIgnoreCondition.Never,

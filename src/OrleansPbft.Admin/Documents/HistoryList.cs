@@ -5,7 +5,9 @@ namespace OrleansPbft.Admin;
 /// <param name="Next">The value of <c>before</c> for the next page; null if there is none.</param>
 internal sealed record HistoryList(LedgerEntryDocument[] Entries, long? Next)
 {
-    /// <param name="entries">Up to one more than the limit.</param>
+    /// <param name="entries">
+    /// Up to <paramref name="limit"/> + 1 entries. The extra entry shows that there is a next page.
+    /// </param>
     public static HistoryList Of(LedgerEntry[] entries, int limit) =>
         new(
             [.. entries.Take(limit).Select(LedgerEntryDocument.Of)],
@@ -14,15 +16,16 @@ internal sealed record HistoryList(LedgerEntryDocument[] Entries, long? Next)
 }
 
 /// <summary>
-/// One entry of the ledger. The members from service on are missing if its body is erased or withheld.
+/// One entry of the ledger. The service, the call, the result and the status are null if the entry's body was erased,
+/// or if the reader may not see the body.
 /// </summary>
-/// <param name="Index">Its place in the ledger.</param>
-/// <param name="Sequence">The sequence number of its batch.</param>
-/// <param name="Time">The agreed time of its batch.</param>
-/// <param name="Client">The id of the client that signed it.</param>
-/// <param name="Service">The name of its service.</param>
-/// <param name="Call">The operation, for people.</param>
-/// <param name="Result">Its result, for people.</param>
+/// <param name="Index">The entry's index in the ledger, from 0.</param>
+/// <param name="Sequence">The sequence number of the operation's batch.</param>
+/// <param name="Time">The agreed time of the operation's batch.</param>
+/// <param name="Client">The id of the client that signed the operation.</param>
+/// <param name="Service">The name of the called service.</param>
+/// <param name="Call">The operation as readable text.</param>
+/// <param name="Result">The result as readable text.</param>
 /// <param name="Status">Done, Rejected, Failed or ResultTooLarge.</param>
 /// <param name="OperationBase64">The operation's bytes, or their SHA-256 if the ledger has abridged the call.</param>
 /// <param name="ResultBase64">The result's bytes.</param>

@@ -6,7 +6,7 @@ namespace OrleansPbft.Admin;
 [Experimental("PBFT902")]
 public sealed record JournalListDocument
 {
-    /// <summary>Where a silo serves it.</summary>
+    /// <summary>The HTTP path of this document.</summary>
     public const string Path = "/v1/journal";
 
     /// <summary>The journals in the order of their replicas' ids.</summary>
@@ -17,16 +17,16 @@ public sealed record JournalListDocument
 [Experimental("PBFT902")]
 public sealed record JournalDocument
 {
-    /// <summary>i.</summary>
+    /// <summary>The replica's id.</summary>
     public required int Replica { get; init; }
 
-    /// <summary>How many bytes it takes on the disk.</summary>
+    /// <summary>The journal's size on disk, in bytes.</summary>
     public required long Bytes { get; init; }
 
-    /// <summary>How many segments it has.</summary>
+    /// <summary>The number of the journal's segment files.</summary>
     public required int Segments { get; init; }
 
-    /// <summary>How often it was flushed to the disk.</summary>
+    /// <summary>How many times the journal was flushed to disk.</summary>
     public required long Flushes { get; init; }
 
     /// <summary>
@@ -35,6 +35,9 @@ public sealed record JournalDocument
     /// </summary>
     public long? FlushP50Us { get; init; }
 
-    /// <summary>The 99th percentile of the same.</summary>
+    /// <summary>
+    /// The 99th percentile of the wait for a flush over the last ten seconds, in microseconds. Null if there was no
+    /// flush.
+    /// </summary>
     public long? FlushP99Us { get; init; }
 }

@@ -4,45 +4,50 @@ using OrleansPbft.Client;
 namespace OrleansPbft.Admin;
 
 /// <summary>
-/// The JSON of <c>GET /v1/live</c>: how fast the cluster is now, as the replicas of this silo see it.
+/// The JSON of <c>GET /v1/live</c>: the current throughput and latency, as measured by the replicas of this silo.
 /// </summary>
 [Experimental("PBFT902")]
 public sealed record LiveDocument
 {
-    /// <summary>Where a silo serves it.</summary>
+    /// <summary>The HTTP path of this document.</summary>
     public const string Path = "/v1/live";
 
     /// <summary>Operations that the most advanced replica of this silo executed in the last second.</summary>
     public required double OperationsPerSecond { get; init; }
 
-    /// <summary>Batches that the same replica executed in the last second.</summary>
+    /// <summary>Batches that the most advanced replica of this silo executed in the last second.</summary>
     public required double BatchesPerSecond { get; init; }
 
-    /// <summary>Requests in a batch, on average over the last ten seconds; 0 if there was none.</summary>
+    /// <summary>The mean number of requests in a batch over the last ten seconds. 0 if there was no batch.</summary>
     public required double BatchMean { get; init; }
 
     /// <summary>
-    /// From a request's arrival at a replica of this silo to its execution there, over the last ten seconds; null if
-    /// there was none.
+    /// The time from a request's arrival at a replica of this silo to its execution there, over the last ten seconds.
+    /// Null if no request was executed.
     /// </summary>
     public LatencyDocument? Latency { get; init; }
 
-    /// <summary>How long slots were in each phase over the last ten seconds, by replica.</summary>
+    /// <summary>The duration of each protocol phase at each replica, over the last ten seconds.</summary>
     public required LivePhaseDocument[] Phases { get; init; }
 
     /// <summary>The last two minutes, oldest first, a point for each second.</summary>
     public required LivePointDocument[] History { get; init; }
 
-    /// <summary>Asks a silo how fast the cluster is.</summary>
+    /// <summary>Asks a silo for the current throughput and latency.</summary>
     /// <param name="endpoint">The silo's address, such as http://127.0.0.1:5080.</param>
     /// <param name="cancellationToken">Cancels the request.</param>
-    /// <exception cref="PbftRefusedException">The silo refuses, because it records nothing.</exception>
-    /// <exception cref="PbftConnectionException">Nobody answers there, or the answer is not this document.</exception>
+    /// <returns>The current measurements, and those of the last two minutes.</returns>
+    /// <exception cref="PbftRefusedException">
+    /// The silo does not record measurements, or the caller is not its operator.
+    /// </exception>
+    /// <exception cref="PbftConnectionException">
+    /// The silo cannot be reached within 10 s, or its response is not the expected JSON document.
+    /// </exception>
     public static Task<LiveDocument> FetchAsync(Uri endpoint, CancellationToken cancellationToken = default) =>
         SiloHttp.GetAsync(endpoint, Path, TraceJson.Default.LiveDocument, cancellationToken);
 }
 
-/// <summary>How long slots were in one phase at one replica over the last ten seconds.</summary>
+/// <summary>The time that batches spent in one protocol phase at one replica, over the last ten seconds.</summary>
 [Experimental("PBFT902")]
 public sealed record LivePhaseDocument
 {
@@ -50,7 +55,7 @@ public sealed record LivePhaseDocument
     public static IReadOnlyList<string> Phases { get; } =
     [SpanNames.PrePrepare, SpanNames.Prepare, SpanNames.Commit, SpanNames.Execute];
 
-    /// <summary>i.</summary>
+    /// <summary>The replica's id.</summary>
     public required int Replica { get; init; }
 
     /// <summary>One of <see cref="Phases"/>: pre-prepare, prepare, commit or execute.</summary>
@@ -62,18 +67,18 @@ public sealed record LivePhaseDocument
     /// <summary>The 99th percentile in microseconds.</summary>
     public required long P99Us { get; init; }
 
-    /// <summary>How many there were.</summary>
+    /// <summary>The number of measurements on which the percentiles are based.</summary>
     public required long Count { get; init; }
 }
 
-/// <summary>One second of a silo's recent past.</summary>
+/// <summary>The throughput and latency of a silo during one second.</summary>
 [Experimental("PBFT902")]
 public sealed record LivePointDocument
 {
     /// <summary>The second's end: UTC, by the silo's clock.</summary>
     public required DateTime At { get; init; }
 
-    /// <summary>Operations executed in it.</summary>
+    /// <summary>The number of operations executed in that second.</summary>
     public required double OperationsPerSecond { get; init; }
 
     /// <summary>
@@ -81,7 +86,7 @@ public sealed record LivePointDocument
     /// </summary>
     public required long P50Us { get; init; }
 
-    /// <summary>The 99th percentile of the same.</summary>
+    /// <summary>The 99th percentile of the time from a request's arrival to its execution, in microseconds.</summary>
     public required long P99Us { get; init; }
 }
 

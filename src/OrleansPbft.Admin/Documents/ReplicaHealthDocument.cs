@@ -2,39 +2,46 @@ using System.Diagnostics.CodeAnalysis;
 
 namespace OrleansPbft.Admin;
 
-/// <summary>What one replica knows of its own health and of its peers' (docs/guides/health.md).</summary>
+/// <summary>A replica's report on its own health and on the health of its peers (docs/guides/health.md).</summary>
 [Experimental("PBFT902")]
 public sealed record ReplicaHealthDocument
 {
-    /// <summary>True if it can vote, and a quorum that includes it is available.</summary>
+    /// <summary>True if the replica can vote, and is part of an available quorum.</summary>
     public required bool IsReady { get; init; }
 
-    /// <summary>Says in a sentence why it is ready, or why not.</summary>
+    /// <summary>A sentence that explains why the replica is ready or not ready.</summary>
     public required string Detail { get; init; }
 
     /// <summary>
-    /// How many more replicas may fail: the available ones that it does not accuse, less a quorum. Negative only if it
-    /// knows of no quorum.
+    /// How many more replicas may fail: the number of available replicas that this replica does not accuse, minus the
+    /// quorum size. Negative only if the replica sees no quorum.
     /// </summary>
     public required int FaultTolerance { get; init; }
 
-    /// <summary>True if a quorum of its peers is available, and they hear each other.</summary>
+    /// <summary>
+    /// True if the cluster can work without this replica, because a quorum of its peers is available and connected to
+    /// each other.
+    /// </summary>
     public required bool IsSafeToStop { get; init; }
 
     /// <summary>
-    /// True if a quorum of its peers has stayed behind what it has executed, so they may have lost that.
+    /// True if a quorum of peers has stalled at a lower sequence number than this replica has executed. Those peers may
+    /// have lost data.
     /// </summary>
     public bool IsAheadOfQuorum { get; init; }
 
     /// <summary>
-    /// How many seconds its clock is ahead of the median of all clocks that it knows. Negative if it is behind.
+    /// How many seconds the replica's clock is ahead of the median of all known clocks. Negative if the clock is
+    /// behind.
     /// </summary>
     public double ClockOffsetSeconds { get; init; }
 
     /// <summary>By how many seconds two clocks may differ, before one replica refuses the other's proposals.</summary>
     public double MaxClockSkewSeconds { get; init; }
 
-    /// <summary>How many seconds the agreed time is ahead of its clock; 0 if it is not.</summary>
+    /// <summary>
+    /// How many seconds the agreed time is ahead of the replica's clock. 0 if the agreed time is not ahead.
+    /// </summary>
     public double AgreedTimeOffsetSeconds { get; init; }
 
     /// <summary>The other replicas, in the order of their ids.</summary>
@@ -44,19 +51,20 @@ public sealed record ReplicaHealthDocument
         init;
     }
 
-    /// <summary>The disk of its journal; null if it keeps none.</summary>
+    /// <summary>The disk that holds the replica's journal. Null if the replica keeps no journal.</summary>
     public DiskHealthDocument? Disk { get; init; }
 
     /// <summary>
-    /// The last time in this epoch and process that its state differed from the others'; null for never.
+    /// The last checkpoint at which the replica's state differed from that of a quorum. Null if that has not happened
+    /// in this epoch since the process started.
     /// </summary>
     public DivergenceDocument? Divergence { get; init; }
 
-    /// <summary>How large its state is, and whether it is whole; null before its first step.</summary>
+    /// <summary>The size and integrity of the replica's state. Null until the replica has started to run.</summary>
     public StateStorageDocument? Storage { get; init; }
 }
 
-/// <summary>The state of one replica (docs/guides/storage.md).</summary>
+/// <summary>The size and integrity of one replica's stored state (docs/guides/storage.md).</summary>
 [Experimental("PBFT902")]
 public sealed record StateStorageDocument
 {
@@ -73,21 +81,29 @@ public sealed record StateStorageDocument
     /// <summary>The ledger, which does not count against the quota. Null if the cluster keeps none.</summary>
     public LedgerDocument? Ledger { get; init; }
 
-    /// <summary>How many requests of the outbox wait for each member that has any. Null if there are no grains.</summary>
+    /// <summary>
+    /// The number of unanswered requests in the grains' outbox by member name, without the members that have none. Null
+    /// if the cluster has no replicated grains.
+    /// </summary>
     public IReadOnlyDictionary<string, int>? Outbox { get; init; }
 
     /// <summary>
-    /// True from when it finds damage, until it has verified all rows and saved those that it lacked.
+    /// True from the moment that the replica finds damage until it has verified all rows and restored the missing rows.
     /// </summary>
     public bool IsDamaged { get; init; }
 
-    /// <summary>How often it has repaired its state, in this epoch and process.</summary>
+    /// <summary>How many times the replica has repaired its state in this epoch since the process started.</summary>
     public long Repairs { get; init; }
 
-    /// <summary>How many of the <see cref="TransferBytes"/> it has fetched, or found on its own disk.</summary>
+    /// <summary>
+    /// How many of the <see cref="TransferBytes"/> the replica has fetched, or found on its own disk.
+    /// </summary>
     public long? TransferredBytes { get; init; }
 
-    /// <summary>The size of the state that it fetches or verifies; 0 until it knows. Null if it does neither.</summary>
+    /// <summary>
+    /// The size in bytes of the state that the replica is fetching or verifying. 0 while the size is unknown, and null
+    /// if no such work is in progress.
+    /// </summary>
     public long? TransferBytes { get; init; }
 }
 
@@ -95,10 +111,10 @@ public sealed record StateStorageDocument
 [Experimental("PBFT902")]
 public sealed record LedgerDocument
 {
-    /// <summary>How many entries it has ever had.</summary>
+    /// <summary>The number of entries ever appended, including dropped entries.</summary>
     public required long Count { get; init; }
 
-    /// <summary>The index of the oldest entry that it retains.</summary>
+    /// <summary>The index of the oldest retained entry.</summary>
     public required long First { get; init; }
 
     /// <summary>How many bytes the retained entries take.</summary>
@@ -118,7 +134,9 @@ public sealed record PeerHealthDocument
     /// <summary>The <see cref="State"/> of a peer from which nothing has come lately.</summary>
     public const string Silent = "Silent";
 
-    /// <summary>The <see cref="State"/> of a peer that is heard, but does not hear this replica.</summary>
+    /// <summary>
+    /// The <see cref="State"/> of a peer whose messages arrive, but which receives nothing from this replica.
+    /// </summary>
     public const string OneWay = "OneWay";
 
     /// <summary>The <see cref="State"/> of a peer whose clock is too far from this replica's.</summary>
@@ -131,19 +149,26 @@ public sealed record PeerHealthDocument
     public required int Id { get; init; }
 
     /// <summary>
-    /// Available, Silent, OneWay, ClockSkew or OutOfSync. Or Behind or Diverged, if it says so itself.
+    /// Available, Silent, OneWay, ClockSkew or OutOfSync, as this replica observes. Behind or Diverged, if the peer
+    /// reports that condition itself.
     /// </summary>
     public required string State { get; init; }
 
-    /// <summary>True if this replica has evidence that the peer is faulty, from this epoch and process.</summary>
+    /// <summary>
+    /// True if this replica has found evidence that the peer is faulty, in this epoch and since the process started.
+    /// </summary>
     public bool IsAccused { get; init; }
 
     /// <summary>
-    /// How many seconds its clock is ahead of the median; null if it is silent, or was only just heard.
+    /// How many seconds the peer's clock is ahead of the median. Null if the peer is silent, or has only just made
+    /// contact.
     /// </summary>
     public double? ClockOffsetSeconds { get; init; }
 
-    /// <summary>What is wrong with the links to it, in a federation; else null. Only members are told.</summary>
+    /// <summary>
+    /// Describes a problem with the connections to the peer in a federation, or is null. Only members of the cluster
+    /// get this value.
+    /// </summary>
     public string? LinkProblem { get; init; }
 }
 
@@ -154,11 +179,11 @@ public sealed record DiskHealthDocument
     /// <summary>The bytes that the silo can still write; null if the system does not say.</summary>
     public long? AvailableBytes { get; init; }
 
-    /// <summary>Its size in bytes; null if the system does not say.</summary>
+    /// <summary>The size of the disk in bytes. Null if the operating system does not report the size.</summary>
     public long? CapacityBytes { get; init; }
 
     /// <summary>
-    /// The median of the last nine flushes, in seconds, however long ago they were; 0 before the first.
+    /// The median duration of the last nine flushes in seconds, regardless of their age. 0 before the first flush.
     /// </summary>
     public double FlushSeconds { get; init; }
 
@@ -174,8 +199,8 @@ public sealed record DivergenceDocument
     public required long Sequence { get; init; }
 
     /// <summary>
-    /// The first grains or keys that differed, with commas. Null until the replica has fetched the right state. Only
-    /// members are told.
+    /// The first grains or keys that differed, separated by commas. Null until the replica has fetched the quorum's
+    /// state. Only members of the cluster get this value.
     /// </summary>
     public string? Names { get; init; }
 }

@@ -12,38 +12,38 @@ namespace OrleansPbft.Admin;
 [Experimental("PBFT902")]
 public sealed record StatusDocument
 {
-    /// <summary>Where a silo serves it.</summary>
+    /// <summary>The HTTP path of this document.</summary>
     public const string Path = "/v1/status";
 
     /// <summary>The cluster's id in 32 hexadecimal digits.</summary>
     public required string ClusterId { get; init; }
 
-    /// <summary>The epoch, from 0. A local cluster has only that one.</summary>
+    /// <summary>The epoch number, from 0. A local cluster always stays in epoch 0.</summary>
     public long Epoch { get; init; }
 
-    /// <summary>n.</summary>
+    /// <summary>The number of replicas.</summary>
     public required int N { get; init; }
 
-    /// <summary>f.</summary>
+    /// <summary>The number of faulty replicas that the cluster tolerates.</summary>
     public required int F { get; init; }
 
-    /// <summary>q.</summary>
+    /// <summary>The number of votes that a decision needs: 2f + 1 if there are 3f + 1 replicas.</summary>
     public required int Quorum { get; init; }
 
-    /// <summary>The name of the replicated service.</summary>
+    /// <summary>The names of the replicated services, separated by commas.</summary>
     public required string Service { get; init; }
 
     /// <summary>
-    /// v: the highest view that f + 1 replicas have reached. A single replica that lies cannot change it.
+    /// The highest view that f + 1 replicas have reached. Faulty replicas alone cannot raise this number.
     /// </summary>
     public required long View { get; init; }
 
-    /// <summary>The primary of v.</summary>
+    /// <summary>The id of the primary of <see cref="View"/>.</summary>
     public required int Primary { get; init; }
 
     /// <summary>
-    /// Changes with every start of the silo, so that programs that follow it notice the restart. Null if several silos
-    /// were asked.
+    /// An id that changes with every start of the silo, so that a monitoring program can detect a restart. Null if
+    /// several silos were asked.
     /// </summary>
     public string? BootId { get; init; }
 
@@ -60,10 +60,13 @@ public sealed record StatusDocument
     public required ReplicaStatusDocument[] Replicas { get; init; }
 
     /// <summary>
-    /// How many more replicas may fail, as far as they tell the truth. Negative without a quorum. An accusation uses up
-    /// one, because either the accused or the accuser is faulty. If only one replica of a federation was asked, this is
-    /// what it has heard, and null if it does not run.
+    /// How many more replicas may fail, according to the replicas' own reports. Negative if there is no quorum. An
+    /// accusation lowers the number by one, because either the accused or the accuser is faulty.
     /// </summary>
+    /// <remarks>
+    /// If only one replica of a federation was asked, this is that replica's estimate, or null if that replica is not
+    /// running.
+    /// </remarks>
     public int? FaultTolerance
     {
         get
@@ -72,27 +75,42 @@ public sealed record StatusDocument
                 return Replicas.FirstOrDefault()?.Health?.FaultTolerance;
             if (Ready.Count() < Quorum)
                 return Ready.Count() - Quorum;
-            // A quorum must confirm it. A replica may say that it is ready although nobody hears it.
-            var confirmed = Ready.Select(static one => one.FaultTolerance).OrderDescending().ElementAt(Quorum - 1);
+            // Use the highest tolerance that a quorum of replicas confirms. Counting the ready replicas is not enough,
+            // because a replica may claim to be ready although no peer receives its messages.
+            var confirmed = Ready
+                .Select(static health => health.FaultTolerance)
+                .OrderDescending()
+                .ElementAt(Quorum - 1);
             return Math.Clamp(confirmed, 0, Math.Max(0, Reserve));
         }
     }
 
-    /// <summary>The ids of the replicas here without which a quorum goes on. Stop one, then ask again.</summary>
-    public IReadOnlyList<int> SafeToStop => [.. Replicas.Where(IsSafeToStop).Select(static one => one.Id)];
+    /// <summary>
+    /// The ids of the listed replicas that can each be stopped without losing the quorum. Stop only one replica, and
+    /// then fetch the status again.
+    /// </summary>
+    public IReadOnlyList<int> SafeToStop => [.. Replicas.Where(IsSafeToStop).Select(static replica => replica.Id)];
 
-    /// <summary>How many replicas are ready beyond a quorum, less one if any of them is accused.</summary>
+    /// <summary>The number of ready replicas beyond a quorum, minus one if any ready replica is accused.</summary>
     private int Reserve =>
-        Ready.Count() - Quorum - (Replicas.Any(one => one.Health?.IsReady == true && IsAccused(one)) ? 1 : 0);
+        Ready.Count()
+        - Quorum
+        - (Replicas.Any(replica => replica.Health?.IsReady == true && IsAccused(replica)) ? 1 : 0);
 
     private IEnumerable<ReplicaHealthDocument> Ready =>
-        Replicas.Select(static one => one.Health).OfType<ReplicaHealthDocument>().Where(static one => one.IsReady);
+        Replicas
+            .Select(static replica => replica.Health)
+            .OfType<ReplicaHealthDocument>()
+            .Where(static health => health.IsReady);
 
     /// <summary>Asks a silo for the status of its replicas.</summary>
     /// <param name="endpoint">The silo's address, such as http://127.0.0.1:5080.</param>
     /// <param name="cancellationToken">Cancels the request.</param>
+    /// <returns>The status as the silo reports it. No other silo confirms the report.</returns>
     /// <exception cref="PbftRefusedException">The caller is not the silo's operator.</exception>
-    /// <exception cref="PbftConnectionException">Nobody answers there, or the answer is not a status.</exception>
+    /// <exception cref="PbftConnectionException">
+    /// The silo cannot be reached within 10 s, or its response is not the expected JSON document.
+    /// </exception>
     public static Task<StatusDocument> FetchAsync(Uri endpoint, CancellationToken cancellationToken = default) =>
         SiloHttp.GetAsync(endpoint, Path, StatusJson.Default.StatusDocument, cancellationToken);
 
@@ -141,7 +159,7 @@ public sealed record ReplicaStatusDocument
     /// </summary>
     public const string Inactive = "Inactive";
 
-    /// <summary>Makes the status of a replica whose numbers are unknown.</summary>
+    /// <summary>Creates a placeholder status for a replica whose view and progress are unknown.</summary>
     internal static ReplicaStatusDocument Without(int id, string state) =>
         new()
         {
@@ -155,28 +173,28 @@ public sealed record ReplicaStatusDocument
             InFlight = 0,
         };
 
-    /// <summary>i: its place among the members of its epoch.</summary>
+    /// <summary>The replica's id, which is its member's index in the epoch's configuration.</summary>
     public required int Id { get; init; }
 
-    /// <summary>The name of its member; null in a local cluster.</summary>
+    /// <summary>The name of the member that runs the replica. Null in a local cluster.</summary>
     public string? Member { get; init; }
 
-    /// <summary>The epoch that it is in.</summary>
+    /// <summary>The replica's current epoch.</summary>
     public long Epoch { get; init; }
 
     /// <summary>
-    /// Normal, ViewChanging, Behind, Diverged, OutOfSpace, Inactive or Halted. Or Silent, if it did not answer in time
-    /// and the rest is unknown.
+    /// Normal, ViewChanging, Behind, Diverged, OutOfSpace, Inactive or Halted. Silent or Unreachable means that the
+    /// replica did not answer, so that its progress is unknown.
     /// </summary>
     public required string State { get; init; }
 
-    /// <summary>v.</summary>
+    /// <summary>The replica's current view.</summary>
     public required long View { get; init; }
 
     /// <summary>The last sequence number executed.</summary>
     public required long LastExecuted { get; init; }
 
-    /// <summary>h: the last stable checkpoint.</summary>
+    /// <summary>The sequence number of the last stable checkpoint, which is the low watermark.</summary>
     public required long StableCheckpoint { get; init; }
 
     /// <summary>
@@ -185,19 +203,19 @@ public sealed record ReplicaStatusDocument
     /// </summary>
     public required string StateDigest { get; init; }
 
-    /// <summary>Requests that wait to be executed.</summary>
+    /// <summary>The number of requests that are waiting to be executed.</summary>
     public required int Pending { get; init; }
 
-    /// <summary>Sequence numbers that were proposed or voted on, and are not executed yet.</summary>
+    /// <summary>How many sequence numbers were proposed or voted on, but are not executed yet.</summary>
     public required int InFlight { get; init; }
 
     /// <summary>
-    /// The time that services were told in the last executed batch, in UTC. It never goes back. Null before the first
-    /// request, and if it is not known.
+    /// The timestamp of the last executed batch in UTC, which the services use as the current time. The agreed time
+    /// never goes back. Null before the first request, or if the time is unknown.
     /// </summary>
     public DateTimeOffset? AgreedTime { get; init; }
 
-    /// <summary>Open sessions.</summary>
+    /// <summary>The number of open client sessions.</summary>
     public int Sessions { get; init; }
 
     /// <summary>How many requests were refused because too many were waiting.</summary>
@@ -217,7 +235,7 @@ public sealed record ReplicaStatusDocument
         init;
     }
 
-    /// <summary>How often it found evidence that a peer is faulty.</summary>
+    /// <summary>How many times the replica has found evidence that a peer is faulty.</summary>
     public long Accusations { get; init; }
 
     /// <summary>The newest evidence, as sentences.</summary>
@@ -228,17 +246,21 @@ public sealed record ReplicaStatusDocument
     }
 
     /// <summary>
-    /// Why it does not vote, if the state is Halted, OutOfSpace, Inactive or Unreachable. Otherwise null.
+    /// Why the replica does not vote, if the state is Halted, OutOfSpace, Inactive or Unreachable. Otherwise null.
     /// </summary>
     public string? HaltedBecause { get; init; }
 
-    /// <summary>Its injected fault, such as <c>lie</c>; null if none.</summary>
+    /// <summary>The replica's injected fault, such as <c>lie</c>, or null.</summary>
     public string? Fault { get; init; }
 
-    /// <summary>Its health, and what it has heard of its peers; null if it does not run or did not answer.</summary>
+    /// <summary>
+    /// The replica's report on its own and its peers' health. Null if the replica is not running or did not answer.
+    /// </summary>
     public ReplicaHealthDocument? Health { get; init; }
 
-    /// <summary>The digest of the program in its silo, in 64 hexadecimal digits; null in a local cluster.</summary>
+    /// <summary>
+    /// The digest of the replicated code in the replica's silo, in 64 hexadecimal digits. Null in a local cluster.
+    /// </summary>
     public string? Program { get; init; }
 }
 

@@ -6,8 +6,7 @@ namespace OrleansPbft.Admin;
 
 /// <summary>The JSON of <c>GET /v1/traces/{id}</c>: a message sequence diagram.</summary>
 /// <remarks>
-/// It shows what the replicas of this silo, or of its Orleans cluster, sent and received. What happened at others is
-/// not known.
+/// The diagram shows only the messages that the replicas of this silo, or of its Orleans cluster, sent and received.
 /// </remarks>
 [Experimental("PBFT902")]
 public sealed record TraceDocument
@@ -32,27 +31,28 @@ public sealed record TraceDocument
     /// <summary>One of <see cref="RequestKind"/>, <see cref="ViewChangeKind"/>, <see cref="CheckpointKind"/>.</summary>
     public required string Kind { get; init; }
 
-    /// <summary>A title for people.</summary>
+    /// <summary>The title to display.</summary>
     public required string Title { get; init; }
 
     /// <summary>
-    /// When it began: UTC, by the silo's clock, in microseconds. All times in this document are relative to it.
+    /// When the trace began, in UTC by the silo's clock, with microsecond precision. All other times in this document
+    /// are relative to this time.
     /// </summary>
     public required DateTime Start { get; init; }
 
     /// <summary>From <see cref="Start"/> to the last known event, in microseconds.</summary>
     public required long DurationUs { get; init; }
 
-    /// <summary>n = 3f + 1, the number of replicas.</summary>
+    /// <summary>The number of replicas in the cluster.</summary>
     public required int Replicas { get; init; }
 
-    /// <summary>f.</summary>
+    /// <summary>The number f of faulty replicas that the cluster tolerates.</summary>
     public required int Tolerated { get; init; }
 
-    /// <summary>q.</summary>
+    /// <summary>The number of votes that a decision needs: 2f + 1 if there are 3f + 1 replicas.</summary>
     public required int Quorum { get; init; }
 
-    /// <summary>The replicas of the silo that answers. It knows only what these saw.</summary>
+    /// <summary>The ids of the replicas whose observations the trace includes.</summary>
     public required int[] Hosted { get; init; }
 
     /// <summary>
@@ -63,7 +63,7 @@ public sealed record TraceDocument
     /// <summary>The primary of <see cref="View"/>; null for a checkpoint.</summary>
     public int? Primary { get; init; }
 
-    /// <summary>n; 0 for a view change.</summary>
+    /// <summary>The sequence number of the batch or checkpoint. 0 for a view change.</summary>
     public required long Sequence { get; init; }
 
     /// <summary>The first eight digits of the digest that replicas agreed on; null if that is not known.</summary>
@@ -79,7 +79,8 @@ public sealed record TraceDocument
     public string? TraceId { get; init; }
 
     /// <summary>
-    /// True if a quorum of the cluster has finished it. If this silo has fewer replicas, all of them must have.
+    /// True if a quorum of replicas has finished the traced batch, view change or checkpoint. If <see cref="Hosted"/>
+    /// has fewer replicas than a quorum, all of them must have finished.
     /// </summary>
     public required bool Complete { get; init; }
 
@@ -92,15 +93,20 @@ public sealed record TraceDocument
     /// <summary>The phases, ordered by replica and when they began.</summary>
     public required TracePhaseDocument[] Phases { get; init; }
 
-    /// <summary>What happened meanwhile, oldest first.</summary>
+    /// <summary>The protocol events that occurred during the trace, oldest first.</summary>
     public required TraceEventDocument[] Events { get; init; }
 
     /// <summary>Asks a silo for one trace.</summary>
     /// <param name="endpoint">The silo's address, such as http://127.0.0.1:5080.</param>
     /// <param name="id">The trace's id, or <see cref="Last"/>.</param>
     /// <param name="cancellationToken">Cancels the request.</param>
-    /// <exception cref="PbftRefusedException">The silo refuses, because it keeps no such trace.</exception>
-    /// <exception cref="PbftConnectionException">Nobody answers there, or the answer is not this document.</exception>
+    /// <returns>The trace with its messages, phases and events.</returns>
+    /// <exception cref="PbftRefusedException">
+    /// The silo has no such trace, or the caller is not its operator.
+    /// </exception>
+    /// <exception cref="PbftConnectionException">
+    /// The silo cannot be reached within 10 s, or its response is not the expected JSON document.
+    /// </exception>
     public static async Task<TraceDocument> FetchAsync(
         Uri endpoint,
         string id,
@@ -117,7 +123,7 @@ public sealed record TraceDocument
 [Experimental("PBFT902")]
 public sealed record TracePhaseDocument
 {
-    /// <summary>i.</summary>
+    /// <summary>The replica's id.</summary>
     public required int Replica { get; init; }
 
     /// <summary>
@@ -126,10 +132,12 @@ public sealed record TracePhaseDocument
     /// </summary>
     public required string Phase { get; init; }
 
-    /// <summary>When it began, in microseconds after the trace's start.</summary>
+    /// <summary>When the phase began, in microseconds after the trace's start.</summary>
     public required long BeganUs { get; init; }
 
-    /// <summary>When it ended, in microseconds after the trace's start; null if it has not.</summary>
+    /// <summary>
+    /// When the phase ended, in microseconds after the trace's start. Null if the phase has not ended.
+    /// </summary>
     public long? EndedUs { get; init; }
 }
 
@@ -141,18 +149,21 @@ public sealed record TraceMessageDocument
     public const int Client = -1;
 
     /// <summary>
-    /// A <see cref="Mark"/>: a replica of this silo should have sent it to another one, and it never arrived.
+    /// A <see cref="Mark"/>: the message was expected between two observed replicas, but never arrived.
     /// </summary>
     public const string Missing = "missing";
 
-    /// <summary>A <see cref="Mark"/>: it contradicts what the others say.</summary>
+    /// <summary>A <see cref="Mark"/>: the message contradicts the messages of the other replicas.</summary>
     public const string Lying = "lying";
 
-    /// <summary>A <see cref="Mark"/>: it was sent again, because the first one did not arrive in time.</summary>
+    /// <summary>
+    /// A <see cref="Mark"/>: the message was retransmitted, because the first copy did not arrive in time.
+    /// </summary>
     public const string Resent = "resent";
 
     /// <summary>
-    /// A <see cref="Mark"/>: its other end is at another organisation's silo, and only this end is known.
+    /// A <see cref="Mark"/>: the sender or the receiver is at another organisation's silo, so only one end of the
+    /// message was observed.
     /// </summary>
     public const string Unseen = "unseen";
 
@@ -161,30 +172,35 @@ public sealed record TraceMessageDocument
     /// </summary>
     public required string Kind { get; init; }
 
-    /// <summary>The replica that sent it, or <see cref="Client"/>.</summary>
+    /// <summary>The id of the sending replica, or <see cref="Client"/>.</summary>
     public required int From { get; init; }
 
-    /// <summary>The replica that it was for, or <see cref="Client"/>.</summary>
+    /// <summary>The id of the receiving replica, or <see cref="Client"/>.</summary>
     public required int To { get; init; }
 
-    /// <summary>When it was sent, in microseconds after the trace's start; null if that is not known.</summary>
+    /// <summary>
+    /// When the message was sent, in microseconds after the trace's start. Null if the time is unknown.
+    /// </summary>
     public long? SentUs { get; init; }
 
     /// <summary>
-    /// When it arrived and was verified, in microseconds after the trace's start; null if it did not arrive, or if that
-    /// is not known.
+    /// When the message had arrived and was verified, in microseconds after the trace's start. Null if the message did
+    /// not arrive, or the time is unknown.
     /// </summary>
     public long? ArrivedUs { get; init; }
 
-    /// <summary>What is special about it; null if nothing.</summary>
+    /// <summary>
+    /// <see cref="Missing"/>, <see cref="Lying"/>, <see cref="Resent"/> or <see cref="Unseen"/>. Null for an ordinary
+    /// message.
+    /// </summary>
     public string? Mark { get; init; }
 
-    /// <summary>An explanation for people; null if it needs none.</summary>
+    /// <summary>An optional explanation to display with the message.</summary>
     public string? Note { get; init; }
 
     /// <summary>
-    /// The replicas whose silos reported it, if the traces of several silos were joined; else null. Each of them may
-    /// have lied.
+    /// In a trace that was merged from several silos, the replicas whose silos reported the message. Any of those silos
+    /// may have lied. Null in the trace of a single silo.
     /// </summary>
     public int[]? ToldBy { get; init; }
 }
@@ -193,10 +209,10 @@ public sealed record TraceMessageDocument
 [Experimental("PBFT902")]
 public sealed record TraceEventDocument
 {
-    /// <summary>i.</summary>
+    /// <summary>The replica's id.</summary>
     public required int Replica { get; init; }
 
-    /// <summary>When it happened, in microseconds after the trace's start.</summary>
+    /// <summary>When the event occurred, in microseconds after the trace's start.</summary>
     public required long AtUs { get; init; }
 
     /// <summary>What happened, in a sentence.</summary>

@@ -7,13 +7,13 @@ namespace OrleansPbft.Admin;
 [Experimental("PBFT902")]
 public sealed record TraceListDocument
 {
-    /// <summary>Where a silo serves it. A single trace is at this path plus <c>/{id}</c>.</summary>
+    /// <summary>The HTTP path of this document. A single trace is at this path plus <c>/{id}</c>.</summary>
     public const string Path = "/v1/traces";
 
     /// <summary>How many traces are listed by default.</summary>
     public const int LimitDefault = 50;
 
-    /// <summary>The replicas of the silo that answers. It knows only what these saw.</summary>
+    /// <summary>The ids of the replicas whose observations the traces include.</summary>
     public required int[] Hosted { get; init; }
 
     /// <summary>The traces, newest first.</summary>
@@ -23,8 +23,13 @@ public sealed record TraceListDocument
     /// <param name="endpoint">The silo's address, such as http://127.0.0.1:5080.</param>
     /// <param name="limit">The most traces to list.</param>
     /// <param name="cancellationToken">Cancels the request.</param>
-    /// <exception cref="PbftRefusedException">The silo refuses, because it records nothing.</exception>
-    /// <exception cref="PbftConnectionException">Nobody answers there, or the answer is not this document.</exception>
+    /// <returns>The summaries of the traces, newest first.</returns>
+    /// <exception cref="PbftRefusedException">
+    /// The silo does not record traces, or the caller is not its operator.
+    /// </exception>
+    /// <exception cref="PbftConnectionException">
+    /// The silo cannot be reached within 10 s, or its response is not the expected JSON document.
+    /// </exception>
     public static async Task<TraceListDocument> FetchAsync(
         Uri endpoint,
         int limit = LimitDefault,
@@ -49,10 +54,13 @@ public sealed record TraceSummaryDocument
     /// </summary>
     public required string Kind { get; init; }
 
-    /// <summary>When it began: UTC, by the silo's clock, in microseconds.</summary>
+    /// <summary>When the trace began, in UTC by the silo's clock, with microsecond precision.</summary>
     public required DateTime Start { get; init; }
 
-    /// <summary>From <see cref="Start"/> to the last known event, in microseconds. It can still grow.</summary>
+    /// <summary>
+    /// The microseconds from <see cref="Start"/> to the last known event. Late messages can still increase the
+    /// duration.
+    /// </summary>
     public required long DurationUs { get; init; }
 
     /// <summary>
@@ -60,7 +68,7 @@ public sealed record TraceSummaryDocument
     /// </summary>
     public required long View { get; init; }
 
-    /// <summary>n; 0 for a view change.</summary>
+    /// <summary>The sequence number of the batch or checkpoint. 0 for a view change.</summary>
     public required long Sequence { get; init; }
 
     /// <summary>How many requests the batch holds; null if this is not a batch.</summary>
@@ -73,10 +81,11 @@ public sealed record TraceSummaryDocument
     public required int Anomalies { get; init; }
 
     /// <summary>
-    /// True if a quorum of the cluster has finished it. If this silo has fewer replicas, all of them must have.
+    /// True if a quorum of replicas has finished the traced batch, view change or checkpoint. If the silo observes
+    /// fewer replicas than a quorum, all of them must have finished.
     /// </summary>
     public required bool Complete { get; init; }
 
-    /// <summary>A title for people.</summary>
+    /// <summary>The title to display.</summary>
     public required string Title { get; init; }
 }

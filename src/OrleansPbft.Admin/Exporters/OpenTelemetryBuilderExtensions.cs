@@ -10,7 +10,10 @@ namespace OrleansPbft.Admin;
 /// <summary>Configures what a process, or one of its replicas, exports with OpenTelemetry.</summary>
 internal static class OpenTelemetryBuilderExtensions
 {
-    /// <summary>Exports by OTLP what the environment variables ask for, except the spans of replicas.</summary>
+    /// <summary>
+    /// Exports the signals that the environment variables enable, over OTLP. The spans of replicas are exported
+    /// separately, by <see cref="ExportSpans"/>.
+    /// </summary>
     public static IOpenTelemetryBuilder ExportProcess(
         this IOpenTelemetryBuilder builder,
         OtlpSettings settings,
@@ -54,7 +57,9 @@ internal static class OpenTelemetryBuilderExtensions
             builder.UseOtlpExporter();
     }
 
-    /// <summary>Prints one span at a time, so that the lines of the replicas' threads do not mix.</summary>
+    /// <summary>
+    /// Prints one batch of spans at a time, so that the output of the replicas' exporter threads does not interleave.
+    /// </summary>
     private sealed class SerializedExporter() : ConsoleActivityExporter(new())
     {
         private static readonly Lock Gate = new();

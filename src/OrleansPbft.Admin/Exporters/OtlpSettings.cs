@@ -3,8 +3,8 @@ using Microsoft.Extensions.Configuration;
 namespace OrleansPbft.Admin;
 
 /// <summary>
-/// Reads OpenTelemetry's own environment variables about OTLP: which signals are exported, and what is wrong with the
-/// settings. The exporter reads the rest.
+/// Reads OpenTelemetry's standard environment variables to decide which signals are exported over OTLP, and validates
+/// the endpoints and protocols. The exporter reads all other variables itself.
 /// </summary>
 internal sealed class OtlpSettings
 {
@@ -50,7 +50,9 @@ internal sealed class OtlpSettings
     /// <summary>True if anything is exported.</summary>
     public bool Any => Traces || Metrics || Logs;
 
-    /// <summary>The invalid variables, as sentences. The exporter itself would silently ignore them.</summary>
+    /// <summary>
+    /// An error message for each invalid variable. The exporter itself would silently ignore such variables.
+    /// </summary>
     public IReadOnlyList<string> Problems => _problems;
 
     private static bool IsWanted(IConfiguration configuration, string signal) =>

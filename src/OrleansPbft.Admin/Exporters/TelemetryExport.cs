@@ -8,8 +8,8 @@ using OpenTelemetry.Trace;
 namespace OrleansPbft.Admin;
 
 /// <summary>
-/// Exports telemetry until it is disposed. It never delays the work that is measured. What cannot be exported in time
-/// is lost.
+/// Exports telemetry until disposal. The export never delays the measured work, and drops the data that cannot be sent
+/// in time.
 /// </summary>
 /// <remarks>
 /// Spans and log records wait in bounded queues (2,048 by default), and a thread of OpenTelemetry sends them. If the
@@ -18,7 +18,7 @@ namespace OrleansPbft.Admin;
 /// </remarks>
 internal sealed class TelemetryExport : IDisposable
 {
-    /// <summary>How long a process that ends waits until the rest is exported.</summary>
+    /// <summary>How long an exiting process waits for the remaining telemetry to be exported.</summary>
     public static readonly TimeSpan StopTimeout = TimeSpan.FromSeconds(2);
 
     private readonly List<Func<int, bool>> _shutdowns = [];
@@ -50,8 +50,8 @@ internal sealed class TelemetryExport : IDisposable
     /// <summary>Exports what is left, but for no longer than <see cref="StopTimeout"/>, and stops.</summary>
     public void Dispose()
     {
-        // All exporters stop at the same time, and each may take the whole time-out. Those that need longer
-        // end with the process, which their threads do not keep alive.
+        // The exporters shut down in parallel, so each may use the whole time-out. A slower exporter is abandoned. Its
+        // thread does not keep the process alive.
         var milliseconds = (int)StopTimeout.TotalMilliseconds;
         var ended = Task.WhenAll(_shutdowns.Select(shutdown => Task.Run(() => shutdown(milliseconds))));
         _shutdowns.Clear();

@@ -8,10 +8,10 @@ namespace OrleansPbft.Admin;
 /// <param name="ServiceName">The attribute <c>service.name</c>, unless <c>OTEL_SERVICE_NAME</c> gives another.</param>
 internal sealed record TelemetryResource(string ServiceName)
 {
-    /// <summary>The name of a silo.</summary>
+    /// <summary>The service name of a silo.</summary>
     public const string Silo = "orleanspbft-silo";
 
-    /// <summary>The name of the console.</summary>
+    /// <summary>The service name of the console.</summary>
     public const string Console = "orleanspbft-client";
 
     /// <summary>The attribute that names the cluster.</summary>
@@ -24,11 +24,12 @@ internal sealed record TelemetryResource(string ServiceName)
     public string InstanceId { get; init; } = Guid.NewGuid().ToString();
 
     /// <summary>
-    /// The replica of this process. Null if it has none or several. Then each span and measurement names its replica.
+    /// The id of this process's only replica. Null if the process has no replica or several, in which case each span
+    /// and measurement names its own replica.
     /// </summary>
     public int? Replica { get; init; }
 
-    /// <summary>The cluster's id; null if every start makes a new one.</summary>
+    /// <summary>The cluster's id. Null if the cluster gets a new id at every start.</summary>
     public string? Cluster { get; init; }
 
     /// <summary>The name of this silo's member, which is the same in all epochs; null in a local cluster.</summary>

@@ -5,8 +5,8 @@ using System.Text.RegularExpressions;
 namespace OrleansPbft.Admin;
 
 /// <summary>
-/// Writes to a terminal, but keeps the text from controlling it. Much of what a person reads there comes from silos,
-/// replicas and clients, and any of them may lie.
+/// Writes to a terminal, and escapes control characters. Much of the text comes from untrusted silos, replicas and
+/// clients, which could otherwise inject terminal escape sequences.
 /// </summary>
 internal sealed partial class TerminalWriter(TextWriter terminal) : TextWriter(CultureInfo.InvariantCulture)
 {
@@ -17,15 +17,15 @@ internal sealed partial class TerminalWriter(TextWriter terminal) : TextWriter(C
     public bool IsByLine { get; init; }
 
     /// <summary>
-    /// The terminal itself, for the program's own colours and cursor movements. Never write other people's text there.
+    /// The underlying writer, for the program's own colours and cursor movements. Never write untrusted text to it.
     /// </summary>
     public TextWriter Unescaped => terminal;
 
     public override Encoding Encoding => terminal.Encoding;
 
     /// <summary>
-    /// Shows control characters, and invisible characters that change what is read, as <c>\u001b</c>. Line ends and
-    /// tabs stay. The meaning of JSON does not change.
+    /// Replaces control characters and invisible formatting characters with escapes such as <c>\u001b</c>. Line ends
+    /// and tabs are kept. JSON text keeps its meaning.
     /// </summary>
     public static string Escape(string text) =>
         ControlCharacters()
@@ -34,8 +34,8 @@ internal sealed partial class TerminalWriter(TextWriter terminal) : TextWriter(C
             );
 
     /// <summary>
-    /// The same for a single line. Line ends are escaped, too, so that the author of the text cannot add a line that
-    /// looks like the program's own.
+    /// Works like <see cref="Escape"/>, but also escapes line ends, so that untrusted text cannot add a line that looks
+    /// like the program's own output.
     /// </summary>
     public static string EscapeLine(string text) => Escape(text.ReplaceLineEndings("\\n"));
 

@@ -4,11 +4,12 @@ using OrleansPbft.Services;
 
 namespace OrleansPbft.Client;
 
-/// <summary>Sends commands to the service that has a cluster's configuration.</summary>
+/// <summary>Sends commands to the replicated service that manages the cluster's configuration.</summary>
 /// <remarks>
-/// Each method throws a <see cref="PbftException"/> as any call does, with the reason if the replicas refuse.
+/// Each method throws a <see cref="PbftException"/> if the call fails. If the replicas refuse a command, the
+/// exception's message gives their reason.
 /// </remarks>
-/// <param name="current">Gets the newest epoch that the client has followed.</param>
+/// <param name="current">Returns the configuration of the newest epoch that the client has verified.</param>
 internal sealed class ConfigurationClient(IPbftClient client, Func<ClusterConfiguration> current)
 {
     private readonly IPbftClient _service = client.For(IConfigurationService.ServiceName);
@@ -19,18 +20,19 @@ internal sealed class ConfigurationClient(IPbftClient client, Func<ClusterConfig
     /// <summary>Reads the open proposals of all members.</summary>
     public async Task<Proposal[]> ReadProposalsAsync(CancellationToken cancellationToken)
     {
-        var records = await Task.WhenAll(current().Members.Select(one => ReadAsync(one.Name, cancellationToken)));
-        return [.. records.Select(static one => one.Open).OfType<Proposal>()];
+        var records = await Task.WhenAll(current().Members.Select(member => ReadAsync(member.Name, cancellationToken)));
+        return [.. records.Select(static memberRecord => memberRecord.Open).OfType<Proposal>()];
     }
 
     public async Task<MemberRecord> SubmitAsync(ConfigurationCommand command, CancellationToken cancellationToken) =>
         Decode(await _service.SubmitAsync([command.Encode()], cancellationToken));
 
     /// <summary>
-    /// Has an epoch replace a member's voting key. If the epoch changes meanwhile, it signs the request again.
+    /// Asks the cluster to replace a member's voting key, which begins a new epoch. The command is valid for one epoch
+    /// only, so this method signs the command again if the epoch changes in the meantime.
     /// </summary>
     /// <param name="createKey">
-    /// Makes the new key. It is called once, and only after a quorum has shown that it works.
+    /// Creates the new key. Called at most once, after an ordered read has shown that the cluster has a quorum.
     /// </param>
     public async Task RenewVotingKeyAsync(
         string member,
@@ -53,7 +55,8 @@ internal sealed class ConfigurationClient(IPbftClient client, Func<ClusterConfig
             }
             catch (PbftOperationException)
             {
-                // If the epoch has ended, only the next one answers this.
+                // The command may have failed because its epoch has ended. Only the next epoch can then answer this
+                // ordered read, so afterwards the client knows whether the epoch has changed.
                 record = await SubmitAsync(new ReadMember(member), cancellationToken);
                 if (current().Epoch == epoch.Epoch)
                     throw;
@@ -64,7 +67,7 @@ internal sealed class ConfigurationClient(IPbftClient client, Func<ClusterConfig
     }
 
     /// <summary>
-    /// Has the cluster go on to its next checkpoint, and returns the sequence number of this request.
+    /// Asks the cluster to advance to its next checkpoint, and returns the sequence number of this request.
     /// </summary>
     public async Task<SequenceNumber> RequestCheckpointAsync(string member, CancellationToken cancellationToken) =>
         (await _service.SubmitAsync([new RequestCheckpoint(member).Encode()], cancellationToken)).Sequence;

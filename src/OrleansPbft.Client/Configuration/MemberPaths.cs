@@ -1,12 +1,12 @@
 namespace OrleansPbft.Client;
 
-/// <summary>Where the operator asks a member's own silo to act.</summary>
+/// <summary>The HTTP paths at which a member's silo takes commands from its operator.</summary>
 internal static class MemberPaths
 {
     public const string VotingKey = "/v1/members/voting-key";
 
     public const string Backup = "/v1/backup";
 
-    /// <summary>The header of a backup that says how many of the cluster's batches it lacks, or "unknown".</summary>
+    /// <summary>The response header that says how many batches a backup is behind the cluster, or "unknown".</summary>
     public const string MissingHeader = "Pbft-Missing-Batches";
 }

@@ -4,13 +4,13 @@ using OrleansPbft.Services;
 namespace OrleansPbft.Client;
 
 /// <summary>
-/// The JSON of <c>GET /v1/members</c>: the members, the open proposals and the past epochs, for people.
+/// The JSON of <c>GET /v1/members</c>, which displays the members, the open proposals and the past epochs.
 /// </summary>
 /// <param name="Quorum">How many administrators must approve a proposal.</param>
-/// <param name="Members">In the order of their replicas' ids.</param>
+/// <param name="Members">The members, sorted by replica id.</param>
 /// <param name="Settings">The options, the clients, the role authority and the program.</param>
 /// <param name="Proposals">The open proposals.</param>
-/// <param name="History">What began each of the last epochs, the newest first.</param>
+/// <param name="History">The changes that began each of the last 100 epochs, the newest first.</param>
 internal sealed record MembersDocument(
     string ClusterId,
     long Epoch,
@@ -28,7 +28,9 @@ internal sealed record MembersDocument(
     /// <summary>The name of the member whose silo answers; null if a client made the document.</summary>
     public string? Self { get; init; }
 
-    /// <summary>Why that silo runs no replica, and what to do; null if it runs one.</summary>
+    /// <summary>
+    /// Why the answering silo runs no replica, and what to do about it. Null if the silo runs a replica.
+    /// </summary>
     public string? Inactive { get; init; }
 
     public static MembersDocument Of(
@@ -42,27 +44,27 @@ internal sealed record MembersDocument(
             current.Membership.Cluster.Quorum,
             [
                 .. current.Members.Select(
-                    static (one, id) =>
+                    static (member, id) =>
                         new MemberDocument(
                             id,
-                            one.Name,
-                            $"{one.Address}",
-                            one.AdminKey.Fingerprint,
-                            one.IdentityKey.Fingerprint,
-                            one.VotingKey.Fingerprint
+                            member.Name,
+                            $"{member.Address}",
+                            member.AdminKey.Fingerprint,
+                            member.IdentityKey.Fingerprint,
+                            member.VotingKey.Fingerprint
                         )
                 ),
             ],
             current
-                .Settings.Where(static one =>
-                    !one.Key.StartsWith("member", StringComparison.Ordinal)
-                    && one.Key is not (Setting.Epoch or Setting.Previous or Setting.Cluster)
+                .Settings.Where(static setting =>
+                    !setting.Key.StartsWith("member", StringComparison.Ordinal)
+                    && setting.Key is not (Setting.Epoch or Setting.Previous or Setting.Cluster)
                 )
                 .ToDictionary(
-                    static one => one.Key,
-                    static one => PublicKey.TryParse(one.Value, out var key) ? key.Fingerprint : one.Value
+                    static setting => setting.Key,
+                    static setting => PublicKey.TryParse(setting.Value, out var key) ? key.Fingerprint : setting.Value
                 ),
-            [.. proposals.Select(one => ProposalDocument.Of(current, one))],
+            [.. proposals.Select(proposal => ProposalDocument.Of(current, proposal))],
             history is null ? [] : HistoryOf(history)
         );
 
@@ -72,12 +74,12 @@ internal sealed record MembersDocument(
                 .Certificates.Index()
                 .TakeLast(MaxEpochs)
                 .Reverse()
-                .Select(one => new EpochDocument(
-                    one.Index + 1,
-                    one.Item.State.Sequence,
-                    one.Item.State.Read().Header.Timestamp.ToDateTimeOffset(),
-                    [.. one.Item.Changes.Describe(file.Configurations[one.Index].Settings)],
-                    [.. one.Item.State.Signatures.Keys]
+                .Select(certificate => new EpochDocument(
+                    certificate.Index + 1,
+                    certificate.Item.State.Sequence,
+                    certificate.Item.State.Read().Header.Timestamp.ToDateTimeOffset(),
+                    [.. certificate.Item.Changes.Describe(file.Configurations[certificate.Index].Settings)],
+                    [.. certificate.Item.State.Signatures.Keys]
                 )),
         ];
 }
@@ -93,11 +95,11 @@ internal sealed record MemberDocument(
 );
 
 /// <summary>An open proposal.</summary>
-/// <param name="Id">Its id, such as "alice-3".</param>
-/// <param name="Changes">A line for each setting that it changes.</param>
-/// <param name="Approvals">The members that have approved it.</param>
-/// <param name="Ready">The members whose silos are ready for it.</param>
-/// <param name="Needs">What it waits for.</param>
+/// <param name="Id">The proposer's name and a counter, such as "alice-3".</param>
+/// <param name="Changes">A line for each setting that the proposal changes.</param>
+/// <param name="Approvals">The members that have approved the proposal.</param>
+/// <param name="Ready">The members whose silos are ready to run the proposed configuration.</param>
+/// <param name="Needs">What the proposal still needs to take effect, such as "1 more approval".</param>
 internal sealed record ProposalDocument(string Id, string[] Changes, string[] Approvals, string[] Ready, string? Needs)
 {
     public static ProposalDocument Of(ClusterConfiguration current, Proposal proposal) =>
@@ -111,10 +113,10 @@ internal sealed record ProposalDocument(string Id, string[] Changes, string[] Ap
 }
 
 /// <summary>The beginning of an epoch.</summary>
-/// <param name="Sequence">The checkpoint at which it starts.</param>
-/// <param name="Time">The agreed time there.</param>
+/// <param name="Sequence">The sequence number of the checkpoint at which the epoch starts.</param>
+/// <param name="Time">The agreed time at that checkpoint.</param>
 /// <param name="Changes">A line for each setting that changed.</param>
-/// <param name="Signers">The members of the epoch before whose signatures its certificate has.</param>
+/// <param name="Signers">The members of the previous epoch that signed that checkpoint.</param>
 internal sealed record EpochDocument(
     long Epoch,
     long Sequence,

@@ -5,25 +5,35 @@ using OrleansPbft.Services;
 namespace OrleansPbft;
 
 /// <summary>
-/// A connection to one cluster. Any number of clients can share it. It follows changes of the members by itself.
-/// Thread-safe.
+/// A connection to one cluster, which any number of clients can share. The connection follows membership changes
+/// automatically. Thread-safe.
 /// </summary>
+/// <example>
+/// <code>
+/// await using var connection = await ClusterConnection.ConnectAsync(new Uri("http://127.0.0.1:5080"));
+/// using var key = KeyFile.LoadOrCreate("alice.key");
+/// await using var client = connection.CreateClient(key);
+/// </code>
+/// </example>
 public sealed class ClusterConnection : IAsyncDisposable
 {
     private readonly EpochFollower _follower;
     private readonly TimeProvider? _time;
-    private readonly PublicKey? _provenKey; // the key that the TLS certificates prove to the replicas of a federation
+    private readonly PublicKey? _provenKey; // the client key in the TLS certificate; null outside a federation
 
     /// <summary>
-    /// Prepares a connection to a cluster that is known already. It connects when the first request is sent.
+    /// Creates a connection to a cluster whose keys you already have. The socket opens with the first request.
     /// </summary>
-    /// <param name="endpoint">The address of one of its silos, such as http://127.0.0.1:5080.</param>
-    /// <param name="cluster">The cluster that must answer there.</param>
-    /// <param name="options">How the connection behaves.</param>
+    /// <param name="endpoint">The address of one of the cluster's silos, such as http://127.0.0.1:5080.</param>
+    /// <param name="cluster">The expected cluster. Only replies from its replicas are accepted.</param>
+    /// <param name="options">The connection's time-outs and limits, or null for the defaults.</param>
+    /// <exception cref="ArgumentException">An address is not an absolute http or https URI.</exception>
     public ClusterConnection(Uri endpoint, ClusterInfo cluster, WebSocketTransportOptions? options = null)
         : this(endpoint, cluster, options, verifier: null) { }
 
-    /// <summary>The same with a verifier of signatures, which several connections of a process can share.</summary>
+    /// <summary>
+    /// Creates a connection with a signature verifier that several connections of a process can share.
+    /// </summary>
     internal ClusterConnection(
         Uri endpoint,
         ClusterInfo cluster,
@@ -53,7 +63,9 @@ public sealed class ClusterConnection : IAsyncDisposable
     /// <param name="keyPair">
     /// The key of the client. The replicas send replies to this client only. Not disposed with the connection.
     /// </param>
-    /// <param name="path">Where the file is kept up to date; null for nowhere.</param>
+    /// <param name="path">
+    /// The path at which to save the cluster file after each new epoch, or null not to save it.
+    /// </param>
     internal ClusterConnection(
         ClusterFile file,
         KeyPair keyPair,
@@ -75,7 +87,7 @@ public sealed class ClusterConnection : IAsyncDisposable
             time
         )
         {
-            // If the folder is read-only, each start follows again.
+            // If the file cannot be saved, the next run of the program fetches and verifies the new epochs again.
             OnFollowed = path is null ? null : epoch => epoch.History!.TryUpdate(path),
         };
     }
@@ -92,8 +104,9 @@ public sealed class ClusterConnection : IAsyncDisposable
     internal IClientTransport Transport => _follower.Current.Transport;
 
     /// <summary>Asks a silo which cluster it serves, and prepares a connection to that cluster.</summary>
+    /// <returns>A connection that trusts the replica keys that the silo has named. The caller disposes of it.</returns>
     /// <exception cref="PbftConnectionException">
-    /// Nobody answers there, or the answer does not describe a cluster.
+    /// The silo cannot be reached within 10 s, or its response is not the expected JSON document.
     /// </exception>
     public static async Task<ClusterConnection> ConnectAsync(
         Uri endpoint,
@@ -101,8 +114,15 @@ public sealed class ClusterConnection : IAsyncDisposable
         CancellationToken cancellationToken = default
     ) => new(endpoint, await ClusterInfo.FetchAsync(endpoint, cancellationToken), options);
 
-    /// <summary>Makes a client. The caller disposes the client and its key.</summary>
-    /// <exception cref="ArgumentException">The connection is to a federation and was made with another key.</exception>
+    /// <summary>Creates a client that sends its requests over this connection.</summary>
+    /// <param name="keyPair">The client's signing key. The caller disposes of the key after the client.</param>
+    /// <param name="options">
+    /// The client's options, in which <see cref="PbftClientOptions.KeyFile"/> must be null.
+    /// </param>
+    /// <returns>The client. Disposing of the client leaves this connection open.</returns>
+    /// <exception cref="ArgumentException">
+    /// The options are invalid, or this is a connection to a federation that was made for another key.
+    /// </exception>
     public PbftClient CreateClient(KeyPair keyPair, PbftClientOptions? options = null)
     {
         ArgumentNullException.ThrowIfNull(keyPair);
@@ -117,6 +137,7 @@ public sealed class ClusterConnection : IAsyncDisposable
         return new(_follower, keyPair, options, _time);
     }
 
-    /// <summary>Closes the connection. Requests that are not answered yet fail.</summary>
+    /// <summary>Closes the connection. Unanswered calls fail with a <see cref="PbftConnectionException"/>.</summary>
+    /// <returns>A task that completes when the sockets are closed.</returns>
     public ValueTask DisposeAsync() => _follower.DisposeAsync();
 }

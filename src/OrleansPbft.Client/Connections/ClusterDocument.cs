@@ -3,35 +3,37 @@ using System.Text.Json.Serialization;
 
 namespace OrleansPbft;
 
-/// <summary>The JSON of <c>GET /v1/cluster</c>. <see cref="ClusterInfo"/> has the same data after a check.</summary>
+/// <summary>
+/// The JSON of <c>GET /v1/cluster</c>. <see cref="ClusterInfo"/> is the validated form of the same data.
+/// </summary>
 [Experimental("PBFT902")]
 public sealed record ClusterDocument
 {
     /// <summary>The cluster's id in 32 hexadecimal digits. It is computed from the keys and the parameters.</summary>
     public required string ClusterId { get; init; }
 
-    /// <summary>n.</summary>
+    /// <summary>The number of replicas.</summary>
     public required int N { get; init; }
 
-    /// <summary>f.</summary>
+    /// <summary>The number of faulty replicas that the cluster tolerates.</summary>
     public required int F { get; init; }
 
-    /// <summary>q.</summary>
+    /// <summary>The number of votes that a decision needs: 2f + 1 if there are 3f + 1 replicas.</summary>
     public required int Quorum { get; init; }
 
-    /// <summary>The name of the replicated service.</summary>
+    /// <summary>The names of the replicated services, separated by commas.</summary>
     public required string Service { get; init; }
 
-    /// <summary>W: how many requests of one session may be in flight.</summary>
+    /// <summary>How many requests of one client session may be in flight.</summary>
     public required int SessionWindow { get; init; }
 
-    /// <summary>The most bytes of one signed request.</summary>
+    /// <summary>The maximum size of a signed request, in bytes.</summary>
     public required int MaxRequestBytes { get; init; }
 
-    /// <summary>The most bytes of all results of one request together.</summary>
+    /// <summary>The maximum total size of the results of one request, in bytes.</summary>
     public int MaxResultBytes { get; init; } = 128 << 10;
 
-    /// <summary>B: the most operations in one request.</summary>
+    /// <summary>The maximum number of operations in one request.</summary>
     public required int MaxOperationsPerRequest { get; init; }
 
     /// <summary>
@@ -40,8 +42,7 @@ public sealed record ClusterDocument
     public string? Parameters { get; init; }
 
     /// <summary>
-    /// The settings of the current epoch, from which all other members of this document follow. Left out for a local
-    /// cluster.
+    /// The settings of the current epoch, from which the other properties are derived. Omitted for a local cluster.
     /// </summary>
     [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingNull)]
     public IReadOnlyDictionary<string, string>? Configuration { get; init; }
@@ -58,10 +59,10 @@ public sealed record ClusterDocument
 [Experimental("PBFT902")]
 public sealed record ReplicaDocument
 {
-    /// <summary>Its id: its place in the list.</summary>
+    /// <summary>The replica's id, which is its index in <see cref="ClusterDocument.Replicas"/>.</summary>
     public required int Id { get; init; }
 
-    /// <summary>Its public key: 64 bytes in base64.</summary>
+    /// <summary>The replica's P-256 public key, in 128 hexadecimal digits.</summary>
     public required string PublicKey { get; init; }
 }
 

@@ -4,7 +4,8 @@ using OrleansPbft.Services;
 namespace OrleansPbft.Client;
 
 /// <summary>
-/// Where a program finds its cluster: at any silo with all replicas, or at all replicas of a federation.
+/// Says how to reach a cluster: through silos that each give access to all replicas, or through a client folder that
+/// lists the replicas of a federation.
 /// </summary>
 internal sealed record ClusterTarget
 {
@@ -18,23 +19,21 @@ internal sealed record ClusterTarget
     /// </summary>
     private Uri[] Silos { get; init; } = [];
 
-    /// <summary>The client's folder; null for a silo.</summary>
+    /// <summary>The client folder of a federation. Null if the target is given by silo addresses.</summary>
     public string? Folder { get; private init; }
 
     /// <summary>The client's key file, which is created if it is missing; null for the default key.</summary>
     public string? KeyPath { get; init; }
 
-    /// <summary>A short name for people: the silo's host and port, or the folder.</summary>
+    /// <summary>A short display name: the silo's host and port, or the folder.</summary>
     public string Name => Endpoint?.Authority ?? Folder!;
 
     public static ClusterTarget Silo(params Uri[] silos) => new() { Silos = silos };
 
     public static ClusterTarget Federation(string folder) => new() { Folder = folder };
 
-    /// <summary>
-    /// Reads the address of a silo, the addresses of several with commas, or the path of a client's folder.
-    /// </summary>
-    /// <exception cref="ArgumentException">It is neither.</exception>
+    /// <summary>Parses a comma-separated list of silo addresses, or the path of a client folder.</summary>
+    /// <exception cref="ArgumentException">The text is neither a list of addresses nor such a folder.</exception>
     public static ClusterTarget Parse(string where)
     {
         ArgumentException.ThrowIfNullOrWhiteSpace(where);
@@ -51,7 +50,10 @@ internal sealed record ClusterTarget
             );
     }
 
-    /// <summary>True for the same silos or folder, and the same key file. The prompt then stays connected.</summary>
+    /// <summary>
+    /// Compares the silos, the folder and the key file. The interactive console keeps its connection as long as
+    /// consecutive commands have equal targets.
+    /// </summary>
     public bool Equals(ClusterTarget? other) =>
         other is not null && Folder == other.Folder && KeyPath == other.KeyPath && Silos.SequenceEqual(other.Silos);
 
@@ -65,7 +67,10 @@ internal sealed record ClusterTarget
         return new(LoadFile());
     }
 
-    /// <summary>Gets all epochs of a federation that a member can prove. That needs no quorum.</summary>
+    /// <summary>
+    /// Updates a federation's cluster file with all epochs whose certificates any member supplies. Certificates can be
+    /// verified on their own, so this works without a quorum.
+    /// </summary>
     public async Task<ClusterFile> FetchHistoryAsync(CancellationToken cancellationToken)
     {
         using var keys = CreateKeys();
@@ -73,7 +78,7 @@ internal sealed record ClusterTarget
     }
 
     /// <summary>
-    /// Gets the client's key: the one in <see cref="KeyPath"/>, else the one in the folder, else a new one.
+    /// Loads the client's key from <see cref="KeyPath"/>, or else from the folder. Without either, creates a new key.
     /// </summary>
     /// <exception cref="System.Security.Cryptography.CryptographicException">
     /// The key file can be read by others, or has no key.
@@ -101,19 +106,21 @@ internal sealed record ClusterTarget
             }
             catch (PbftConnectionException)
             {
-                // Another silo may answer. If none does, the last one says why.
+                // Try the next silo. If all silos fail, the caller gets the exception of the last silo.
             }
         }
 
         return await ask(Silos[^1], cancellationToken);
     }
 
-    /// <summary>Gets the newest history that a member can prove, and saves it in the folder.</summary>
+    /// <summary>
+    /// Adds the epochs that any member can prove to the cluster file, and saves the file in the folder.
+    /// </summary>
     public async Task<ClusterFile> FollowAsync(ClusterFile file, KeyPair? keys, CancellationToken cancellationToken)
     {
         var newest = await EpochSources.FollowMembersAsync(file, keys, cancellationToken);
         if (newest != file)
-            newest.TryUpdate(ClusterPath); // if the folder is read-only, each start follows again
+            newest.TryUpdate(ClusterPath); // if saving fails, the next run fetches these epochs again
         return newest;
     }
 

@@ -6,19 +6,20 @@ namespace OrleansPbft.Client;
 /// <summary>The transport to the replicas of one epoch, and the mailboxes for their replies.</summary>
 internal sealed record EpochRoute(ClusterInfo Cluster, IClientTransport Transport, ClientMailboxes Mailboxes);
 
-/// <summary>Fetches certificates from somebody who need not be trusted.</summary>
-/// <returns>At most a page of them. None if the other side knows no more, or does not answer.</returns>
+/// <summary>Fetches epoch certificates, starting at epoch <paramref name="from"/>, from an untrusted server.</summary>
+/// <returns>At most one page of certificates. Empty if the server has no later epoch, or does not answer.</returns>
 internal delegate Task<EpochCertificate[]> EpochSource(long from, CancellationToken cancellationToken);
 
 /// <summary>
-/// Keeps the clients of one connection in the newest epoch that is proven to it (ADR 0049). Thread-safe.
+/// Verifies the certificates of new epochs, and moves all clients of one connection to the replicas of the newest
+/// verified epoch (ADR 0049). Thread-safe.
 /// </summary>
 internal sealed class EpochFollower : IAsyncDisposable
 {
     private readonly Func<EpochFollower, ClusterInfo, IClientTransport> _connect;
     private readonly SignatureVerifier _verifier;
     private readonly TimeProvider? _time;
-    private readonly Lock _gate = new(); // guards everything below, and is held while listeners switch
+    private readonly Lock _gate = new(); // guards the fields below, and is held while listeners are called
     private readonly List<Action<EpochRoute>> _listeners = [];
     private volatile EpochRoute _current;
     private Task _closing = Task.CompletedTask;
@@ -31,17 +32,22 @@ internal sealed class EpochFollower : IAsyncDisposable
         TimeProvider? time
     )
     {
-        (_connect, _verifier, _time) = (connect, verifier, time);
+        _connect = connect;
+        _verifier = verifier;
+        _time = time;
         _current = RouteTo(cluster);
     }
 
     public EpochRoute Current => _current;
 
-    /// <summary>Is called for each epoch that it has verified and entered. It must not throw.</summary>
+    /// <summary>
+    /// Called after <see cref="FollowAsync"/> has verified and entered a newer epoch. The callback must not throw.
+    /// </summary>
     public Action<ClusterInfo>? OnFollowed { get; init; }
 
     /// <summary>
-    /// Where a connection that began without a cluster file gets the earlier epochs, which receipts need.
+    /// The servers that supply the certificates of earlier epochs if the connection has no cluster file. A receipt must
+    /// include those certificates.
     /// </summary>
     public IReadOnlyList<EpochSource> Sources { get; init; } = [];
 
@@ -61,19 +67,24 @@ internal sealed class EpochFollower : IAsyncDisposable
             _listeners.Remove(listener);
     }
 
-    /// <summary>Follows as far as a source can prove. A false certificate ends that like a missing one.</summary>
+    /// <summary>
+    /// Advances through the epochs for which a source supplies certificates, and stops at the first missing or invalid
+    /// certificate.
+    /// </summary>
     public async Task FollowAsync(EpochSource source, CancellationToken cancellationToken)
     {
         while (_current.Cluster is { Configuration: not null } known)
         {
             var page = await source(known.Epoch, cancellationToken);
             if (_current.Cluster.Epoch >= known.Epoch + page.Length)
-                return; // it has nothing, or another source was faster
+                return; // the source has no later epoch, or another source was faster
+            // The source need not be trusted. Each certificate must be signed by a quorum of the epoch that it ends, so
+            // a faulty source can withhold an epoch, but cannot invent members.
             var proven = known.Follow(page);
             lock (_gate)
             {
                 var isNew = proven.Epoch > _current.Cluster.Epoch;
-                Enter(proven); // first, because calls wait for it
+                Enter(proven); // before the callback, because pending calls wait for the new epoch
                 if (isNew)
                     OnFollowed?.Invoke(proven);
             }
@@ -83,7 +94,9 @@ internal sealed class EpochFollower : IAsyncDisposable
         }
     }
 
-    /// <summary>Moves to an epoch that the caller has verified, unless this is there already.</summary>
+    /// <summary>
+    /// Switches to an epoch that the caller has verified, if that epoch is newer than the current epoch.
+    /// </summary>
     public void Enter(ClusterInfo cluster)
     {
         lock (_gate)
@@ -94,7 +107,8 @@ internal sealed class EpochFollower : IAsyncDisposable
             _current = RouteTo(cluster);
             foreach (var listener in _listeners)
                 listener(_current);
-            _closing = Task.WhenAll(_closing, Task.Run(() => CloseAsync(old))); // its own thread may be the caller
+            // The old transport is closed on the thread pool, because its own receive loop may be the caller.
+            _closing = Task.WhenAll(_closing, Task.Run(() => CloseAsync(old)));
         }
     }
 

@@ -11,9 +11,13 @@ internal static class EpochSources
     private static readonly TimeSpan Timeout = TimeSpan.FromSeconds(5);
 
     /// <summary>
-    /// A member of a federation. Its key is not checked, because it may be newer than the caller knows.
+    /// Returns a source that asks a member of a federation. The member's TLS key is not checked, because an epoch that
+    /// the caller does not know may have replaced that key. The certificates are verified instead.
     /// </summary>
-    /// <param name="own">Proves who asks. So a member or a listed client does not compete with strangers.</param>
+    /// <param name="own">
+    /// The caller's TLS certificate. A member or a listed client that identifies itself does not compete with anonymous
+    /// callers for the server's capacity.
+    /// </param>
     public static EpochSource OfMember(ReplicaAddress address, X509Certificate2? own) =>
         (from, cancelled) =>
             FetchAsync(
@@ -23,13 +27,14 @@ internal static class EpochSources
                 cancelled
             );
 
-    /// <summary>A silo's HTTP API.</summary>
+    /// <summary>Returns a source that asks the HTTP API of a silo.</summary>
     public static EpochSource OfSilo(Uri endpoint) =>
         (from, cancelled) =>
             FetchAsync(TlsPolicy.CreateApiHandler(useProxy: !endpoint.IsLoopback), endpoint, from, cancelled);
 
     /// <summary>
-    /// Adds to a file what any of the sources can prove. All are asked at once, so a slow one holds up no page.
+    /// Extends a cluster file with the valid certificates that any source supplies. The sources are asked in parallel,
+    /// so a slow source does not delay the pages of the others.
     /// </summary>
     public static async Task<ClusterFile> FollowAsync(
         ClusterFile file,
@@ -58,7 +63,8 @@ internal static class EpochSources
     }
 
     /// <summary>
-    /// Adds to a file what any of its members can prove, and then what the members that it has learned of can.
+    /// Extends a cluster file with the certificates that its members supply. Then asks the members of the newest epoch,
+    /// and repeats until no further epoch is found.
     /// </summary>
     public static async Task<ClusterFile> FollowMembersAsync(
         ClusterFile file,
@@ -72,7 +78,7 @@ internal static class EpochSources
             asked = file;
             file = await FollowAsync(
                 file,
-                file.Current.Members.Select(one => OfMember(one.Address, own)),
+                file.Current.Members.Select(member => OfMember(member.Address, own)),
                 cancellationToken
             );
         }
@@ -97,9 +103,9 @@ internal static class EpochSources
                 )
             );
         }
-        catch (Exception) // anybody may answer here, and HttpClient throws other types than its own for some headers
+        catch (Exception) // the server is untrusted, and some headers make HttpClient throw unexpected types
         {
-            return []; // whoever asks has other sources, and asks again
+            return []; // the caller has other sources, and retries
         }
     }
 }

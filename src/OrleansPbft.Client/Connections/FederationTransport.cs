@@ -7,8 +7,8 @@ namespace OrleansPbft.Client;
 
 /// <summary>Connects to every replica of a federation at its own silo, and trusts none of them alone.</summary>
 /// <remarks>
-/// It counts as connected while f + 1 replicas are, because fewer cannot give an accepted answer. A client counts as
-/// not listed when a quorum says so.
+/// The transport counts as connected while f + 1 replicas are connected, because an accepted answer needs that many
+/// replies. A client is told that it is not on the allow-list only when a quorum of replicas says so.
 /// </remarks>
 internal sealed class FederationTransport : IClientTransport, IAsyncDisposable
 {
@@ -79,10 +79,10 @@ internal sealed class FederationTransport : IClientTransport, IAsyncDisposable
 
     public IDisposable Attach(ClientId client, IEnvelopeReceiver receiver)
     {
-        var one = new Attachment(receiver, new ClusterSize(_replicas.Length).Quorum);
+        var attachment = new Attachment(receiver, new ClusterSize(_replicas.Length).Quorum);
         for (var i = 0; i < _replicas.Length; i++)
-            one.Add(_replicas[i].Attach(client, one.ReceiverOf(new(i))));
-        return one;
+            attachment.Add(_replicas[i].Attach(client, attachment.ReceiverOf(new(i))));
+        return attachment;
     }
 
     /// <summary>Closes all connections.</summary>
@@ -114,8 +114,8 @@ internal sealed class FederationTransport : IClientTransport, IAsyncDisposable
         }
 
         /// <summary>
-        /// Passes an envelope on. A replica that answers this client has it on its list, whatever the replica said
-        /// before.
+        /// Forwards an envelope to the receiver. A replica answers only listed clients, so the envelope cancels an
+        /// earlier "not listed" notice from that replica.
         /// </summary>
         private void OnEnvelope(ReplicaId replica, ReadOnlyMemory<byte> envelope)
         {
@@ -130,8 +130,8 @@ internal sealed class FederationTransport : IClientTransport, IAsyncDisposable
             receiver.OnEnvelope(envelope);
         }
 
-        // f + 1 would be too few: a client that was just allowed may meet as many replicas that have yet to execute
-        // that.
+        // Waits for a quorum of "not listed" notices. f + 1 notices would be too few: just after a client was added to
+        // the list, that many replicas may not have executed the addition yet.
         private void OnNotListed(ReplicaId replica)
         {
             lock (_gate)
@@ -139,7 +139,7 @@ internal sealed class FederationTransport : IClientTransport, IAsyncDisposable
                 _notListed = _notListed.With(replica);
                 if (_notListed.Count < quorum)
                     return;
-                _notListed = ReplicaSet.Empty; // the lists may change, so the replicas must say so again next time
+                _notListed = ReplicaSet.Empty; // the list may change, so the next refusal needs a new quorum
             }
 
             receiver.OnNotListed();

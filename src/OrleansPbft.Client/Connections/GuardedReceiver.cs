@@ -1,8 +1,8 @@
 namespace OrleansPbft.Client;
 
 /// <summary>
-/// Catches what a receiver throws, because the reader of the transport serves other clients too. It counts the failure
-/// and tells the receiver.
+/// Catches the exceptions of a receiver, so that they cannot end the receive loop that other clients share. Each
+/// exception is counted in a metric, and passed to the receiver's <see cref="IEnvelopeReceiver.OnFailed"/>.
 /// </summary>
 internal sealed class GuardedReceiver(IEnvelopeReceiver receiver) : IEnvelopeReceiver
 {

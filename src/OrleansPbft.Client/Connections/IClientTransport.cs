@@ -5,7 +5,8 @@ namespace OrleansPbft.Client;
 /// trusted.
 /// </summary>
 /// <remarks>
-/// Thread-safe. It never waits and never throws. What it cannot send is lost, and the client sends it again.
+/// A transport is thread-safe, and never blocks or throws. An envelope that cannot be sent is dropped, and the client
+/// retransmits it.
 /// </remarks>
 internal interface IClientTransport
 {
@@ -13,20 +14,18 @@ internal interface IClientTransport
     TransportState State { get; }
 
     /// <summary>
-    /// Explains to a person why nothing can be sent, and what to do. Null while connected, and before the first
-    /// attempt.
+    /// An error message that says why there is no connection, and what to do. Null while the transport is connected,
+    /// and before the first attempt to connect.
     /// </summary>
     string? Problem { get; }
 
     /// <summary>
-    /// Sends an authenticated request or read. If there is no connection, the transport makes one and tells every
-    /// receiver.
+    /// Sends an authenticated request or read. Without a connection, the transport drops the envelope, starts to
+    /// connect, and later calls <see cref="IEnvelopeReceiver.OnConnected"/> on every receiver.
     /// </summary>
-    /// <param name="envelope">The envelope. It must not change afterwards.</param>
-    /// <param name="traceParent">
-    /// The W3C trace context that it belongs to; null for none. A transport may lose it.
-    /// </param>
-    /// <returns>False if it is certain that nobody gets it.</returns>
+    /// <param name="envelope">The envelope, whose bytes must not change afterwards.</param>
+    /// <param name="traceParent">The request's W3C trace context, or null. A transport may omit the context.</param>
+    /// <returns>False if the envelope certainly reaches no replica.</returns>
     bool Send(ReplicaSet to, ReadOnlyMemory<byte> envelope, string? traceParent);
 
     /// <summary>
@@ -39,31 +38,35 @@ internal interface IClientTransport
 /// <summary>Whether a transport can send.</summary>
 internal enum TransportState
 {
-    /// <summary>Not now. It connects when there is something to send, and again after it lost a connection.</summary>
+    /// <summary>There is no connection. The transport connects when there is something to send.</summary>
     Disconnected = 0,
 
-    /// <summary>Yes.</summary>
+    /// <summary>The transport can send envelopes.</summary>
     Connected,
 
-    /// <summary>Never again. It was disposed, or another cluster answers at the address.</summary>
+    /// <summary>
+    /// The transport will never connect again, because it was disposed or a different cluster answers at the address.
+    /// </summary>
     Closed,
 }
 
 /// <summary>
-/// Gets what a transport receives, and news about its connection. Any thread may call it. It must not throw, whatever
-/// the bytes are.
+/// Receives a transport's incoming envelopes and connection events. The methods may be called on any thread, and must
+/// not throw, even for malformed bytes.
 /// </summary>
 internal interface IEnvelopeReceiver
 {
     /// <summary>
-    /// Whether it waits for replies. The transport replaces a lost connection while any receiver does.
+    /// True if the receiver is waiting for replies. The transport keeps reconnecting while any receiver is waiting.
     /// </summary>
     bool IsWaiting { get; }
 
     /// <summary>An envelope arrived. Nobody has verified it, and its bytes are reused after this call.</summary>
     void OnEnvelope(ReadOnlyMemory<byte> envelope);
 
-    /// <summary>There is a connection. It may be a new one, so that earlier requests may be lost.</summary>
+    /// <summary>
+    /// A connection to these replicas was established. Requests that were sent earlier may have been lost.
+    /// </summary>
     void OnConnected(ReplicaSet replicas);
 
     /// <summary>
@@ -72,7 +75,7 @@ internal interface IEnvelopeReceiver
     /// <param name="replicas">The replicas that cannot be reached until <see cref="OnConnected"/> names them.</param>
     void OnLost(ReplicaSet replicas)
     {
-        // By default requests are sent again when their time has come.
+        // By default, the receiver relies on its retransmission timer.
     }
 
     /// <summary>The cluster does not serve this client, because it is not on the list.</summary>
@@ -82,10 +85,11 @@ internal interface IEnvelopeReceiver
     void OnClosed();
 
     /// <summary>
-    /// This receiver threw an exception. The transport goes on, and the receiver can fail what waits for it.
+    /// Reports that another method of this receiver has thrown. The transport continues, and the receiver may fail its
+    /// pending calls.
     /// </summary>
     void OnFailed(Exception failure)
     {
-        // By default nobody waits for the receiver.
+        // By default, the receiver has no pending calls to fail.
     }
 }

@@ -4,11 +4,10 @@ using System.Net.WebSockets;
 namespace OrleansPbft.Client;
 
 /// <summary>
-/// The receiving half of a link. It reads whole binary messages into one buffer, which grows up to a limit. Not
-/// thread-safe.
+/// Reads whole binary WebSocket messages into one buffer, which grows up to a limit. Not thread-safe.
 /// </summary>
-/// <param name="maxMessageBytes">The longest message. A longer one is refused before it is read to its end.</param>
-/// <param name="onGrown">Called with the new size when the buffer has grown; null for nobody.</param>
+/// <param name="maxMessageBytes">The size limit. A longer message is refused before it is read to its end.</param>
+/// <param name="onGrown">An optional callback that gets the new size in bytes when the buffer has grown.</param>
 internal sealed class MessageReader(int maxMessageBytes, Action<int>? onGrown = null) : IDisposable
 {
     private const int MinBufferBytes = 16 << 10;
@@ -55,8 +54,8 @@ internal sealed class MessageReader(int maxMessageBytes, Action<int>? onGrown = 
     }
 
     /// <summary>
-    /// Waits until the other side also closes the link, and ignores the messages before that. Returns false if there
-    /// are more bytes than can have been on their way, because then the other side does not mean to close.
+    /// Discards messages until the peer completes the close handshake. Returns false after more than
+    /// <paramref name="maxBytes"/> bytes, because a peer that keeps sending does not intend to close.
     /// </summary>
     /// <exception cref="WebSocketException">The connection is lost.</exception>
     /// <exception cref="OperationCanceledException">

@@ -5,18 +5,22 @@ using OrleansPbft.Security;
 namespace OrleansPbft.Client;
 
 /// <summary>
-/// TLS 1.3 to one replica. Its certificate must have the key that the cluster file gives for it. Authorities and host
-/// names do not matter.
+/// Configures TLS 1.3 to one replica with a pinned key. The replica's certificate must have the identity key from the
+/// cluster file. Certificate authorities and host names are ignored.
 /// </summary>
-/// <param name="pin">The replica's identity key; null to accept any, for answers that prove themselves.</param>
-/// <param name="holder">The replica's name in messages, such as <c>replica 2</c>.</param>
-/// <param name="own">The certificate to show; null for none.</param>
+/// <param name="pin">
+/// The replica's identity key. Null accepts any key, which is safe only if the caller verifies the response itself.
+/// </param>
+/// <param name="holder">The replica's name in error messages, such as <c>replica 2</c>.</param>
+/// <param name="own">The client certificate to present, or null.</param>
 internal sealed class PinnedTls(PublicKey? pin, string holder, X509Certificate2? own = null)
 {
     private readonly SslStreamCertificateContext? _own = own is null ? null : TlsPolicy.CreateContext(own);
     private volatile string? _problem;
 
-    /// <summary>Why the last certificate was not accepted; null if it was, or if there was none.</summary>
+    /// <summary>
+    /// Why the server's certificate was rejected in the last handshake. Null if no certificate was rejected.
+    /// </summary>
     public string? Problem => _problem;
 
     /// <summary>Makes an HTTP handler for one connection. The caller disposes it.</summary>

@@ -9,12 +9,13 @@ namespace OrleansPbft.Client;
 /// <summary>Sends requests to the HTTP API of a silo, and reads its answers.</summary>
 internal static class SiloHttp
 {
-    private const int MaxDocumentBytes = 4 << 20; // four times the diagram of a request with 64 replicas
+    private const int MaxDocumentBytes = 4 << 20; // four times the size of a trace document for 64 replicas
 
     private static readonly TimeSpan Timeout = TimeSpan.FromSeconds(10);
 
     /// <summary>
-    /// The silo's <c>Pbft:Http:Token</c>, which this process sends with every request for the operator; null for none.
+    /// The bearer token for requests that only the operator may send, or null. The token must equal the silo's setting
+    /// <c>Pbft:Http:Token</c>.
     /// </summary>
     public static string? Token { get; set; }
 
@@ -26,9 +27,7 @@ internal static class SiloHttp
         };
 
     /// <summary>Gets a document that is open to everybody. The silo does not get the token.</summary>
-    /// <exception cref="PbftConnectionException">
-    /// Nobody answers there, or it is not a silo. The message says what to do.
-    /// </exception>
+    /// <exception cref="PbftConnectionException">The endpoint cannot be reached, or is not a silo.</exception>
     public static async Task<byte[]> GetPublicAsync(Uri endpoint, string path, CancellationToken cancellationToken)
     {
         using var request = new HttpRequestMessage(HttpMethod.Get, new Uri(endpoint, path));
@@ -43,9 +42,7 @@ internal static class SiloHttp
     /// <summary>Sends a request as the silo's operator, and returns the body of its answer.</summary>
     /// <param name="json">The body to send; null for none.</param>
     /// <exception cref="PbftRefusedException">The silo refuses. The message says why.</exception>
-    /// <exception cref="PbftConnectionException">
-    /// Nobody answers there, or it is not a silo. The message says what to do.
-    /// </exception>
+    /// <exception cref="PbftConnectionException">The endpoint cannot be reached, or is not a silo.</exception>
     public static async Task<byte[]> AskAsync(
         HttpMethod method,
         Uri endpoint,
@@ -137,11 +134,13 @@ internal static class SiloHttp
         }
         catch (JsonException)
         {
-            return null; // not the answer of a silo, which the caller reports
+            return null; // the caller reports that the endpoint is not a silo
         }
     }
 
-    /// <summary>Returns true when a request of an <see cref="HttpClient"/> has found or kept no connection.</summary>
+    /// <summary>
+    /// Returns true if an <see cref="HttpClient"/> request failed to connect, or lost its connection.
+    /// </summary>
     /// <remarks>.NET 10 does not wrap the socket's error if the connection is reset just after it was made.</remarks>
     public static bool IsConnectionFailure(Exception failure) => failure is HttpRequestException or SocketException;
 
@@ -161,8 +160,8 @@ internal static class SiloHttp
 }
 
 /// <summary>The members of a silo's problem details (RFC 9457) that clients read.</summary>
-/// <param name="Code">The kind, for programs.</param>
-/// <param name="Detail">A sentence for people.</param>
+/// <param name="Code">The machine-readable kind of error.</param>
+/// <param name="Detail">The error message.</param>
 internal sealed record ProblemDocument(string? Code, string? Detail);
 
 [JsonSourceGenerationOptions(PropertyNamingPolicy = JsonKnownNamingPolicy.CamelCase)]

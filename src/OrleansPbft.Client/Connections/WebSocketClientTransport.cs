@@ -13,23 +13,24 @@ namespace OrleansPbft.Client;
 /// share.
 /// </summary>
 /// <remarks>
-/// It connects when there is something to send. After a failure it tries again as long as anybody waits for an answer,
-/// with growing pauses.
+/// The transport connects when there is something to send. After a failure, it reconnects with exponential backoff as
+/// long as any client is waiting for a reply.
 /// </remarks>
 internal sealed class WebSocketClientTransport : IClientTransport, IAsyncDisposable
 {
     private static readonly TimeSpan CloseTimeout = TimeSpan.FromSeconds(1);
 
-    // Replies are verified on the thread that waits for them, unless that would take more than half of its time.
+    // Replies are verified directly on the socket poller's thread, for up to half of that thread's time. Further
+    // replies are verified on the thread pool.
     private static readonly TokenBucket ThreadShare = PolledStream.CreateShare(0.5);
 
-    // One message can answer many clients, and most of them then send another request. They are still waiting for a
-    // thread while work items are pending.
+    // Predicts whether more requests are about to be sent. One message can answer many callers, and most of them then
+    // send another request. Pending thread-pool work suggests that some of those callers have not run yet.
     private static readonly Func<bool> IsMoreLikely = static () => ThreadPool.PendingWorkItemCount > 0;
 
     private readonly (string Name, Uri Address)[] _silos = []; // several only in an Orleans cluster
     private readonly PinnedTls? _tls;
-    private readonly EpochSource? _member; // only with _tls
+    private readonly EpochSource? _member; // set only for a replica of a federation, like _tls
     private readonly Membership _membership;
     private readonly ReplicaSet _reached;
     private readonly WireLimits _limits;
@@ -40,7 +41,7 @@ internal sealed class WebSocketClientTransport : IClientTransport, IAsyncDisposa
     private readonly Lock _gate = new();
 
     private Task _run = Task.CompletedTask; // guarded by _gate, as are all fields below
-    private int _siloIndex; // of the silo that it is connected to, or tries next; only for RunAsync
+    private int _siloIndex; // the silo that is connected or tried next; used only by RunAsync
     private bool _isRunning;
     private bool _isWanted;
     private FramePump? _pump;
@@ -65,7 +66,8 @@ internal sealed class WebSocketClientTransport : IClientTransport, IAsyncDisposa
 
     /// <summary>Makes a transport to one replica of a federation, over TLS that accepts only its key.</summary>
     /// <param name="certificate">
-    /// Proves to the replica which client this is, so that it sends that client's replies here. Not disposed.
+    /// The client's TLS certificate, which tells the replica whose replies to send over this connection. The caller
+    /// disposes of the certificate.
     /// </param>
     internal WebSocketClientTransport(
         ReplicaId replica,
@@ -83,10 +85,15 @@ internal sealed class WebSocketClientTransport : IClientTransport, IAsyncDisposa
         _tls = new(cluster.Membership.Identities[replica.Index], _silos[0].Name, certificate);
     }
 
-    private WebSocketClientTransport(ClusterInfo cluster, WebSocketTransportOptions options, TimeProvider time) =>
-        (_membership, _limits, _options, _time) = (cluster.Membership, new(cluster.Options), options, time);
+    private WebSocketClientTransport(ClusterInfo cluster, WebSocketTransportOptions options, TimeProvider time)
+    {
+        _membership = cluster.Membership;
+        _limits = new(cluster.Options);
+        _options = options;
+        _time = time;
+    }
 
-    /// <summary>Fetches the certificates when the other side seems to be in a later epoch; null for never.</summary>
+    /// <summary>Fetches epoch certificates when the server seems to be in a later epoch. Null disables that.</summary>
     public EpochFollower? Follower { get; init; }
 
     public TransportState State => _state;
@@ -104,7 +111,9 @@ internal sealed class WebSocketClientTransport : IClientTransport, IAsyncDisposa
         return pump is not null && pump.TryAdd(to, envelope, notice);
     }
 
-    /// <summary>Begins to connect if there is no connection. Otherwise returns what sends on it.</summary>
+    /// <summary>
+    /// Returns the send queue of the open connection. Without a connection, starts to connect and returns null.
+    /// </summary>
     internal FramePump? Connect()
     {
         lock (_gate)
@@ -148,7 +157,7 @@ internal sealed class WebSocketClientTransport : IClientTransport, IAsyncDisposa
         }
 
         NotifyAll(static receiver => receiver.OnClosed());
-        // In case the silo does not close its side, or the connection is still being made.
+        // Abort after a time-out, in case the silo does not close its side or an attempt to connect is still running.
         _stop.CancelAfter(CloseTimeout);
         await run;
         _stop.Dispose();
@@ -156,7 +165,9 @@ internal sealed class WebSocketClientTransport : IClientTransport, IAsyncDisposa
 
     private async Task RunAsync()
     {
-        var (wait, connectTimeout, untried) = (_options.ReconnectAfter, _options.NextSiloAfter, _silos.Length - 1);
+        var wait = _options.ReconnectAfter;
+        var connectTimeout = _options.NextSiloAfter;
+        var untried = _silos.Length - 1;
         while (true)
         {
             using (var socket = new ClientWebSocket())
@@ -168,7 +179,9 @@ internal sealed class WebSocketClientTransport : IClientTransport, IAsyncDisposa
                 if (Follower is not null && _state != TransportState.Closed && IsOutdated(socket))
                     await Follower.FollowAsync(_member ?? EpochSources.OfSilo(new(Name)), _stop.Token);
 
-                // A connection that ends soon may only be slow: its ping waits behind a large request.
+                // A short-lived connection may have been healthy but slow, with its ping queued behind a large request.
+                // So the keep-alive time-out doubles after such a connection, and is reset after a long-lived
+                // connection.
                 if (isOpen && _time.GetElapsedTime(began) > _options.MaxReconnectAfter + connectTimeout)
                     (connectTimeout, untried) = (_options.NextSiloAfter, _silos.Length - 1);
                 else if (isOpen)
@@ -209,7 +222,10 @@ internal sealed class WebSocketClientTransport : IClientTransport, IAsyncDisposa
         }
     }
 
-    /// <summary>True if the other side has left our epoch, or has a key that a later epoch may have given it.</summary>
+    /// <summary>
+    /// Returns true if the server reports that this client's epoch has ended, or presents an unexpected TLS key, which
+    /// a later epoch may have introduced.
+    /// </summary>
     private bool IsOutdated(ClientWebSocket socket) =>
         socket.HttpStatusCode == HttpStatusCode.Gone
         || socket.CloseStatusDescription == LinkFrame.EpochEnded
@@ -253,8 +269,8 @@ internal sealed class WebSocketClientTransport : IClientTransport, IAsyncDisposa
         }
         catch (WebSocketException failure)
         {
-            // A replica of a federation that names another cluster may be restarted with the right file, so it is tried
-            // again.
+            // A wrong cluster at a silo's address closes the transport for good. A replica of a federation is retried,
+            // because its operator may restart it with the right cluster file.
             var isWrong = socket.HttpStatusCode is HttpStatusCode.MisdirectedRequest or HttpStatusCode.Conflict;
             SetProblem(
                 _tls is null
@@ -378,7 +394,7 @@ internal sealed class WebSocketClientTransport : IClientTransport, IAsyncDisposa
         }
         catch (Exception e) when (e is WebSocketException or OperationCanceledException)
         {
-            // The connection is lost, and the caller makes another.
+            // The connection is lost. RunAsync reconnects.
         }
 
         return received;

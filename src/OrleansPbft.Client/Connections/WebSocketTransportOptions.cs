@@ -4,18 +4,18 @@ namespace OrleansPbft;
 public sealed record WebSocketTransportOptions
 {
     /// <summary>
-    /// The addresses of more silos of the same Orleans cluster. When the connection is lost, the next one is tried. No
-    /// request is lost or executed twice by that.
+    /// The addresses of further silos of the same Orleans cluster. When the connection is lost, the client tries the
+    /// next silo. Such a failover neither loses a request nor executes a request twice.
     /// </summary>
-    /// <value>None by default. Not for a federation, whose replicas a client reaches all at the same time.</value>
+    /// <value>Empty by default. Ignored for a federation, where the client connects to all replicas at once.</value>
     public IReadOnlyList<Uri> OtherSilos { get; init; } = [];
 
     /// <summary>
-    /// With <see cref="OtherSilos"/>: how long a silo may send nothing, not even the answer to a ping, before the next
-    /// one is tried.
+    /// How long a silo may stay silent, without even answering a ping, before the client fails over to the next silo.
+    /// Applies only with <see cref="OtherSilos"/>.
     /// </summary>
     /// <value>
-    /// 600 ms by default. It doubles after each connection that ends soon, up to <see cref="MaxSilence"/>.
+    /// 600 ms by default. The time doubles after each short-lived connection, up to <see cref="MaxSilence"/>.
     /// </value>
     public TimeSpan NextSiloAfter { get; init; } = TimeSpan.FromMilliseconds(600);
 
@@ -40,12 +40,12 @@ public sealed record WebSocketTransportOptions
     public TimeSpan MaxSilence { get; init; } = TimeSpan.FromSeconds(15);
 
     /// <summary>
-    /// The most bytes that can wait to be sent. Further requests are lost, and the client sends them again later.
+    /// The size limit of the send queue, in bytes. Further requests are dropped, and retransmitted later.
     /// </summary>
     /// <value>16 MiB by default.</value>
     public int MaxOutgoingBytes { get; init; } = 16 << 20;
 
-    /// <summary>The size up to which a message is filled when many requests wait.</summary>
+    /// <summary>The size in bytes up to which queued requests are combined into one WebSocket message.</summary>
     /// <value>64 KiB by default. It must be below the silo's limit for messages.</value>
     public int MessageBytes { get; init; } = 64 << 10;
 }

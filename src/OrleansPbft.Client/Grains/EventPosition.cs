@@ -6,35 +6,38 @@ using System.Text.Json.Serialization;
 namespace OrleansPbft;
 
 /// <summary>
-/// The place of an event in the order that all replicas share. It stays the same across restarts and view changes. As
-/// text and as JSON it is its three numbers, such as <c>"128.3.0"</c>. The default is before all events.
+/// The position of a grain event in the total order that all replicas share. A position is stable across restarts and
+/// view changes. Text and JSON show the three numbers separated by dots, such as <c>"128.3.0"</c>. The default value
+/// precedes all events.
 /// </summary>
 /// <param name="Sequence">The sequence number of the batch.</param>
 /// <param name="Operation">The index of the operation in that batch, from 0.</param>
-/// <param name="Index">Grows with each event of that operation, from 0. It may have gaps.</param>
+/// <param name="Index">Orders the events of that operation, from 0. The indexes may have gaps.</param>
 [JsonConverter(typeof(Converter))]
 public readonly record struct EventPosition(long Sequence, int Operation, int Index) : IComparable<EventPosition>
 {
-    /// <summary>True if the left one is earlier.</summary>
+    /// <summary>Returns true if <paramref name="left"/> is earlier than <paramref name="right"/>.</summary>
     public static bool operator <(EventPosition left, EventPosition right) => left.CompareTo(right) < 0;
 
-    /// <summary>True if the left one is later.</summary>
+    /// <summary>Returns true if <paramref name="left"/> is later than <paramref name="right"/>.</summary>
     public static bool operator >(EventPosition left, EventPosition right) => left.CompareTo(right) > 0;
 
-    /// <summary>True unless the left one is later.</summary>
+    /// <summary>Returns true if <paramref name="left"/> is earlier than or equal to <paramref name="right"/>.</summary>
     public static bool operator <=(EventPosition left, EventPosition right) => left.CompareTo(right) <= 0;
 
-    /// <summary>True unless the left one is earlier.</summary>
+    /// <summary>Returns true if <paramref name="left"/> is later than or equal to <paramref name="right"/>.</summary>
     public static bool operator >=(EventPosition left, EventPosition right) => left.CompareTo(right) >= 0;
 
-    /// <summary>Reads what <see cref="ToString"/> wrote.</summary>
-    /// <exception cref="FormatException">It is something else.</exception>
+    /// <summary>Parses the format of <see cref="ToString"/>, such as <c>128.3.0</c>.</summary>
+    /// <returns>The position that the text names.</returns>
+    /// <exception cref="FormatException">The text is not three non-negative integers separated by dots.</exception>
     public static EventPosition Parse(string text) =>
         TryParse(text, out var position)
             ? position
             : throw new FormatException("The position of an event has three numbers, such as 128.3.0.");
 
-    /// <summary>Reads what <see cref="ToString"/> wrote; false if it is something else.</summary>
+    /// <summary>Tries to parse the format of <see cref="ToString"/>, such as <c>128.3.0</c>.</summary>
+    /// <returns>True if the text is valid. Otherwise <paramref name="position"/> is the default value.</returns>
     public static bool TryParse([NotNullWhen(true)] string? text, out EventPosition position)
     {
         position = default;
@@ -56,10 +59,13 @@ public readonly record struct EventPosition(long Sequence, int Operation, int In
     public int CompareTo(EventPosition other) =>
         (Sequence, Operation, Index).CompareTo((other.Sequence, other.Operation, other.Index));
 
-    /// <summary>The three numbers, separated by dots.</summary>
+    /// <summary>Formats the position for display or storage.</summary>
+    /// <returns>The three numbers separated by dots, such as <c>128.3.0</c>.</returns>
     public override string ToString() => string.Create(CultureInfo.InvariantCulture, $"{Sequence}.{Operation}.{Index}");
 
-    /// <summary>The same with leading zeros, so that the order of the texts is that of the positions.</summary>
+    /// <summary>
+    /// Formats the position with leading zeros, so that the texts sort in the same order as the positions.
+    /// </summary>
     internal string ToSortable() =>
         string.Create(CultureInfo.InvariantCulture, $"{Sequence:D19}.{Operation:D10}.{Index:D10}");
 

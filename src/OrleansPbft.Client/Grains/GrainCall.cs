@@ -5,16 +5,17 @@ using OrleansPbft.Services;
 namespace OrleansPbft.Client;
 
 /// <summary>
-/// A call as clients send it: <c>{"grain":"Account","key":"alice","call":"Deposit","args":[100]}</c>. It names no type,
-/// only what the silo has registered.
+/// A call of a replicated grain in its wire format:
+/// <c>{"grain":"Account","key":"alice","call":"Deposit","args":[100]}</c>. The call contains no .NET type names, only
+/// names that the silo has registered.
 /// </summary>
 /// <param name="Grain">
-/// The grain's name: that of its interface without the I, or the interface's alias. Empty for the calls below, which
-/// are for all grains.
+/// The name of the grain's interface without the leading I, or the interface's alias. Empty for the built-in calls
+/// below, which address the service and not a grain.
 /// </param>
 /// <param name="Call">The method's name or alias.</param>
 /// <param name="Id">
-/// The client's name for this call. If the client repeats it within a day, it gets the first result again.
+/// An optional idempotency key. A client that repeats a call with the same id within a day gets the first result again.
 /// </param>
 /// <param name="User">The user for whom the client calls; null if it calls for itself.</param>
 [JsonConverter(typeof(GrainCallJson))]
@@ -31,13 +32,13 @@ internal sealed record GrainCall(
     public const string Service = "Grains";
 
     /// <summary>
-    /// Reads from the first bytes of an operation which grain it calls, such as <c>Account/alice.Deposit</c>. Null if
-    /// it calls none.
+    /// Reads the target of a call, such as <c>Account/alice.Deposit</c>, from the first bytes of an operation. Returns
+    /// null if the operation is not a grain call.
     /// </summary>
     public static string? NameIn(ReadOnlySpan<byte> operation, bool withKey = true)
     {
         if (operation is [>= 0x80, ..])
-            operation = operation[1..]; // which service it is for
+            operation = operation[1..]; // skips the byte that addresses the service
         if (!operation.StartsWith("{\"grain\":\""u8))
             return null;
         var texts = new string?[3];
@@ -52,7 +53,7 @@ internal sealed record GrainCall(
                 texts[i] = reader.GetString();
             }
         }
-        // Any client can send this.
+        // Any client can send malformed JSON.
         catch (Exception problem) when (problem is JsonException or InvalidOperationException)
         {
             return null;
@@ -62,11 +63,14 @@ internal sealed record GrainCall(
     }
 
     /// <summary>
-    /// Asks what grains there are: a <see cref="GrainContract"/> for each. Only a read gets the answer.
+    /// Asks for the <see cref="GrainContract"/> of every grain type. The replicas answer this call only as an unordered
+    /// read.
     /// </summary>
     public static GrainCall Describe { get; } = new("", "", nameof(Describe), []);
 
-    /// <summary>Runs the reminders and one-way calls that are due: a <see cref="ReminderAnswer"/>.</summary>
+    /// <summary>
+    /// Runs the reminders and one-way calls that are due. The result is a <see cref="ReminderAnswer"/>.
+    /// </summary>
     public static GrainCall Remind { get; } = new("", "", nameof(Remind), []);
 
     /// <summary>Asks for the caller's own <see cref="ClientInfo"/>, which is null if it has no name.</summary>
@@ -82,12 +86,17 @@ internal sealed record GrainCall(
     /// <summary>Asks for an object with a grain's fields and states; null if it does not exist.</summary>
     public static GrainCall GetState(string grain, string key) => With(nameof(GetState), grain, key);
 
-    /// <summary>Asks for an <see cref="EventPage"/>: of one key, or of all if the key is null.</summary>
+    /// <summary>
+    /// Asks for the next <see cref="EventPage"/> of one grain key, or of all keys if the key is null.
+    /// </summary>
     /// <param name="log">The name of a grain type, or of another log of events.</param>
     public static GrainCall ReadEvents(string log, string? key, EventPosition? after) =>
         With(nameof(ReadEvents), log, key, after);
 
-    /// <summary>A read whose answer waits until there may be such events. The answer is null.</summary>
+    /// <summary>
+    /// A long poll that the replicas answer when the log may have events after the position. The result is always null,
+    /// so the client then calls <see cref="ReadEvents"/>.
+    /// </summary>
     public static GrainCall WaitForEvents(string log, string? key, EventPosition after) =>
         With(nameof(WaitForEvents), log, key, after);
 
@@ -95,25 +104,34 @@ internal sealed record GrainCall(
     public static GrainCall LatestEvent(string log) => With(nameof(LatestEvent), log);
 
     /// <summary>Asks for a <see cref="ChangePage"/> with the values that have changed after a position.</summary>
-    /// <param name="sources">Each is a grain type, a slash, and a member of its records.</param>
+    /// <param name="sources">
+    /// The values to read, each named by a grain type, a slash, and a member of the grain's stored record.
+    /// </param>
     public static GrainCall ReadChanges(string[] sources, EventPosition after) =>
         With(nameof(ReadChanges), sources, after);
 
-    /// <summary>Asks for the next <see cref="StoredValue"/>s after a location; none after the last.</summary>
+    /// <summary>
+    /// Asks for the page of <see cref="StoredValue"/>s that follows a location. An empty page ends the scan.
+    /// </summary>
     /// <inheritdoc cref="ReadChanges"/>
     public static GrainCall ScanValues(string[] sources, string after) => With(nameof(ScanValues), sources, after);
 
     /// <summary>Asks for a part of a large <see cref="StoredValue"/>.</summary>
     public static GrainCall ReadValue(string location, int offset) => With(nameof(ReadValue), location, offset);
 
-    /// <summary>Asks whether a request of the outbox still waits for a member.</summary>
+    /// <summary>Asks whether a request in the grains' outbox is still waiting for the answer of a member.</summary>
     public static GrainCall IsWaiting(Guid request, string member) => With(nameof(IsWaiting), request, member);
 
-    /// <summary>Answers a request of the outbox. The result is false if it no longer waits for that member.</summary>
+    /// <summary>
+    /// Submits a member's signed answer to a request in the grains' outbox. The result is false if the request is no
+    /// longer waiting for that member.
+    /// </summary>
     public static GrainCall Answer(Guid request, MemberAnswer answer, byte[] signature) =>
         With(nameof(Answer), request, answer, signature);
 
-    /// <summary>Asks for the <see cref="ClientInfo"/> of some clients after an id; none after the last.</summary>
+    /// <summary>
+    /// Asks for the page of <see cref="ClientInfo"/>s that follows a client id. An empty page ends the list.
+    /// </summary>
     public static GrainCall ListClients(string after) => With(nameof(ListClients), after);
 
     /// <summary>Replaces the name and the roles of a client.</summary>
@@ -123,7 +141,7 @@ internal sealed record GrainCall(
     /// <summary>Replaces the users for whom a client may call; null for none.</summary>
     public static GrainCall AllowUsers(string client, UserGrant? users) => With(nameof(AllowUsers), client, users);
 
-    /// <summary>Takes the name and all roles from a client.</summary>
+    /// <summary>Removes the name and all roles of a client.</summary>
     public static GrainCall RemoveRoles(string client) => With(nameof(RemoveRoles), client);
 
     /// <inheritdoc cref="ServiceJson.DecodeOperation"/>
@@ -137,6 +155,6 @@ internal sealed record GrainCall(
             "",
             "",
             call,
-            Array.ConvertAll(args, static one => JsonSerializer.SerializeToElement(one, GrainClient.Json))
+            Array.ConvertAll(args, static argument => JsonSerializer.SerializeToElement(argument, GrainClient.Json))
         );
 }

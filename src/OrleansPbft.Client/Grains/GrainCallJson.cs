@@ -4,12 +4,15 @@ using System.Text.Json.Serialization;
 namespace OrleansPbft.Client;
 
 /// <summary>
-/// Reads and writes a <see cref="GrainCall"/> as strictly as the serializer would. Every replica reads every call, and
-/// the serializer allocates twice as much.
+/// Reads and writes a <see cref="GrainCall"/> as strictly as <see cref="JsonSerializer"/> would. The converter is
+/// written by hand because every replica parses every call, and the serializer allocates twice as much memory.
 /// </summary>
 internal sealed class GrainCallJson : JsonConverter<GrainCall>
 {
-    /// <summary>Each argument becomes a document of its own, which costs far more than its two bytes.</summary>
+    /// <summary>
+    /// Limits the cost of parsing. An argument may take only two bytes in the call, but is parsed into a JSON document
+    /// of its own.
+    /// </summary>
     private const int MaxArguments = 256;
 
     public override GrainCall Read(ref Utf8JsonReader reader, Type typeToConvert, JsonSerializerOptions options)
@@ -75,7 +78,7 @@ internal sealed class GrainCallJson : JsonConverter<GrainCall>
     private static JsonElement[] NextArguments(ref Utf8JsonReader reader, JsonSerializerOptions options)
     {
         Require(reader.Read() && reader.TokenType == JsonTokenType.StartArray);
-        // It refuses a name that is there twice.
+        // This converter rejects duplicate property names inside an argument.
         var strict = (JsonConverter<JsonElement>)options.GetConverter(typeof(JsonElement));
         List<JsonElement> arguments = [];
         while (reader.Read() && reader.TokenType != JsonTokenType.EndArray)

@@ -4,13 +4,13 @@ using OrleansPbft.Services;
 
 namespace OrleansPbft.Client;
 
-/// <summary>Carries out calls of replicated grains that were written down.</summary>
+/// <summary>Executes a serialized call of a replicated grain, and returns the JSON result.</summary>
 internal interface IGrainCaller
 {
     Task<JsonElement> CallAsync(GrainCall call, bool isReadOnly, CancellationToken cancellationToken);
 }
 
-/// <summary>What <see cref="GrainCall.Remind"/> answers.</summary>
+/// <summary>The result of <see cref="GrainCall.Remind"/>.</summary>
 /// <param name="Next">When the next reminder is due, in microseconds of agreed time; null if there is none.</param>
 internal sealed record ReminderAnswer(long? Next);
 
@@ -23,10 +23,12 @@ internal readonly record struct GrainAnswer(
     AnswerPath Path
 );
 
-/// <summary>Has the cluster carry them out.</summary>
+/// <summary>Sends calls of replicated grains to the cluster, and decodes their results.</summary>
 internal sealed class GrainClient(IPbftClient client) : IGrainCaller
 {
-    /// <summary>Ends the message of a refusal, if <see cref="ExceptionDetails"/> follow as JSON.</summary>
+    /// <summary>
+    /// In the reason for a refusal, separates the message from the JSON of the optional <see cref="ExceptionDetails"/>.
+    /// </summary>
     public const char DetailsSeparator = '\0';
 
     private const int DescribeAttempts = 5;
@@ -41,12 +43,12 @@ internal sealed class GrainClient(IPbftClient client) : IGrainCaller
 
     public IPbftClient Client => client;
 
-    /// <summary>How calls, arguments and results are written: strictly, as for every service.</summary>
+    /// <summary>The strict JSON options for calls, arguments and results.</summary>
     public static JsonSerializerOptions Json => ServiceJson.Options;
 
     /// <summary>
-    /// Asks what grains there are. A read that takes too long is ordered, which the replicas refuse for this one. So it
-    /// asks several times.
+    /// Gets the contracts of all grain types. A slow read falls back to ordering, and the replicas refuse this call
+    /// when it is ordered, so the method retries several times.
     /// </summary>
     public async Task<GrainContract[]> DescribeAsync(CancellationToken cancellationToken)
     {
@@ -68,11 +70,13 @@ internal sealed class GrainClient(IPbftClient client) : IGrainCaller
         return answer.Value.Deserialize<ReminderAnswer>(Json)!;
     }
 
-    /// <summary>Splits the reason of a refusal.</summary>
+    /// <summary>
+    /// Splits the reason for a refusal into the message and the JSON of the exception's details, if any.
+    /// </summary>
     public static (string Message, string? Details) SplitDetails(string reason) =>
         reason.Split(DetailsSeparator, 2) is [var message, var details] ? (message, details) : (reason, null);
 
-    /// <summary>Makes a call.</summary>
+    /// <summary>Sends a call as a query or as an ordered request, and throws if the replicas refuse the call.</summary>
     public async Task<GrainAnswer> AskAsync(GrainCall call, bool isReadOnly, CancellationToken cancellationToken)
     {
         var outcome = await (
@@ -96,7 +100,9 @@ internal sealed class GrainClient(IPbftClient client) : IGrainCaller
         }
     }
 
-    /// <summary>Makes a read-only call that names no grain.</summary>
+    /// <summary>
+    /// Sends a built-in read-only call, such as <see cref="GrainCall.ListKeys"/>, and deserializes the result.
+    /// </summary>
     public async Task<T> ReadAsync<T>(GrainCall call, CancellationToken cancellationToken) =>
         (await AskAsync(call, isReadOnly: true, cancellationToken)).Value.Deserialize<T>(Json)!;
 
@@ -116,7 +122,7 @@ internal sealed class GrainClient(IPbftClient client) : IGrainCaller
     }
 
     /// <summary>
-    /// Reads pages of events without end. Each page is an answer that f + 1 or more replicas gave. A page may be empty.
+    /// Streams pages of events until cancelled. At least f + 1 replicas agree on each page. A page may be empty.
     /// </summary>
     /// <exception cref="PbftEventsExpiredException">The next events are no longer kept.</exception>
     public async IAsyncEnumerable<EventPage> WatchAsync(
@@ -146,7 +152,9 @@ internal sealed class GrainClient(IPbftClient client) : IGrainCaller
     }
 
     /// <summary>Waits until a log may have events after a position.</summary>
-    /// <param name="wasInVain">True if there were none after the last wait. It then pauses first.</param>
+    /// <param name="wasInVain">
+    /// True if the previous wait ended without new events. The method then pauses first, to avoid a busy loop.
+    /// </param>
     public async Task WaitAsync(
         string log,
         string? key,
@@ -166,7 +174,10 @@ internal sealed class GrainClient(IPbftClient client) : IGrainCaller
         CancellationToken cancellationToken
     ) => (await AskAsync(call, isReadOnly, cancellationToken)).Value;
 
-    /// <summary>Outlasts a restart or a view change. The last failure goes to the caller.</summary>
+    /// <summary>
+    /// Reads with up to 60 attempts, in order to outlast a restart or a view change. If all attempts fail, the caller
+    /// gets the last exception.
+    /// </summary>
     public async Task<T> ReadPatientlyAsync<T>(GrainCall call, CancellationToken cancellationToken)
     {
         for (var attempt = 1; ; attempt++)

@@ -4,52 +4,66 @@ using System.Text.Json.Serialization;
 
 namespace OrleansPbft;
 
-/// <summary>Some keys of the grains of one type that exist, in the order of their UTF-8 bytes.</summary>
-/// <param name="Keys">The keys. A page of long keys has fewer than were asked for.</param>
+/// <summary>One page of the keys of the existing grains of one type, sorted by their UTF-8 bytes.</summary>
+/// <param name="Keys">The keys. If the keys are long, a page may have fewer keys than requested.</param>
 /// <param name="Next">What to pass as <c>after</c> for the next page; null if this is the last one.</param>
 public sealed record KeyPage(IReadOnlyList<string> Keys, string? Next);
 
-/// <summary>What the role authority has said about a client.</summary>
+/// <summary>
+/// The name and the roles of a client. They are assigned by the role authority, which is the set of clients that the
+/// cluster's configuration allows to do so.
+/// </summary>
 /// <param name="Id">The client's id, in 32 hexadecimal digits.</param>
-/// <param name="Name">Its name, which no other client has.</param>
-/// <param name="Roles">Its roles, in ordinal order.</param>
+/// <param name="Name">The client's name, which is unique in the cluster.</param>
+/// <param name="Roles">The client's roles, in ordinal order.</param>
 public sealed record ClientInfo(string Id, string Name, IReadOnlyList<string> Roles)
 {
-    /// <summary>The users for whom it may call; null if there are none.</summary>
+    /// <summary>
+    /// The users on whose behalf the client may call grains. Null if the client may call only for itself.
+    /// </summary>
     [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingNull)]
     public UserGrant? Users { get; init; }
 }
 
-/// <summary>The users for whom a client, such as a web server, may call.</summary>
-/// <param name="Domain">Their names end with <c>@</c> and this. It has 1 to 64 ASCII letters, digits and the signs <c>- _ . :</c>.</param>
-/// <param name="Roles">The roles that it may give them, up to 32.</param>
+/// <summary>Allows a client, such as a web server, to call grains on behalf of the users of one domain.</summary>
+/// <param name="Domain">
+/// The part of the users' names after the <c>@</c>: 1 to 64 ASCII letters, digits or the characters <c>- _ . :</c>.
+/// </param>
+/// <param name="Roles">The roles that the client may claim for its users, at most 32.</param>
 public sealed record UserGrant(string Domain, IReadOnlyList<string> Roles);
 
-/// <summary>The user for whom a client calls, as that client says.</summary>
-/// <param name="Name">With its domain, such as <c>ada@bank-a</c>.</param>
-/// <param name="Roles">Only those count that the client may give.</param>
+/// <summary>The user on whose behalf a client claims to call.</summary>
+/// <param name="Name">The user's name with its domain, such as <c>ada@bank-a</c>.</param>
+/// <param name="Roles">
+/// The claimed roles. Roles that are not in the client's <see cref="UserGrant"/> are ignored.
+/// </param>
 internal sealed record GrainUser(string Name, string[] Roles);
 
-/// <summary>What a member says to a request of the outbox.</summary>
-/// <param name="Json">Its answer; null if it refuses.</param>
-/// <param name="Error">Why it refuses; null if it does not.</param>
+/// <summary>A member's answer to a request that a grain has put in the outbox.</summary>
+/// <param name="Json">The answer, or null if the member refuses the request.</param>
+/// <param name="Error">The reason for a refusal, or null if the member has answered.</param>
 internal sealed record MemberAnswer(string Member, string? Json, string? Error);
 
-/// <summary>A service that has an outbox.</summary>
+/// <summary>Reports the backlog of a service's outbox, which holds the grains' requests to the members.</summary>
 internal interface IOutboxCounts
 {
-    /// <summary>How many requests wait for each member that has any. Any thread may read it.</summary>
+    /// <summary>
+    /// The number of unanswered requests by member name, without the members that have none. Thread-safe.
+    /// </summary>
     IReadOnlyDictionary<string, int> Waiting { get; }
 }
 
 /// <summary>A grain's record or an entry of a collection, as it is stored now.</summary>
-/// <param name="Location">Its key in the replicated state.</param>
-/// <param name="Json">Its bytes, or a part of them; null if it does not exist.</param>
-/// <param name="Length">The length of all its bytes.</param>
-/// <param name="Digest">In the first part of a large value, the SHA-256 of all its bytes.</param>
+/// <param name="Location">The value's key in the replicated state.</param>
+/// <param name="Json">The value's bytes, or a part of a large value. Null if the value does not exist.</param>
+/// <param name="Length">The length of the whole value, in bytes.</param>
+/// <param name="Digest">The SHA-256 of the whole value. Set only in the first part of a large value.</param>
 internal sealed record StoredValue(string Location, byte[]? Json, int Length, string? Digest);
 
-/// <summary>The values that have changed up to a position. They may have later changes too.</summary>
+/// <summary>
+/// One page of the values that changed up to an event position. The page has the current contents of each value, which
+/// may include later changes.
+/// </summary>
 /// <inheritdoc cref="EventPage" path="/param"/>
 internal sealed record ChangePage(
     IReadOnlyList<StoredValue> Values,
@@ -59,7 +73,9 @@ internal sealed record ChangePage(
 );
 
 /// <summary>An event that a grain has published.</summary>
-/// <param name="Namespace">That of its class; null if the name is an alias, or the class has none.</param>
+/// <param name="Namespace">
+/// The namespace of the event's class. Null if the name is an alias, or the class has no namespace.
+/// </param>
 internal sealed record GrainEventDocument(
     EventPosition Position,
     DateTimeOffset Time,
@@ -69,16 +85,19 @@ internal sealed record GrainEventDocument(
     string? Namespace = null
 )
 {
-    /// <summary>In a stream, the type of the grain that has published it.</summary>
+    /// <summary>For an event of a stream, the type of the publishing grain.</summary>
     [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingNull)]
     public string? Publisher { get; init; }
 }
 
 /// <summary>The next events for a subscriber.</summary>
-/// <param name="Position">Where to go on. It is after the last event if those of other grains were skipped.</param>
-/// <param name="HasMore">True if there are events after that.</param>
+/// <param name="Position">
+/// The position after which the next page starts. If events of other grains were skipped, this can be later than the
+/// page's last event.
+/// </param>
+/// <param name="HasMore">True if there are events after that position.</param>
 /// <param name="IsExpired">
-/// True if the next events are no longer kept. Then the position is that of the last dropped one.
+/// True if the requested events are no longer kept. The position is then that of the last dropped event.
 /// </param>
 internal sealed record EventPage(
     IReadOnlyList<GrainEventDocument> Events,
@@ -87,8 +106,8 @@ internal sealed record EventPage(
     bool IsExpired
 );
 
-/// <summary>The exception that a grain threw, besides its message.</summary>
-/// <param name="Type">The full name of its class, a comma, and the name of its assembly.</param>
+/// <summary>The type and the fields of an exception that a grain threw. The message is sent separately.</summary>
+/// <param name="Type">The full name of the exception's class, a comma, and the name of the assembly.</param>
 /// <param name="Fields">An object with the fields that the application declared.</param>
 internal sealed record ExceptionDetails(string Type, JsonElement Fields)
 {
@@ -96,15 +115,15 @@ internal sealed record ExceptionDetails(string Type, JsonElement Fields)
     [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingNull)]
     public string? Parameter { get; init; }
 
-    /// <summary>The full name of its class.</summary>
+    /// <summary>The full name of the exception's class, without the assembly.</summary>
     [JsonIgnore]
     public string ClassName => Type.Split(',')[0];
 }
 
-/// <summary>What one replica did for one ordered operation.</summary>
-/// <param name="Time">The agreed time.</param>
-/// <param name="Client">The id of the client that signed it.</param>
-/// <param name="Calls">Its first hundred calls, in the order in which they began.</param>
+/// <summary>The grain calls that one replica executed for one ordered operation.</summary>
+/// <param name="Time">The agreed time of the operation's batch.</param>
+/// <param name="Client">The id of the client that signed the operation.</param>
+/// <param name="Calls">The operation's first hundred calls, in the order in which they began.</param>
 internal sealed record GrainOperationTrace(
     long Sequence,
     int Position,
@@ -118,24 +137,26 @@ internal sealed record GrainOperationTrace(
 /// <param name="Depth">How many calls it is nested in.</param>
 internal sealed record GrainCallTrace(string Grain, string Key, string Method, int Depth)
 {
-    /// <summary>How many steps it took, with the calls inside it.</summary>
+    /// <summary>The metered execution steps of the call, including nested calls.</summary>
     public int Steps { get; set; }
 
-    /// <summary>The message of its exception; null if it had none.</summary>
+    /// <summary>The message of the exception that the call threw, or null if the call succeeded.</summary>
     public string? Error { get; set; }
 
-    /// <summary>When it began, as a timestamp of <see cref="Stopwatch"/>.</summary>
+    /// <summary>When the call began, as a <see cref="Stopwatch"/> timestamp.</summary>
     [JsonIgnore]
     public long Began { get; } = Stopwatch.GetTimestamp();
 
-    /// <summary>When it ended, likewise.</summary>
+    /// <summary>When the call ended, as a <see cref="Stopwatch"/> timestamp.</summary>
     [JsonIgnore]
     public long Ended { get; set; }
 
     public override string ToString() => $"{Grain}/{Key}.{Method}";
 }
 
-/// <summary>A service whose calls become spans below that of their batch's execution.</summary>
+/// <summary>
+/// A service that records its grain calls, so that a trace can show them under the batch's execution span.
+/// </summary>
 internal interface ICallRecorder
 {
     /// <summary>The first calls of a batch that was just executed, in the order in which they began.</summary>

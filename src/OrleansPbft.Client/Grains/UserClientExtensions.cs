@@ -7,31 +7,42 @@ namespace OrleansPbft;
 public static class UserClientExtensions
 {
     /// <summary>
-    /// Gets a client whose grain calls have the name and the roles of a user, in place of its own. The replicas refuse
-    /// them unless the role authority has given this client a <see cref="UserGrant"/> for the domain.
+    /// Gets a client whose grain calls carry the name and the roles of a user instead of the client's own. The replicas
+    /// refuse such calls unless the role authority has given the client a <see cref="UserGrant"/> for the domain.
     /// </summary>
     /// <param name="client">The client that signs the calls.</param>
     /// <param name="user">
-    /// Who has logged in. Its name is its claim <see cref="ClaimTypes.NameIdentifier"/>, or else <c>sub</c>, or else its
-    /// <see cref="ClaimsIdentity.Name"/>. Of its roles, only those count that the grant has.
+    /// The authenticated user. The user's name is the claim <see cref="ClaimTypes.NameIdentifier"/>, or else the claim
+    /// <c>sub</c>, or else <see cref="ClaimsIdentity.Name"/>. Roles that are not in the grant are ignored.
     /// </param>
     /// <param name="domain">The domain of the grant. Grains see the name <c>NAME@domain</c>.</param>
     /// <returns>
     /// A client that never has the rights of <paramref name="client"/> itself. Calls of services other than the
     /// replicated grains throw <see cref="NotSupportedException"/>, and receipts show only the calls of this user.
     /// </returns>
-    /// <exception cref="UnauthorizedAccessException">Nobody has logged in, or the user has no name.</exception>
+    /// <exception cref="UnauthorizedAccessException">The user is not authenticated, or has no name.</exception>
+    /// <exception cref="ArgumentException">The domain is null or empty.</exception>
+    /// <example>
+    /// <code>
+    /// var asUser = client.ForUser(httpContext.User, "bank-a");
+    /// await asUser.GetGrain&lt;IAccount&gt;("alice").Deposit(100);
+    /// </code>
+    /// </example>
     public static IPbftClient ForUser(this IPbftClient client, ClaimsPrincipal user, string domain)
     {
         ArgumentNullException.ThrowIfNull(client);
         ArgumentNullException.ThrowIfNull(user);
         ArgumentException.ThrowIfNullOrEmpty(domain);
-        var identities = user.Identities.Where(static one => one.IsAuthenticated).ToArray();
+        var identities = user.Identities.Where(static identity => identity.IsAuthenticated).ToArray();
         var name = identities
-            .Select(static one => (one.FindFirst(ClaimTypes.NameIdentifier) ?? one.FindFirst("sub"))?.Value ?? one.Name)
-            .FirstOrDefault(static one => !string.IsNullOrEmpty(one))
+            .Select(static identity =>
+                (identity.FindFirst(ClaimTypes.NameIdentifier) ?? identity.FindFirst("sub"))?.Value ?? identity.Name
+            )
+            .FirstOrDefault(static candidate => !string.IsNullOrEmpty(candidate))
             ?? throw new UnauthorizedAccessException("Nobody has logged in, or the user has no name.");
-        var roles = identities.SelectMany(static one => one.FindAll(one.RoleClaimType)).Select(static one => one.Value);
+        var roles = identities
+            .SelectMany(static identity => identity.FindAll(identity.RoleClaimType))
+            .Select(static claim => claim.Value);
         return new UserClient(client, new($"{name}@{domain}", [.. roles.Distinct().Order(StringComparer.Ordinal)]));
     }
 }

@@ -7,12 +7,21 @@ using OrleansPbft.Services;
 
 namespace OrleansPbft;
 
-/// <summary>Reads a cluster's ledger (docs/guides/receipts.md). f + 1 replicas agree on each answer.</summary>
+/// <summary>
+/// Reads a cluster's ledger, which is the log of ordered calls and their results (docs/guides/receipts.md). At least f
+/// + 1 replicas agree on each answer.
+/// </summary>
 /// <remarks>
-/// Every method throws what
-/// <see cref="PbftClient.SubmitAsync(IReadOnlyList{ReadOnlyMemory{byte}}, CancellationToken)"/> throws, and
-/// <see cref="PbftOperationException"/> for an entry that is not retained, or for what this client may not do.
+/// Every method can throw the exceptions of
+/// <see cref="PbftClient.SubmitAsync(IReadOnlyList{ReadOnlyMemory{byte}}, CancellationToken)"/>.
 /// </remarks>
+/// <example>
+/// <code>
+/// var ledger = new LedgerClient(client);
+/// await foreach (var entry in ledger.GetKeyHistoryAsync("greeting"))
+///     Console.WriteLine($"{entry.Time:u} {entry.Client} {entry.Call}");
+/// </code>
+/// </example>
 public sealed class LedgerClient
 {
     internal const string NoLedger =
@@ -22,7 +31,8 @@ public sealed class LedgerClient
 
     private readonly IPbftClient _client;
 
-    /// <param name="client">The client of the cluster. Its key decides what may be read.</param>
+    /// <summary>Creates a reader of the ledger.</summary>
+    /// <param name="client">The client that signs the reads. Its permissions decide which calls are visible.</param>
     /// <exception cref="NotSupportedException">The cluster keeps no ledger.</exception>
     public LedgerClient(IPbftClient client)
     {
@@ -39,8 +49,13 @@ public sealed class LedgerClient
 
     /// <summary>Lists the retained calls that changed a key of the key-value store, the newest first.</summary>
     /// <param name="key">The key.</param>
-    /// <param name="before">Only entries with a lower index.</param>
-    /// <param name="cancellationToken">Stops waiting.</param>
+    /// <param name="before">The exclusive upper limit for the entries' indexes. By default there is no limit.</param>
+    /// <param name="cancellationToken">Cancels the wait for the answer.</param>
+    /// <returns>The ledger entries, which are fetched page by page during the enumeration.</returns>
+    /// <exception cref="PbftOperationException">
+    /// The cluster has no key-value store, or the replicas dropped an entry while it was being read.
+    /// </exception>
+    /// <exception cref="PbftException">The client got no accepted answer. The derived type says why.</exception>
     public IAsyncEnumerable<LedgerEntry> GetKeyHistoryAsync(
         string key,
         long before = long.MaxValue,
@@ -48,13 +63,19 @@ public sealed class LedgerClient
     ) => GetHistoryAsync(nameof(KeyValueStore), key, before, cancellationToken);
 
     /// <summary>
-    /// Lists the retained calls that changed a grain, also through other grains, the newest first. Its class must allow
-    /// that with <c>[AllowRead(GrainData.History)]</c>.
+    /// Lists the retained calls that changed a grain, directly or through other grains, the newest first. The grain's
+    /// class must allow this with <c>[AllowRead(GrainData.History)]</c>.
     /// </summary>
-    /// <param name="grain">The name of its interface, without the I.</param>
-    /// <param name="key">Its key.</param>
-    /// <param name="before">Only entries with a lower index.</param>
-    /// <param name="cancellationToken">Stops waiting.</param>
+    /// <param name="grain">The name of the grain's interface without the leading I, such as <c>Account</c>.</param>
+    /// <param name="key">The grain's key.</param>
+    /// <param name="before">The exclusive upper limit for the entries' indexes. By default there is no limit.</param>
+    /// <param name="cancellationToken">Cancels the wait for the answer.</param>
+    /// <returns>The ledger entries, which are fetched page by page during the enumeration.</returns>
+    /// <exception cref="PbftOperationException">
+    /// The grain type is unknown, this client may not read its history, or the replicas dropped an entry while it was
+    /// being read.
+    /// </exception>
+    /// <exception cref="PbftException">The client got no accepted answer. The derived type says why.</exception>
     public IAsyncEnumerable<LedgerEntry> GetGrainHistoryAsync(
         string grain,
         string key,
@@ -63,9 +84,18 @@ public sealed class LedgerClient
     ) => GetHistoryAsync(GrainCall.Service, $"{grain}/{key}", before, cancellationToken);
 
     /// <summary>
-    /// Erases the call and the result of an entry at all replicas. Its leaf stays, so all receipts stay valid. Only the
-    /// role authority may do this, and the ledger records it.
+    /// Erases the call and the result of a ledger entry at all replicas. The entry's Merkle leaf remains, so all
+    /// receipts stay valid. Only the role authority may erase, and the ledger records the erasure.
     /// </summary>
+    /// <param name="index">The <see cref="LedgerEntry.Index"/> of the entry.</param>
+    /// <param name="cancellationToken">
+    /// Cancels the wait. An operation that was already sent may still be executed, at most once.
+    /// </param>
+    /// <returns>A task that completes when f + 1 replicas have confirmed the erasure.</returns>
+    /// <exception cref="PbftOperationException">
+    /// This client is not the role authority, the entry does not exist, or the entry itself records an erasure.
+    /// </exception>
+    /// <exception cref="PbftException">The client got no accepted answer. The derived type says why.</exception>
     public async Task EraseAsync(long index, CancellationToken cancellationToken = default) =>
         PbftOperationException.ThrowUnlessDone(
             (await _client.SubmitAsync([new EraseBody(index).Encode()], cancellationToken)).Results[0]
@@ -94,7 +124,10 @@ public sealed class LedgerClient
         return bytes.WrittenMemory;
     }
 
-    /// <summary>Reads entries with their whole bodies, which are empty where they are erased or withheld.</summary>
+    /// <summary>
+    /// Reads the leaves and complete bodies of entries. A body is empty if it was erased, or if this client may not
+    /// read it.
+    /// </summary>
     internal async Task<List<(LedgerLeaf Leaf, ReadOnlyMemory<byte> Body)>> ReadEntriesAsync(
         long[] indexes,
         CancellationToken cancellationToken
@@ -105,12 +138,12 @@ public sealed class LedgerClient
         {
             var asked = indexes.Skip(entries.Count).Take(EntriesInRead);
             var outcome = await _client.QueryAsync(
-                [.. asked.Select(static one => new ReadOnlyMemory<byte>(new ReadEntry(one, 0).Encode()))],
+                [.. asked.Select(static index => new ReadOnlyMemory<byte>(new ReadEntry(index, 0).Encode()))],
                 cancellationToken
             );
             foreach (
                 var result in outcome.Results.TakeWhile(
-                    static (one, i) => i == 0 || one.Status != OrleansPbft.OperationStatus.ResultTooLarge
+                    static (candidate, i) => i == 0 || candidate.Status != OrleansPbft.OperationStatus.ResultTooLarge
                 )
             )
             {
@@ -155,7 +188,7 @@ public sealed class LedgerClient
             body.Write(part.Part.Span);
         }
 
-        return part.BodyBytes > 0 ? body.WrittenMemory : default; // it may have been erased meanwhile
+        return part.BodyBytes > 0 ? body.WrittenMemory : default; // the body may have been erased between two parts
     }
 
     private async Task<ReadOnlyMemory<byte>> AskAsync(LedgerCommand command, CancellationToken cancellationToken) =>

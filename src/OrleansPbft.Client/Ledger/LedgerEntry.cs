@@ -8,12 +8,14 @@ using OrleansPbft.Services;
 
 namespace OrleansPbft;
 
-/// <summary>One ordered operation, as the ledger has it.</summary>
-/// <param name="Index">Its place in the ledger, from 0.</param>
-/// <param name="Sequence">The sequence number of its batch.</param>
-/// <param name="Time">The agreed time of its batch, in UTC.</param>
-/// <param name="Client">The client that signed it.</param>
-/// <param name="Call">What was called, and its result. Null if that was erased, or is withheld from the reader.</param>
+/// <summary>The ledger's record of one ordered operation.</summary>
+/// <param name="Index">The entry's index in the ledger, from 0.</param>
+/// <param name="Sequence">The sequence number of the operation's batch.</param>
+/// <param name="Time">The agreed time of the operation's batch, in UTC.</param>
+/// <param name="Client">The client that signed the operation.</param>
+/// <param name="Call">
+/// The operation and its result. Null if they were erased, or if the reader may not see them.
+/// </param>
 public sealed record LedgerEntry(
     long Index,
     SequenceNumber Sequence,
@@ -22,10 +24,10 @@ public sealed record LedgerEntry(
     LedgerCall? Call
 )
 {
-    /// <summary>The time with all its digits, for people.</summary>
+    /// <summary>The time for display, with microseconds.</summary>
     internal string TimeText => Time.ToString("yyyy-MM-dd HH:mm:ss.ffffff 'UTC'", CultureInfo.InvariantCulture);
 
-    /// <exception cref="InvalidDataException">The body is not that of the leaf.</exception>
+    /// <exception cref="InvalidDataException">The body does not match the digest in the leaf.</exception>
     internal static LedgerEntry Of(long index, LedgerLeaf leaf, ReadOnlyMemory<byte> body)
     {
         if (!body.IsEmpty && Digest.Of(body.Span) != leaf.Body)
@@ -40,7 +42,7 @@ public sealed record LedgerEntry(
 }
 
 /// <summary>An operation and its result.</summary>
-/// <param name="Service">The name of its service in the cluster; empty if it named none.</param>
+/// <param name="Service">The name of the called service. Empty if the operation addressed no valid service.</param>
 /// <param name="Operation">The operation in the service's encoding. A call of a grain is JSON.</param>
 /// <param name="Result">Its result. Unless the status is <see cref="OperationStatus.Done"/>, nothing changed.</param>
 public sealed record LedgerCall(string Service, ReadOnlyMemory<byte> Operation, OperationResult Result)
@@ -51,12 +53,13 @@ public sealed record LedgerCall(string Service, ReadOnlyMemory<byte> Operation, 
     };
 
     /// <summary>
-    /// True if <see cref="Operation"/> is only the SHA-256 of the operation, and the reason of a refusal is cut after
-    /// 256 bytes. The ledger keeps no more of a call of over 1 KiB that was refused or changed nothing.
+    /// True if the ledger has shortened the call, which happens to a call of over 1 KiB that was refused or changed
+    /// nothing. <see cref="Operation"/> is then only the SHA-256 of the operation, and the reason for a refusal is
+    /// truncated to 256 bytes.
     /// </summary>
     public bool IsAbridged { get; init; }
 
-    /// <summary>The operation for people, such as <c>Account["alice"].Deposit(100)</c>.</summary>
+    /// <summary>The operation as readable text, such as <c>Account["alice"].Deposit(100)</c>.</summary>
     public string OperationText =>
         Service switch
         {
@@ -66,7 +69,7 @@ public sealed record LedgerCall(string Service, ReadOnlyMemory<byte> Operation, 
             _ => null,
         } ?? $"{Service} {Quote(Operation.Span)}";
 
-    /// <summary>The result for people.</summary>
+    /// <summary>The result as readable text, such as <c>Written, version 3</c>.</summary>
     public string ResultText =>
         Result.Status switch
         {
@@ -82,10 +85,11 @@ public sealed record LedgerCall(string Service, ReadOnlyMemory<byte> Operation, 
             _ => Result.Data.IsEmpty ? "done" : Quote(Result.Data.Span),
         };
 
-    /// <summary>Both in one line.</summary>
+    /// <summary>Formats the call for display.</summary>
+    /// <returns><see cref="OperationText"/> and <see cref="ResultText"/>, separated by an arrow.</returns>
     public override string ToString() => $"{OperationText} -> {ResultText}";
 
-    // Whatever a client has chosen is quoted, so that it cannot pass for another call.
+    // All text that comes from a client is quoted, so that a crafted key or value cannot look like a different call.
     private static string Quote(ReadOnlySpan<byte> bytes) =>
         Utf8.IsValid(bytes)
             ? EscapeInvisible(JsonSerializer.Serialize(Encoding.UTF8.GetString(bytes), Readable))
@@ -94,17 +98,19 @@ public sealed record LedgerCall(string Service, ReadOnlyMemory<byte> Operation, 
     // Escapes format characters: a bidi override reverses the rest of a line, and others make two keys look the same.
     private static string EscapeInvisible(string json) =>
         string.Concat(
-            json.Select(static one =>
-                char.GetUnicodeCategory(one) == UnicodeCategory.Format ? $"\\u{(int)one:X4}" : $"{one}"
+            json.Select(static character =>
+                char.GetUnicodeCategory(character) == UnicodeCategory.Format
+                    ? $"\\u{(int)character:X4}"
+                    : $"{character}"
             )
         );
 
     private static string Describe(KeyValueResult result) =>
         result.Outcome == KeyValueOutcome.Range
-            ? $"[{string.Join(", ", result.Items.Select(static one => $"{Quote(Encoding.UTF8.GetBytes(one.Key))} = {Quote(one.Value.Span)}"))}]"
+            ? $"[{string.Join(", ", result.Items.Select(static item => $"{Quote(Encoding.UTF8.GetBytes(item.Key))} = {Quote(item.Value.Span)}"))}]"
             : $"{result.Outcome}{(result.Value.IsEmpty ? "" : " " + Quote(result.Value.Span))}{(result.Version == 0 ? "" : $", version {result.Version}")}";
 
-    // A grain's result has \u002B for each plus sign, and the like for each letter beyond ASCII.
+    // Serializes the result again for readability. The stored JSON escapes plus signs and all non-ASCII letters.
     private string? DescribeGrainResult()
     {
         try
@@ -113,7 +119,7 @@ public sealed record LedgerCall(string Service, ReadOnlyMemory<byte> Operation, 
         }
         catch (Exception malformed) when (malformed is JsonException or InvalidOperationException)
         {
-            return null; // its bytes are quoted instead
+            return null; // the caller quotes the raw bytes instead
         }
     }
 
@@ -124,17 +130,19 @@ public sealed record LedgerCall(string Service, ReadOnlyMemory<byte> Operation, 
             var call = JsonSerializer.Deserialize<GrainCall>(Operation.Span, GrainClient.Json);
             if (
                 call is null
-                || !(call.Grain + call.Call).All(static one => char.IsLetterOrDigit(one) || one is '_' or '.')
+                || !(call.Grain + call.Call).All(static character =>
+                    char.IsLetterOrDigit(character) || character is '_' or '.'
+                )
             )
                 return null;
             var grain = call.Grain.Length == 0 ? "" : $"{call.Grain}[{JsonSerializer.Serialize(call.Key, Readable)}].";
             var id = call.Id is null ? "" : $" with the id {JsonSerializer.Serialize(call.Id, Readable)}";
             var user = call.User is null ? "" : $" for the user {JsonSerializer.Serialize(call.User.Name, Readable)}";
-            return $"{grain}{call.Call}({string.Join(", ", call.Args.Select(static one => JsonSerializer.Serialize(one, Readable)))}){user}{id}";
+            return $"{grain}{call.Call}({string.Join(", ", call.Args.Select(static argument => JsonSerializer.Serialize(argument, Readable)))}){user}{id}";
         }
         catch (Exception malformed) when (malformed is JsonException or InvalidOperationException)
         {
-            return null; // any client can have anything ordered
+            return null; // the ledger also records malformed operations
         }
     }
 }

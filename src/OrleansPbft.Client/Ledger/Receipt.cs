@@ -4,9 +4,16 @@ using OrleansPbft.Services;
 namespace OrleansPbft;
 
 /// <summary>
-/// Proves to anybody who knows the cluster that a client made a call, when, and with which result. Its text is a C2SP
-/// <c>tlog-proof</c> (docs/reference/ledger-format.md).
+/// A proof that a client made a call at a certain time and got a certain result. Anybody who has the cluster's public
+/// keys can verify a receipt offline. The text format is a C2SP <c>tlog-proof</c> (docs/reference/ledger-format.md).
 /// </summary>
+/// <example>
+/// <code>
+/// var trusted = await ClusterInfo.LoadAsync("cluster.json");
+/// VerifiedReceipt proven = Receipt.Verify(await File.ReadAllTextAsync("deposit.tlog-proof"), trusted);
+/// Console.WriteLine(proven.Entry.Call);
+/// </code>
+/// </example>
 public sealed class Receipt
 {
     private const string Format = "c2sp.org/tlog-proof@v1";
@@ -21,33 +28,43 @@ public sealed class Receipt
         CertifiedCheckpoint checkpoint
     )
     {
-        (Index, Leaf, Body, Path, Checkpoint) = (index, leaf, body, path, checkpoint);
+        Index = index;
+        Leaf = leaf;
+        Body = body;
+        Path = path;
+        Checkpoint = checkpoint;
     }
 
-    /// <summary>The place in the ledger of the entry that it claims to prove.</summary>
+    /// <summary>The ledger index of the entry, from 0. Until the receipt is verified, this is only a claim.</summary>
     public long Index { get; }
 
     internal LedgerLeaf Leaf { get; }
 
-    /// <summary>Empty if it was erased or withheld.</summary>
+    /// <summary>
+    /// The encoded call and result. Empty if they were erased, or if the requester could not read them.
+    /// </summary>
     internal ReadOnlyMemory<byte> Body { get; }
 
     internal Digest[] Path { get; }
 
     internal CertifiedCheckpoint Checkpoint { get; }
 
-    /// <summary>Reads and verifies the text of a receipt. It needs no network.</summary>
-    /// <param name="text">What <see cref="ToString"/> wrote.</param>
+    /// <summary>Parses and verifies a receipt, without using the network.</summary>
+    /// <param name="text">The receipt in the format of <see cref="ToString"/>.</param>
     /// <param name="trusted">
-    /// The cluster, from a source that you trust: its founding document or any later cluster file
-    /// (<see cref="ClusterInfo.LoadAsync"/>). At most f voting keys of each epoch that it covers may ever be stolen.
+    /// The cluster's founding document or any later cluster file, from a source that you trust
+    /// (<see cref="ClusterInfo.LoadAsync"/>). The proof assumes that at most f voting keys of each epoch are ever
+    /// stolen.
     /// </param>
-    /// <returns>What is proven.</returns>
-    /// <exception cref="InvalidDataException">It proves nothing. The message says what is wrong.</exception>
+    /// <returns>The proven ledger entry, and the members that signed the receipt.</returns>
+    /// <exception cref="InvalidDataException">
+    /// The receipt is malformed, was altered, is from another cluster, or lacks a quorum of signatures.
+    /// </exception>
     public static VerifiedReceipt Verify(string text, ClusterInfo trusted) => Parse(text).Verify(trusted);
 
     /// <summary>Reads the text of a receipt, without verifying it.</summary>
-    /// <exception cref="InvalidDataException">It is malformed. The message says how.</exception>
+    /// <returns>The unverified receipt. Call <see cref="Verify(ClusterInfo)"/> before you rely on it.</returns>
+    /// <exception cref="InvalidDataException">The text is not a well-formed receipt.</exception>
     public static Receipt Parse(string text)
     {
         ArgumentNullException.ThrowIfNull(text);
@@ -93,13 +110,14 @@ public sealed class Receipt
             );
         return new(LedgerEntry.Of(Index, Leaf, Body), trusted.Id, epoch.Epoch, epoch.NamesOf(signers))
         {
-            ClientName = epoch.Configuration?.Clients.FirstOrDefault(one => one.Key.ClientId == Leaf.Client).Name,
+            ClientName = epoch.Configuration?.Clients.FirstOrDefault(client => client.Key.ClientId == Leaf.Client).Name,
         };
     }
 
     /// <summary>
-    /// Its text, which is to be saved as UTF-8, by custom in a file that ends with <c>.tlog-proof</c>.
+    /// Serializes the receipt. Save the text as UTF-8, by convention in a file with the extension <c>.tlog-proof</c>.
     /// </summary>
+    /// <returns>The text that <see cref="Parse"/> reads.</returns>
     public override string ToString()
     {
         var epochs = Checkpoint.EncodeEpochs();
@@ -120,9 +138,9 @@ public sealed class Receipt
     internal Receipt WithBody(ReadOnlyMemory<byte> body) => new(Index, Leaf, body, Path, Checkpoint);
 }
 
-/// <summary>What a receipt proves. It prints as sentences.</summary>
+/// <summary>The facts that a verified receipt proves.</summary>
 /// <param name="Entry">Who called what, when, and with which result.</param>
-/// <param name="Cluster">The cluster that executed it.</param>
+/// <param name="Cluster">The cluster that executed the call.</param>
 /// <param name="Epoch">The epoch whose members signed the receipt. The call may be older.</param>
 /// <param name="Signers">The names of those members, a quorum or more.</param>
 public sealed record VerifiedReceipt(LedgerEntry Entry, ClusterId Cluster, long Epoch, IReadOnlyList<string> Signers)
@@ -130,7 +148,8 @@ public sealed record VerifiedReceipt(LedgerEntry Entry, ClusterId Cluster, long 
     /// <summary>The client's name in the cluster file; null if it has none there.</summary>
     public string? ClientName { get; init; }
 
-    /// <summary>Says what is proven, in several lines.</summary>
+    /// <summary>Describes the proven facts for display.</summary>
+    /// <returns>Several lines that name the time, the client, the call, the result and the signers.</returns>
     public override string ToString()
     {
         var client = ClientName is null ? $"{Entry.Client}" : $"{Entry.Client} ({ClientName})";
@@ -144,7 +163,7 @@ public sealed record VerifiedReceipt(LedgerEntry Entry, ClusterId Cluster, long 
 }
 
 /// <summary>
-/// A checkpoint of the ledger, with the certificates of all epochs before the one whose members signed it.
+/// A signed checkpoint of the ledger, with the epoch certificates that link its signers to the founding document.
 /// </summary>
 internal sealed record CertifiedCheckpoint(LedgerCheckpoint Note, EpochCertificate[] Epochs)
 {
@@ -159,8 +178,10 @@ internal sealed record CertifiedCheckpoint(LedgerCheckpoint Note, EpochCertifica
 
     public byte[] EncodeEpochs() => Epochs.Length == 0 ? [] : EpochCertificate.EncodePage(Epochs);
 
-    /// <summary>Returns the epoch, and those of its replicas that have signed.</summary>
-    /// <exception cref="InvalidDataException">It is of another cluster, or they are no quorum.</exception>
+    /// <summary>Verifies the checkpoint, and returns the signers and their epoch.</summary>
+    /// <exception cref="InvalidDataException">
+    /// The checkpoint is from another cluster, or lacks a quorum of valid signatures.
+    /// </exception>
     public (ClusterInfo Epoch, ReplicaSet Signers) Verify(ClusterInfo trusted)
     {
         if (Note.Origin != LedgerCheckpoint.OriginOf(trusted.Id))

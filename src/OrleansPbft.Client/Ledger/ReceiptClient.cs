@@ -3,8 +3,9 @@ using System.Runtime.CompilerServices;
 namespace OrleansPbft;
 
 /// <summary>
-/// A client that remembers where the ledger has its last call, whether that succeeded or threw. Get one from
-/// <see cref="ReceiptClientExtensions.WithReceipt"/> for each caller, because concurrent calls have no last one.
+/// A client that remembers the ledger index of its last call, whether the service accepted or refused the call.
+/// Concurrent calls would overwrite that index, so each caller should get its own instance from
+/// <see cref="ReceiptClientExtensions.WithReceipt"/>.
 /// </summary>
 /// <example>
 /// <code>
@@ -20,10 +21,14 @@ public sealed class ReceiptClient : IPbftClient
 
     private readonly IPbftClient _client;
     private readonly bool _ordersReads;
-    private readonly StrongBox<OperationResult?> _last; // shared with the clients of other services
+    private readonly StrongBox<OperationResult?> _last; // shared with the clients that For returns
 
-    internal ReceiptClient(IPbftClient client, bool ordersReads, StrongBox<OperationResult?>? last = null) =>
-        (_client, _ordersReads, _last) = (client, ordersReads, last ?? new());
+    internal ReceiptClient(IPbftClient client, bool ordersReads, StrongBox<OperationResult?>? last = null)
+    {
+        _client = client;
+        _ordersReads = ordersReads;
+        _last = last ?? new();
+    }
 
     /// <summary>
     /// The <see cref="OperationResult.LedgerIndex"/> of the last operation. Null if that got no answer, or has no
@@ -42,7 +47,7 @@ public sealed class ReceiptClient : IPbftClient
     /// <inheritdoc cref="PbftClient.GetReceiptAsync" path="/returns"/>
     /// <exception cref="InvalidOperationException">The last call got no answer, or there was none.</exception>
     /// <exception cref="PbftNoReceiptException">
-    /// The operation was executed, but its receipt cannot be had now, or the ledger had no room for it.
+    /// The operation was executed, but getting the receipt failed, or the ledger had no room for an entry.
     /// </exception>
     public async Task<Receipt> GetReceiptAsync(CancellationToken cancellationToken = default)
     {
@@ -51,7 +56,8 @@ public sealed class ReceiptClient : IPbftClient
         var index = LedgerIndex ?? throw new PbftNoReceiptException(ledgerIndex: null, Unrecorded);
         try
         {
-            // A user's client would not recognize its own call in an abridged entry.
+            // Bypasses a UserClient, which hides calls that do not name its user. An abridged entry has only the hash
+            // of the call, so the user's own call would be hidden too.
             return await _client.Signer.GetReceiptAsync(index, cancellationToken);
         }
         catch (PbftException failure)
@@ -73,7 +79,9 @@ public sealed class ReceiptClient : IPbftClient
         CancellationToken cancellationToken = default
     ) => TrackAsync(() => _client.SubmitAsync(operations, cancellationToken));
 
-    /// <summary>Has read-only operations ordered, because only those have receipts.</summary>
+    /// <summary>
+    /// Submits read-only operations as an ordered request, because only ordered operations get receipts.
+    /// </summary>
     /// <inheritdoc cref="SubmitAsync"/>
     public Task<BundleOutcome> QueryAsync(
         IReadOnlyList<ReadOnlyMemory<byte>> operations,
@@ -98,10 +106,13 @@ public sealed class ReceiptClient : IPbftClient
     }
 }
 
-/// <summary>Gets receipts with calls.</summary>
+/// <summary>Adds receipts to the calls of any <see cref="IPbftClient"/>.</summary>
 public static class ReceiptClientExtensions
 {
-    /// <summary>Gets a client for a call that needs a receipt. It has the same key, and orders reads too.</summary>
+    /// <summary>Wraps a client for a call that needs a receipt.</summary>
+    /// <returns>
+    /// A client with the same key that remembers its last call, and that orders reads as well as writes.
+    /// </returns>
     /// <exception cref="NotSupportedException">The cluster keeps no ledger. Nothing was sent.</exception>
     public static ReceiptClient WithReceipt(this IPbftClient client)
     {

@@ -5,7 +5,8 @@ using OrleansPbft.Services;
 namespace OrleansPbft.Client;
 
 /// <summary>
-/// Asks all replicas to sign the checkpoint that ends with an entry, and makes a receipt of a quorum's answers.
+/// Builds the receipt for a ledger entry. The collector asks every replica to sign the Merkle root of the ledger up to
+/// that entry, and waits for a quorum of signatures of the same root.
 /// </summary>
 /// <remarks>No part of a replica's answer gets into the receipt unverified. Thread-safe.</remarks>
 internal sealed class ReceiptCollector(
@@ -14,13 +15,15 @@ internal sealed class ReceiptCollector(
     IReadOnlyList<EpochSource> sources
 ) : IAsyncDisposable
 {
-    /// <summary>Replicas refuse more than their share of reads anyway.</summary>
+    /// <summary>
+    /// How many receipts are collected at a time. More would not help, because replicas limit a client's reads.
+    /// </summary>
     private const int MaxConcurrent = 16;
 
-    // Neither is disposed, because callers may still be leaving. They have no handles.
+    // The next two fields are never disposed of, because cancelled callers may still use them. They hold no OS handles.
     private readonly SemaphoreSlim _slots = new(MaxConcurrent);
     private readonly CancellationTokenSource _closed = new();
-    private volatile ClusterFile? _history; // as far as it was needed
+    private volatile ClusterFile? _history; // caches the epoch certificates that were fetched so far
 
     /// <inheritdoc cref="PbftClient.GetReceiptAsync"/>
     public async Task<Receipt> CollectAsync(long ledgerIndex, CancellationToken cancellationToken)
@@ -80,7 +83,8 @@ internal sealed class ReceiptCollector(
             );
             if (receipt is { Body.IsEmpty: false })
                 return receipt;
-            // f + 1 replicas agree on a body that is long or missing, or on the reason for a refusal.
+            // The poll was refused, or returned no complete body. An ordinary read gets the whole body, or throws the
+            // reason for the refusal, and f + 1 replicas agree on either.
             var (_, body) = (await ledger.ReadEntriesAsync([index], cancellationToken))[0];
             if (receipt is not null)
                 return receipt.WithBody(body);
@@ -108,7 +112,9 @@ internal sealed class ReceiptCollector(
         return [.. file.Certificates.Take((int)cluster.Epoch)];
     }
 
-    /// <summary>Returns null if the replicas refuse, or their epoch has ended.</summary>
+    /// <summary>
+    /// Polls the replicas until a receipt is complete. Returns null if they refuse, or if their epoch has ended.
+    /// </summary>
     private async Task<Receipt?> PollAsync(
         ClientContext context,
         LedgerCommand[] commands,
@@ -118,7 +124,7 @@ internal sealed class ReceiptCollector(
     {
         try
         {
-            var operations = Array.ConvertAll(commands, static one => new ReadOnlyMemory<byte>(one.Encode()));
+            var operations = Array.ConvertAll(commands, static command => new ReadOnlyMemory<byte>(command.Encode()));
             using var poll = new ReplicaPoll(
                 context,
                 context.Info.Address(operations, context.Info.IndexOfService(ILedger.ServiceName))
@@ -131,24 +137,26 @@ internal sealed class ReceiptCollector(
         }
         catch (ObjectDisposedException) when (context != current())
         {
-            // The session keys of the last epoch are gone.
+            // The epoch has changed, and the old session keys were disposed of. The caller polls the new epoch.
         }
 
         return null;
     }
 
-    /// <summary>The answers to one poll, by the root that each has signed.</summary>
+    /// <summary>Collects the replicas' answers to one poll, grouped by the Merkle root that they have signed.</summary>
     internal sealed class Answers(long index)
     {
         private readonly Dictionary<Digest, (LedgerCheckpoint Note, ReadOnlyMemory<byte> Body)> _byRoot = [];
 
         /// <summary>
-        /// What each replica is asked. The entry comes last, because a long one takes all room that is left.
+        /// The commands that each replica gets. The entry is read last, because a long body fills the rest of the
+        /// reply.
         /// </summary>
         public LedgerCommand[] Commands => [new SignCheckpoint(index), new ReadEntry(index, 0)];
 
         /// <summary>
-        /// Returns the receipt once a quorum has signed one root. Its body is empty unless an answer had all of it.
+        /// Verifies and counts one replica's answer. Returns the receipt once a quorum has signed the same root, and
+        /// null until then. The receipt's body is empty unless some answer contained the whole body.
         /// </summary>
         public Receipt? Add(
             ClusterInfo cluster,
@@ -186,7 +194,7 @@ internal sealed class ReceiptCollector(
             }
             catch (InvalidDataException)
             {
-                return null; // a faulty replica's answer is as good as none
+                return null; // a malformed answer is ignored
             }
         }
     }

@@ -4,16 +4,20 @@ using OrleansPbft.Core;
 
 namespace OrleansPbft.Client;
 
-/// <summary>One READ to which each replica has an answer of its own, so that the caller must verify them.</summary>
+/// <summary>
+/// A READ to which each replica gives a different answer, such as its own signature. The replies cannot be compared, so
+/// the caller must verify each reply.
+/// </summary>
 /// <remarks>
-/// It is repeated with the same number, so a faulty replica that refuses at once cannot outrun a slow one.
+/// Every retry uses the same read number, so a late reply to an earlier round still counts. Otherwise a faulty replica
+/// that refuses at once could end each round before a slow, correct replica has answered.
 /// </remarks>
 internal sealed class ReplicaPoll : IReplyHandler, IDisposable
 {
     private readonly ClientContext _context;
     private readonly Read _read;
     private readonly Channel<ReadReply> _replies = Channel.CreateUnbounded<ReadReply>();
-    private ulong _expected; // one reply of each replica in each round, which bounds the channel
+    private ulong _expected; // a bit for each replica that may still reply in this round; bounds the channel
     private ReplicaSet _answered;
     private ReplicaSet _refusing;
     private volatile bool _isClosed;
@@ -28,15 +32,19 @@ internal sealed class ReplicaPoll : IReplyHandler, IDisposable
     public bool IsWaiting => true;
 
     /// <summary>
-    /// True if a correct replica has refused an operation, or the connection serves this client no more.
+    /// True if f + 1 replicas, and so a correct replica, have refused an operation. Also true if the connection is
+    /// closed, or the client is not listed.
     /// </summary>
     public bool IsRefused => _isClosed || _refusing.Count >= _context.Cluster.WeakQuorum;
 
     /// <summary>
-    /// Asks those that have not answered yet, and passes their answers on until it is time to ask again.
+    /// Runs one round: sends the READ to the replicas that have not answered, and handles replies until a retry is due.
     /// </summary>
-    /// <param name="take">Gets a replica and its results, which are all done. Returns null if it needs more.</param>
-    /// <returns>What that returned; null if it still needs more.</returns>
+    /// <param name="take">
+    /// Called with the results of each replica at which all operations succeeded. Returns null to wait for more
+    /// replies.
+    /// </param>
+    /// <returns>The first non-null result of <paramref name="take"/>, or null if the round ended without one.</returns>
     public async Task<T?> AskAsync<T>(
         Func<ReplicaId, ImmutableArray<OperationResult>, T?> take,
         CancellationToken cancellationToken
@@ -63,7 +71,7 @@ internal sealed class ReplicaPoll : IReplyHandler, IDisposable
                 }
                 else if (!isEnding)
                 {
-                    // It is busy or behind, which passes soon.
+                    // The replica is probably busy or slightly behind. That passes quickly, so retry early.
                     isEnding = true;
                     round.CancelAfter(timeout / 16);
                 }
@@ -109,7 +117,9 @@ internal sealed class ReplicaPoll : IReplyHandler, IDisposable
 
     public void Dispose() => _context.Mailbox.Remove(this);
 
-    /// <summary>Returns the results of a reply; none unless it is the replica's first with all of them done.</summary>
+    /// <summary>
+    /// Returns the results of a replica's first fully successful reply, and an empty array for any other reply.
+    /// </summary>
     private ImmutableArray<OperationResult> Accept(ReadReply reply)
     {
         if (reply.Status != ReadStatus.Answered || _answered.Contains(reply.Sender))
@@ -117,7 +127,7 @@ internal sealed class ReplicaPoll : IReplyHandler, IDisposable
         if (
             OperationResults.TryRead(reply.Results, out var results)
             && results.Length == _read.Operations.Length
-            && results.All(static one => one.Status == OperationStatus.Done)
+            && results.All(static result => result.Status == OperationStatus.Done)
         )
         {
             _answered = _answered.With(reply.Sender);

@@ -7,14 +7,17 @@ namespace OrleansPbft.Client;
 /// </summary>
 internal sealed class ActiveSession(ClientSession machine)
 {
-    private readonly List<long> _shared = []; // the numbers of the requests in flight that calls could share, in order
+    private readonly List<long> _shared = []; // the ascending numbers of the shareable requests in flight
 
     public ClientSession Machine => machine;
 
     public Dictionary<long, OpenRequest> InFlight { get; } = [];
 
     /// <summary>True if another request may begin.</summary>
-    /// <param name="window">How far its number may be ahead of an unanswered request that calls could share.</param>
+    /// <param name="window">
+    /// Limits how far the new request's number may be ahead of the oldest unanswered shareable request. A request is
+    /// shareable if several calls may be combined in it.
+    /// </param>
     public bool HasRoom(int window) =>
         machine.CanBegin && (_shared is not [var oldest, ..] || machine.NextNumber - oldest < window);
 

@@ -5,7 +5,9 @@ namespace OrleansPbft.Client;
 /// <summary>Makes the exceptions with which calls end.</summary>
 internal sealed class CallErrors(Func<ClientContext> context)
 {
-    /// <summary>The last exception in handling a message. A time-out names it as its cause.</summary>
+    /// <summary>
+    /// The last exception that occurred while handling a message. A time-out reports it as the inner exception.
+    /// </summary>
     public (Exception? Failure, Instant At) LastFailure { get; set; }
 
     public PbftException Closed(bool wasSent) =>
@@ -57,7 +59,9 @@ internal sealed class CallErrors(Func<ClientContext> context)
                 + "Probably the service is not deterministic: it may use only the command, its state and the context."
         );
 
-    /// <summary>For a reply on which f + 1 replicas agree, and that has no results for the request.</summary>
+    /// <summary>
+    /// Creates the exception for a reply on which f + 1 replicas agree, but which has no results for the request.
+    /// </summary>
     public PbftException Refused(AcceptedReply accepted, bool isOfAnotherRequest) =>
         accepted.Reply.Status switch
         {

@@ -1,14 +1,14 @@
 namespace OrleansPbft.Client;
 
 /// <summary>
-/// The calls that wait for a request or a read. It decides which of them share one (ADR 0032). Its owner's lock guards
-/// it.
+/// Queues the calls that have not been sent yet, and decides which calls are combined into one request or read (ADR
+/// 0032). The lock of the owning dispatcher guards the queue.
 /// </summary>
-/// <param name="onResumed">Is called without the lock when <see cref="IsPaused"/> has ended.</param>
+/// <param name="onResumed">Called outside the lock when <see cref="IsPaused"/> becomes false.</param>
 internal sealed class CallQueue<TCall>(Func<ClientContext> context, Lock gate, Action onResumed)
     where TCall : QueuedCall
 {
-    /// <summary>How often other work of the thread pool may go first during a pause.</summary>
+    /// <summary>How many times a pause yields to other thread-pool work before the queue resumes.</summary>
     private const int MaxYields = 2;
 
     private readonly LinkedList<QueuedCall> _calls = [];
@@ -16,15 +16,17 @@ internal sealed class CallQueue<TCall>(Func<ClientContext> context, Lock gate, A
 
     public int Count => _calls.Count;
 
-    /// <summary>True if the calls nearly fill a request, so that they gain little by waiting for others.</summary>
+    /// <summary>
+    /// True if the queued calls fill more than half of a request, so that waiting for more calls gains little.
+    /// </summary>
     public bool IsNearlyFull => 2 * Count > _maxShared;
 
     /// <summary>True if the first call could share its request with calls that are still to come.</summary>
     public bool IsFirstShared => _calls.First?.Value is { NeedsOwnRequest: false } first && MayShare(first);
 
     /// <summary>
-    /// True until callers that were answered together have run. They usually call again at once, and without
-    /// a pause the first of them would get a request of its own.
+    /// True for a moment after a shared request has completed, while its callers' continuations run. Those callers
+    /// usually call again at once. Without the pause, the first new call would be sent alone.
     /// </summary>
     public bool IsPaused { get; private set; }
 
@@ -32,7 +34,7 @@ internal sealed class CallQueue<TCall>(Func<ClientContext> context, Lock gate, A
 
     public void Add(TCall call) => call.Node = _calls.AddLast(call);
 
-    /// <summary>Puts calls that were certainly not executed before all that wait.</summary>
+    /// <summary>Returns calls to the front of the queue. The calls must certainly not have been executed.</summary>
     public void Requeue(TCall[] calls)
     {
         for (var i = calls.Length - 1; i >= 0; i--)
@@ -49,7 +51,7 @@ internal sealed class CallQueue<TCall>(Func<ClientContext> context, Lock gate, A
         call.Node = null;
     }
 
-    /// <summary>Takes the first call, and those after it that fit into its request.</summary>
+    /// <summary>Dequeues the first call, and the later calls that can share its request.</summary>
     /// <param name="isShared">True if the first call is of a kind that can share a request.</param>
     public TCall[] Take(out bool isShared)
     {
@@ -74,8 +76,8 @@ internal sealed class CallQueue<TCall>(Func<ClientContext> context, Lock gate, A
     }
 
     /// <summary>
-    /// Gives each call of a request its own results. Those for whose results the others left no room have changed
-    /// nothing, and are requeued.
+    /// Gives each call of a request its own result. A call whose result did not fit in the shared reply has changed
+    /// nothing, and is requeued.
     /// </summary>
     public void Complete(TCall[] calls, BundleOutcome outcome, Action<TCall, BundleOutcome> accept)
     {
@@ -89,7 +91,8 @@ internal sealed class CallQueue<TCall>(Func<ClientContext> context, Lock gate, A
 
         if (!MayShare(calls[0]))
             return;
-        calls[0].NeedsOwnRequest = true; // if it is still unanswered, it had nearly all the room
+        // The first call had nearly the whole reply to itself. If its result did not fit, the call is retried alone.
+        calls[0].NeedsOwnRequest = true;
         Requeue(calls);
         AdjustSize(calls.Length, outcome);
         if (IsPaused || calls.Length == 1)
@@ -98,10 +101,14 @@ internal sealed class CallQueue<TCall>(Func<ClientContext> context, Lock gate, A
         ResumeAfter(MaxYields);
     }
 
-    /// <summary>Lets the next requests have as many calls as are likely to fit.</summary>
+    /// <summary>
+    /// Adapts the number of calls in a request to the observed result sizes, so that the results fit in a reply.
+    /// </summary>
     private void AdjustSize(int calls, BundleOutcome outcome)
     {
-        var (fitted, bytes, limits) = (0, 1L, context().Protocol);
+        var fitted = 0;
+        var bytes = 1L;
+        var limits = context().Protocol;
         foreach (var result in outcome.Results)
         {
             if (result.Status != OperationStatus.ResultTooLarge)
@@ -128,7 +135,8 @@ internal sealed class CallQueue<TCall>(Func<ClientContext> context, Lock gate, A
     }
 
     /// <summary>
-    /// A bundle shares with nobody. Its operations must follow each other, so none could be sent again alone.
+    /// Only single-operation calls share a request. The operations of a bundle must execute consecutively, so an
+    /// operation whose result did not fit in a shared reply could not be retried alone.
     /// </summary>
     private bool MayShare(QueuedCall call) => context().Options.SharesRequests && call.Operations.Length == 1;
 }

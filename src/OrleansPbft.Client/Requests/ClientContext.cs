@@ -3,7 +3,9 @@ using OrleansPbft.Security;
 
 namespace OrleansPbft.Client;
 
-/// <summary>What the parts of one <see cref="PbftClient"/> share in one epoch.</summary>
+/// <summary>
+/// The transport, signer, options and clock that the parts of a <see cref="PbftClient"/> share during one epoch.
+/// </summary>
 internal sealed class ClientContext
 {
     private readonly ClientSigner _withoutMacs;
@@ -11,7 +13,10 @@ internal sealed class ClientContext
     /// <summary>Rents the key's mailbox from the route. The caller returns it.</summary>
     public ClientContext(EpochRoute route, KeyPair keyPair, PbftClientOptions options, ClientClock clock)
     {
-        (Info, Transport, Options, Clock) = (route.Cluster, route.Transport, options, clock);
+        Info = route.Cluster;
+        Transport = route.Transport;
+        Options = options;
+        Clock = clock;
         Mailbox = route.Mailboxes.Rent(keyPair);
         Signer = new(Info.Membership.Id, keyPair, Mailbox.Limits, sessions: Mailbox.Sessions);
         _withoutMacs = new(Info.Membership.Id, keyPair, Mailbox.Limits);
@@ -47,15 +52,17 @@ internal sealed class ClientContext
         MessageEncoding.RequestEnvelopeBytes(operations, operationBytes) + Signer.AuthenticatorBytes;
 
     /// <summary>
-    /// Chooses the signer of a request. One from an epoch with fewer members may have no room for all MACs.
+    /// Chooses whether a request gets a MAC for each replica besides its signature. A request that was sized for an
+    /// epoch with fewer replicas may have no room for all MACs, and then gets only the signature.
     /// </summary>
     public ClientSigner SignerOf(ReadOnlyMemory<byte>[] operations) =>
-        RequestBytes(operations.Length, operations.Sum(static one => (long)one.Length)) <= Protocol.MaxRequestBytes
+        RequestBytes(operations.Length, operations.Sum(static operation => (long)operation.Length))
+        <= Protocol.MaxRequestBytes
             ? Signer
             : _withoutMacs;
 }
 
-/// <summary>The two clocks of a client.</summary>
+/// <summary>A client's monotonic clock and wall clock.</summary>
 internal sealed class ClientClock(TimeProvider time)
 {
     private readonly long _startTimestamp = time.GetTimestamp();
@@ -66,7 +73,9 @@ internal sealed class ClientClock(TimeProvider time)
     /// <summary>The clock for time-outs. It never goes back, whatever happens to the wall clock.</summary>
     public Instant Now => _startTime.Plus(time.GetElapsedTime(_startTimestamp));
 
-    /// <summary>The clock for the expiry of sessions. It goes on while the machine sleeps.</summary>
+    /// <summary>
+    /// The wall clock, for the expiry of sessions. This clock keeps running while the machine is suspended.
+    /// </summary>
     public Instant WallTime => ToInstant(time.GetUtcNow());
 
     private static Instant ToInstant(DateTimeOffset time) =>

@@ -5,8 +5,8 @@ using OrleansPbft.Security;
 namespace OrleansPbft.Client;
 
 /// <summary>
-/// Receives the replies to one key over one connection. It verifies each reply once for all clients that share the key.
-/// Thread-safe.
+/// Receives the replies that one connection delivers for one client key. Each reply is verified once, however many
+/// clients share the key. Thread-safe.
 /// </summary>
 internal sealed class ClientMailbox : IEnvelopeReceiver, IDisposable
 {
@@ -23,8 +23,8 @@ internal sealed class ClientMailbox : IEnvelopeReceiver, IDisposable
     private ulong _lost;
 
     /// <summary>Makes a mailbox and begins to receive.</summary>
-    /// <param name="keyPair">The key that the replies are for. Not disposed with this.</param>
-    /// <param name="sessions">Disposed with this.</param>
+    /// <param name="keyPair">The key of the clients whose replies arrive here. The caller disposes of the key.</param>
+    /// <param name="sessions">The MAC keys shared with the replicas. The mailbox disposes of these keys.</param>
     public ClientMailbox(
         ClusterInfo cluster,
         KeyPair keyPair,
@@ -91,8 +91,8 @@ internal sealed class ClientMailbox : IEnvelopeReceiver, IDisposable
         if (kind == MessageKind.Pack && !ReplyHeader.AnyInPack(envelope, Limits, _isWanted))
             return;
 
-        // This makes a copy, because the transport reuses the bytes, but a session keeps the reply until f + 1 are
-        // equal.
+        // The envelope is copied because the transport reuses its buffer, while a session keeps each reply until f + 1
+        // replies match.
         var verified = new List<Input>(1);
         var reason = _verifier.TryVerify(envelope.ToArray(), verified);
         if (reason != RejectReason.None)
@@ -121,7 +121,8 @@ internal sealed class ClientMailbox : IEnvelopeReceiver, IDisposable
     public void OnConnected(ReplicaSet replicas)
     {
         Interlocked.And(ref _lost, ~replicas.Bits);
-        // First, because requests can have MACs only after the replicas have answered this.
+        // The session key is announced before any request is resent, because requests can carry MACs only after the
+        // replicas have answered the announcement.
         Sessions.Announce(replicas);
         foreach (var handler in _handlers)
         {

@@ -16,7 +16,7 @@ internal sealed class ClientMailboxes(
     private readonly Lock _gate = new();
     private readonly Dictionary<PublicKey, (ClientMailbox Mailbox, int Users)> _byKey = []; // guarded by _gate
 
-    /// <summary>Gets the mailbox of a key for one more client.</summary>
+    /// <summary>Gets or creates the mailbox of a key, and increments its reference count.</summary>
     public ClientMailbox Rent(KeyPair keyPair)
     {
         lock (_gate)
@@ -28,7 +28,7 @@ internal sealed class ClientMailboxes(
         }
     }
 
-    /// <summary>Takes the mailbox back from a client. After the last client the mailbox is disposed.</summary>
+    /// <summary>Decrements the reference count of a key's mailbox, and disposes of the mailbox at zero.</summary>
     public void Return(KeyPair keyPair)
     {
         lock (_gate)

@@ -1,6 +1,6 @@
 namespace OrleansPbft.Client;
 
-/// <summary>One timer for many deadlines: it fires at the earliest. Its owner's lock guards it.</summary>
+/// <summary>A timer that fires at the earliest of many deadlines. The owner's lock guards the timer.</summary>
 internal sealed class DeadlineTimer(TimeProvider time, Action onDue) : IAsyncDisposable
 {
     // The longest time that the timer is set for. If nothing is due then, its owner sets it again.
@@ -30,7 +30,8 @@ internal sealed class DeadlineTimer(TimeProvider time, Action onDue) : IAsyncDis
     }
 
     /// <summary>
-    /// Forgets all deadlines. The owner calls it when the timer has fired, and sets those again that remain.
+    /// Forgets all deadlines. After the timer has fired, the owner calls this and registers the remaining deadlines
+    /// again.
     /// </summary>
     public void Reset() => _due = Instant.Never;
 

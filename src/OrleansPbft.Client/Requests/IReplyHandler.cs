@@ -3,22 +3,23 @@ using OrleansPbft.Core;
 namespace OrleansPbft.Client;
 
 /// <summary>
-/// What a <see cref="ClientMailbox"/> tells those who wait for replies. Implementations are thread-safe.
+/// Receives verified replies and connection events from a <see cref="ClientMailbox"/>. Implementations are thread-safe.
 /// </summary>
 internal interface IReplyHandler
 {
-    /// <summary>True if anything is unanswered.</summary>
+    /// <summary>True if the handler has an unanswered request or read.</summary>
     bool IsWaiting { get; }
 
     /// <summary>Returns true if the reply to this request or read is needed, and so worth verifying.</summary>
     bool Wants(MessageKind kind, RequestId request);
 
     /// <summary>
-    /// Handles a REPLY or READ-REPLY whose sender is proven, unless it has left that mailbox's epoch.
+    /// Handles an authenticated REPLY or READ-REPLY. The mailbox identifies the reply's epoch, so that a handler can
+    /// ignore replies from an epoch that it has left.
     /// </summary>
     void OnReply(ClientMailbox from, in Input reply);
 
-    /// <summary>A reply does not prove its sender.</summary>
+    /// <summary>A reply has failed authentication.</summary>
     void OnRejected(RequestId request, RejectReason reason) { }
 
     /// <summary>There is a new connection to these replicas. Earlier messages may be lost.</summary>
@@ -27,7 +28,7 @@ internal interface IReplyHandler
     /// <summary><see cref="ClientMailbox.Lost"/> has changed.</summary>
     void OnLost() { }
 
-    /// <summary>Handling a message has thrown.</summary>
+    /// <summary>An exception was thrown while a message was being handled.</summary>
     void OnFailed(Exception failure) { }
 
     /// <summary>The cluster does not serve this client.</summary>

@@ -3,8 +3,13 @@ using OrleansPbft.Core;
 
 namespace OrleansPbft.Client;
 
-/// <summary>Sends reads whose answers wait for a change (ADR 0060). Thread-safe.</summary>
-/// <remarks>An answer only says when to read. It takes f + 1 of them, so that liars cannot keep the client busy.</remarks>
+/// <summary>
+/// Sends long polls, which are reads that a replica answers only after a change (ADR 0060). Thread-safe.
+/// </summary>
+/// <remarks>
+/// A reply has no data, and only tells the client to read again. The client waits for f + 1 replies, so that faulty
+/// replicas alone cannot make it read in a busy loop.
+/// </remarks>
 internal sealed class LongPollDispatcher : IReplyHandler, IDisposable
 {
     private readonly ConcurrentDictionary<long, OpenPoll> _polls = [];
@@ -12,7 +17,9 @@ internal sealed class LongPollDispatcher : IReplyHandler, IDisposable
 
     public LongPollDispatcher(ClientContext context) => (_context = context).Mailbox.Add(this);
 
-    /// <summary>Silence is no sign of a bad connection here.</summary>
+    /// <summary>
+    /// Always false, because a long poll normally goes unanswered for a long time, even on a healthy connection.
+    /// </summary>
     public bool IsWaiting => false;
 
     /// <summary>Ends when f + 1 replicas have answered, after the time-out, or when the connection or the epoch ends.</summary>
@@ -28,7 +35,7 @@ internal sealed class LongPollDispatcher : IReplyHandler, IDisposable
         cancellationToken.ThrowIfCancellationRequested();
     }
 
-    /// <summary>Continues in a later epoch.</summary>
+    /// <summary>Switches to a new epoch, and completes the polls of the old epoch.</summary>
     public void Enter(ClientContext context)
     {
         Dispose();
@@ -59,7 +66,7 @@ internal sealed class LongPollDispatcher : IReplyHandler, IDisposable
     public void OnClosed()
     {
         foreach (var poll in _polls.Values)
-            poll.TrySetResult(); // the next read has the reason
+            poll.TrySetResult(); // the caller's next read reports any failure
     }
 
     public void Dispose()
@@ -74,7 +81,7 @@ internal sealed class LongPollDispatcher : IReplyHandler, IDisposable
 
         public Read Read => read;
 
-        /// <summary>Returns how many replicas have answered.</summary>
+        /// <summary>Records a replica's reply, and returns how many distinct replicas have replied.</summary>
         public int Add(ReplicaId replica) =>
             new ReplicaSet(Interlocked.Or(ref _answered, ReplicaSet.Empty.With(replica).Bits)).With(replica).Count;
     }

@@ -3,7 +3,9 @@ using OrleansPbft.Core;
 
 namespace OrleansPbft.Client;
 
-/// <summary>One call of a caller, until it has its answer. The lock of its dispatcher guards its fields.</summary>
+/// <summary>
+/// A call of the application that is waiting for its answer. The dispatcher's lock guards the fields.
+/// </summary>
 internal abstract class QueuedCall(ReadOnlyMemory<byte>[] operations, Instant submitted, TimeSpan timeout)
     : TaskCompletionSource<BundleOutcome?>(TaskCreationOptions.RunContinuationsAsynchronously)
 {
@@ -11,14 +13,14 @@ internal abstract class QueuedCall(ReadOnlyMemory<byte>[] operations, Instant su
 
     public Instant Submitted => submitted;
 
-    /// <summary>How long the call may take; infinite for ever.</summary>
+    /// <summary>The time limit of the call, which may be infinite.</summary>
     public TimeSpan Timeout => timeout;
 
-    /// <summary>When the client gives the call up.</summary>
+    /// <summary>When the call times out.</summary>
     public Instant Deadline { get; } =
         timeout == System.Threading.Timeout.InfiniteTimeSpan ? Instant.Never : submitted.Plus(timeout);
 
-    /// <summary>Its node in the queue; null while it is under way.</summary>
+    /// <summary>The call's node in the queue, or null once the call has left the queue.</summary>
     public LinkedListNode<QueuedCall>? Node { get; set; }
 
     /// <summary>True if its result is too large to share a request.</summary>
@@ -29,7 +31,7 @@ internal abstract class QueuedCall(ReadOnlyMemory<byte>[] operations, Instant su
     public CancellationTokenRegistration Cancellation { get; set; }
 }
 
-/// <summary>A call that is ordered. The task's result is never null.</summary>
+/// <summary>A call that the cluster must order. The task's result is never null.</summary>
 internal sealed class PendingCall(
     RequestDispatcher dispatcher,
     ReadOnlyMemory<byte>[] operations,
@@ -46,7 +48,7 @@ internal sealed class PendingCall(
     /// <summary>How many retransmissions the span lists.</summary>
     public int Retransmissions { get; set; }
 
-    /// <summary>The request that carries it; null while it waits.</summary>
+    /// <summary>The request that carries the call, or null while the call is queued.</summary>
     public OpenRequest? Request { get; set; }
 
     /// <summary>True if the call may have left this client, and so may be executed.</summary>
@@ -64,12 +66,12 @@ internal sealed class PendingCall(
 }
 
 /// <summary>
-/// One request that has a number and no answer yet: a bundle, or calls of one operation each. The lock of its
-/// dispatcher guards its fields.
+/// A request that has a number, but no accepted answer yet. The request carries either one bundle or several
+/// single-operation calls. The dispatcher's lock guards the fields.
 /// </summary>
 /// <remarks>
-/// It is also the work item that authenticates the request. Signing takes longer than everything else here, so it runs
-/// by itself on the thread pool.
+/// This object is also the thread-pool work item that signs the request. Signing is the most expensive step, so it runs
+/// outside the lock.
 /// </remarks>
 internal sealed class OpenRequest(ActiveSession session, long number, PendingCall[] calls) : IThreadPoolWorkItem
 {
@@ -77,43 +79,52 @@ internal sealed class OpenRequest(ActiveSession session, long number, PendingCal
 
     public long Number => number;
 
-    /// <summary>The replicas that its session last chose for it.</summary>
+    /// <summary>The replicas to which the session last decided to send the request.</summary>
     public ReplicaSet To { get; set; }
 
-    /// <summary>Its calls, in the order of its operations. Some may have ended.</summary>
+    /// <summary>
+    /// The calls, in the order of the request's operations. Some calls may have timed out or been cancelled.
+    /// </summary>
     public PendingCall[] Calls { get; private set; } = calls;
 
-    /// <summary>How many of its calls wait for the answer. At 0 it is never sent again.</summary>
+    /// <summary>How many calls are still waiting for the answer. At 0, the request is never sent again.</summary>
     public int Waiting { get; set; } = calls.Length;
 
-    /// <summary>What it carries; none until <see cref="Seal"/>.</summary>
+    /// <summary>The request's operations. Empty until <see cref="Seal"/> is called.</summary>
     public ReadOnlyMemory<byte>[] Operations { get; private set; } = [];
 
-    /// <summary>The trace context to send along: that of its first call that is recorded. Null if none is.</summary>
+    /// <summary>
+    /// The W3C trace context of the first call whose span is recorded, or null if there is no such call.
+    /// </summary>
     public string? TraceParent { get; } =
         Spans.TraceParentOf(Array.Find(calls, static call => call.Activity?.Recorded == true)?.Activity);
 
-    /// <summary>
-    /// The signed request; null until it is authenticated. This is the only field that is also used without the lock.
-    /// That is safe because it is a reference.
-    /// </summary>
+    /// <summary>The signed request, or null before signing.</summary>
     public Request? Signed { get; set; }
 
     /// <summary>
-    /// The epoch for which it was signed. In a later one it is signed again, with the same operations.
+    /// The context of the epoch for which the request was signed. A later epoch needs a new signature over the same
+    /// operations.
     /// </summary>
     public ClientContext? SignedIn { get; set; }
 
-    /// <summary>How often the transport accepted it, including an attempt that is under way.</summary>
+    /// <summary>
+    /// How many times the transport has accepted the request, including an attempt that is in progress.
+    /// </summary>
     public int TimesSent { get; set; }
 
     /// <summary>True if the request may have left this client, and so may be executed.</summary>
     public bool WasSent => TimesSent > 0;
 
-    /// <summary>How long to wait, as advised by f + 1 replicas that were too busy; zero if they were not.</summary>
+    /// <summary>
+    /// The delay that a busy primary or f + 1 busy replicas have advised. Zero if the request was not refused as busy.
+    /// </summary>
     public TimeSpan RetryAfter { get; set; }
 
-    /// <summary>Fixes what the request will carry: the calls that still wait, of which there is at least one.</summary>
+    /// <summary>
+    /// Freezes the request's operations before signing, and leaves out the calls that have ended. At least one call
+    /// must still be waiting.
+    /// </summary>
     public void Seal()
     {
         if (Operations.Length > 0)
@@ -138,24 +149,27 @@ internal sealed class PendingQuery(
 {
     public ReadDispatcher Dispatcher => dispatcher;
 
-    /// <summary>The read that carries it; null while it waits.</summary>
+    /// <summary>The READ that carries the query, or null while the query is queued.</summary>
     public OpenRead? Read { get; set; }
 }
 
 /// <summary>
-/// One READ under way: a bundle, or queries of one operation each. The lock of its dispatcher guards it.
+/// A READ in flight, which carries either one bundle or several single-operation queries. The dispatcher's lock guards
+/// the fields.
 /// </summary>
 internal sealed class OpenRead(long number, PendingQuery[] queries, QuorumRead machine)
 {
     public long Number => number;
 
-    /// <summary>Its queries, in the order of its operations. Some may have ended.</summary>
+    /// <summary>
+    /// The queries, in the order of the READ's operations. Some queries may have timed out or been cancelled.
+    /// </summary>
     public PendingQuery[] Queries => queries;
 
     public ReadOnlyMemory<byte>[] Operations { get; } =
         queries is [var only] ? only.Operations : Array.ConvertAll(queries, static query => query.Operations[0]);
 
-    /// <summary>How many of its queries wait for the answer. At 0 it is given up.</summary>
+    /// <summary>How many queries are still waiting for the answer. At 0, the READ is abandoned.</summary>
     public int Waiting { get; set; } = queries.Length;
 
     public QuorumRead Machine => machine;

@@ -4,16 +4,17 @@ using OrleansPbft.Core;
 namespace OrleansPbft.Client;
 
 /// <summary>
-/// Sends a client's queries as READs, without ordering. <see cref="QuorumRead"/> makes the decisions. Thread-safe.
+/// Sends a client's queries as READs, without ordering. <see cref="QuorumRead"/> decides whether the replies suffice.
+/// Thread-safe.
 /// </summary>
 /// <remarks>
-/// Concurrent queries share a READ (ADR 0032). A query joins only one that has not been sent, so it sees all that ended
-/// before it began.
+/// Concurrent queries share a READ (ADR 0032). A query joins only a READ that has not been sent yet. Otherwise the
+/// query could miss a write that completed before the query began, and would not be linearizable.
 /// </remarks>
 internal sealed class ReadDispatcher : IReplyHandler, IAsyncDisposable
 {
     /// <summary>
-    /// While this many reads are under way, queries that can share one wait until they nearly fill it.
+    /// While this many READs are in flight, shareable queries stay queued until they fill more than half of a READ.
     /// </summary>
     private const int SmallReadWindow = 2;
 
@@ -22,7 +23,7 @@ internal sealed class ReadDispatcher : IReplyHandler, IAsyncDisposable
     private readonly Dictionary<long, OpenRead> _reads = [];
     private readonly DeadlineTimer _timer;
     private volatile ClientContext _context;
-    private int _queries; // that have not ended
+    private int _queries; // the number of queries that are queued or in flight
     private bool _isDisposed;
 
     public ReadDispatcher(ClientContext context)
@@ -69,7 +70,7 @@ internal sealed class ReadDispatcher : IReplyHandler, IAsyncDisposable
             }
 
             if (_context.Transport.State == TransportState.Closed)
-                return Task.FromResult<BundleOutcome?>(null); // ordering fails with the reason
+                return Task.FromResult<BundleOutcome?>(null); // the ordered fallback reports the closed connection
             _queries++;
             _queue.Add(query);
             _timer.FireBy(query.Deadline, now);
@@ -84,12 +85,13 @@ internal sealed class ReadDispatcher : IReplyHandler, IAsyncDisposable
     }
 
     /// <summary>
-    /// Draws a READ's number, because nobody could count across restarts, or among several users of one key.
+    /// Returns a random number for a READ. A counter would repeat after a restart, or in another process with the same
+    /// key, and an old reply could then match a new READ.
     /// </summary>
     public static long NewNumber() =>
         Math.Max(1, BitConverter.ToInt64(RandomNumberGenerator.GetBytes(sizeof(long))) & long.MaxValue);
 
-    /// <summary>Continues in a later epoch. The queries under way are ordered there.</summary>
+    /// <summary>Switches to a new epoch. Pending queries fall back to ordered requests in that epoch.</summary>
     public void Enter(ClientContext context)
     {
         lock (_gate)
@@ -142,7 +144,7 @@ internal sealed class ReadDispatcher : IReplyHandler, IAsyncDisposable
     public void OnNotListed() =>
         EndAll(() => new PbftNotListedException(_context.Signer.Client, mayHaveExecuted: false));
 
-    public void OnClosed() => EndAll(static () => null); // ordering fails with the reason
+    public void OnClosed() => EndAll(static () => null); // the ordered fallback reports the closed connection
 
     public ValueTask DisposeAsync()
     {
@@ -187,7 +189,9 @@ internal sealed class ReadDispatcher : IReplyHandler, IAsyncDisposable
             if (_queue.Count == 0 || (mayWait && (_queue.IsPaused || _reads.Count >= SmallReadWindow)))
                 return null;
             var number = NewNumber();
-            var (queries, now, timeout) = (_queue.Take(out _), context.Now, context.Options.RetransmitAfter);
+            var queries = _queue.Take(out _);
+            var now = context.Now;
+            var timeout = context.Options.RetransmitAfter;
             var read = new OpenRead(number, queries, new(context.Cluster, context.Signer.Client, number, now, timeout));
             foreach (var query in queries)
                 query.Read = read;
@@ -226,7 +230,9 @@ internal sealed class ReadDispatcher : IReplyHandler, IAsyncDisposable
         StartReads();
     }
 
-    /// <summary>Does what the machine of a read has decided. Returns true if the read must be sent again.</summary>
+    /// <summary>
+    /// Carries out a decision of the read's state machine. Returns true if the read must be sent again.
+    /// </summary>
     private bool Advance(OpenRead read, ReadStep step, Instant now)
     {
         if (step is not (ReadStep.Accept or ReadStep.Order))
@@ -271,7 +277,9 @@ internal sealed class ReadDispatcher : IReplyHandler, IAsyncDisposable
         ThreadPool.UnsafeQueueUserWorkItem(static dispatcher => dispatcher.StartReads(), this, preferLocal: false);
     }
 
-    /// <summary>Ends all queries: each with a failure, or without one to have it ordered.</summary>
+    /// <summary>
+    /// Fails all queries. If <paramref name="makeFailure"/> returns null, the queries fall back to ordering instead.
+    /// </summary>
     private void EndAll(Func<Exception?> makeFailure)
     {
         lock (_gate)
@@ -281,7 +289,9 @@ internal sealed class ReadDispatcher : IReplyHandler, IAsyncDisposable
         }
     }
 
-    /// <summary>Ends a query, unless it has ended. Without an outcome or a failure, it is ordered.</summary>
+    /// <summary>
+    /// Completes a pending query. With neither an outcome nor a failure, the query falls back to ordering.
+    /// </summary>
     private void End(PendingQuery query, BundleOutcome? outcome = null, Exception? failure = null)
     {
         if (failure is null ? query.TrySetResult(outcome) : query.TrySetException(failure))

@@ -6,10 +6,10 @@ namespace OrleansPbft.Client;
 internal static class ReplyHeader
 {
     /// <summary>
-    /// Reads the request that a REPLY or READ-REPLY answers. For a PACK this is the first one in it, and for a
-    /// SESSION-KEY only its receiver. Returns false for other envelopes, and for those of another cluster. Nothing is
-    /// verified.
+    /// Reads the id of the request that a REPLY or READ-REPLY answers, without verifying anything. A PACK, which
+    /// bundles several replies, yields the id in its first reply. A SESSION-KEY yields only the client's id.
     /// </summary>
+    /// <returns>False for any other kind of envelope, and for an envelope of another cluster.</returns>
     public static bool TryRead(
         ReadOnlyMemory<byte> envelope,
         WireLimits limits,
@@ -75,8 +75,11 @@ internal static class ReplyHeader
                 return false;
             if ((MessageKind)kind is not (MessageKind.Reply or MessageKind.ReadReply))
                 continue;
-            var one = new WireReader(body);
-            if (TryReadRequest(ref one, (MessageKind)kind, out var request) && isWanted((MessageKind)kind, request))
+            var bodyReader = new WireReader(body);
+            if (
+                TryReadRequest(ref bodyReader, (MessageKind)kind, out var request)
+                && isWanted((MessageKind)kind, request)
+            )
                 return true;
         }
 
@@ -109,7 +112,7 @@ internal static class ReplyHeader
 
     private static bool TryReadSession(ref WireReader reader, MessageKind kind, out long session)
     {
-        session = SessionId.None.Value; // reads have none
+        session = SessionId.None.Value; // a read has no session
         return kind == MessageKind.ReadReply || reader.TryReadInt64(out session);
     }
 }

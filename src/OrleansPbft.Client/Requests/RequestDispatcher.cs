@@ -5,7 +5,8 @@ using OrleansPbft.Core;
 namespace OrleansPbft.Client;
 
 /// <summary>
-/// Submits a client's calls: puts them into requests, signs and sends those, and ends each call. Thread-safe.
+/// Combines a client's ordered calls into requests, signs and sends the requests, and completes each call with its
+/// result or error. Thread-safe.
 /// </summary>
 /// <remarks>
 /// <see cref="ClientSession"/> makes the decisions of the protocol. Signing and sending happen outside the lock.
@@ -19,7 +20,7 @@ internal sealed class RequestDispatcher : IReplyHandler, IAsyncDisposable
     private readonly DeadlineTimer _timer;
     private readonly SessionIdSource _sessionIds;
 
-    // The last takes new requests; the others still have some in flight.
+    // New requests use the last session. An earlier session stays in the list while it has requests in flight.
     private readonly List<ActiveSession> _sessions = [];
     private readonly List<ClientEffect> _effects = [];
     private volatile ClientContext _context;
@@ -53,10 +54,13 @@ internal sealed class RequestDispatcher : IReplyHandler, IAsyncDisposable
     }
 
     /// <summary>
-    /// How far request numbers may run ahead of the oldest unanswered shared request: 2, so that calls gather, or up to
-    /// 4 while enough wait to fill a request. It never exceeds the number of largest results that replicas keep for a
-    /// session, unless that is 1, so no caller loses its result because of other callers.
+    /// How far request numbers may run ahead of the oldest unanswered shared request. The window is normally 2, so that
+    /// concurrent calls accumulate into large requests, and up to 4 while the queue is long.
     /// </summary>
+    /// <remarks>
+    /// The window grows beyond 2 only as far as a replica's reply cache holds results of the maximum size. Otherwise
+    /// the large results of some callers could evict the result of another caller.
+    /// </remarks>
     private int Window =>
         _queue.IsNearlyFull
             ? Math.Clamp(_context.Protocol.MaxSessionReplyBytes / _context.Protocol.MaxResultBytes, 2, 4)
@@ -68,8 +72,8 @@ internal sealed class RequestDispatcher : IReplyHandler, IAsyncDisposable
         [.. _queue.Calls, .. Requests.SelectMany(static request => request.Calls).Where(static call => !call.HasEnded)];
 
     /// <summary>
-    /// Has operations ordered. The time-out counts from <paramref name="submitted"/>, because a read may have used some
-    /// of it.
+    /// Queues a call for ordering. The time-out counts from <paramref name="submitted"/>, because an unsuccessful
+    /// quorum read may have used a part of the time.
     /// </summary>
     public Task<BundleOutcome> SubmitAsync(
         ReadOnlyMemory<byte>[] operations,
@@ -117,7 +121,10 @@ internal sealed class RequestDispatcher : IReplyHandler, IAsyncDisposable
         return call.Task!;
     }
 
-    /// <summary>Continues in a later epoch. Sessions and numbers stay, so no request is executed twice.</summary>
+    /// <summary>
+    /// Switches to a new epoch, and signs the unanswered requests again. Each request keeps its session and number, so
+    /// the replicas recognize a request that the old epoch has executed.
+    /// </summary>
     public void Enter(ClientContext context)
     {
         lock (_gate)
@@ -144,7 +151,7 @@ internal sealed class RequestDispatcher : IReplyHandler, IAsyncDisposable
         lock (_gate)
         {
             if (request.Waiting == 0)
-                return; // it was given up meanwhile
+                return; // all of the request's calls have ended in the meantime
             request.Seal();
             context = _context;
         }
@@ -157,7 +164,7 @@ internal sealed class RequestDispatcher : IReplyHandler, IAsyncDisposable
             lock (_gate)
             {
                 if (context != _context)
-                    return; // another thread signs it for the new epoch
+                    return; // another thread signs the request for the new epoch
                 (request.Signed, request.SignedIn) = (signed, context);
             }
         }
@@ -190,6 +197,8 @@ internal sealed class RequestDispatcher : IReplyHandler, IAsyncDisposable
         var now = _context.Now;
         lock (_gate)
         {
+            // Only replies of the current epoch count. Each epoch may have f faulty replicas of its own, so f + 1
+            // matching replies from two epochs could all be false.
             if (from == _context.Mailbox && Find(reply.Reply.Request) is { } request)
                 OnReply(request, reply.Reply, now);
         }
@@ -199,19 +208,19 @@ internal sealed class RequestDispatcher : IReplyHandler, IAsyncDisposable
         _context.Options.Observer?.OnRejected(request, reason);
 
     /// <remarks>
-    /// A request that was sent before may be executed already. Then f + 1 replicas must repeat their replies, so it
-    /// goes to all replicas of this connection. One that was not sent goes to its first destination.
+    /// A request that was sent before may have been executed, in which case f + 1 replicas must repeat their replies.
+    /// So such a request goes to all newly connected replicas. An unsent request goes only to its original destination.
     /// </remarks>
     public void OnConnected(ReplicaSet replicas)
     {
         OpenRequest[] requests;
         lock (_gate)
         {
-            // A request that waited for the connection until its session expired would be refused, perhaps with an
-            // unknown outcome.
+            // The session of an unsent request may have nearly expired during the outage. The cluster would refuse the
+            // request, perhaps with an unknown outcome, so its calls are requeued for a new session.
             var wallTime = ReadWallClock(_context.Now);
-            var stale = Requests.Where(one =>
-                !one.WasSent && _sessionIds.IsAboutToExpire(one.Session.Machine.Id, wallTime)
+            var stale = Requests.Where(open =>
+                !open.WasSent && _sessionIds.IsAboutToExpire(open.Session.Machine.Id, wallTime)
             );
             foreach (var request in stale.Reverse().ToArray())
                 Abandon(request);
@@ -247,7 +256,7 @@ internal sealed class RequestDispatcher : IReplyHandler, IAsyncDisposable
         return _timer.DisposeAsync();
     }
 
-    /// <summary>Makes requests of the waiting calls, as far as there is room.</summary>
+    /// <summary>Turns queued calls into requests while the session's window has room.</summary>
     private void StartRequests(Instant now, PendingCall? authenticatedByCaller = null)
     {
         while (_queue.Count > 0)
@@ -265,7 +274,8 @@ internal sealed class RequestDispatcher : IReplyHandler, IAsyncDisposable
     }
 
     /// <summary>
-    /// Returns the session for new requests. Begins another one if the last is refused, used up or about to expire.
+    /// Returns the session for new requests. Opens a new session if the cluster has refused the current session, or if
+    /// that session has run out of request numbers or is about to expire.
     /// </summary>
     private ActiveSession CurrentSession(Instant now)
     {
@@ -294,10 +304,10 @@ internal sealed class RequestDispatcher : IReplyHandler, IAsyncDisposable
     }
 
     /// <summary>
-    /// Sends a request. It counts as sent just before it leaves, so no caller is told wrongly that nothing was
-    /// executed.
+    /// Sends a request. The request is marked as sent before the transport gets it. Otherwise a concurrent time-out
+    /// could tell the caller that nothing was executed while the request is on its way.
     /// </summary>
-    /// <param name="to">The replicas that get it; null for those that its session chose last.</param>
+    /// <param name="to">The recipients, or null for the replicas that the session chose last.</param>
     private void Send(OpenRequest request, ReplicaSet? to)
     {
         ReplicaSet replicas;
@@ -308,7 +318,7 @@ internal sealed class RequestDispatcher : IReplyHandler, IAsyncDisposable
             context = _context;
             replicas = new((to ?? request.To).Bits & context.Cluster.All.Bits);
 
-            // If it is not signed yet, another thread is signing it now and will send it.
+            // If the request is not signed for this epoch yet, another thread is signing it and will send it.
             if (replicas == ReplicaSet.Empty || request.Waiting == 0 || request.SignedIn != context)
                 return;
             if (request.WasSent)
@@ -325,7 +335,7 @@ internal sealed class RequestDispatcher : IReplyHandler, IAsyncDisposable
             request.TimesSent--;
     }
 
-    /// <summary>Gives up the calls whose time is over, and sends overdue requests again.</summary>
+    /// <summary>Fails the calls that have timed out, and retransmits overdue requests.</summary>
     private void OnTimer()
     {
         lock (_gate)
@@ -349,7 +359,7 @@ internal sealed class RequestDispatcher : IReplyHandler, IAsyncDisposable
         StepSessions((machine, now) => machine.Tick(now, _effects));
     }
 
-    /// <summary>Steps all sessions, and retransmits the requests that they name.</summary>
+    /// <summary>Runs one step of every session's state machine, and performs the resulting retransmissions.</summary>
     private void StepSessions(Action<ClientSession, Instant> step)
     {
         List<(OpenRequest Request, ReplicaSet To)> resend = [];
@@ -416,6 +426,8 @@ internal sealed class RequestDispatcher : IReplyHandler, IAsyncDisposable
     private void Complete(OpenRequest request, AcceptedReply accepted, Instant now)
     {
         var (reply, calls) = (accepted.Reply, request.Calls);
+        // Another process with the same key may have used this session and number. The reply then has the results of
+        // that process's request, which must not reach these callers. The digest tells the requests apart.
         var isOfAnotherRequest =
             Reply.IsExecution(reply.Status) && reply.RequestDigest != request.Signed?.ComputeDigest();
         if (isOfAnotherRequest)
@@ -436,6 +448,8 @@ internal sealed class RequestDispatcher : IReplyHandler, IAsyncDisposable
         }
 
         _sessionIds.Learn(reply, ReadWallClock(now));
+        // SessionExpired guarantees that the request was not executed and never will be, so a retry in a new session
+        // cannot execute the calls twice.
         if (reply.Status == ReplyStatus.SessionExpired)
             _queue.Requeue(calls);
         else
@@ -486,12 +500,11 @@ internal sealed class RequestDispatcher : IReplyHandler, IAsyncDisposable
     }
 
     /// <summary>
-    /// Removes an ended call from the queue or from its request. The number of a request that is given up is never used
-    /// again.
+    /// Removes an ended call from the queue or from its request. The number of an abandoned request is never reused.
     /// </summary>
     /// <remarks>
-    /// If the request was not sent yet, this caller is told that nothing was executed. So if it is signed already, it
-    /// must never be sent, and its other calls wait for the next one.
+    /// If the request was not sent yet, the caller has been told that nothing was executed. A sealed request still
+    /// contains the caller's operation, so that request must never be sent. Its other calls are requeued.
     /// </remarks>
     private void Withdraw(PendingCall call)
     {
@@ -505,8 +518,8 @@ internal sealed class RequestDispatcher : IReplyHandler, IAsyncDisposable
     }
 
     /// <summary>
-    /// Gives up a request. Its calls that have not ended wait for another one, so it must not have been sent if there
-    /// are any.
+    /// Abandons a request, and requeues its pending calls. A request with pending calls must not have been sent, or
+    /// those calls could be executed twice.
     /// </summary>
     private void Abandon(OpenRequest request)
     {

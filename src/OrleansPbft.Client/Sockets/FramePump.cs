@@ -5,33 +5,36 @@ using OrleansPbft.Core;
 namespace OrleansPbft.Client;
 
 /// <summary>
-/// The sending half of a link. Envelopes wait in a bounded queue, and each message carries many of them. Thread-safe.
+/// The send loop of a connection. Envelopes wait in a bounded queue, and are combined into larger messages.
+/// Thread-safe.
 /// </summary>
 /// <remarks>
-/// A small message leaves on the thread that added it: a polling thread sends it before it waits again, with all that it
-/// has added since. Large ones are encrypted and sent on the thread pool.
+/// To avoid a thread switch, a small message is sent on the thread that queued the envelope. The thread of a
+/// <see cref="SocketPoller"/> defers that until just before its next wait, so that one message carries all envelopes of
+/// the iteration. Large messages are encrypted and sent on the thread pool.
 /// </remarks>
 /// <param name="messageBytes">
 /// The size up to which a message is filled. A larger frame gets a message of its own.
 /// </param>
 /// <param name="isMoreLikely">
-/// Says whether more envelopes may come in a moment. A small message then waits briefly for them. Null for never.
+/// Predicts whether more envelopes are about to be queued, in which case a small message is delayed briefly. Null
+/// disables the delay.
 /// </param>
 internal sealed class FramePump(int maxBytes, int messageBytes, Func<bool>? isMoreLikely = null) : IThreadPoolWorkItem
 {
-    // If more is likely, a message yields to other work this many times, or until it has this many bytes.
+    // While more envelopes are likely, the pump yields up to GatherYields times, or until GatherBytes are queued.
     private const int GatherYields = 2;
     private const int GatherBytes = 4 << 10;
 
     private readonly Lock _gate = new();
     private readonly OutgoingFrames _frames = new(maxBytes); // guarded by _gate
     private TaskCompletionSource? _asleep; // null while the pump is sending; guarded by _gate
-    private bool _isWoken; // somebody is about to call Execute; guarded by _gate
+    private bool _isWoken; // a call of Execute is already scheduled; guarded by _gate
     private int _sendingBytes; // guarded by _gate
     private bool _isComplete; // guarded by _gate
     private (WebSocketCloseStatus Status, string Reason)? _close; // written once, under _gate
 
-    /// <summary>How many bytes wait.</summary>
+    /// <summary>The number of queued bytes.</summary>
     public int Bytes
     {
         get
@@ -55,11 +58,11 @@ internal sealed class FramePump(int maxBytes, int messageBytes, Func<bool>? isMo
     }
 
     /// <summary>
-    /// Adds an envelope for each replica of a set. If there is no room, it is lost. Returns false if it is lost for all
-    /// of them.
+    /// Queues a copy of an envelope for each replica in a set, and drops the copies that do not fit. Returns false if
+    /// no copy was queued.
     /// </summary>
     /// <param name="envelope">The envelope. It must not change afterwards.</param>
-    /// <param name="notice">A notice to send before each copy; null for none.</param>
+    /// <param name="notice">An optional control frame, such as a trace context, to send before each copy.</param>
     public bool TryAdd(ReplicaSet to, ReadOnlyMemory<byte> envelope, byte[]? notice = null)
     {
         var any = false;
@@ -74,10 +77,10 @@ internal sealed class FramePump(int maxBytes, int messageBytes, Func<bool>? isMo
         return any;
     }
 
-    /// <summary>Adds an envelope. If there is no room, it replaces the oldest ones.</summary>
-    /// <param name="replica">The replica that it goes to, or that it comes from.</param>
+    /// <summary>Queues an envelope, and drops the oldest envelopes if the queue is full.</summary>
+    /// <param name="replica">The replica that receives the envelope, or that has sent the envelope to a client.</param>
     /// <param name="envelope">The envelope. It must not change afterwards.</param>
-    /// <param name="notice">A notice to send before it; null for none.</param>
+    /// <param name="notice">An optional control frame, such as a trace context, to send before the envelope.</param>
     /// <returns>How many old envelopes were dropped.</returns>
     public int AddDroppingOldest(ReplicaId replica, ReadOnlyMemory<byte> envelope, byte[]? notice = null)
     {
@@ -111,7 +114,7 @@ internal sealed class FramePump(int maxBytes, int messageBytes, Func<bool>? isMo
         Complete();
     }
 
-    /// <summary>Ends the run once everything that waits has been sent.</summary>
+    /// <summary>Ends the send loop once all queued envelopes have been sent.</summary>
     public void Complete()
     {
         lock (_gate)
@@ -192,18 +195,29 @@ internal sealed class FramePump(int maxBytes, int messageBytes, Func<bool>? isMo
     {
         TaskCompletionSource? asleep;
         lock (_gate)
-            (asleep, _asleep, _isWoken) = (_asleep, null, false);
+        {
+            asleep = _asleep;
+            _asleep = null;
+            _isWoken = false;
+        }
+
         asleep?.SetResult();
     }
 
-    /// <summary>Waits briefly for more envelopes, because a message costs both sides more than a frame in it.</summary>
+    /// <summary>
+    /// Waits briefly for more envelopes, because another message costs both sides more than another frame in this
+    /// message.
+    /// </summary>
     private async ValueTask GatherAsync(Func<bool> isMoreLikely)
     {
         for (var i = 0; i < GatherYields && Bytes < GatherBytes && isMoreLikely(); i++)
             await Task.Yield();
     }
 
-    /// <summary>Takes the next message in a rented buffer, so that an idle link holds none. Default if nothing waits.</summary>
+    /// <summary>
+    /// Dequeues the next message into a pooled buffer, so that an idle connection holds no buffer. Returns the default
+    /// value if the queue is empty.
+    /// </summary>
     private ArraySegment<byte> TakeMessage(out Task? asleep)
     {
         lock (_gate)

@@ -7,17 +7,23 @@ using OrleansPbft.Security;
 
 namespace OrleansPbft.Client;
 
-/// <summary>A TCP connection that a <see cref="SocketPoller"/> waits for. One reader and one writer at a time.</summary>
+/// <summary>
+/// A non-blocking TCP stream whose socket is watched by a <see cref="SocketPoller"/>. The stream supports one reader
+/// and one writer at a time.
+/// </summary>
 /// <remarks>
-/// It never blocks. Its reader and writer continue on the thread pool, as those of a <see cref="NetworkStream"/> do,
-/// until <see cref="ContinueOn"/> gives them a share of a poller's own thread.
+/// By default, reads and writes complete on the thread pool, as with a <see cref="NetworkStream"/>. After
+/// <see cref="ContinueOn"/>, they complete directly on the poller's thread, within a time budget.
 /// </remarks>
 internal sealed class PolledStream : Stream
 {
     /// <summary>After this many bytes the reader waits for the next poll, so that other sockets get their turn.</summary>
     private const int MaxBytesPerPoll = 256 << 10;
 
-    /// <summary>The same after this time on the poller's thread. A few bytes may cost much, as those of a ping do.</summary>
+    /// <summary>
+    /// The reader also waits for the next poll after 1 ms on the poller's thread. A byte limit is not enough, because
+    /// small messages such as pings can be expensive to handle.
+    /// </summary>
     private static readonly long MaxTicksPerPoll = Stopwatch.Frequency / 1000;
 
     private readonly Socket _socket;
@@ -28,12 +34,15 @@ internal sealed class PolledStream : Stream
     private SocketPoller _poller = SocketPoller.Shared;
     private TokenBucket? _share;
     private SocketEvents _awaited;
-    private SocketEvents _watched; // a superset: most readers come back before the next poll
+    private SocketEvents _watched; // registered with epoll; a superset of _awaited, to save system calls
     private bool _isDisposed;
-    private int _bytesLeft; // until the reader must wait again
-    private long _turnEndsAt; // a timestamp
+    private int _bytesLeft; // how much the reader may read before it waits for the next poll
+    private long _turnEndsAt; // the Stopwatch timestamp at which the reader must wait for the next poll
 
-    /// <summary>Takes over a socket. It must never have had an asynchronous call, or .NET would wait for it too.</summary>
+    /// <summary>
+    /// Takes ownership of a socket. No asynchronous method may ever have been called on the socket, or .NET's own event
+    /// loop would watch the socket too.
+    /// </summary>
     public PolledStream(Socket socket)
     {
         (socket.Blocking, socket.NoDelay) = (false, true);
@@ -66,13 +75,15 @@ internal sealed class PolledStream : Stream
         }
     }
 
-    /// <summary>Makes a share of a polling thread's time, in microseconds, for <see cref="ContinueOn"/>.</summary>
-    /// <param name="fraction">How much of that time, in the long run. After a pause there are 10 ms at once.</param>
+    /// <summary>
+    /// Creates a time budget for <see cref="ContinueOn"/>: a token bucket of microseconds, with a burst of 10 ms.
+    /// </summary>
+    /// <param name="fraction">The fraction of the polling thread's time that the budget allows on average.</param>
     public static TokenBucket CreateShare(double fraction) => new(10_000, fraction * 1e6, Stopwatch.Frequency);
 
-    /// <summary>Connects to the first address of a host that accepts.</summary>
-    /// <returns>A <see cref="PolledStream"/>; a <see cref="NetworkStream"/> on systems that have none.</returns>
-    /// <exception cref="SocketException">None does, or the name is unknown.</exception>
+    /// <summary>Tries the IP addresses of a host in turn, until a connection succeeds.</summary>
+    /// <returns>A <see cref="PolledStream"/>, or a <see cref="NetworkStream"/> on a system without epoll.</returns>
+    /// <exception cref="SocketException">No address accepts the connection, or the host name is unknown.</exception>
     public static async ValueTask<Stream> ConnectAsync(DnsEndPoint host, CancellationToken cancellationToken)
     {
         if (!SocketPoller.IsSupported)
@@ -101,10 +112,12 @@ internal sealed class PolledStream : Stream
         throw new SocketException((int)error);
     }
 
-    /// <summary>Has reader and writer continue on a poller's thread, until the result is disposed of.</summary>
+    /// <summary>
+    /// Runs the continuations of reads and writes on a poller's thread, until the result is disposed of.
+    /// </summary>
     /// <param name="share">
-    /// Pays for the time that they take there. While it is used up, they continue on the thread pool. So a connection
-    /// with much work uses other cores, and a hostile one cannot keep the thread.
+    /// The time budget for those continuations. While the budget is exhausted, they run on the thread pool. So a busy
+    /// connection uses other cores, and a hostile connection cannot monopolize the poller's thread.
     /// </param>
     public IAsyncDisposable ContinueOn(SocketPoller poller, TokenBucket share)
     {
@@ -125,7 +138,7 @@ internal sealed class PolledStream : Stream
             }
 
             if (buffer.IsEmpty)
-                return 0; // SslStream waits for data in this way, before it rents a buffer
+                return 0; // SslStream uses an empty read to wait for data before it rents a buffer
 
             var read = Receive(buffer.Span, out var error);
             _bytesLeft = read == buffer.Length ? _bytesLeft - read : 0;
@@ -159,7 +172,9 @@ internal sealed class PolledStream : Stream
 
     public override void SetLength(long value) => throw new NotSupportedException();
 
-    /// <summary>Continues whoever waits for these events. Called on the thread of <paramref name="poller"/>.</summary>
+    /// <summary>
+    /// Resumes the reader or writer that awaits these events. Called on the thread of <paramref name="poller"/>.
+    /// </summary>
     internal void OnReady(SocketPoller poller, SocketEvents events)
     {
         SocketEvents ready;
@@ -177,7 +192,8 @@ internal sealed class PolledStream : Stream
 
         var began = Stopwatch.GetTimestamp();
         var isInline = share?.HasToken(began) == true;
-        _turnEndsAt = isInline ? began + MaxTicksPerPoll : long.MaxValue; // the writer may continue the reader too
+        // The deadline is set before the writer resumes, because the writer's continuation may also resume the reader.
+        _turnEndsAt = isInline ? began + MaxTicksPerPoll : long.MaxValue;
         if ((ready & SocketEvents.Writable) != 0)
             _writer.Continue(isInline);
         if ((ready & SocketEvents.Readable) != 0)
@@ -186,7 +202,10 @@ internal sealed class PolledStream : Stream
             share!.Take(began, tokens: (long)Stopwatch.GetElapsedTime(began).TotalMicroseconds);
     }
 
-    /// <summary>Goes back to the shared poller and the thread pool, if it is still at this poller.</summary>
+    /// <summary>
+    /// Moves the stream back to the shared poller and the thread pool, unless the stream has already left
+    /// <paramref name="poller"/>.
+    /// </summary>
     internal void Leave(SocketPoller poller)
     {
         lock (_gate)
@@ -204,7 +223,7 @@ internal sealed class PolledStream : Stream
             {
                 _isDisposed = true;
                 Watch(SocketEvents.None);
-                _poller.Remove(_descriptor); // before another socket can get this number
+                _poller.Remove(_descriptor); // before the system can reuse the descriptor for another socket
                 _socket.Dispose();
             }
         }
@@ -237,7 +256,8 @@ internal sealed class PolledStream : Stream
         throw new IOException(cause.Message, cause);
     }
 
-    // Under the gate, so that a socket that another thread closes gives an IOException, as any other loss does.
+    // Receive and Send hold the lock, so that a concurrent Dispose causes an IOException like any other lost
+    // connection, and not an ObjectDisposedException.
     private int Receive(Span<byte> buffer, out SocketError error)
     {
         error = SocketError.OperationAborted;
@@ -329,7 +349,10 @@ internal sealed class PolledStream : Stream
         Watch(_awaited);
     }
 
-    /// <summary>The wait of the reader or of the writer. Whoever clears its bit in <c>_awaited</c> completes it.</summary>
+    /// <summary>
+    /// The reusable awaitable of the reader or the writer. Only the thread that clears the waiter's bit in
+    /// <c>_awaited</c> may complete the wait.
+    /// </summary>
     private sealed class Waiter(PolledStream stream, SocketEvents awaited) : IValueTaskSource
     {
         private ManualResetValueTaskSourceCore<bool> _source;
@@ -377,7 +400,10 @@ internal sealed class PolledStream : Stream
         private void Cancel(CancellationToken token) => stream.Fail(this, new OperationCanceledException(token));
     }
 
-    /// <summary>Ends on the thread pool, so that no code of the caller stays on the poller's thread.</summary>
+    /// <summary>
+    /// Undoes <see cref="ContinueOn"/>. Disposal completes on the thread pool, so that the caller's remaining code does
+    /// not run on the poller's thread.
+    /// </summary>
     private sealed class Visit(PolledStream stream, SocketPoller poller) : IAsyncDisposable
     {
         public async ValueTask DisposeAsync()

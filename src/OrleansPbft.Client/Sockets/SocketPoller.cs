@@ -6,11 +6,13 @@ using Microsoft.Win32.SafeHandles;
 namespace OrleansPbft.Client;
 
 /// <summary>
-/// Lets one thread wait for many sockets and for other threads, and continues the sockets' readers on that thread.
+/// An event loop in which one thread waits for many sockets and for wake-ups from other threads. The sockets' readers
+/// resume on that same thread.
 /// </summary>
 /// <remarks>
-/// .NET waits for sockets on one thread and continues on another, which costs more than a vote's MAC (ADR 0058). This
-/// uses Linux's epoll. On other systems it has no sockets: .NET serves them, and their readers call <see cref="Wake"/>.
+/// .NET waits for sockets on one thread and resumes readers on another. That thread switch costs more than
+/// authenticating a vote (ADR 0058), so this class uses Linux's epoll directly. On other systems, .NET handles the
+/// sockets, and their readers call <see cref="Wake"/>.
 /// </remarks>
 internal sealed partial class SocketPoller : IDisposable
 {
@@ -33,7 +35,7 @@ internal sealed partial class SocketPoller : IDisposable
 
     private readonly SafeFileHandle? _epoll;
     private readonly SafeFileHandle? _wakeUps; // an eventfd
-    private readonly ManualResetEventSlim? _woken; // in place of both, on other systems
+    private readonly ManualResetEventSlim? _woken; // replaces epoll and the eventfd on other systems
     private readonly ConcurrentDictionary<int, PolledStream> _streams = new();
     private readonly int[] _events = new int[MaxEvents * EventInts];
     private readonly Queue<IThreadPoolWorkItem> _deferred = [];
@@ -51,7 +53,8 @@ internal sealed partial class SocketPoller : IDisposable
         _epoll = new(Require(CreateEpoll(CloseOnExec)), ownsHandle: true);
         var wakeUps = Require(CreateEventFile(0, CloseOnExec));
         _wakeUps = new(wakeUps, ownsHandle: true);
-        Control(Operation.Add, wakeUps, (uint)SocketEvents.Readable | EdgeTriggered); // so it need not be read
+        // The eventfd is edge-triggered, so that it never has to be read in order to reset it.
+        Control(Operation.Add, wakeUps, (uint)SocketEvents.Readable | EdgeTriggered);
     }
 
     private enum State
@@ -71,11 +74,12 @@ internal sealed partial class SocketPoller : IDisposable
     /// <summary>True if there can be a <see cref="PolledStream"/> on this system.</summary>
     public static bool IsSupported => OperatingSystem.IsLinux();
 
-    /// <summary>The poller of all streams that have no other. It has a background thread.</summary>
+    /// <summary>The default poller of every stream, which runs on its own background thread.</summary>
     public static SocketPoller Shared => SharedPoller.Value;
 
     /// <summary>
-    /// If the calling thread polls, has it run <paramref name="work"/> before it waits again, and returns true.
+    /// On a poller's thread, schedules <paramref name="work"/> to run before the next wait and returns true. On any
+    /// other thread, does nothing and returns false.
     /// </summary>
     public static bool TryDefer(IThreadPoolWorkItem work)
     {
@@ -94,17 +98,19 @@ internal sealed partial class SocketPoller : IDisposable
         RunDeferred();
         var isAsleep = Interlocked.CompareExchange(ref _state, State.Asleep, State.Running) == State.Running;
         var ready = Wait(isAsleep ? (int)Math.Clamp(Math.Ceiling(timeout.TotalMilliseconds), 0, int.MaxValue) : 0);
-        _state = State.Woken; // so that readers need no system call to say that they have delivered something
+        _state = State.Woken; // a reader that calls Wake below then needs no system call
         for (var i = 0; i < ready; i++)
         {
             if (_streams.TryGetValue(_events[((i + 1) * EventInts) - 2], out var stream))
                 stream.OnReady(this, (SocketEvents)_events[i * EventInts]);
         }
 
-        Interlocked.Exchange(ref _state, State.Running); // a fence: the caller sees all that came before a lost Wake
+        // This may overwrite a concurrent Wake. The exchange is a full fence, so the caller still sees all the work
+        // that was published before that Wake.
+        Interlocked.Exchange(ref _state, State.Running);
     }
 
-    /// <summary>Ends the wait that is under way, or else the next one. Any thread may call it.</summary>
+    /// <summary>Interrupts the current wait, or makes the next wait return at once. Thread-safe.</summary>
     public void Wake()
     {
         if (Interlocked.Exchange(ref _state, State.Woken) != State.Asleep)
@@ -118,7 +124,7 @@ internal sealed partial class SocketPoller : IDisposable
         }
         catch (ObjectDisposedException)
         {
-            // Something else has ended that wait meanwhile, and it was the last.
+            // The poller has woken up for another reason, and was disposed of in the meantime.
         }
     }
 
@@ -138,7 +144,9 @@ internal sealed partial class SocketPoller : IDisposable
 
     private bool IsDisposed { get; set; } // guarded by _streams
 
-    /// <summary>Adds a stream, without waiting for it yet. Returns false if this poller is disposed of.</summary>
+    /// <summary>
+    /// Registers a stream, without watching any events yet. Returns false if this poller is disposed of.
+    /// </summary>
     internal bool TryAdd(int descriptor, PolledStream stream)
     {
         lock (_streams)
@@ -147,7 +155,7 @@ internal sealed partial class SocketPoller : IDisposable
 
     internal void Remove(int descriptor) => _streams.TryRemove(descriptor, out _);
 
-    /// <summary>Changes what it waits for at a socket.</summary>
+    /// <summary>Changes the events that epoll watches for a socket.</summary>
     internal void Watch(int descriptor, SocketEvents before, SocketEvents after) =>
         Control(
             before == SocketEvents.None ? Operation.Add

@@ -61,7 +61,8 @@ internal sealed class CallSpans
     }
 
     /// <summary>
-    /// Ends the span of a call that failed. If it has none it gets one now, so that traces show all errors.
+    /// Ends the span of a failed call. A call that was not sampled gets a span now, at a limited rate, so that errors
+    /// appear in traces.
     /// </summary>
     public void OnFailed(PendingCall call, Exception cause, ClientContext client)
     {

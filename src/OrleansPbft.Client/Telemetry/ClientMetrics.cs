@@ -69,7 +69,7 @@ internal static class ClientMetrics
 /// <summary>How a read ended, for metrics.</summary>
 internal enum ReadOutcome
 {
-    /// <summary>q replicas answered, and f + 1 of them gave the same answer.</summary>
+    /// <summary>A quorum of replicas answered, and f + 1 of them gave the same answer.</summary>
     Accepted = 0,
 
     /// <summary>All replicas were asked again.</summary>

@@ -14,10 +14,10 @@ internal static class PbftTelemetry
     /// <summary>Matches the sources of all replicas.</summary>
     internal const string AnyReplica = Name + ".replica-*";
 
-    /// <summary>v, on every span of a replica.</summary>
+    /// <summary>The attribute for the view number, which every span of a replica has.</summary>
     public const string View = "pbft.view";
 
-    /// <summary>n, on every span of a slot.</summary>
+    /// <summary>The attribute for the sequence number, which every span of a log slot has.</summary>
     public const string Sequence = "pbft.sequence";
 
     /// <summary>
@@ -47,13 +47,13 @@ internal static class PbftTelemetry
     /// <summary>Why something was dropped, refused or ended.</summary>
     public const string Reason = "pbft.reason";
 
-    /// <summary>How many steps a call of a grain took, with the calls inside it.</summary>
+    /// <summary>The metered execution steps of a grain call, including nested calls.</summary>
     internal const string Steps = "pbft.steps";
 
-    /// <summary>How something ended.</summary>
+    /// <summary>The attribute for the outcome of a span or measurement, such as "accepted" or "cancelled".</summary>
     public const string Outcome = "pbft.outcome";
 
-    /// <summary>What failed. This is OpenTelemetry's standard name.</summary>
+    /// <summary>OpenTelemetry's standard attribute for the type of an error.</summary>
     public const string ErrorType = "error.type";
 
     /// <summary>The source of clients' spans.</summary>
@@ -67,8 +67,8 @@ internal static class PbftTelemetry
     ];
 
     /// <summary>
-    /// The source of a replica's spans, such as <c>OrleansPbft.replica-2</c>. Each replica has its own, so that it can
-    /// be a resource of its own in a shared process.
+    /// Returns the source of a replica's spans, such as <c>OrleansPbft.replica-2</c>. Separate sources let the replicas
+    /// of one process be exported as separate OpenTelemetry resources.
     /// </summary>
     public static ActivitySource SourceOf(ReplicaId replica) => Replicas[replica.Index];
 }

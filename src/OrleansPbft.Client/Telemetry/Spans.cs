@@ -3,16 +3,18 @@ using System.Diagnostics;
 namespace OrleansPbft.Client;
 
 /// <summary>
-/// Begins and ends spans, on any thread and often afterwards. The spans never become part of the other work of that
-/// thread.
+/// Begins and ends spans on any thread, often retroactively with recorded times. The spans never become
+/// <see cref="Activity.Current"/>, so unrelated work on the thread does not join their traces.
 /// </summary>
 internal static class Spans
 {
     /// <summary>
-    /// Begins a span under exactly this parent; null if nobody records it. It does not become
-    /// <see cref="Activity.Current"/>.
+    /// Begins a span under an explicit parent, without changing <see cref="Activity.Current"/>. Returns null if no
+    /// listener wants the span.
     /// </summary>
-    /// <param name="parent">Its parent, or the trace that it begins. Default for a new trace.</param>
+    /// <param name="parent">
+    /// The parent span, or a context with only a trace id. The default value begins a new trace.
+    /// </param>
     public static Activity? Begin(
         ActivitySource source,
         string name,
@@ -24,7 +26,7 @@ internal static class Spans
     {
         var current = Activity.Current;
         if (current is not null)
-            Activity.Current = null; // otherwise it would become the parent of a span without one
+            Activity.Current = null; // otherwise the current activity would become the parent of a root span
         var span = source.StartActivity(name, kind, parent, tags: null, links, began);
         if (span is not null || current is not null)
             Activity.Current = current;
@@ -39,7 +41,7 @@ internal static class Spans
             span.SetEndTime(ended.UtcDateTime);
         span.Stop();
         span.Dispose();
-        Activity.Current = current; // Stop has changed it to the span's parent
+        Activity.Current = current; // Stop has changed Activity.Current
     }
 
     /// <summary>Names the grain that did the work of a span, as in "ReplicaGrain prepare".</summary>

@@ -4,16 +4,17 @@ using OrleansPbft.Security;
 namespace OrleansPbft.Client;
 
 /// <summary>
-/// Chooses which requests without a trace begin one. A request that is not chosen costs only a random number.
+/// Samples requests: decides whether a request that is not part of a trace starts a new trace. A request that is not
+/// sampled costs only a random number.
 /// </summary>
 /// <remarks>
-/// OpenTelemetry's samplers decide later. Even if a sampler says no, .NET has made the span by then. So this class
-/// decides first, once for the whole process. A chosen trace begins with the flag "recorded", which every sampler that
-/// respects parents accepts.
+/// With OpenTelemetry's own samplers, .NET allocates a root span even if the sampler drops it. So this class decides
+/// earlier, with one ratio for the whole process. A sampled trace starts with the flag "recorded", which every
+/// parent-based sampler respects.
 /// </remarks>
 internal static class TraceSampling
 {
-    /// <summary>The most traces that others can make a replica record in a second.</summary>
+    /// <summary>The maximum number of traces per second that clients and peers can make a replica record.</summary>
     public const int MaxPerSecond = 100;
 
     // NaN if the samplers of the listeners decide.
@@ -43,8 +44,8 @@ internal static class TraceSampling
     public static TokenBucket CreateLimiter() => new(MaxPerSecond, MaxPerSecond, TimeSpan.MicrosecondsPerSecond);
 
     /// <summary>
-    /// Decides whether a request without a trace begins one, and makes the parent of its first span. Allocates nothing
-    /// if it does not.
+    /// Decides whether a request starts a new trace and, if so, creates the parent context for the root span. Allocates
+    /// nothing for a request that is not sampled.
     /// </summary>
     internal static bool TryBegin(out ActivityContext root)
     {
@@ -63,8 +64,8 @@ internal static class TraceSampling
     internal static ActivityContext Always() => RootOf(ActivityTraceId.CreateRandom());
 
     /// <summary>
-    /// Decides by its id whether a trace is recorded. Processes that begin the same trace by themselves so decide
-    /// alike.
+    /// Derives the sampling decision from the trace id, so that processes that start the same trace independently make
+    /// the same decision.
     /// </summary>
     internal static bool IsChosen(ActivityTraceId trace)
     {
@@ -75,6 +76,8 @@ internal static class TraceSampling
         return (BitConverter.ToUInt64(bytes[8..]) >> 11) * (1.0 / (1UL << 53)) < ratio;
     }
 
-    /// <summary>Makes a parent without a span. The span under it is recorded, and is the first of its trace.</summary>
+    /// <summary>
+    /// Creates a context with a trace id but no span id. A span with this parent is the recorded root of the trace.
+    /// </summary>
     internal static ActivityContext RootOf(ActivityTraceId trace) => new(trace, default, ActivityTraceFlags.Recorded);
 }

@@ -2,21 +2,33 @@ namespace OrleansPbft.Core;
 
 /// <summary>The three phases of PBFT: pre-prepare, prepare and commit (OSDI 1999, section 4.2).</summary>
 /// <remarks>
-/// It owns the view and the message log, and casts all votes. <see cref="ViewChanger"/> moves it from view to view.
+/// <para>This component owns the view and the message log, and casts all votes. <see cref="ViewChanger"/> moves it from
+/// view to view. A slot is the log's entry for one sequence number. The window is the range of sequence numbers above
+/// the last stable checkpoint in which the replica votes.</para>
+/// <para>Safety rests on two facts. First, any two quorums share a correct replica, and a correct replica accepts one
+/// proposal for each slot and view. So at most one batch is prepared in a slot and view. Second, a batch commits only
+/// after a quorum has sent COMMIT. Every later view change hears from a correct member of that quorum, and so proposes
+/// the same batch again.</para>
+/// <para>For this purpose a VIEW-CHANGE reports two sets: the batches that the replica has prepared (the paper's P),
+/// and the batches that it has accepted, or pre-prepared (Q).</para>
 /// <code>
 /// the slot has, in this view          this replica        its next VIEW-CHANGE has the batch in
-/// an accepted proposal                sends PREPARE       Q
-/// and q - 1 PREPAREs or q COMMITs     sends COMMIT        P and Q
-/// q COMMITs and their batch           commits the batch
+/// an accepted proposal                sends PREPARE       the pre-prepared set
+/// and quorum - 1 PREPAREs,            sends COMMIT        the pre-prepared and the prepared set
+///   or a quorum of COMMITs
+/// a quorum of COMMITs and the batch   commits the batch
 /// </code>
 /// </remarks>
 internal sealed class Agreement(ReplicaContext context) : ReplicaComponent(context)
 {
-    /// <summary>Proposals that are far ahead are dropped while the log has as many uncommitted bytes as so many full batches.</summary>
+    /// <summary>
+    /// The log's budget for uncommitted batches, as a number of full batches. While the budget is used up, large
+    /// proposals that are far ahead of execution are dropped.
+    /// </summary>
     public const int MaxUncommittedBatches = 16;
 
     private SequenceNumber _highestPrepared;
-    private NewView? _lastOwnNewView; // of the last view that this replica began as its primary
+    private NewView? _lastOwnNewView; // the latest NEW-VIEW that this replica sent as a primary
 
     /// <inheritdoc cref="IReplicaState.View"/>
     public View View { get; private set; } = View.Initial;
@@ -31,8 +43,9 @@ internal sealed class Agreement(ReplicaContext context) : ReplicaComponent(conte
 
     /// <inheritdoc cref="IReplicaState.HighestPrepared"/>
     /// <remarks>
-    /// Every write that a client knows of was prepared by q replicas. They go on naming its number, even after a view
-    /// change or a repair, because nothing else keeps a read from returning an older state.
+    /// Reads that are not ordered rely on this number (<see cref="QuorumRead"/>). Every completed write was prepared by
+    /// a quorum, whose answers to a read make the client reject any older state. So a prepared number must be
+    /// remembered even after a view change or a repair of the state.
     /// </remarks>
     public SequenceNumber HighestPrepared =>
         SequenceNumber.Max(_highestPrepared, SequenceNumber.Max(Replica.LastExecuted, LowWatermark));
@@ -43,7 +56,8 @@ internal sealed class Agreement(ReplicaContext context) : ReplicaComponent(conte
     /// Handles a proposal, whether it comes from the primary, from a peer that relays it, or from our own leader.
     /// </summary>
     /// <remarks>
-    /// A proposal that cannot be accepted now is buffered without a vote, because q COMMITs may still name it.
+    /// A proposal that cannot be accepted now is buffered without a vote. The other replicas may still commit its
+    /// batch, and this replica then needs the contents.
     /// </remarks>
     public void OnPrePrepare(PrePrepare proposal)
     {
@@ -61,6 +75,9 @@ internal sealed class Agreement(ReplicaContext context) : ReplicaComponent(conte
 
         var slot = Log.At(proposal.Sequence);
         Log.MarkOpen(proposal.Sequence);
+        // The NEW-VIEW fixes the batch of each re-proposed slot, because that batch may have committed in an earlier
+        // view. In every other slot, a second proposal gets no second vote. If correct replicas voted twice, two
+        // batches could each collect a quorum.
         if (slot.Reproposed is { } reproposed && reproposed != proposal.Digest)
         {
             OnEquivocation(slot, reproposed, LastNewView!.Envelope, proposal);
@@ -98,9 +115,11 @@ internal sealed class Agreement(ReplicaContext context) : ReplicaComponent(conte
     {
         if (!IsCurrent(vote.View, vote.Sequence, vote.Sender))
             return;
+        // The primary's PRE-PREPARE is its vote. Counting a PREPARE too would count the primary twice, and a batch
+        // could be prepared with less than a quorum of distinct replicas.
         if (vote.Phase == VotePhase.Prepare && vote.Sender == Primary)
         {
-            Ignore(IgnoreReason.WrongSender, vote.Sender); // its PRE-PREPARE was its vote
+            Ignore(IgnoreReason.WrongSender, vote.Sender);
             Accuse(new(EvidenceKind.PrepareByPrimary, vote.Sender, vote.View, vote.Sequence, vote.Digest));
             return;
         }
@@ -110,7 +129,10 @@ internal sealed class Agreement(ReplicaContext context) : ReplicaComponent(conte
             Advance(slot);
     }
 
-    /// <summary>Takes a fetched batch if f + 1 COMMITs name it.</summary>
+    /// <summary>Stores a fetched batch if f + 1 COMMITs name its digest.</summary>
+    /// <remarks>
+    /// One of those COMMITs is from a correct replica, so faulty peers cannot fill the slot with batches of their own.
+    /// </remarks>
     public void OnFetchedBatch(FetchedBatch fetched)
     {
         if (
@@ -129,7 +151,10 @@ internal sealed class Agreement(ReplicaContext context) : ReplicaComponent(conte
     /// <summary>Makes a batch that the NEW-VIEW re-proposes the proposal of its slot.</summary>
     public void OnReproposal(Slot slot, Batch batch) => Accept(slot, new(View, slot.Sequence, batch, Primary));
 
-    /// <summary>Drops the log up to h, and votes for the proposals that were ahead of the window.</summary>
+    /// <summary>
+    /// Drops the log up to the new stable checkpoint, and votes for the buffered proposals that the window now
+    /// includes.
+    /// </summary>
     public void OnCheckpointStable()
     {
         Log.Truncate(LowWatermark);
@@ -137,15 +162,18 @@ internal sealed class Agreement(ReplicaContext context) : ReplicaComponent(conte
     }
 
     /// <summary>
-    /// Remembers the highest sequence number of the diverged state. The state that replaces it may be older.
+    /// Keeps <see cref="HighestPrepared"/> from going down when this replica's wrong state is replaced by a certified
+    /// state, which may be older.
     /// </summary>
     public void OnStateDiverged() => _highestPrepared = HighestPrepared;
 
     /// <summary>
-    /// Exposes a primary that has sent us a different proposal from the one that prepared, by relaying ours.
+    /// Exposes a primary that has sent this replica one batch and the other replicas another. Relays our signed
+    /// proposal to the peers that sent COMMIT for the other batch.
     /// </summary>
     /// <remarks>
-    /// The others may have committed with the help of Byzantine replicas. Only a new view lets us follow them.
+    /// Those peers may have committed with votes that Byzantine replicas withhold from us. We cannot vote a second
+    /// time, so we need a new view. A peer that sees both signed proposals suspects the primary at once.
     /// </remarks>
     public void OnStalled()
     {
@@ -167,7 +195,10 @@ internal sealed class Agreement(ReplicaContext context) : ReplicaComponent(conte
             AcceptOrAdvance(slot);
     }
 
-    /// <summary>Stops voting, and forgets the votes of the view that ends. P and Q stay.</summary>
+    /// <summary>
+    /// Stops voting, and forgets the votes of the view that ends. The prepared and pre-prepared sets stay, because the
+    /// VIEW-CHANGE must report them.
+    /// </summary>
     public void LeaveView(View next)
     {
         (View, IsActive) = (next, false);
@@ -175,7 +206,7 @@ internal sealed class Agreement(ReplicaContext context) : ReplicaComponent(conte
     }
 
     /// <summary>
-    /// Makes a view the active one. Where its NEW-VIEW re-proposes a batch, no other can be accepted.
+    /// Activates a view. A slot for which the NEW-VIEW re-proposes a batch accepts no other batch in this view.
     /// </summary>
     public void EnterView(NewView newView)
     {
@@ -208,7 +239,11 @@ internal sealed class Agreement(ReplicaContext context) : ReplicaComponent(conte
         }
     }
 
-    /// <summary>Restores a proposal, an entry of P, or a commit from the journal.</summary>
+    /// <summary>Restores from the journal that a batch was accepted, prepared or committed.</summary>
+    /// <remarks>
+    /// The journal has no records for votes. Each vote follows from the record that was flushed before the vote was
+    /// sent, so the restarted replica can only repeat its earlier votes.
+    /// </remarks>
     public void Recover(in JournalRecord record)
     {
         if (record.Kind == JournalRecordKind.Prepared)
@@ -238,7 +273,8 @@ internal sealed class Agreement(ReplicaContext context) : ReplicaComponent(conte
             case (JournalRecordKind.Committed, var subject):
                 if (subject is PrePrepare unaccepted)
                     slot.AddBatch(unaccepted.Batch);
-                // It committed without our vote, which others may need.
+                // The batch committed without our vote. Buffer the proposal so that we still vote: peers that lack the
+                // COMMITs of faulty replicas may need our vote for their quorum.
                 if (subject is PrePrepare owed && isOfActiveView)
                 {
                     slot.Buffered ??= owed;
@@ -260,8 +296,9 @@ internal sealed class Agreement(ReplicaContext context) : ReplicaComponent(conte
 
     /// <summary>Limits the memory that a faulty primary can fill with batches that never commit.</summary>
     /// <remarks>
-    /// Dropping a proposal is as safe as losing it, and <see cref="BatchFetcher"/> gets it when its turn comes. The next
-    /// few batches compete only with their own view, so what a faulty primary has left behind cannot stop a correct one.
+    /// Dropping a proposal is as safe as losing it in the network: <see cref="BatchFetcher"/> fetches the batch when
+    /// execution needs it. For the next few slots to execute, only the bytes of the current view count. So the batches
+    /// that a faulty primary has left in the log cannot block a correct successor.
     /// </remarks>
     private bool HasRoomFor(Slot slot, PrePrepare proposal)
     {
@@ -270,7 +307,8 @@ internal sealed class Agreement(ReplicaContext context) : ReplicaComponent(conte
         if (IsPrimary || (isNeeded && slot.FindBatch(proposal.Digest) is null))
             return true;
 
-        // No correct leader makes such a batch. Decoded, its tiny operations take several times their bytes.
+        // A correct leader charges each operation against the batch limit, so it never makes such a batch. In memory,
+        // the batch's many tiny operations would take several times their encoded size.
         var requests = proposal.Batch.Requests;
         if (
             requests.Length > 1
@@ -278,7 +316,8 @@ internal sealed class Agreement(ReplicaContext context) : ReplicaComponent(conte
         )
             return false;
 
-        // A whole log of these takes only as much as a few full batches, so the usual small proposal skips the sum.
+        // Even a log full of proposals this small takes only the memory of a few full batches. So the common case skips
+        // the loop over all slots.
         if (proposal.Batch.Encoding.Length <= Options.MaxBatchBytes / (4 * Options.LogWindow))
             return true;
 
@@ -292,10 +331,13 @@ internal sealed class Agreement(ReplicaContext context) : ReplicaComponent(conte
     private bool MayAccept(Slot slot) => IsActive && slot.Proposal is null && slot.Sequence <= Log.HighWatermark;
 
     /// <summary>
-    /// Returns true when the proposed time is near our clock, or when others have already agreed to it.
+    /// Returns true if the proposal's timestamp is near our wall clock. The check is skipped for our own proposals, and
+    /// for re-proposed or committed batches, which a correct replica has checked before.
     /// </summary>
-    /// <remarks>A view change takes one correct replica's entry in Q as proof that a batch was valid. So the time of
-    /// another batch must never justify a timestamp.</remarks>
+    /// <remarks>
+    /// A view change treats a batch as valid if one correct replica has accepted it. So the timestamp is compared only
+    /// with our clock, never with another batch in the log, whose timestamp a faulty primary may have invented.
+    /// </remarks>
     private bool IsTimely(Slot slot, PrePrepare proposal) =>
         IsPrimary
         || slot.Reproposed is not null
@@ -337,6 +379,8 @@ internal sealed class Agreement(ReplicaContext context) : ReplicaComponent(conte
             proposal.Batch.Requests.Length,
             proposal.Batch
         );
+        // The record must be durable before the PREPARE leaves. Otherwise this replica could crash, forget the
+        // proposal, and vote for another batch in the same slot and view.
         if (!IsPrimary || slot.Reproposed is not null) // our own leader has persisted its proposals itself
         {
             Emit(Effect.Persist(JournalRecordKind.PrePrepared, View, slot.Sequence, proposal.Digest, proposal));
@@ -351,8 +395,10 @@ internal sealed class Agreement(ReplicaContext context) : ReplicaComponent(conte
         if (!IsActive)
             return; // early votes are kept, and count once the view begins
 
-        // f + 1 COMMITs show that the batch is prepared at a correct replica, so it is valid. A replica that refused it
-        // votes for it now, because f Byzantine replicas may send their COMMITs to only some of the others.
+        // Among f + 1 COMMITs, one is from a correct replica, so the batch is valid. A backup that had refused or
+        // missed the proposal accepts the batch now. That is safe, because the backup has not voted in this slot and
+        // view. It is also necessary: if f Byzantine replicas withhold their COMMITs from some peers, those peers need
+        // the vote of every correct replica.
         if (MayAccept(slot) && !IsPrimary && slot.FindCommitted(Cluster.WeakQuorum) is { } valid)
         {
             var signed = slot.Buffered?.Digest == valid.Digest ? slot.Buffered : null;
@@ -365,7 +411,10 @@ internal sealed class Agreement(ReplicaContext context) : ReplicaComponent(conte
             if (!IsPrimary)
                 Cast(slot, VotePhase.Prepare, digest);
 
-            // q COMMITs prove that the PREPAREs exist. Without this, a replica that missed one would never send COMMIT.
+            // The proposal and quorum - 1 PREPAREs are the votes of a quorum, so no other batch can be prepared in this
+            // slot and view. A quorum of COMMITs proves as much, because it includes correct replicas. Without that
+            // second rule, a replica that missed a PREPARE could execute the batch and never send the COMMIT that a
+            // peer needs.
             if (
                 !slot.IsPrepared
                 && (
@@ -378,24 +427,30 @@ internal sealed class Agreement(ReplicaContext context) : ReplicaComponent(conte
                 slot.MarkPrepared();
                 NotePrepared(slot.Sequence);
                 Report(ProtocolEventKind.Prepared, slot.Sequence, digest);
+                // A COMMIT promises that our later VIEW-CHANGEs report this batch as prepared. The record keeps that
+                // promise across a crash, so it precedes the vote.
                 Emit(Effect.Persist(JournalRecordKind.Prepared, View, slot.Sequence, digest));
             }
 
+            // A batch that committed in an earlier view needs no new PREPAREs, because no view can choose another batch
+            // for this slot.
             if (slot.IsPrepared || slot.Committed?.Digest == digest)
                 Cast(slot, VotePhase.Commit, digest);
         }
 
+        // A quorum of COMMITs makes the batch final, whether or not we voted for it: the quorum of any later view
+        // change includes a correct sender of one of these COMMITs.
         if (slot.Committed is null && slot.FindCommitted(Cluster.Quorum) is { } batch)
         {
             slot.Committed = batch;
-            // No other record has it.
+            // Recovery needs the batch's contents. If we never accepted the batch, no earlier journal record has them.
             var contents = slot.HasAccepted(batch.Digest) ? null : new PrePrepare(View, slot.Sequence, batch, Primary);
             Emit(Effect.Persist(JournalRecordKind.Committed, View, slot.Sequence, batch.Digest, contents));
             Report(ProtocolEventKind.Committed, slot.Sequence, batch.Digest);
         }
     }
 
-    /// <summary>Sends a PREPARE or a COMMIT, once in a view.</summary>
+    /// <summary>Sends a PREPARE or a COMMIT, at most once for each slot, phase and view.</summary>
     private void Cast(Slot slot, VotePhase phase, Digest digest)
     {
         if (slot.Votes(phase).Voters.Contains(Self) || Replica.IsDiverged)
@@ -429,13 +484,15 @@ internal sealed class Agreement(ReplicaContext context) : ReplicaComponent(conte
                 return false;
         }
 
+        // With f + 1 voters, a correct replica has seen a proposal here. With a lower threshold, faulty backups could
+        // make us wait for a batch that does not exist.
         if (tally.Voters.Count >= Cluster.WeakQuorum)
             Log.MarkOpen(vote.Sequence);
         return true;
     }
 
     /// <summary>
-    /// Handles a second digest that the primary signed for one slot. The first one that was accepted stands.
+    /// Handles a primary that has signed two different digests for one slot. An accepted proposal stays accepted.
     /// </summary>
     private void OnEquivocation(Slot slot, Digest first, ReadOnlyMemory<byte> firstEnvelope, PrePrepare second)
     {
@@ -457,7 +514,8 @@ internal sealed class Agreement(ReplicaContext context) : ReplicaComponent(conte
         if (!HasRoomFor(slot, second))
             return;
 
-        // The others may commit the second one, so keep whichever batch has more COMMITs.
+        // The other replicas may commit the second batch. The slot buffers only one proposal, so keep the proposal that
+        // has more COMMITs.
         if (
             slot.Buffered is not { } kept
             || slot.Commits.For(second.Digest).Count > slot.Commits.For(kept.Digest).Count
@@ -466,7 +524,12 @@ internal sealed class Agreement(ReplicaContext context) : ReplicaComponent(conte
         Advance(slot);
     }
 
-    /// <summary>Adds a proposal to Q that our own leader made before it learned that its view was over.</summary>
+    /// <summary>
+    /// Adds a proposal to the pre-prepared set that our own leader made just before this replica left its view.
+    /// </summary>
+    /// <remarks>
+    /// The proposal was our vote, and backups may have prepared it. So later VIEW-CHANGEs must report it.
+    /// </remarks>
     private void NoteLateProposal(PrePrepare proposal)
     {
         if (Log.Admits(proposal.Sequence) != IgnoreReason.None)

@@ -1,25 +1,31 @@
 namespace OrleansPbft.Core;
 
-/// <summary>The slots of (h, h + 2L]: the window, and one more window for the messages of faster peers.</summary>
+/// <summary>
+/// The slots above the last stable checkpoint. The log covers the window in which the replica votes, and a second
+/// window that buffers the messages of faster peers.
+/// </summary>
 internal sealed class MessageLog(ClusterSize cluster, int window)
 {
     private readonly Slot?[] _ring = new Slot[2 * window];
 
-    /// <summary>All slots, in no order. Those that are not in use are empty or null.</summary>
+    /// <summary>All slots, in no order. Unused slots are empty or null.</summary>
     public ReadOnlySpan<Slot?> AllSlots => _ring;
 
-    /// <summary>h: the last stable checkpoint, and the low watermark.</summary>
+    /// <summary>The sequence number of the last stable checkpoint (the paper's h).</summary>
     public SequenceNumber LowWatermark { get; private set; }
 
-    /// <summary>h + L: the last sequence number this replica votes for.</summary>
+    /// <summary>
+    /// The last sequence number for which this replica votes. The limit bounds the size of a VIEW-CHANGE, and keeps a
+    /// faulty primary from exhausting the sequence numbers.
+    /// </summary>
     public SequenceNumber HighWatermark => LowWatermark.Plus(window);
 
-    /// <summary>h + 2L: the last sequence number anything is kept for.</summary>
+    /// <summary>The last sequence number for which messages are buffered.</summary>
     public SequenceNumber LastKept => LowWatermark.Plus(2L * window);
 
     /// <summary>
-    /// The highest sequence number at which a primary proposed or f + 1 replicas voted, and at least h. A single backup
-    /// that lies cannot raise it.
+    /// The highest sequence number at which the primary proposed or f + 1 replicas voted, and at least
+    /// <see cref="LowWatermark"/>. Faulty backups alone cannot raise it.
     /// </summary>
     public SequenceNumber HighestOpen { get; private set; }
 
@@ -32,7 +38,10 @@ internal sealed class MessageLog(ClusterSize cluster, int window)
         : sequence > LastKept ? IgnoreReason.AboveWindow
         : IgnoreReason.None;
 
-    /// <summary>The slot of <paramref name="sequence"/>, which must be in (h, h + 2L].</summary>
+    /// <summary>
+    /// Returns or creates the slot of <paramref name="sequence"/>, which must be above <see cref="LowWatermark"/> and
+    /// at most <see cref="LastKept"/>.
+    /// </summary>
     public Slot At(SequenceNumber sequence)
     {
         Invariant.Require(Admits(sequence) == IgnoreReason.None, "the log has slots only in (h, h + 2L]");
@@ -61,7 +70,7 @@ internal sealed class MessageLog(ClusterSize cluster, int window)
         return slot?.Sequence == sequence ? slot : null;
     }
 
-    /// <summary>The slots in use above h and up to <paramref name="last"/>, in order.</summary>
+    /// <summary>The slots in use above the low watermark and up to <paramref name="last"/>, in order.</summary>
     public IEnumerable<Slot> SlotsUpTo(SequenceNumber last)
     {
         for (var n = LowWatermark.Next; n <= last; n = n.Next)
@@ -71,7 +80,9 @@ internal sealed class MessageLog(ClusterSize cluster, int window)
         }
     }
 
-    /// <summary>Forgets the votes and proposals of the view that ends. The next view chooses what stays open.</summary>
+    /// <summary>
+    /// Forgets the votes and proposals of the view that ends. The next NEW-VIEW reopens the slots that it re-proposes.
+    /// </summary>
     public void LeaveView()
     {
         foreach (var slot in _ring)

@@ -1,7 +1,8 @@
 namespace OrleansPbft.Core;
 
 /// <summary>
-/// What is known of one sequence number: the proposal, the votes, and its entries in P and Q of a VIEW-CHANGE.
+/// A replica's log entry for one sequence number: the proposal, the votes, and the batches that a VIEW-CHANGE must
+/// report as prepared (the paper's set P) and as pre-prepared (Q).
 /// </summary>
 /// <remarks>Slots are reused as the window moves, so they cost no allocation in steady state.</remarks>
 internal sealed class Slot(ClusterSize cluster)
@@ -9,7 +10,7 @@ internal sealed class Slot(ClusterSize cluster)
     private readonly List<LogEntry> _prePrepared = [];
     private readonly List<Batch> _batches = []; // for peers that lack them, and for later views
 
-    /// <summary>n; zero while the slot is not in use.</summary>
+    /// <summary>The slot's sequence number; zero while the slot is not in use.</summary>
     public SequenceNumber Sequence { get; private set; }
 
     /// <summary>The proposal that was accepted in the current view. This replica votes for it.</summary>
@@ -29,26 +30,36 @@ internal sealed class Slot(ClusterSize cluster)
     /// <summary>The COMMITs of the current view.</summary>
     public VoteTally Commits { get; } = new(cluster.Replicas);
 
-    /// <summary>The paper's prepared(m, v, n, i), for the current view.</summary>
+    /// <summary>
+    /// True once a quorum has voted for <see cref="Proposal"/> in the current view (the paper's predicate "prepared").
+    /// </summary>
     public bool IsPrepared { get; private set; }
 
-    /// <summary>The batch that q COMMITs named, in any view.</summary>
+    /// <summary>The batch that a quorum of COMMITs named, in any view. Null until then.</summary>
     public Batch? Committed { get; set; }
 
-    /// <summary>The entry of P: what prepared here last, and the latest view in which it did.</summary>
+    /// <summary>
+    /// This slot's entry in the prepared set: the digest that was prepared last, and the view in which that happened.
+    /// </summary>
     public LogEntry? LastPrepared { get; private set; }
 
     /// <summary>
-    /// The entries of Q: the last few digests that were accepted here, each with the latest view in which it was.
+    /// This slot's entries in the pre-prepared set: the last few accepted digests, each with the latest view in which
+    /// it was accepted.
     /// </summary>
     public IReadOnlyList<LogEntry> PrePrepared => _prePrepared;
 
-    /// <summary>The NEW-VIEW of the last view in which something was accepted here. It shows that no other batch had
-    /// committed here, even one that Q no longer names.</summary>
+    /// <summary>
+    /// The NEW-VIEW of the latest view in which this slot accepted a proposal. The NEW-VIEW proves that no other batch
+    /// had committed in this slot, including batches that were dropped from <see cref="PrePrepared"/>.
+    /// </summary>
     public NewView? AcceptedAfter { get; private set; }
 
     /// <summary>The bytes of the current view's proposals, unless they are the committed batch.</summary>
-    /// <remarks>A buffered copy of the committed batch counts, because a primary can send one for every slot.</remarks>
+    /// <remarks>
+    /// A buffered second copy of the committed batch does count, because a faulty primary could send such a copy for
+    /// every slot.
+    /// </remarks>
     public long UncommittedBytesOfView =>
         UncommittedBytesOf(Proposal?.Batch)
         + (Buffered is { Batch: var batch } && batch != Committed ? batch.Encoding.Length : 0);
@@ -72,18 +83,28 @@ internal sealed class Slot(ClusterSize cluster)
     {
         Sequence = sequence;
         LeaveView();
-        (Committed, LastPrepared, AcceptedAfter) = (null, null, null);
+        Committed = null;
+        LastPrepared = null;
+        AcceptedAfter = null;
         _prePrepared.Clear();
         _batches.Clear();
     }
 
-    /// <summary>Forgets the messages of the view that ends. P and Q stay.</summary>
-    /// <remarks>Their batches stay too, unless a batch has committed: no later view can choose another one here.</remarks>
+    /// <summary>
+    /// Forgets the messages of the view that ends. <see cref="LastPrepared"/> and <see cref="PrePrepared"/> stay.
+    /// </summary>
+    /// <remarks>
+    /// The accepted batches stay too, because a later view may re-propose them. Once a batch has committed, no view can
+    /// choose another batch, so the others are dropped.
+    /// </remarks>
     public void LeaveView()
     {
         if (Committed is not null)
             _batches.Clear();
-        (Proposal, Buffered, Reproposed, IsPrepared) = (null, null, null, false);
+        Proposal = null;
+        Buffered = null;
+        Reproposed = null;
+        IsPrepared = false;
         Prepares.Clear();
         Commits.Clear();
     }
@@ -91,11 +112,14 @@ internal sealed class Slot(ClusterSize cluster)
     public void Repropose(Digest digest) => Reproposed = digest;
 
     /// <summary>
-    /// Removes the entry of P, because a later NEW-VIEW shows that it never committed and never will.
+    /// Clears <see cref="LastPrepared"/>. Call this only when a later NEW-VIEW proves that the batch did not commit in
+    /// the view in which it was prepared.
     /// </summary>
     public void ForgetPrepared() => LastPrepared = null;
 
-    /// <summary>Accepts a proposal for the view that <paramref name="newView"/> began, and adds it to Q.</summary>
+    /// <summary>
+    /// Accepts a proposal for the view that <paramref name="newView"/> began, and adds it to <see cref="PrePrepared"/>.
+    /// </summary>
     public void Accept(PrePrepare proposal, NewView? newView)
     {
         Proposal = proposal;
@@ -105,7 +129,8 @@ internal sealed class Slot(ClusterSize cluster)
     }
 
     /// <summary>
-    /// Adds a proposal to Q. <paramref name="newView"/> began its view, and is null if that is not known.
+    /// Adds a proposal to the pre-prepared set. <paramref name="newView"/> is the NEW-VIEW of the proposal's view, or
+    /// null if that message is not known.
     /// </summary>
     public void AddToQ(PrePrepare proposal, NewView? newView)
     {
@@ -121,13 +146,17 @@ internal sealed class Slot(ClusterSize cluster)
         if (_prePrepared.Count <= ViewChange.MaxPrePrepared)
             return;
 
-        // Drop the oldest entry. AcceptedAfter disproves it, and is shown to a peer whose P still names it.
+        // Drop the oldest entry, so that a VIEW-CHANGE has a bounded size. That is safe: a later view proposed another
+        // batch here, which proves that the old batch had not committed. A peer that still reports the old batch as
+        // prepared is sent that view's NEW-VIEW (AcceptedAfter) as the proof.
         var digest = _prePrepared[0].Digest;
         _prePrepared.RemoveAt(0);
         _batches.RemoveAll(batch => batch.Digest == digest);
     }
 
-    /// <summary>Returns true when Q names <paramref name="digest"/>. The journal then has its batch.</summary>
+    /// <summary>
+    /// Returns true if the pre-prepared set contains <paramref name="digest"/>. The journal then has the batch.
+    /// </summary>
     public bool HasAccepted(Digest digest)
     {
         foreach (var entry in _prePrepared)
@@ -145,7 +174,7 @@ internal sealed class Slot(ClusterSize cluster)
             _batches.Add(batch);
     }
 
-    /// <summary>Marks the accepted proposal as prepared, and makes it the entry of P.</summary>
+    /// <summary>Marks the accepted proposal as prepared, and records it in <see cref="LastPrepared"/>.</summary>
     public void MarkPrepared()
     {
         Invariant.Require(Proposal is not null, "only an accepted proposal is prepared");
@@ -153,7 +182,10 @@ internal sealed class Slot(ClusterSize cluster)
         LastPrepared = new(Sequence, Proposal.Digest, Proposal.View);
     }
 
-    /// <summary>The batch that at least <paramref name="commits"/> COMMITs name, if it is here.</summary>
+    /// <summary>
+    /// Returns the batch that at least <paramref name="commits"/> COMMITs name. Null if there are too few COMMITs, or
+    /// the slot lacks the batch.
+    /// </summary>
     public Batch? FindCommitted(int commits) => Commits.Agreed(commits) is { } digest ? FindBatch(digest) : null;
 
     /// <summary>The batch with this digest, or null if it is not here.</summary>

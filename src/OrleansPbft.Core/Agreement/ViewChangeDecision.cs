@@ -6,11 +6,13 @@ namespace OrleansPbft.Core;
 /// What a set of VIEW-CHANGEs decides: where the new view starts, and which batches it proposes again.
 /// </summary>
 /// <remarks>
-/// The new primary decides to make its NEW-VIEW, and every backup decides again to check it (TOCS 2002, figure 4).
+/// The new primary computes the decision for its NEW-VIEW, and every backup computes it again to check the primary
+/// (TOCS 2002, figure 4). The decision re-proposes every batch that may have committed after the starting checkpoint,
+/// although up to f of the VIEW-CHANGEs may lie.
 /// </remarks>
 /// <param name="Reproposals">
-/// The digests for the sequence numbers after it. Where nothing can have committed, it is that of
-/// <see cref="BatchEncoding.Null"/>.
+/// The digests for the sequence numbers after <paramref name="Start"/>. Where nothing can have committed, the digest is
+/// that of <see cref="BatchEncoding.Null"/>.
 /// </param>
 internal sealed record ViewChangeDecision(CheckpointId Start, ImmutableArray<Digest> Reproposals)
 {
@@ -23,12 +25,17 @@ internal sealed record ViewChangeDecision(CheckpointId Start, ImmutableArray<Dig
     public Digest ReproposalAt(SequenceNumber sequence) =>
         Reproposals[(int)(sequence.Value - Start.Sequence.Value) - 1];
 
-    /// <summary>The starting checkpoint: the highest that any member proves to be stable.</summary>
+    /// <summary>Returns the starting checkpoint: the highest stable checkpoint in any of the VIEW-CHANGEs.</summary>
+    /// <remarks>
+    /// One sender is enough, because a faulty replica cannot forge a certificate. Every batch up to that checkpoint is
+    /// part of the certified state, and needs no re-proposal.
+    /// </remarks>
     public static CheckpointCertificate StartOf(IReadOnlyList<ViewChange> set) =>
         set.MaxBy(static member => member.StableCheckpoint)!.Certificate;
 
     /// <summary>
-    /// Decides. Returns null while the set is too small or leaves something open: wait for more VIEW-CHANGEs.
+    /// Computes the decision. Returns null if there are fewer VIEW-CHANGEs than a quorum, or if they leave a sequence
+    /// number undecided. The primary then waits for more VIEW-CHANGEs.
     /// </summary>
     /// <param name="set">Valid VIEW-CHANGEs for one view, of distinct replicas, in any order.</param>
     public static ViewChangeDecision? Decide(ClusterSize cluster, IReadOnlyList<ViewChange> set)
@@ -36,6 +43,8 @@ internal sealed record ViewChangeDecision(CheckpointId Start, ImmutableArray<Dig
         if (set.Count < cluster.Quorum)
             return null;
         var start = StartOf(set).Id;
+        // Beyond the last prepared entry, a whole quorum reports nothing as prepared. So nothing has committed there,
+        // and the new primary may use those numbers for new batches.
         var last = set.Max(static member => member.Prepared is [.., var entry] ? entry.Sequence : default);
         var reproposals = ImmutableArray.CreateBuilder<Digest>();
         for (var n = start.Sequence.Next; n <= last; n = n.Next)
@@ -49,10 +58,17 @@ internal sealed record ViewChangeDecision(CheckpointId Start, ImmutableArray<Dig
     }
 
     /// <summary>Chooses the digest at one sequence number. Returns null if more VIEW-CHANGEs are needed.</summary>
-    /// <remarks>It is the latest entry of any P that meets the conditions A1 and A2. If none does and q members have
-    /// prepared nothing there, nothing committed, and it is the null batch.</remarks>
+    /// <remarks>
+    /// The choice is the prepared entry of the latest view that meets the paper's conditions A1 and A2. If no entry
+    /// does, and a quorum has prepared nothing at this number, the choice is the null batch.
+    /// </remarks>
     private static Digest? Choose(ClusterSize cluster, IReadOnlyList<ViewChange> set, SequenceNumber n)
     {
+        // Suppose that a batch has committed here, and take the first view in which it did. A quorum sent COMMIT in
+        // that view, so every quorum of VIEW-CHANGEs includes a correct replica that reports the batch as prepared in
+        // that view or later. That report rules out the null batch, and makes any other digest of the same or an
+        // earlier view fail A1. Another digest of a later view fails A2: each later view re-proposed the committed
+        // batch, so no correct replica has accepted anything else since.
         LogEntry? chosen = null;
         var unprepared = 0;
         foreach (var member in set)
@@ -76,7 +92,8 @@ internal sealed record ViewChangeDecision(CheckpointId Start, ImmutableArray<Dig
         || (entry.View != known.View ? entry.View > known.View : entry.Digest.CompareTo(known.Digest) < 0);
 
     /// <summary>
-    /// A1: q members do not contradict the entry. They prepared it, or something in an earlier view, or nothing.
+    /// Condition A1: a quorum of VIEW-CHANGEs does not contradict the entry. Each of these senders has prepared the
+    /// same entry, a batch of an earlier view, or nothing.
     /// </summary>
     private static bool MayHaveCommitted(ClusterSize cluster, IReadOnlyList<ViewChange> set, in LogEntry entry)
     {
@@ -90,9 +107,12 @@ internal sealed record ViewChangeDecision(CheckpointId Start, ImmutableArray<Dig
         return agreeing >= cluster.Quorum;
     }
 
-    /// <summary>
-    /// A2: f + 1 members pre-prepared it in that view or later. So a correct one did, and has the batch.
-    /// </summary>
+    /// <summary>Condition A2: f + 1 senders accepted the entry's digest in the entry's view or later.</summary>
+    /// <remarks>
+    /// One of these senders is correct, so the batch is valid and can be fetched. A VIEW-CHANGE carries no proof of its
+    /// entries. Without this condition, a faulty replica could displace a committed batch by inventing an entry with a
+    /// high view.
+    /// </remarks>
     private static bool WasProposed(ClusterSize cluster, IReadOnlyList<ViewChange> set, in LogEntry entry)
     {
         var naming = 0;

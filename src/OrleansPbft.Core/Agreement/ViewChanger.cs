@@ -3,20 +3,21 @@ using System.Collections.Immutable;
 namespace OrleansPbft.Core;
 
 /// <summary>A batch that a view re-proposes and this replica lacks.</summary>
-/// <param name="Holders">The replicas whose VIEW-CHANGE names it. At least one of them is correct.</param>
+/// <param name="Holders">The replicas whose VIEW-CHANGE names the batch. At least one of them is correct.</param>
 internal readonly record struct MissingBatch(SequenceNumber Sequence, Digest Digest, ReplicaSet Holders);
 
 /// <summary>
 /// Moves <see cref="Agreement"/> from one view to the next, with VIEW-CHANGE and NEW-VIEW (TOCS 2002, section 4.5).
 /// </summary>
 /// <remarks>
-/// The <see cref="Pacemaker"/> decides when. <see cref="ViewChangeDecision"/> decides what the new view re-proposes.
+/// The <see cref="Pacemaker"/> decides when a view ends. <see cref="ViewChangeDecision"/> decides which batches the new
+/// view re-proposes.
 /// </remarks>
 internal sealed class ViewChanger(ReplicaContext context, Agreement agreement) : ReplicaComponent(context)
 {
     private readonly MessageLog _log = agreement.Log;
 
-    // The newest of each replica.
+    // The newest VIEW-CHANGE of each replica. Keeping only one bounds the memory that a faulty replica can fill.
     private readonly ViewChange?[] _viewChanges = new ViewChange?[context.Options.Cluster.Replicas];
     private readonly SortedDictionary<SequenceNumber, MissingBatch> _missing = [];
     private NewView? _awaitingWindow; // verified, and entered once the window has moved to its starting checkpoint
@@ -35,11 +36,14 @@ internal sealed class ViewChanger(ReplicaContext context, Agreement agreement) :
         !IsActive && _viewChanges[Self.Index] is { } own && own.View == View ? own : null;
 
     /// <summary>
-    /// Leaves all views before <paramref name="next"/> for good, and tells the others what this replica knows.
+    /// Permanently leaves all views before <paramref name="next"/>, and broadcasts a VIEW-CHANGE with the batches that
+    /// this replica has accepted and prepared.
     /// </summary>
     public void StartViewChange(View next)
     {
         Invariant.RequireAbove(next, View, "the view only increases");
+        // Stop voting first. A later vote in the old view would be missing from the VIEW-CHANGE, and could help to
+        // commit a batch that the new view does not re-propose.
         agreement.LeaveView(next);
         _missing.Clear();
         Report(ProtocolEventKind.ViewChangeStarted, Replica.LastExecuted);
@@ -48,14 +52,19 @@ internal sealed class ViewChanger(ReplicaContext context, Agreement agreement) :
         Resume();
     }
 
-    /// <summary>Continues the view change with what this replica could not do before.</summary>
+    /// <summary>
+    /// Tries to continue the view change. Call it after a VIEW-CHANGE, a missing batch, a checkpoint or a repaired
+    /// state has arrived.
+    /// </summary>
     public void Resume()
     {
         if (IsActive)
             return;
 
-        // VIEW-CHANGEs for later views count too. Their senders will never send one for this view.
-        if (_viewChanges.Count(one => one?.View >= View) < Cluster.Quorum)
+        // The new primary's time-out starts only when a quorum has left the old views, because the primary cannot act
+        // earlier. VIEW-CHANGEs for later views count too: their senders will never send a VIEW-CHANGE for this view,
+        // so the time-out might otherwise never start.
+        if (_viewChanges.Count(viewChange => viewChange?.View >= View) < Cluster.Quorum)
             return;
         Raise(new ReplicaEvent.ViewChangeQuorumReached());
         if (IsPrimary && !Replica.IsDiverged)
@@ -73,15 +82,16 @@ internal sealed class ViewChanger(ReplicaContext context, Agreement agreement) :
         {
             _viewChanges[viewChange.Sender.Index] = viewChange;
 
-            // Join f + 1 replicas that are in later views, because one of them is correct.
+            // Join the latest view that f + 1 replicas have reached. One of them is correct, so faulty replicas alone
+            // cannot pull this replica out of a working view.
             var later = _viewChanges
-                .Select(static one => one?.View ?? View.Initial)
+                .Select(static newest => newest?.View ?? View.Initial)
                 .OrderDescending()
                 .ElementAt(Cluster.MaxFaulty);
             if (later > View)
                 StartViewChange(later);
             else if (!(known?.View >= View))
-                Resume(); // otherwise it changes nothing for this view
+                Resume(); // a sender that was counted for this view before changes nothing
         }
         else if (known.HasSameContent(viewChange))
         {
@@ -95,9 +105,11 @@ internal sealed class ViewChanger(ReplicaContext context, Agreement agreement) :
         }
     }
 
-    /// <summary>
-    /// Handles a NEW-VIEW, from its primary or relayed. Its VIEW-CHANGEs must decide exactly what it says.
-    /// </summary>
+    /// <summary>Handles a NEW-VIEW, sent by its primary or relayed by a peer.</summary>
+    /// <remarks>
+    /// The replica recomputes the decision from the signed VIEW-CHANGEs in the message, and requires the same result.
+    /// Otherwise a faulty primary could drop or replace a committed batch.
+    /// </remarks>
     public void OnNewView(NewView newView)
     {
         if (newView.Sender != Cluster.PrimaryOf(newView.View))
@@ -130,7 +142,7 @@ internal sealed class ViewChanger(ReplicaContext context, Agreement agreement) :
         }
     }
 
-    /// <summary>Takes a fetched batch if a view re-proposes it. Returns false if none does.</summary>
+    /// <summary>Stores a fetched batch if it is a missing re-proposal. Returns false for any other batch.</summary>
     public bool TryTakeBatch(FetchedBatch fetched)
     {
         if (!_missing.TryGetValue(fetched.Sequence, out var missing) || missing.Digest != fetched.Batch.Digest)
@@ -168,7 +180,7 @@ internal sealed class ViewChanger(ReplicaContext context, Agreement agreement) :
             Emit(Effect.Broadcast(own));
     }
 
-    /// <summary>Sends a peer what brings it to our view.</summary>
+    /// <summary>Sends a lagging peer the VIEW-CHANGE or NEW-VIEW that it needs to reach our view.</summary>
     public void Retransmit(Status peer)
     {
         if (Replica.IsDiverged)
@@ -193,7 +205,8 @@ internal sealed class ViewChanger(ReplicaContext context, Agreement agreement) :
         }
         else
         {
-            // It sends exactly this one again. Another VIEW-CHANGE for the same view would be an equivocation.
+            // The restarted replica resends exactly the recorded VIEW-CHANGE. A different VIEW-CHANGE for the same view
+            // would be an equivocation.
             _viewChanges[Self.Index] = (ViewChange)record.Subject!;
             agreement.LeaveView(record.View);
         }
@@ -211,18 +224,24 @@ internal sealed class ViewChanger(ReplicaContext context, Agreement agreement) :
         var prepared = slots.Select(static slot => slot.LastPrepared).OfType<LogEntry>();
         var prePrepared = slots.SelectMany(static slot => slot.PrePrepared.OrderBy(static entry => entry.Digest));
         var own = _viewChanges[Self.Index] = new(View, Replica.Stable, [.. prepared], [.. prePrepared], Self);
+        // Persist before sending. Otherwise a crash could return this replica to the old view, where it would cast
+        // votes that the VIEW-CHANGE does not report.
         Emit(Effect.Persist(JournalRecordKind.ViewLeft, View, LowWatermark, default, own));
         if (!Replica.IsDiverged)
             Emit(Effect.Broadcast(own));
     }
 
     /// <summary>
-    /// As the new primary, begins the view if its VIEW-CHANGEs leave nothing open and every batch is here.
+    /// As the new primary, begins the view if the VIEW-CHANGEs decide every sequence number and this replica has every
+    /// re-proposed batch.
     /// </summary>
     private void TryBeginView()
     {
         Invariant.Require(IsPrimary && !IsActive, "only its primary begins a view, and only once");
-        ImmutableArray<ViewChange> set = [.. _viewChanges.OfType<ViewChange>().Where(one => one.View == View)];
+        ImmutableArray<ViewChange> set =
+        [
+            .. _viewChanges.OfType<ViewChange>().Where(viewChange => viewChange.View == View),
+        ];
         if (ViewChangeDecision.Decide(Cluster, set) is not { } decision || !HasWindowFor(set))
             return;
         _missing.Clear();
@@ -231,7 +250,8 @@ internal sealed class ViewChanger(ReplicaContext context, Agreement agreement) :
         if (_missing.Count > 0)
             return;
 
-        // The NEW-VIEW is our vote for these batches, and a crash may keep only the first records of a flush.
+        // The NEW-VIEW is our vote for the re-proposed batches, so we must still have them after a crash. A crash may
+        // keep only the first records of a flush. So the batches go into the journal before the NEW-VIEW does.
         for (var n = LowWatermark.Next; n <= decision.Last; n = n.Next)
         {
             var batch = _log.At(n).FindBatch(decision.ReproposalAt(n))!;
@@ -245,7 +265,8 @@ internal sealed class ViewChanger(ReplicaContext context, Agreement agreement) :
     }
 
     /// <summary>
-    /// Returns true if the window has reached the checkpoint from which a view starts. Otherwise has it moved.
+    /// Returns true if our stable checkpoint has reached the view's starting checkpoint. Otherwise asks the
+    /// checkpointer to move the log window there, because the re-proposals could lie beyond our current window.
     /// </summary>
     private bool HasWindowFor(ImmutableArray<ViewChange> set)
     {
@@ -257,7 +278,8 @@ internal sealed class ViewChanger(ReplicaContext context, Agreement agreement) :
     }
 
     /// <summary>
-    /// Begins a view: first its re-proposals, then the messages that came early, so that no vote contradicts them.
+    /// Begins a view. The re-proposals are accepted before the messages that arrived early are handled, so that an
+    /// early proposal cannot take the slot of a re-proposed batch.
     /// </summary>
     private void Enter(NewView newView)
     {
@@ -293,8 +315,8 @@ internal sealed class ViewChanger(ReplicaContext context, Agreement agreement) :
     {
         if (slot.FindBatch(digest) is { } batch)
             return batch;
-        var holders = set.Where(one => one.Names(slot.Sequence, digest))
-            .Aggregate(ReplicaSet.Empty, static (all, one) => all.With(one.Sender));
+        var holders = set.Where(viewChange => viewChange.Names(slot.Sequence, digest))
+            .Aggregate(ReplicaSet.Empty, static (all, viewChange) => all.With(viewChange.Sender));
         Invariant.RequireAtLeast(holders.Count, Cluster.WeakQuorum, "f + 1 VIEW-CHANGEs name each re-proposal");
         _missing[slot.Sequence] = new(slot.Sequence, digest, holders);
         return null;
@@ -302,7 +324,10 @@ internal sealed class ViewChanger(ReplicaContext context, Agreement agreement) :
 
     private bool IsPast(NewView newView) => newView.View < View || (newView.View == View && IsActive);
 
-    /// <summary>The slots whose entry in P never committed, as a later NEW-VIEW shows.</summary>
+    /// <summary>
+    /// Returns the slots whose prepared batch did not commit before <paramref name="newView"/>: that later view chose
+    /// another batch there, or no batch.
+    /// </summary>
     private IEnumerable<Slot> Disproved(NewView newView) =>
         _log.SlotsUpTo(_log.HighWatermark)
             .Where(slot => slot.LastPrepared is { } prepared && newView.Disproves(prepared));
@@ -313,9 +338,14 @@ internal sealed class ViewChanger(ReplicaContext context, Agreement agreement) :
             slot.ForgetPrepared();
     }
 
-    /// <summary>Sends a peer the NEW-VIEW that disproves an entry of its P.</summary>
-    /// <remarks>A peer that missed several views may name a digest that has dropped out of everybody's Q. Nobody could
-    /// confirm that entry, and it would keep every later view from beginning.</remarks>
+    /// <summary>
+    /// Sends a peer the NEW-VIEW which proves that a batch in the peer's prepared set did not commit.
+    /// </summary>
+    /// <remarks>
+    /// Replicas remember only the last few accepted digests of a slot. A peer that missed several views may report a
+    /// prepared digest that all others have forgotten. The decision could then neither confirm that entry nor rule it
+    /// out, and no later view might begin. The proof lets the peer drop the entry.
+    /// </remarks>
     private void RelayDisproof(ReplicaId peer)
     {
         if (_viewChanges[peer.Index] is not { } theirs || theirs.View != View)
@@ -336,7 +366,7 @@ internal sealed class ViewChanger(ReplicaContext context, Agreement agreement) :
     private void Relay(ReplicaId peer, NewView newView)
     {
         if (newView.Envelope.IsEmpty)
-            Emit(Effect.Send(peer, newView)); // our own, which the host signs
+            Emit(Effect.Send(peer, newView)); // our own NEW-VIEW, which the host signs
         else if (newView.Sender != peer)
             Emit(Effect.Relay(peer, newView));
     }

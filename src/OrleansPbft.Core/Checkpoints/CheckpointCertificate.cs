@@ -3,17 +3,19 @@ using System.Collections.Immutable;
 namespace OrleansPbft.Core;
 
 /// <summary>Names the state at a checkpoint.</summary>
-/// <param name="Digest">The digest of the state after n; zero at n = 0, where every replica starts.</param>
+/// <param name="Digest">
+/// The digest of the state after <paramref name="Sequence"/>; zero for the empty state at sequence number 0.
+/// </param>
 internal readonly record struct CheckpointId(SequenceNumber Sequence, Digest Digest);
 
-/// <summary>
-/// Proves to anybody that a checkpoint is stable: the signed CHECKPOINTs of q replicas for one state.
-/// </summary>
-/// <remarks>So f + 1 correct replicas have that state, or know of a later certificate.</remarks>
+/// <summary>Proves to anybody that a checkpoint is stable: the signed CHECKPOINTs of a quorum for one state.</summary>
+/// <remarks>
+/// At least f + 1 of the signers are correct. Each of them has that state, or knows of a later certificate.
+/// </remarks>
 /// <param name="checkpoints">The CHECKPOINTs, in ascending order of their senders.</param>
 internal sealed class CheckpointCertificate(CheckpointId id, ImmutableArray<Checkpoint> checkpoints)
 {
-    /// <summary>The empty state at n = 0, which needs no signatures.</summary>
+    /// <summary>The empty state at sequence number 0, which needs no signatures.</summary>
     public static CheckpointCertificate Genesis { get; } = new(default, []);
 
     /// <summary>The first checkpoint of an epoch. It needs no signatures, because all members know it.</summary>
@@ -29,8 +31,8 @@ internal sealed class CheckpointCertificate(CheckpointId id, ImmutableArray<Chec
 
     /// <inheritdoc cref="IPeerMessage.SignNested"/>
     public CheckpointCertificate SignNested(EnvelopeWriter sign) =>
-        new(id, [.. checkpoints.Select(one => one.Envelope.IsEmpty ? one with { Envelope = sign(one) } : one)]);
+        new(id, [.. checkpoints.Select(vote => vote.Envelope.IsEmpty ? vote with { Envelope = sign(vote) } : vote)]);
 
     public override string ToString() =>
-        $"{Sequence} d:{Digest} signed by {string.Join(",", checkpoints.Select(static one => one.Sender.Index))}";
+        $"{Sequence} d:{Digest} signed by {string.Join(",", checkpoints.Select(static vote => vote.Sender.Index))}";
 }

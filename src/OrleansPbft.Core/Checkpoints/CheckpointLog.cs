@@ -14,12 +14,15 @@ internal sealed class CheckpointLog(ProtocolOptions options)
             .Select(_ => new Checkpoint?[options.Cluster.Replicas]),
     ];
 
-    /// <summary>What a replica last said about the state at <paramref name="sequence"/>, or null.</summary>
+    /// <summary>
+    /// Returns the latest CHECKPOINT of <paramref name="sender"/> for <paramref name="sequence"/>, or null.
+    /// </summary>
     public Checkpoint? Find(SequenceNumber sequence, ReplicaId sender) =>
-        Row(sequence)[sender.Index] is { } one && one.Sequence == sequence ? one : null;
+        Row(sequence)[sender.Index] is { } checkpoint && checkpoint.Sequence == sequence ? checkpoint : null;
 
     /// <summary>
-    /// Adds a CHECKPOINT. For one sequence number the last one counts, because a repaired replica corrects itself.
+    /// Adds a CHECKPOINT. It replaces the sender's earlier CHECKPOINT for the same sequence number, because a replica
+    /// whose state was repaired corrects its digest.
     /// </summary>
     public void Add(Checkpoint checkpoint)
     {
@@ -35,7 +38,7 @@ internal sealed class CheckpointLog(ProtocolOptions options)
     }
 
     /// <summary>
-    /// Returns the certificate at <paramref name="sequence"/>, or null if no q replicas agree there yet.
+    /// Returns the certificate at <paramref name="sequence"/>, or null if no quorum agrees on a digest there yet.
     /// </summary>
     public CheckpointCertificate? FindCertificate(SequenceNumber sequence) =>
         ByDigest(sequence).FirstOrDefault(equal => equal.Count() >= options.Cluster.Quorum) is { } quorum
@@ -52,7 +55,10 @@ internal sealed class CheckpointLog(ProtocolOptions options)
     }
 
     private IEnumerable<IGrouping<Digest, Checkpoint>> ByDigest(SequenceNumber sequence) =>
-        Row(sequence).OfType<Checkpoint>().Where(one => one.Sequence == sequence).GroupBy(static one => one.Digest);
+        Row(sequence)
+            .OfType<Checkpoint>()
+            .Where(checkpoint => checkpoint.Sequence == sequence)
+            .GroupBy(static checkpoint => checkpoint.Digest);
 
     private Checkpoint?[] Row(SequenceNumber sequence) =>
         _ring[sequence.Value / options.CheckpointInterval % _ring.Length];

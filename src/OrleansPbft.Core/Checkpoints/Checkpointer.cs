@@ -3,19 +3,26 @@ namespace OrleansPbft.Core;
 /// <summary>
 /// Signs checkpoints, collects their certificates, and owns the low watermark (OSDI 1999, section 4.3; ADR 0041).
 /// </summary>
-/// <remarks>Only a certificate moves the window. If this replica's own state is then older than the window, or differs
-/// from the certified one, <see cref="StateTransfer"/> fetches it.</remarks>
+/// <remarks>
+/// Only a certificate, which is a quorum of equal signed CHECKPOINTs, moves the log window. Moving the window discards
+/// votes and batches. That is safe because f + 1 correct signers have the resulting state, and because our VIEW-CHANGEs
+/// carry the certificate, so no view that uses them starts earlier. If this replica's state is then older than the
+/// window, or differs from the certified state, <see cref="StateTransfer"/> fetches the certified state.
+/// </remarks>
 internal sealed class Checkpointer(ReplicaContext context, StateStore store) : ReplicaComponent(context)
 {
-    /// <summary>How long earlier states are kept after the last checkpoint. They hold the room of deleted rows.</summary>
+    /// <summary>
+    /// How long older snapshots are kept after the last stable checkpoint. They keep the storage from freeing the space
+    /// of deleted rows.
+    /// </summary>
     private static readonly TimeSpan QuietTime = TimeSpan.FromMinutes(1);
 
     private readonly CheckpointLog _log = new(context.Options);
     private readonly List<StateSnapshot> _snapshots = []; // in ascending order
 
-    // May be ahead of Stable.
+    // The newest known certificate. It is ahead of Stable while this replica catches up.
     private CheckpointCertificate _latest = CheckpointCertificate.OfStart(context.Options.Start);
-    private StateSnapshot? _wrongState; // our own, where it differed from the certified one
+    private StateSnapshot? _wrongState; // our own snapshot that differed from the certified state
     private CheckpointCertificate? _awaitingOwn; // becomes stable once our own digest can be compared with it
     private SequenceNumber? _lastFetched;
     private Instant _dropEarlierAt = Instant.Never;
@@ -39,7 +46,10 @@ internal sealed class Checkpointer(ReplicaContext context, StateStore store) : R
     /// <inheritdoc cref="IReplicaState.KeptStates"/>
     public IEnumerable<StateSnapshot> KeptStates => _wrongState is null ? _snapshots : _snapshots.Append(_wrongState);
 
-    /// <summary>True once the journal has saved a state, or had one.</summary>
+    /// <summary>
+    /// True once the journal has saved a state, or recovery has found a saved state. False again from a state transfer
+    /// until the fetched state is saved.
+    /// </summary>
     public bool HasSavedState { get; private set; }
 
     public override bool HasOpenWork =>
@@ -50,7 +60,8 @@ internal sealed class Checkpointer(ReplicaContext context, StateStore store) : R
     /// <summary>How many stable states are kept for peers. A download may outlast several checkpoints.</summary>
     private int SnapshotsKept => Math.Clamp(Options.LogWindow / Options.CheckpointInterval, 4, 256);
 
-    public StateSnapshot? FindSnapshot(SequenceNumber sequence) => _snapshots.Find(one => one.Sequence == sequence);
+    public StateSnapshot? FindSnapshot(SequenceNumber sequence) =>
+        _snapshots.Find(snapshot => snapshot.Sequence == sequence);
 
     public void Recover(RecoveredCheckpoints checkpoints, List<StateSnapshot> snapshots)
     {
@@ -59,12 +70,14 @@ internal sealed class Checkpointer(ReplicaContext context, StateStore store) : R
         HasSavedState = snapshots.Count > 0;
     }
 
-    /// <summary>Keeps the state after a multiple of K for peers that fall behind, and signs its digest.</summary>
+    /// <summary>Keeps the state at a checkpoint for peers that fall behind, and signs its digest.</summary>
     public void OnCheckpointReached(StateSnapshot snapshot)
     {
         var newest = _snapshots is [.., var last] ? last.Sequence : SequenceNumber.Zero;
         Invariant.RequireAbove(snapshot.Sequence, newest, "checkpoints are reached in order");
         _snapshots.Add(snapshot);
+        // Peers discard their logs because of our CHECKPOINT, so we must be able to rebuild this state after a crash.
+        // After a state transfer, that holds only once the fetched state is saved. OnStateSaved signs then.
         if (IsStateDurable)
             Sign(snapshot);
         var certificate = _latest.Sequence == snapshot.Sequence ? _latest : _log.FindCertificate(snapshot.Sequence);
@@ -105,7 +118,10 @@ internal sealed class Checkpointer(ReplicaContext context, StateStore store) : R
         Count(checkpoint);
     }
 
-    /// <summary>Handles a certificate. The window stays as long as the log may still lead to that checkpoint.</summary>
+    /// <summary>
+    /// Handles a certificate. A replica that may still reach the checkpoint by executing its log does not move its
+    /// window yet, because moving would drop those batches and force a state transfer.
+    /// </summary>
     public void OnCertificate(CheckpointCertificate certificate)
     {
         if (certificate.Sequence > _latest.Sequence)
@@ -136,6 +152,8 @@ internal sealed class Checkpointer(ReplicaContext context, StateStore store) : R
 
         using var measured = Measure(WorkloadKind.Checkpoint);
         var own = IsDiverged ? null : FindSnapshot(sequence);
+        // The certificate has f + 1 correct signers, so if the digests differ, our state is the wrong state. The
+        // replica stops voting and replying until it has fetched the certified state.
         if (own is not null && own.Digest != digest)
         {
             _wrongState = own;
@@ -148,6 +166,8 @@ internal sealed class Checkpointer(ReplicaContext context, StateStore store) : R
         if (sequence > _latest.Sequence)
             _latest = certificate;
         var message = new StableCheckpoint(certificate, Self);
+        // Persist the certificate before any vote in the new window. Otherwise a restart would bring back the old
+        // window, and the next VIEW-CHANGE would omit the votes beyond it.
         Emit(Effect.Persist(JournalRecordKind.Certificate, Replica.View, sequence, digest, message));
         if (own?.Digest == digest && store.Save(own))
         {
@@ -155,18 +175,22 @@ internal sealed class Checkpointer(ReplicaContext context, StateStore store) : R
             Report(ProtocolEventKind.CheckpointStable, sequence, digest);
         }
 
-        _snapshots.RemoveAll(one => one.Sequence < sequence && one.Unsaved is not null);
+        _snapshots.RemoveAll(snapshot => snapshot.Sequence < sequence && snapshot.Unsaved is not null);
         while (_snapshots.Count > SnapshotsKept && _snapshots[SnapshotsKept].Sequence <= sequence)
             _snapshots.RemoveAt(0);
         _dropEarlierAt = Now.Plus(QuietTime);
         Raise(new ReplicaEvent.CheckpointStable());
     }
 
-    /// <summary>Moves the window to the latest certificate, because the log no longer leads there.</summary>
+    /// <summary>
+    /// Moves the window to the latest certificate. This is for a replica that cannot reach that checkpoint by executing
+    /// its log.
+    /// </summary>
     public void SkipToLatest() => MakeStable(_latest);
 
     /// <summary>
-    /// Takes over a fetched state. The journal does not lead there, so nothing relies on it until it is saved.
+    /// Adopts a fetched state. Replaying the journal cannot rebuild that state, so the replica sends no CHECKPOINT and
+    /// no reply until the state is saved.
     /// </summary>
     public void OnStateRestored(StateSnapshot snapshot)
     {
@@ -181,11 +205,14 @@ internal sealed class Checkpointer(ReplicaContext context, StateStore store) : R
 
         _snapshots.Clear();
         _snapshots.Add(snapshot);
-        (_lastFetched, HasSavedState, IsStateDurable) = (snapshot.Sequence, false, false);
+        _lastFetched = snapshot.Sequence;
+        HasSavedState = false;
+        IsStateDurable = false;
     }
 
     /// <summary>
-    /// Handles that the journal has saved a state: signs the checkpoints that were reached meanwhile.
+    /// Called when the journal has saved a state. If that makes a fetched state durable, signs the checkpoints that
+    /// were reached since the transfer.
     /// </summary>
     public void OnStateSaved(SequenceNumber saved)
     {
@@ -199,7 +226,8 @@ internal sealed class Checkpointer(ReplicaContext context, StateStore store) : R
     }
 
     /// <summary>
-    /// Skips ahead after a transfer, because the messages that follow the fetched state were beyond the window.
+    /// Applies a certificate that waited for our own digest, skips ahead after a state transfer, and drops old
+    /// snapshots when the cluster is idle.
     /// </summary>
     public override void Poll()
     {
@@ -209,12 +237,14 @@ internal sealed class Checkpointer(ReplicaContext context, StateStore store) : R
             MakeStable(certificate);
         }
 
+        // Nothing could be executed after the fetched state. If a later certificate exists, the messages that lead
+        // there were probably dropped as beyond our window, so fetch the later state.
         if (_lastFetched == Replica.LastExecuted && !NeedsState)
             SkipToLatest();
         if (Now < _dropEarlierAt)
             return;
         _dropEarlierAt = Instant.Never;
-        _snapshots.RemoveAll(one => one.Sequence < Stable.Sequence);
+        _snapshots.RemoveAll(snapshot => snapshot.Sequence < Stable.Sequence);
     }
 
     /// <summary>
@@ -244,8 +274,8 @@ internal sealed class Checkpointer(ReplicaContext context, StateStore store) : R
         IsDiverged
             ? []
             : _snapshots
-                .Where(one => one.Sequence > Stable.Sequence)
-                .Select(one => _log.Find(one.Sequence, Self))
+                .Where(snapshot => snapshot.Sequence > Stable.Sequence)
+                .Select(snapshot => _log.Find(snapshot.Sequence, Self))
                 .OfType<Checkpoint>();
 
     private void Sign(StateSnapshot snapshot)

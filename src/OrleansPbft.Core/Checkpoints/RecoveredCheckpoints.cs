@@ -3,7 +3,8 @@ namespace OrleansPbft.Core;
 /// <summary>What a journal says about checkpoints.</summary>
 /// <param name="Digests">The digests of the epoch's start, and of all certificates in the journal.</param>
 /// <param name="Saved">
-/// The newest state that the journal names; null if none, or if the storage has another. It is never beyond <paramref name="Stable"/>.
+/// The newest saved state that the journal names. Null if the journal names no state, or if the storage holds a
+/// different state. It is never later than <paramref name="Stable"/>.
 /// </param>
 internal sealed record RecoveredCheckpoints(
     CheckpointCertificate Stable,

@@ -17,13 +17,13 @@ internal enum ClientEffectKind : byte
     Complete,
 
     /// <summary>
-    /// Call <see cref="ClientSession.Tick"/> at <see cref="ClientEffect.At"/> or soon after. A newer one replaces the
-    /// older ones.
+    /// Call <see cref="ClientSession.Tick"/> at <see cref="ClientEffect.At"/> or soon after. This replaces any earlier
+    /// wake-up request.
     /// </summary>
     WakeAt,
 }
 
-/// <summary>An answer that f + 1 distinct replicas gave. It is final at once.</summary>
+/// <summary>A reply that f + 1 distinct replicas gave. One of them is correct, so the reply is final.</summary>
 internal sealed record AcceptedReply(Reply Reply, ReplicaSet Agreed);
 
 /// <summary>One thing a client's host must do.</summary>

@@ -5,9 +5,8 @@ namespace OrleansPbft.Core;
 /// replicas give.
 /// </summary>
 /// <remarks>
-/// The client library, the client grain and the simulation share it. It
-/// neither signs nor sends: its host keeps the signed bytes of each request in flight. Deterministic, synchronous, not
-/// thread-safe.
+/// The client library, the client grain and the simulator all use this class. The session neither signs nor sends: its
+/// host keeps the signed bytes of each request in flight. The class is deterministic, synchronous and not thread-safe.
 /// </remarks>
 internal sealed class ClientSession
 {
@@ -27,9 +26,11 @@ internal sealed class ClientSession
     /// <param name="previous">The client's last session, which knows the primary and how long answers take.</param>
     public ClientSession(ClientId client, ClientSessionOptions options, SessionId id, ClientSession? previous = null)
     {
-        (_client, _options, Id) = (client, options, id);
+        _client = client;
+        _options = options;
+        Id = id;
         _viewsSeen = previous?._viewsSeen.ToArray() ?? new long[options.Cluster.Replicas];
-        // So the very first request waits for RetransmitAfter.
+        // The initial value makes FirstWait equal to RetransmitAfter for a client's very first request.
         _averageLatency = previous?._averageLatency ?? (options.RetransmitAfter - ShortestWait) / 2;
         UpdateView();
     }
@@ -46,17 +47,18 @@ internal sealed class ClientSession
     public int InFlight => _inFlight.Count;
 
     /// <summary>
-    /// True when one more request fits into the window. This is the replicas' window, which moves only with what they
-    /// execute.
+    /// True if the next request number fits into the session's window. The replicas move that window only when they
+    /// execute a request.
     /// </summary>
     /// <remarks>
-    /// A request that was given up may never be executed. If its place were free at once, the requests of a long outage
-    /// would end beyond the window, and the session with them.
+    /// An abandoned request may never be executed, so it does not free its number. Otherwise the numbers would run past
+    /// the replicas' window during a long outage, and the replicas would refuse the session.
     /// </remarks>
     public bool CanBegin => !IsLost && _last + 1 - _oldestInFlight < _options.Window && HasNumbers;
 
     /// <summary>
-    /// True when every number of the window was given up, so that nothing moves it any more: open a new session.
+    /// True if the requests of the whole window were abandoned. No reply can move the window any more, so the client
+    /// must open a new session.
     /// </summary>
     public bool IsUsedUp => _inFlight.Count == 0 && !HasNumbers;
 
@@ -83,7 +85,8 @@ internal sealed class ClientSession
     }
 
     /// <summary>
-    /// Gives the session up, because another program uses its number. New requests need another session.
+    /// Marks the session as lost, because another program with the same key uses its id. New requests need another
+    /// session.
     /// </summary>
     public void Lose() => IsLost = true;
 
@@ -119,7 +122,9 @@ internal sealed class ClientSession
         );
     }
 
-    /// <summary>Takes an authenticated reply. Equal ones of f + 1 distinct replicas complete the request.</summary>
+    /// <summary>
+    /// Handles an authenticated reply. Equal replies from f + 1 distinct replicas complete the request.
+    /// </summary>
     public void OnReply(Instant now, Reply reply, ICollection<ClientEffect> effects)
     {
         var cluster = _options.Cluster;
@@ -133,7 +138,7 @@ internal sealed class ClientSession
             UpdateView();
         }
 
-        // Late or not ours.
+        // Ignore replies for another session, and for requests that are completed or abandoned.
         if (reply.Request.Session != Id || !_inFlight.TryGetValue(reply.Request.Number, out var request))
             return;
 
@@ -157,6 +162,9 @@ internal sealed class ClientSession
                 agreed = agreed.With(new(i));
         }
 
+        // Up to f replicas may agree on a lie. Among f + 1 equal replies, one is from a correct replica, and a correct
+        // replica executes only committed requests. Each sender has one entry in Replies, so repeating a reply does not
+        // raise the count.
         if (agreed.Count < cluster.WeakQuorum)
             return;
         _averageLatency += (now.Since(request.Began) - _averageLatency) / 8;
@@ -164,7 +172,8 @@ internal sealed class ClientSession
     }
 
     /// <summary>
-    /// Sends again what has waited long enough: requests go to all replicas, or only to the primary if that was busy.
+    /// Resends the requests that are due. A request that timed out goes to all replicas. After a Busy or NotPrimary
+    /// reply, it goes only to the primary.
     /// </summary>
     public void Tick(Instant now, ICollection<ClientEffect> effects)
     {
@@ -196,16 +205,19 @@ internal sealed class ClientSession
     }
 
     /// <summary>
-    /// Continues with the replicas of a later epoch, and sends them all requests. Replies of different epochs are never
-    /// added up.
+    /// Switches to the replicas of a later epoch, and sends them all requests in flight. The replies so far are
+    /// discarded: each epoch may have f faulty replicas, so f + 1 replies from two epochs could all be false.
     /// </summary>
     public void OnEpoch(Instant now, ClusterSize cluster, ICollection<ClientEffect> effects)
     {
         _options = _options with { Cluster = cluster };
-        (_viewsSeen, View, _unreachable) = (new long[cluster.Replicas], View.Initial, ReplicaSet.Empty);
+        _viewsSeen = new long[cluster.Replicas];
+        View = View.Initial;
+        _unreachable = ReplicaSet.Empty;
         foreach (var number in _inFlight.Keys.Order().ToArray())
         {
-            // It may have been executed, and then f + 1 replicas must repeat their replies.
+            // Send to all replicas: if the old epoch has executed the request, f + 1 replicas must repeat their cached
+            // replies.
             var request = _inFlight[number] = new(cluster.Replicas, _options.RetransmitAfter, now)
             {
                 Due = now.Plus(ShortestWait),
@@ -237,15 +249,17 @@ internal sealed class ClientSession
     }
 
     /// <summary>
-    /// Twice the usual time of an answer, and <see cref="ShortestWait"/> more. So a quick cluster soon hears that its
-    /// primary does not answer, and a busy one is not given more to do.
+    /// How long a new request waits before it is sent to all replicas: twice the average latency plus
+    /// <see cref="ShortestWait"/>. So the backups of a fast cluster soon learn of a dead primary, and an overloaded
+    /// cluster gets no needless retransmissions.
     /// </summary>
     private TimeSpan FirstWait => TimeSpans.Min((2 * _averageLatency) + ShortestWait, MaxBusyWait);
 
     private TimeSpan ShortestWait => _options.RetransmitAfter * 0.4;
 
     /// <summary>
-    /// How long only the primary is asked, at most. It may be busy, or may say so to keep this client out.
+    /// The longest time for which a request is sent only to the primary. The limit is needed because a faulty primary
+    /// could answer Busy for ever to censor this client.
     /// </summary>
     private TimeSpan MaxBusyWait => TimeSpans.Min(4 * _options.RetransmitAfter, _options.MaxRetransmitAfter);
 
@@ -271,7 +285,8 @@ internal sealed class ClientSession
     /// Sends a request to the new primary, when the replica that was asked says that it no longer leads.
     /// </summary>
     /// <remarks>
-    /// One replica's word is enough. A Byzantine one gains nothing, because the request goes to all replicas on time.
+    /// A single reply is enough for this redirect. If its sender lies, the request still goes to all replicas when its
+    /// time-out expires.
     /// </remarks>
     private void OnNotPrimary(Instant now, Reply reply, RequestInFlight request, ICollection<ClientEffect> effects)
     {
@@ -289,10 +304,13 @@ internal sealed class ClientSession
         WakeBy(now, effects);
     }
 
-    /// <summary>Handles a Busy reply. The primary is retried after its hint, and the broadcast is postponed.</summary>
+    /// <summary>
+    /// Handles a Busy reply. The client asks the primary again after the suggested delay, and postpones the broadcast
+    /// to all replicas.
+    /// </summary>
     /// <remarks>
-    /// Replicas that never hear of a refused request have less to do, and no reason to blame a busy primary. A primary
-    /// that only pretends to be busy gains no more than <see cref="MaxBusyWait"/>.
+    /// Backups that never receive the refused request have less to do, and no reason to suspect a busy primary. A
+    /// primary that only pretends to be busy delays the broadcast by at most <see cref="MaxBusyWait"/>.
     /// </remarks>
     private void OnBusy(Instant now, Reply reply, RequestInFlight request, ICollection<ClientEffect> effects)
     {
@@ -301,7 +319,8 @@ internal sealed class ClientSession
             return;
 
         var hint = RetryHint.Decode(reply.Results.Span, otherwise: _options.RetransmitAfter);
-        // Otherwise the primary could make this client flood it.
+        // Wait at least for our own back-off. Otherwise a faulty primary could make this client retry in a tight loop
+        // by suggesting tiny delays.
         request.RetryPrimaryAt = now.Plus(hint > request.BusyWait ? hint : request.BusyWait);
         request.BusyWait = Doubled(request.BusyWait);
         var limit = request.Began.Plus(MaxBusyWait);
@@ -330,7 +349,8 @@ internal sealed class ClientSession
     }
 
     /// <summary>
-    /// The cluster works again, so earlier requests end their backoff early. Later calls may be waiting for them.
+    /// Brings forward the retransmission of earlier requests, because a later request has just been executed and so the
+    /// cluster works again. The earlier requests hold the window back, and may block new calls.
     /// </summary>
     private void ShortenBackoffs(long answered, Instant now, ICollection<ClientEffect> effects)
     {
@@ -383,7 +403,7 @@ internal sealed class ClientSession
     {
         public Instant Began { get; } = began;
 
-        /// <summary>The view whose primary it was sent to.</summary>
+        /// <summary>The view whose primary the request was sent to.</summary>
         public View View { get; set; }
 
         public Reply?[] Replies { get; } = new Reply?[replicas];
@@ -394,12 +414,12 @@ internal sealed class ClientSession
 
         public TimeSpan BusyWait { get; set; } = TimeSpan.FromMilliseconds(10);
 
-        /// <summary>When it goes to all replicas.</summary>
+        /// <summary>When the request is next sent to all replicas.</summary>
         public Instant Due { get; set; }
 
         public bool WasBroadcast { get; set; }
 
-        /// <summary>When the primary is asked again, after a hint.</summary>
+        /// <summary>When the primary is asked again, after a Busy or NotPrimary reply.</summary>
         public Instant RetryPrimaryAt { get; set; } = Instant.Never;
 
         public Instant NextDue => Instant.Min(RetryPrimaryAt, Due);
@@ -412,7 +432,7 @@ internal sealed record ClientSessionOptions
     public required ClusterSize Cluster { get; init; }
 
     /// <summary>
-    /// W: how many requests may be in flight; the cluster's <see cref="ProtocolOptions.SessionWindow"/>.
+    /// How many requests may be in flight; the cluster's <see cref="ProtocolOptions.SessionWindow"/>.
     /// </summary>
     public int Window { get; init; } = 64;
 
@@ -427,7 +447,9 @@ internal sealed record ClientSessionOptions
     /// </value>
     public TimeSpan RetransmitAfter { get; init; } = TimeSpan.FromSeconds(1);
 
-    /// <summary>Every further wait is twice as long, up to this.</summary>
+    /// <summary>
+    /// The longest wait between two retransmissions. The wait doubles each time until it reaches this limit.
+    /// </summary>
     /// <value>8 s by default.</value>
     public TimeSpan MaxRetransmitAfter { get; init; } = TimeSpan.FromSeconds(8);
 }

@@ -14,15 +14,19 @@ internal enum ReadStep
     /// <summary>Take <see cref="QuorumRead.Accepted"/> as the answer.</summary>
     Accept,
 
-    /// <summary>Have the operations ordered, because this read will not be accepted.</summary>
+    /// <summary>
+    /// Send the operations as an ordered request, because the read has not found an acceptable answer.
+    /// </summary>
     Order,
 }
 
 /// <summary>
 /// The answer to a read: f + 1 distinct replicas gave it, none of them from a state that was too old.
 /// </summary>
-/// <param name="View">The newest view that f + 1 of the answering replicas named or passed; a hint.</param>
-/// <param name="Sequence">The results include everything that was executed up to here.</param>
+/// <param name="View">
+/// The newest view that f + 1 of the answering replicas have reached. It only helps to find the primary.
+/// </param>
+/// <param name="Sequence">The results reflect every batch up to this sequence number.</param>
 internal sealed record AcceptedRead(
     ReadOnlyMemory<byte> Results,
     View View,
@@ -31,33 +35,30 @@ internal sealed record AcceptedRead(
 );
 
 /// <summary>
-/// One read of a client as a state machine. It decides when the answers of q replicas are enough, and what to do if
-/// they are not.
+/// One read of a client as a state machine. It decides when the replicas' answers are enough for a linearizable result
+/// without ordering, and what to do if they are not.
 /// </summary>
 /// <remarks>
-/// <para>It neither sends nor signs: its host begins by sending the read to all replicas.</para>
-/// <para><b>The rule.</b> Each answer says two things: the results come from the state after e, and p was the highest
-/// sequence number that the replica had ever prepared when the read arrived. Once q replicas have answered, let P be
-/// the q-th smallest p: q replicas named P or less. A result is accepted when f + 1 replicas give it, each with e at or
-/// above P.</para>
-/// <para><b>What a read must see.</b> Let s be a sequence number that a correct replica executed before the read began.
-/// Every write that a client knows to be done is at such an s, because one of its f + 1 equal replies came from a
-/// correct replica. So is every state that an earlier read was answered from, because one of its f + 1 equal answers
-/// came from a correct replica that had executed everything up to its e.</para>
-/// <para><b>Why P is at least s.</b> A correct replica executed s after q COMMITs, or took over a checkpoint from one
-/// that did. So by then the correct ones among q replicas had prepared s. Any two quorums share f + 1 replicas, so a
-/// correct one of these is also among the q that named P or less. Its p is at least s, because p never goes down. Hence
-/// P is at least s.</para>
-/// <para><b>Why the results are right.</b> One of the f + 1 replicas that gave the accepted result is correct. It had
-/// executed P or more, and so s and everything before it. Its results are what ordering the operations there would have
-/// given. So a read sees every write and every read that ended before it began. It sees none that began after it ended,
-/// because nothing is executed before it is asked for. If each read is placed right behind the e of that correct
-/// replica, the order of execution is a linearization.</para>
-/// <para><b>Any q answers will do.</b> The argument works for any q answers and any f + 1 equal results. So if more
-/// than q replicas answered, the q smallest p count. f Byzantine replicas that name absurd numbers are then ignored;
-/// until q others answer, they only make the client order its read. Answers of the first round still count in the
-/// second, because they came after the read began. So the replicas must only catch up with what they named then, not
-/// with everything prepared since.</para>
+/// <para>The class neither sends nor signs. Its host begins by sending the read to all replicas.</para>
+/// <para><b>The rule.</b> Each answer has two sequence numbers. <c>Executed</c> names the state that the results come
+/// from. <c>Prepared</c> is the highest number that the replica had ever prepared when the read arrived. Once a quorum
+/// has answered, the <i>bound</i> is the lowest number such that a quorum reported a <c>Prepared</c> at or below it. A
+/// result is accepted when f + 1 replicas give it, each with an <c>Executed</c> at or above the bound.</para>
+/// <para><b>What a read must see.</b> Call a batch <i>finished</i> if a correct replica executed it before the read
+/// began. Every completed write is in a finished batch, because one of its f + 1 equal replies came from a correct
+/// replica. For the same reason, every completed read saw only finished batches.</para>
+/// <para><b>Why the bound covers every finished batch.</b> A batch is executed only after a quorum has sent COMMIT, so
+/// the correct members of that quorum had prepared the batch before the read began. Any two quorums share a correct
+/// replica, so one of those members is in the quorum that defines the bound. Its <c>Prepared</c> never goes down. Hence
+/// the bound is at least the batch's number.</para>
+/// <para><b>Why the results are right.</b> One of the f + 1 replicas that gave the accepted result is correct. That
+/// replica had executed up to the bound, and so all finished batches. So a read reflects every write and every read
+/// that ended before it began. It reflects no write that began after it ended, because nothing is executed before it is
+/// requested. Placing each read right after the <c>Executed</c> of that correct replica gives a linearization.</para>
+/// <para><b>Any quorum will do.</b> If more than a quorum has answered, the smallest <c>Prepared</c> values count.
+/// Byzantine replicas that report absurd numbers are then ignored. At worst they make the client order its read.
+/// Answers of the first round still count in the second, because they too came after the read began. So the replicas
+/// need only catch up with the first round's bound, not with everything prepared since.</para>
 /// </remarks>
 /// <param name="number">The read's number, never used before by this client.</param>
 /// <param name="timeout">After this time without an acceptable answer, the operations are to be ordered.</param>
@@ -96,7 +97,8 @@ internal sealed class QuorumRead(ClusterSize cluster, ClientId client, long numb
         {
             _refusedThisRound = _refusedThisRound.With(reply.Sender);
             var after = RetryHint.Decode(reply.Results.Span, otherwise: _pause);
-            // A Byzantine replica may say "never" or "at once"; that only costs this read its second chance.
+            // Use the shortest suggested delay. A Byzantine replica can suggest a useless delay, but that only wastes
+            // this read's one retry, and the operations are then ordered.
             _retryAfter = TimeSpans.Min(_retryAfter, after);
         }
         else
@@ -131,8 +133,8 @@ internal sealed class QuorumRead(ClusterSize cluster, ClientId client, long numb
     }
 
     /// <summary>
-    /// Finds f + 1 equal answers, none of them too old. Returns them with the lowest e among them, or null if there are
-    /// none.
+    /// Finds f + 1 equal answers from states at or above the bound. Returns their results with the lowest
+    /// <c>Executed</c> among them, or null if there are no such answers.
     /// </summary>
     private AcceptedRead? FindAcceptable()
     {
@@ -161,7 +163,9 @@ internal sealed class QuorumRead(ClusterSize cluster, ClientId client, long numb
         return null;
     }
 
-    /// <summary>P: the q-th smallest p.</summary>
+    /// <summary>
+    /// Returns the bound: the lowest number such that a quorum reported a <c>Prepared</c> at or below it.
+    /// </summary>
     private long QuorumPrepared()
     {
         Invariant.RequireAtLeast(_answered.Count, _cluster.Quorum, "P is taken from q answers");

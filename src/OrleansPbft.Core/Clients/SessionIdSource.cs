@@ -1,21 +1,24 @@
 namespace OrleansPbft.Core;
 
 /// <summary>
-/// Chooses the ids of a client's sessions. That needs the agreed time, roughly, so it learns from refusals.
+/// Chooses the ids of a client's sessions. An id contains the session's expiry in the cluster's agreed time. If the
+/// client's clock is wrong, the replicas refuse the session and report the agreed time, and this class corrects later
+/// ids.
 /// </summary>
 /// <param name="maxLifetime">The cluster's <see cref="ProtocolOptions.MaxSessionLifetime"/>.</param>
 internal sealed class SessionIdSource(TimeSpan maxLifetime)
 {
     private TimeSpan _correction; // how far the agreed time is ahead of the client's wall clock
-    private TimeSpan _wallClockOffset; // how far the wall clock was last ahead of the steady one
+    private TimeSpan _wallClockOffset; // the wall clock minus the monotonic clock, at the last check
 
     /// <summary>
-    /// Two minutes in a real cluster. A short life frees a client's quota soon, and tolerates a clock that is ahead.
+    /// The lifetime of a new session: two minutes, except in the simulator. A short lifetime frees the client's quota
+    /// of sessions soon, and stays below the maximum even if the client's clock is ahead.
     /// </summary>
     private TimeSpan Lifetime => maxLifetime / 5;
 
-    /// <summary>Forgets what it has learned if the wall clock was set since the last call.</summary>
-    /// <param name="now">The time of a clock that nobody sets.</param>
+    /// <summary>Resets the correction if the wall clock has jumped since the last call.</summary>
+    /// <param name="now">The time of a monotonic clock.</param>
     public void CheckClock(Instant now, Instant wallTime)
     {
         var offset = wallTime.Since(now);
@@ -33,13 +36,16 @@ internal sealed class SessionIdSource(TimeSpan maxLifetime)
     public bool IsAboutToExpire(SessionId session, Instant wallTime) =>
         wallTime.Plus(_correction + (Lifetime / 4)) >= session.Expiry;
 
-    /// <summary>Learns the agreed time from a reply on which f + 1 replicas agree, if it has one.</summary>
+    /// <summary>
+    /// Updates the correction from a reply on which f + 1 replicas agree, if the reply contains the agreed time.
+    /// </summary>
     public void Learn(Reply accepted, Instant wallTime)
     {
         if (AgreedTimeEncoding.Decode(accepted) is not { } agreed)
             return;
 
-        // An expired session is refused without ordering, so its time may be as old as the cluster has been idle.
+        // A replica refuses an expired session without ordering a batch, so the reported time is that of the last
+        // batch, which may be old. Such a reply may therefore only move the correction forward.
         var correction = agreed.Since(wallTime);
         if (correction > _correction || accepted.Status == ReplyStatus.ExpiryTooFar)
             _correction = correction;

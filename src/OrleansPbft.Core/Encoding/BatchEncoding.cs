@@ -42,8 +42,8 @@ internal static class BatchEncoding
     }
 
     /// <summary>
-    /// Splits the encoding of a batch into its timestamp and its requests' envelopes. These are slices, and are not
-    /// looked into.
+    /// Splits the encoding of a batch into its timestamp and its requests' envelopes. The envelopes are slices of the
+    /// input, and are neither parsed nor verified here.
     /// </summary>
     public static RejectReason TryRead(
         ReadOnlyMemory<byte> encoding,
@@ -61,7 +61,7 @@ internal static class BatchEncoding
             return RejectReason.Malformed;
         if (count > (uint)limits.MaxBatchRequests)
             return RejectReason.TooLarge;
-        // Checked before allocating.
+        // Check the count before allocating, so that a short message cannot cause a large allocation.
         if (count > (uint)(reader.Remaining / RequestHeaderBytes))
             return RejectReason.Malformed;
 
@@ -83,7 +83,7 @@ internal static class BatchEncoding
         return RejectReason.None;
     }
 
-    /// <summary>Computes d from the canonical bytes of a batch.</summary>
+    /// <summary>Computes the digest of a batch from its canonical bytes.</summary>
     public static Digest DigestOf(ReadOnlySpan<byte> encoding)
     {
         using var hash = IncrementalHash.CreateHash(HashAlgorithmName.SHA256);

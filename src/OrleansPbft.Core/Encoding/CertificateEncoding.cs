@@ -6,8 +6,8 @@ namespace OrleansPbft.Core;
 internal delegate bool FrameVerifier(in EnvelopeFrame frame);
 
 /// <summary>
-/// The bodies of the messages that contain signed messages of other replicas: STABLE-CHECKPOINT, VIEW-CHANGE and
-/// NEW-VIEW (docs/reference/wire-format.md). Reading checks everything that a single message can show.
+/// Encodes the messages that contain signed messages of other replicas: STABLE-CHECKPOINT, VIEW-CHANGE and NEW-VIEW
+/// (docs/reference/wire-format.md). Reading makes every validity check that does not need the replica's state.
 /// </summary>
 internal static class CertificateEncoding
 {
@@ -16,7 +16,8 @@ internal static class CertificateEncoding
     private const int ViewChangeFixedBytes = sizeof(long) + (2 * sizeof(uint));
     private const int NewViewFixedBytes = sizeof(long) + CheckpointBytes + (2 * sizeof(uint));
 
-    // In place of the number of signers: the start of an epoch follows, which has none.
+    // Written in place of the number of signers for the first checkpoint of an epoch, which has no signatures. The
+    // checkpoint's sequence number and digest follow.
     private const uint StartMarker = int.MaxValue;
 
     public static int BytesOf(CheckpointCertificate certificate) =>
@@ -34,13 +35,17 @@ internal static class CertificateEncoding
         sizeof(uint)
         + (cluster.Quorum * (sizeof(uint) + EnvelopeEncoding.SignedBytes(MessageKind.Checkpoint) + CheckpointBytes));
 
-    /// <summary>P and Q each cover one window.</summary>
+    /// <summary>
+    /// The largest VIEW-CHANGE body: a certificate, and prepared and pre-prepared entries for a whole log window.
+    /// </summary>
     public static int MaxViewChangeBytes(ClusterSize cluster, int logWindow) =>
         ViewChangeFixedBytes
         + MaxCertificateBytes(cluster)
         + ((1 + ViewChange.MaxPrePrepared) * logWindow * EntryBytes);
 
-    /// <summary>A VIEW-CHANGE of each replica, and the re-proposals of one window.</summary>
+    /// <summary>
+    /// The largest NEW-VIEW body: a VIEW-CHANGE of each replica, and the re-proposals of a whole log window.
+    /// </summary>
     public static int MaxNewViewBytes(ClusterSize cluster, int logWindow) =>
         NewViewFixedBytes
         + (logWindow * Digest.Bytes)
@@ -177,11 +182,11 @@ internal static class CertificateEncoding
         {
             if (
                 !TryReadNested(ref reader, MessageKind.ViewChange, set.LastOrDefault(), limits, verify, out var nested)
-                || TryRead(nested, limits, verify, out var one) != RejectReason.None
-                || one.ViewChange.View.Number != view
+                || TryRead(nested, limits, verify, out var decoded) != RejectReason.None
+                || decoded.ViewChange.View.Number != view
             )
                 return RejectReason.BadViewChangeInNewView;
-            set.Add(one.ViewChange with { Envelope = nested.SignedEnvelope });
+            set.Add(decoded.ViewChange with { Envelope = nested.SignedEnvelope });
         }
 
         message = new NewView(
@@ -195,7 +200,8 @@ internal static class CertificateEncoding
     }
 
     /// <summary>
-    /// Reads q CHECKPOINTs for one state, or none at all for the empty state. Returns null for anything else.
+    /// Reads a quorum of CHECKPOINTs for one state, or the unsigned checkpoint at which the epoch starts. Returns null
+    /// for anything else.
     /// </summary>
     private static CheckpointCertificate? ReadCertificate(
         ref WireReader reader,
@@ -214,6 +220,8 @@ internal static class CertificateEncoding
             )
                 return null;
             var start = new CheckpointId(new(sequence), digest);
+            // Only the epoch's known start needs no signatures. Any other unsigned checkpoint would let one faulty
+            // replica make a new view skip committed batches.
             return start == (limits.Start ?? start) ? CheckpointCertificate.OfStart(start) : null;
         }
 
@@ -224,21 +232,22 @@ internal static class CertificateEncoding
         {
             if (
                 !TryReadNested(ref reader, MessageKind.Checkpoint, all.LastOrDefault(), limits, verify, out var nested)
-                || MessageEncoding.TryRead(nested, limits, out var one) != RejectReason.None
+                || MessageEncoding.TryRead(nested, limits, out var decoded) != RejectReason.None
             )
                 return null;
-            all.Add(one.Checkpoint with { Envelope = nested.SignedEnvelope });
+            all.Add(decoded.Checkpoint with { Envelope = nested.SignedEnvelope });
         }
 
         var id = new CheckpointId(all[0].Sequence, all[0].Digest);
         var isValid =
             id.Sequence.Value % limits.CheckpointInterval == 0
-            && all.All(one => new CheckpointId(one.Sequence, one.Digest) == id);
+            && all.All(checkpoint => new CheckpointId(checkpoint.Sequence, checkpoint.Digest) == id);
         return isValid ? new(id, all.MoveToImmutable()) : null;
     }
 
     /// <summary>
-    /// Reads a nested envelope, as strictly as if it had come alone. Senders ascend, so none counts twice.
+    /// Reads and verifies a nested envelope, as strictly as if it had come alone. The senders must be in strictly
+    /// ascending order, so that no replica counts twice towards a quorum.
     /// </summary>
     private static bool TryReadNested(
         ref WireReader reader,
@@ -258,8 +267,11 @@ internal static class CertificateEncoding
             && verify(nested);
     }
 
-    /// <summary>Reads P or Q: entries in (h, h + L] from views below v, strictly ascending, with at most
-    /// <paramref name="perSequence"/> digests for one n.</summary>
+    /// <summary>
+    /// Reads the prepared or the pre-prepared set of a VIEW-CHANGE. The entries must lie in the log window above
+    /// <paramref name="stable"/>, come from views before <paramref name="view"/>, and be strictly ascending. One
+    /// sequence number may have at most <paramref name="perSequence"/> digests.
+    /// </summary>
     private static bool TryReadEntries(
         ref WireReader reader,
         long stable,
@@ -302,7 +314,7 @@ internal static class CertificateEncoding
     }
 
     private static int NestedBytes(IEnumerable<IPeerMessage> messages) =>
-        messages.Sum(static one => sizeof(uint) + one.Envelope.Length);
+        messages.Sum(static message => sizeof(uint) + message.Envelope.Length);
 
     private static void WriteNested(ref WireWriter writer, IReadOnlyList<IPeerMessage> messages)
     {

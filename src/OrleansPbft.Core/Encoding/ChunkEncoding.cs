@@ -129,7 +129,7 @@ internal static class ChunkEncoding
         sequence = new(number);
         if (count > FetchChunks.MaxIds)
             return RejectReason.TooLarge;
-        // Checked before allocating.
+        // Check the count before the caller allocates, so that a short message cannot cause a large allocation.
         return count <= reader.Remaining / ChunkId.EncodedBytes ? RejectReason.None : RejectReason.Malformed;
     }
 }

@@ -63,12 +63,13 @@ internal static class EnvelopeEncoding
     public static bool IsOfClients(MessageKind kind) => kind is MessageKind.Request or MessageKind.Read;
 
     /// <summary>
-    /// Returns true for the kinds that can share one signature of their replica: its answers to clients.
+    /// Returns true for replies to clients. A replica may cover many replies with one batch signature.
     /// </summary>
     public static bool IsAuthenticatedTogether(MessageKind kind) => kind is MessageKind.Reply or MessageKind.ReadReply;
 
     /// <summary>
-    /// Returns true for the kinds that need only a MAC: they are no evidence, and nobody passes them on.
+    /// Returns true for the kinds that need only a MAC. A MAC convinces only its receiver, which is enough for messages
+    /// that are never relayed or shown as proof.
     /// </summary>
     public static bool IsMaced(MessageKind kind) => kind is MessageKind.Pack or MessageKind.Batch || IsPacked(kind);
 
@@ -84,21 +85,21 @@ internal static class EnvelopeEncoding
         && System.Buffers.Binary.BinaryPrimitives.ReadUInt128BigEndian(envelope[2..]) == epoch.Value;
 
     /// <summary>
-    /// Returns true when a replica passes on what only its author may send: a READ, a session key, a lone CHECKPOINT,
-    /// or a message that needs only a MAC.
+    /// Returns true if the envelope was relayed although only its author may send it: a READ, a session key, a
+    /// CHECKPOINT outside a certificate, or a message that needs only a MAC.
     /// </summary>
     /// <remarks>
-    /// No correct replica passes these on. A Byzantine replica that repeats them would use up what their sender may ask
-    /// of the receiver.
+    /// No correct replica relays these kinds. By replaying them, a Byzantine replica could exhaust the rate limits that
+    /// the receiver applies to their author.
     /// </remarks>
-    /// <param name="envelope">As received; nothing in it is authenticated yet.</param>
-    /// <param name="relayedBy">The replica whose connection delivered it; negative for a client.</param>
+    /// <param name="envelope">The bytes as received. Nothing in them is authenticated yet.</param>
+    /// <param name="relayedBy">The replica whose connection delivered the envelope; negative for a client.</param>
     /// <param name="receiver">
-    /// The replica that receives it; null for a client. It may be shown its own session key.
+    /// The receiving replica; null for a client. A peer may send a replica's own session key back to it.
     /// </param>
     public static bool IsRepeated(ReadOnlySpan<byte> envelope, int relayedBy, ReplicaId? receiver = null)
     {
-        const int role = 2 + ClusterId.Bytes; // behind version, kind and cluster
+        const int role = 2 + ClusterId.Bytes; // the offset of the role byte, after version, kind and cluster
         if (envelope.Length < role + 2)
             return false;
         var kind = (MessageKind)envelope[1];
@@ -131,7 +132,7 @@ internal static class EnvelopeEncoding
     /// </summary>
     public static int AuthenticatorBytes(int replicas) => sizeof(long) + sizeof(byte) + (replicas * MacBytes);
 
-    /// <summary>Bytes of an envelope of a plain signature, without its payload.</summary>
+    /// <summary>Bytes of an envelope with a plain signature, without its body and payload.</summary>
     public static int SignedBytes(MessageKind kind) => HeaderBytes(kind) + SignatureTagBytes;
 
     /// <summary>Writes everything before the body in an envelope of a replica.</summary>

@@ -12,19 +12,21 @@ internal readonly struct EnvelopeFrame
     /// </summary>
     public ReadOnlyMemory<byte> SignedEnvelope => TagType == TagType.None ? default : Envelope;
 
-    /// <summary>The kind that it claims to be.</summary>
+    /// <summary>The message kind that the envelope claims.</summary>
     public MessageKind Kind { get; private init; }
 
-    /// <summary>The cluster that it claims to be for.</summary>
+    /// <summary>The cluster that the envelope claims to be for.</summary>
     public ClusterId Cluster { get; private init; }
 
-    /// <summary>The replica that it claims as its sender. Meaningless if the sender is a client.</summary>
+    /// <summary>The replica that the envelope claims as its sender. Meaningless if the sender is a client.</summary>
     public ReplicaId Replica { get; private init; }
 
-    /// <summary>The public key of the client that it claims as its sender. Empty if the sender is a replica.</summary>
+    /// <summary>
+    /// The public key of the client that the envelope claims as its sender. Empty if the sender is a replica.
+    /// </summary>
     public ReadOnlyMemory<byte> ClientKey { get; private init; }
 
-    /// <summary>True when it claims that a client sent it.</summary>
+    /// <summary>True if the envelope claims to come from a client.</summary>
     public bool IsFromClient => !ClientKey.IsEmpty;
 
     /// <summary>What the tag authenticates: version, kind, cluster, sender and body, as received.</summary>
@@ -64,7 +66,7 @@ internal readonly struct EnvelopeFrame
     /// <summary>Returns true for the kinds that carry the encoding of a batch behind their tag.</summary>
     public static bool HasPayload(MessageKind kind) => kind is MessageKind.PrePrepare or MessageKind.Batch;
 
-    /// <summary>Returns one message of a PACK as if it had come by itself. The tag of the PACK proves it.</summary>
+    /// <summary>Returns a frame for one message inside a PACK. The PACK's tag authenticates all its messages.</summary>
     public EnvelopeFrame InPack(MessageKind kind, ReadOnlyMemory<byte> body) => this with { Kind = kind, Body = body };
 
     /// <summary>Splits an envelope into its parts, and checks every length against its limit first.</summary>
@@ -194,7 +196,7 @@ internal readonly struct EnvelopeFrame
             return RejectReason.TagNotAllowed;
         if (!reader.TryReadUInt16(out var leafIndex) || !reader.TryReadUInt16(out var leafCount))
             return RejectReason.Truncated;
-        // A single envelope is signed plainly.
+        // A batch signature covers at least two envelopes. A single envelope must have a plain signature.
         if (leafCount < 2 || leafIndex >= leafCount)
             return RejectReason.Malformed;
         var pathBytes = (uint)(EnvelopeEncoding.PathLength(leafIndex, leafCount) * Digest.Bytes);

@@ -18,12 +18,12 @@ internal static class LinkFrame
     public const string Subprotocol = "orleans-pbft.client.v1";
 
     /// <summary>
-    /// The same protocol with notices of traces towards the silo (<see cref="LinkNotice"/>). A client offers both, and
-    /// a silo that knows this one takes it.
+    /// The subprotocol in which a client may also send trace contexts to the silo (<see cref="LinkNotice"/>). A client
+    /// offers both subprotocols, and a silo prefers this one.
     /// </summary>
     public const string SubprotocolWithTraces = "orleans-pbft.client.v1.1";
 
-    /// <summary>Where a silo serves clients.</summary>
+    /// <summary>The HTTP path of a silo's WebSocket endpoint for clients.</summary>
     public const string ClientPath = "/pbft/v1/client";
 
     /// <summary>The reason with which a silo closes the connections of an epoch that has ended.</summary>
@@ -43,7 +43,7 @@ internal static class LinkFrame
     /// Reads the next frame of a message. Its envelope is a slice of the message. After any result but
     /// <see cref="RejectReason.None"/>, the rest of the message cannot be read.
     /// </summary>
-    /// <param name="replicas">n: a frame for any other replica is refused.</param>
+    /// <param name="replicas">The number of replicas. A frame whose replica index is not below it is refused.</param>
     public static RejectReason TryRead(
         ref WireReader reader,
         int replicas,

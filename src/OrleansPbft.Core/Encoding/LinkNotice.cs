@@ -5,12 +5,12 @@ namespace OrleansPbft.Core;
 /// trace (docs/reference/wire-format.md).
 /// </summary>
 /// <remarks>
-/// It travels in place of an envelope, in a frame for a replica that no cluster has. It proves nothing, as the other
-/// end may lie.
+/// A notice takes the place of an envelope, in a frame with the reserved replica index <see cref="Replica"/>. It proves
+/// nothing, because the other end may lie.
 /// </remarks>
 internal static class LinkNotice
 {
-    /// <summary>A replica's number that no cluster has.</summary>
+    /// <summary>The replica index that marks a frame as a notice. No real replica has this index.</summary>
     public const byte Replica = byte.MaxValue;
 
     private const int NotListedBytes = 1 + ClientId.Bytes;
@@ -19,7 +19,7 @@ internal static class LinkNotice
     private const byte NotListed = 1;
     private const byte Trace = 2;
 
-    /// <summary>Makes the notice that a client is not on the list of those served.</summary>
+    /// <summary>Makes the notice that a client is not on the cluster's access list.</summary>
     public static byte[] OfNotListed(ClientId client)
     {
         var notice = new byte[NotListedBytes];
@@ -83,7 +83,7 @@ internal static class LinkNotice
             || !ahead.TryReadBytes(TraceParentLength, out var text)
         )
             return false;
-        // People see this text: it must not control their terminal.
+        // Allow only printable ASCII. The text is shown to operators, and must not contain terminal escape sequences.
         if (text.Span.ContainsAnyExceptInRange((byte)' ', (byte)'~'))
             return false;
         traceParent = System.Text.Encoding.ASCII.GetString(text.Span);

@@ -286,7 +286,7 @@ internal static class MessageEncoding
         operations = [];
         if (count > (uint)limits.MaxOperationsPerRequest)
             return RejectReason.TooLarge;
-        // Checked before allocating.
+        // Check the count before allocating, so that a short message cannot cause a large allocation.
         if (count > (uint)(reader.Remaining / OperationHeaderBytes))
             return RejectReason.Malformed;
 

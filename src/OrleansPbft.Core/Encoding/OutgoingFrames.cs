@@ -40,7 +40,10 @@ internal sealed class OutgoingFrames(int maxBytes)
     }
 
     /// <summary>Queues an envelope. If there is no room, drops as many of the oldest ones as needed.</summary>
-    /// <returns>How many were dropped. The new one is among them if it is larger than all the room there is.</returns>
+    /// <returns>
+    /// The number of dropped envelopes. If the new envelope exceeds the queue's whole capacity, only that envelope is
+    /// dropped.
+    /// </returns>
     public int AddDroppingOldest(ReplicaId replica, ReadOnlyMemory<byte> envelope)
     {
         if (LinkFrame.BytesOf(envelope.Length) > maxBytes)
@@ -80,7 +83,7 @@ internal sealed class OutgoingFrames(int maxBytes)
     }
 
     /// <summary>Removes the oldest frames and writes them until <paramref name="message"/> is exactly full.</summary>
-    /// <param name="message">As long as <see cref="NextMessageBytes"/> said.</param>
+    /// <param name="message">A buffer of the length that <see cref="NextMessageBytes"/> returned.</param>
     public void TakeMessage(Span<byte> message)
     {
         var writer = new WireWriter(message);

@@ -14,13 +14,13 @@ internal enum RejectReason : byte
     /// <summary>Bytes follow the envelope.</summary>
     TrailingBytes,
 
-    /// <summary>This build does not know its version.</summary>
+    /// <summary>This build does not know the envelope's format version.</summary>
     UnknownVersion,
 
-    /// <summary>Its kind is not in <see cref="MessageKind"/>.</summary>
+    /// <summary>The envelope's kind is not in <see cref="MessageKind"/>.</summary>
     UnknownKind,
 
-    /// <summary>This build does not know the type of its tag.</summary>
+    /// <summary>This build does not know the type of the envelope's authentication tag.</summary>
     UnknownTag,
 
     /// <summary>A length or a count is above its limit (<see cref="WireLimits"/>).</summary>
@@ -29,16 +29,16 @@ internal enum RejectReason : byte
     /// <summary>A field has an impossible value, or the encoding is not the canonical one.</summary>
     Malformed,
 
-    /// <summary>It was authenticated for another cluster.</summary>
+    /// <summary>The envelope names another cluster or epoch.</summary>
     WrongCluster,
 
     /// <summary>A replica sent what only clients send, or a client what only replicas send.</summary>
     WrongSender,
 
-    /// <summary>It names a replica that the cluster does not have.</summary>
+    /// <summary>The envelope names a replica that the cluster does not have.</summary>
     SenderNotInCluster,
 
-    /// <summary>It has neither a signature nor a MAC.</summary>
+    /// <summary>The envelope has neither a signature nor a MAC.</summary>
     NoSignature,
 
     /// <summary>
@@ -46,7 +46,7 @@ internal enum RejectReason : byte
     /// </summary>
     TagNotAllowed,
 
-    /// <summary>The client's key is no point of the curve, or not in its one encoding.</summary>
+    /// <summary>The public key is not a point of the curve, or is not canonically encoded.</summary>
     BadKey,
 
     /// <summary>The signature is not the sender's, or not of these bytes.</summary>
@@ -58,13 +58,13 @@ internal enum RejectReason : byte
     /// <summary>A request in the batch of a PRE-PREPARE is invalid.</summary>
     BadRequestInBatch,
 
-    /// <summary>A VIEW-CHANGE in a NEW-VIEW is invalid, is for another view, or is its sender's second.</summary>
+    /// <summary>A VIEW-CHANGE in a NEW-VIEW is invalid, is for another view, or repeats a sender.</summary>
     BadViewChangeInNewView,
 
-    /// <summary>A checkpoint certificate is not q signed CHECKPOINTs of distinct replicas for one state.</summary>
+    /// <summary>A checkpoint certificate does not consist of a quorum's signed CHECKPOINTs for one state.</summary>
     BadCertificate,
 
-    /// <summary>The client is not on the list of those allowed.</summary>
+    /// <summary>The client is not on the access list.</summary>
     ClientNotAllowed,
 
     /// <summary>

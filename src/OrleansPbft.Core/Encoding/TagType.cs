@@ -3,7 +3,7 @@ namespace OrleansPbft.Core;
 /// <summary>How an envelope is authenticated. The number is a byte on the wire.</summary>
 internal enum TagType : byte
 {
-    /// <summary>Not at all: never accepted.</summary>
+    /// <summary>The envelope is not authenticated. It is never accepted from the network.</summary>
     None = 0,
 
     /// <summary>By the sender's signature of these bytes.</summary>

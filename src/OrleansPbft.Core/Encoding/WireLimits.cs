@@ -58,24 +58,30 @@ internal sealed class WireLimits
         );
     }
 
-    /// <summary>n: replicas are 0 .. n - 1.</summary>
+    /// <summary>The number of replicas, n. Their indexes are 0 to n - 1.</summary>
     public int Replicas { get; }
 
-    /// <summary>q: how many CHECKPOINTs a certificate has.</summary>
+    /// <summary>The size of a quorum, which is the number of CHECKPOINTs in a certificate.</summary>
     public int Quorum { get; }
 
-    /// <summary>q as well, except for the journal, which does not know n.</summary>
+    /// <summary>
+    /// The fewest CHECKPOINTs that a certificate may have. It equals <see cref="Quorum"/>, except for the journal's
+    /// reader, which does not know the cluster's size.
+    /// </summary>
     public int MinCertificateSigners { get; init; }
 
-    /// <summary>The one checkpoint that needs no signatures; null for the journal, which accepts any.</summary>
+    /// <summary>
+    /// The epoch's first checkpoint, the only checkpoint that needs no signatures. Null for the journal's reader, which
+    /// accepts any unsigned checkpoint.
+    /// </summary>
     public CheckpointId? Start { get; init; }
 
     public int MaxCertificateBytes { get; }
 
-    /// <summary>L: how far P and Q of a VIEW-CHANGE reach beyond h.</summary>
+    /// <summary>How far the entries of a VIEW-CHANGE may reach beyond its stable checkpoint.</summary>
     public int LogWindow { get; }
 
-    /// <summary>K: checkpoints are multiples of it.</summary>
+    /// <summary>The sequence number of every checkpoint is a multiple of this interval.</summary>
     public int CheckpointInterval { get; }
 
     public int MaxViewChangeBodyBytes { get; }

@@ -59,7 +59,7 @@ internal ref struct WireReader(ReadOnlyMemory<byte> source)
         return true;
     }
 
-    /// <summary>Reads 16 bytes of a digest, big-endian.</summary>
+    /// <summary>Reads a client id or a cluster id: 16 bytes, big-endian.</summary>
     public bool TryReadIdentifier(out UInt128 value)
     {
         if (!BinaryPrimitives.TryReadUInt128BigEndian(_span[Position..], out value))

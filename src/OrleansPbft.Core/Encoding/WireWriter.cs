@@ -24,7 +24,9 @@ internal ref struct WireWriter(Span<byte> destination)
 
     public void WriteDigest(in Digest value) => value.CopyTo(Next(Digest.Bytes));
 
-    /// <summary>Writes 16 bytes of a digest, big-endian: in the order in which the digest has them.</summary>
+    /// <summary>
+    /// Writes a client id or a cluster id. An id is the first 16 bytes of a digest, and big-endian keeps their order.
+    /// </summary>
     public void WriteIdentifier(UInt128 value) => BinaryPrimitives.WriteUInt128BigEndian(Next(16), value);
 
     /// <summary>Writes bytes as they are, without their length.</summary>

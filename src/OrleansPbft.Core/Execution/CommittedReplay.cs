@@ -4,8 +4,9 @@ namespace OrleansPbft.Core;
 /// After a restart, executes the journal's batches again, from its newest state up to the last stable checkpoint.
 /// </summary>
 /// <remarks>
-/// The journal has the certified digests on the way, so a replay that goes wrong is noticed. If a batch is missing, the
-/// replica was fetching a state when it stopped, and fetches it again. It does the same if a row is damaged.
+/// The replay compares its state with each certified digest in the journal, so a wrong result is noticed. If a batch is
+/// missing, the replica had stopped during a state transfer. The replay then ends early, and the replica fetches the
+/// state from its peers. The same happens if a row is damaged.
 /// </remarks>
 internal sealed class CommittedReplay
 {
@@ -13,17 +14,18 @@ internal sealed class CommittedReplay
     private readonly RecoveredCheckpoints _checkpoints;
     private readonly bool _isSkipped;
 
-    // Proposed in any view, and not executed yet.
+    // The batches that were proposed in any view, for each sequence number that is not executed yet.
     private readonly Dictionary<SequenceNumber, List<Batch>> _batches = [];
     private readonly Dictionary<SequenceNumber, Digest> _committed = [];
     private readonly EffectBuffer _discarded = new(); // nobody needs the replies: the sessions keep the results
 
     /// <summary>Restores the newest saved state.</summary>
-    /// <exception cref="ArgumentException">These services and options cannot have that state.</exception>
+    /// <exception cref="ArgumentException">The saved state does not match these services and options.</exception>
     public CommittedReplay(ReplicatedState state, RecoveredCheckpoints checkpoints)
     {
         (_state, _checkpoints) = (state, checkpoints);
-        // A failed read may have ended an earlier replay. If no peer has got further, only these rows can go on.
+        // A failed read during an earlier replay may have left the stored rows marked as unverified. Verify them again:
+        // if no peer has a later state, these rows are the only base from which the cluster can continue.
         if (
             !state.IsLost
             && state.Store is { State: null, UnverifiedState: { } rows }
@@ -31,9 +33,11 @@ internal sealed class CommittedReplay
             && checkpoints.Proves(rows)
         )
             state.Store.VerifyAgain();
-        // The storage is written without the journal, so it may be further than the journal's snapshot.
+        // Rows are stored independently of the journal, so the storage may hold a later state than the journal names.
+        // Use that state if a certificate proves it.
         var saved = state.Store.State is { } stored && checkpoints.Proves(stored) ? stored : checkpoints.Saved;
-        // What a transfer has stored is worth more than what the first batches of a cluster lead to.
+        // Without a usable saved state, the replay would start from the empty state and overwrite the rows that an
+        // unfinished transfer has stored. Skip the replay, and keep those rows.
         _isSkipped = saved is null && state.Store.Id?.Sequence <= checkpoints.Stable.Sequence;
         if (saved is null)
             return;
@@ -52,7 +56,9 @@ internal sealed class CommittedReplay
     /// <summary>The states that peers may ask for: the saved one, and the one at the stable checkpoint.</summary>
     public List<StateSnapshot> Snapshots { get; } = [];
 
-    /// <summary>Takes the next record, and executes what it completes.</summary>
+    /// <summary>
+    /// Takes the next journal record, and executes every batch that is now known to be committed and next in order.
+    /// </summary>
     /// <exception cref="ArgumentException">
     /// The state at a stable checkpoint does not have the certified digest.
     /// </exception>
@@ -65,7 +71,8 @@ internal sealed class CommittedReplay
             || record.Sequence > _checkpoints.Stable.Sequence
         )
             return;
-        // No log reaches this far, so a batch before it is missing. The rest of the journal must not pile up here.
+        // The log covers two windows, so a record this far ahead means that an earlier batch is missing. Ignore the
+        // record, or the rest of the journal would pile up in memory.
         if (record.Sequence > _state.LastExecuted.Plus(2L * _state.Options.LogWindow))
             return;
         if (record.Kind == JournalRecordKind.Committed)

@@ -5,7 +5,7 @@ namespace OrleansPbft.Core;
 /// </summary>
 internal sealed class Executor(ReplicaContext context, ReplicatedState state) : ReplicaComponent(context)
 {
-    private readonly EffectBuffer _discarded = new(); // takes the replies while this replica may send none
+    private readonly EffectBuffer _discarded = new(); // receives the replies while CanReply is false
     private (CheckpointBuilder Builder, Job<StateSnapshot?> Job)? _checkpoint;
 
     public SequenceNumber LastExecuted => state.LastExecuted;
@@ -23,7 +23,7 @@ internal sealed class Executor(ReplicaContext context, ReplicatedState state) : 
     /// <inheritdoc cref="ReplicatedState.Size"/>
     public long StateSize => state.Size;
 
-    /// <summary>At once, if the scheduler has made a batch wait.</summary>
+    /// <summary>Now, if a committed batch is ready but the scheduler has postponed it. Otherwise never.</summary>
     public override Instant NextDue => NextBatch is null ? Instant.Never : Now;
 
     private Batch? NextBatch =>
@@ -31,7 +31,10 @@ internal sealed class Executor(ReplicaContext context, ReplicatedState state) : 
             ? null
             : Replica.FindSlot(LastExecuted.Next)?.Committed;
 
-    /// <summary>Null while the last checkpoint is being computed, and while the state is lost and may have half a batch.</summary>
+    /// <summary>
+    /// Returns the digest of the current state. Null while a checkpoint is being computed, and while the state is lost,
+    /// because a failed read may have interrupted a batch.
+    /// </summary>
     public Digest? ComputeDigest() =>
         IsStateLost || state.IsCheckpointDue || state.SealedCheckpoint is not null
             ? null
@@ -52,7 +55,9 @@ internal sealed class Executor(ReplicaContext context, ReplicatedState state) : 
     }
 
     /// <inheritdoc cref="IReplicaState.FindReply"/>
-    /// <remarks>The sessions of a lost state may be half changed.</remarks>
+    /// <remarks>
+    /// Returns null while the state is lost, because an interrupted batch may have left the sessions inconsistent.
+    /// </remarks>
     public Reply? FindReply(Request request)
     {
         try
@@ -73,7 +78,8 @@ internal sealed class Executor(ReplicaContext context, ReplicatedState state) : 
     public CommittedReplay BeginReplay(RecoveredCheckpoints checkpoints) => new(state, checkpoints);
 
     /// <summary>
-    /// Executes the next batch, if it is committed. Only one, because a checkpoint may show that the state is wrong.
+    /// Executes the next batch, if it is committed. Each call executes only one batch, so that the other components can
+    /// react in between: a checkpoint may show that the state is wrong.
     /// </summary>
     public override void Poll()
     {
@@ -103,7 +109,9 @@ internal sealed class Executor(ReplicaContext context, ReplicatedState state) : 
         Raise(new ReplicaEvent.BatchExecuted(sequence, batch, state.Deferred));
     }
 
-    /// <summary>Has a job compute the checkpoint that is due, and takes its result.</summary>
+    /// <summary>
+    /// Starts a background job for the checkpoint that is due, and collects the result of a finished job.
+    /// </summary>
     /// <remarks>Execution goes on meanwhile, but no further than the end of the next interval.</remarks>
     private void AdvanceCheckpoint()
     {

@@ -1,6 +1,9 @@
 namespace OrleansPbft.Core;
 
-/// <summary>The reads whose answers wait for a change. They are bounded, and nothing but time is lost with one.</summary>
+/// <summary>
+/// Holds the reads that are answered only when the state changes (long polls). Their number is limited. Losing a long
+/// poll only costs time, because its client asks again.
+/// </summary>
 internal sealed class LongPolls(int capacity)
 {
     /// <summary>How long a client waits before it asks again. A replica keeps the read twice as long.</summary>
@@ -11,7 +14,10 @@ internal sealed class LongPolls(int capacity)
     private readonly Dictionary<string, HashSet<LongPoll>> _byTopic = new(StringComparer.Ordinal);
     private readonly Dictionary<ClientId, int> _counts = [];
 
-    /// <summary>Keeps a read. Returns false if there is no room: one client gets at most half.</summary>
+    /// <summary>
+    /// Keeps a read until one of its topics changes. Returns false if there is no room. One client may use at most half
+    /// of the capacity.
+    /// </summary>
     public bool TryAdd(Read read, string[] topics, ReadOnlyMemory<byte> results, Instant now)
     {
         while (_oldestFirst.First?.Value is { } oldest && oldest.Expiry <= now)

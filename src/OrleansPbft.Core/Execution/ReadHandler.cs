@@ -2,7 +2,8 @@ namespace OrleansPbft.Core;
 
 /// <summary>Answers reads without ordering them (ADR 0009). <see cref="QuorumRead"/> is the client's side.</summary>
 /// <remarks>
-/// The view does not matter, so reads go on during a view change. A replica that is behind says how far it is.
+/// Reads do not depend on the view, so they continue during a view change. Each answer names the last executed batch,
+/// so the client can tell that a replica is behind.
 /// </remarks>
 internal sealed class ReadHandler(ReplicaContext context, ReplicatedState state) : ReplicaComponent(context)
 {
@@ -12,15 +13,21 @@ internal sealed class ReadHandler(ReplicaContext context, ReplicatedState state)
     private readonly Dictionary<ClientId, long> _waitingByClient = []; // in the units of RoomOf
     private long _usedRoom;
 
-    /// <summary>
-    /// False once the epoch has ended, because the next one may have changed the state. Every quorum of readers then
-    /// has a correct replica that is silent.
-    /// </summary>
+    /// <summary>False while the state is wrong, lost or not durable, and once the epoch has ended.</summary>
+    /// <remarks>
+    /// The next epoch may already have changed the state. It begins only after a quorum has executed this epoch's last
+    /// batch. The correct members of that quorum stop answering, so a client of the old epoch cannot collect a quorum
+    /// of stale answers.
+    /// </remarks>
     private bool CanAnswer => CanReply && !Replica.HasEnded && !state.IsLost;
 
-    /// <summary>Handles a READ. It waits until everything is executed that is prepared now.</summary>
-    /// <remarks>Under load something always is, and a client would not accept an answer from before that. A client
-    /// may have as much waiting as there is room left, and gets Busy beyond that.</remarks>
+    /// <summary>
+    /// Handles a READ. The answer waits until this replica has executed every batch that is prepared now.
+    /// </summary>
+    /// <remarks>
+    /// Under load some batch is always prepared but not executed, and the client would reject an answer from the older
+    /// state. A client's waiting reads may take as many bytes as are still free. Beyond that, the client gets Busy.
+    /// </remarks>
     public void OnRead(Read read)
     {
         if (!CanAnswer)
@@ -33,7 +40,7 @@ internal sealed class ReadHandler(ReplicaContext context, ReplicatedState state)
 
         if (read.WaitedFor is { } awaited)
         {
-            if (Replica.IsAllowed(read.Client)) // the batches for which it has waited may have removed its client
+            if (Replica.IsAllowed(read.Client)) // a batch may have removed the client while the read waited
                 Answer(read, awaited);
             return;
         }
@@ -55,7 +62,10 @@ internal sealed class ReadHandler(ReplicaContext context, ReplicatedState state)
         }
     }
 
-    /// <summary>Resumes the reads whose state is reached. Thousands may be due at once, so each waits for its client's turn.</summary>
+    /// <summary>
+    /// Answers the long polls whose topics have changed, and resumes the reads whose awaited batch is executed.
+    /// Thousands of reads may be due at once, so they go through the scheduler's queue for their client.
+    /// </summary>
     public override void Poll()
     {
         if (_watched is not null && CanAnswer)
@@ -74,7 +84,10 @@ internal sealed class ReadHandler(ReplicaContext context, ReplicatedState state)
         }
     }
 
-    /// <summary>The bytes of a read, but so many that at most <see cref="ProtocolOptions.MaxPendingRequests"/> fit.</summary>
+    /// <summary>
+    /// The bytes that a waiting read is charged. The minimum charge limits the number of waiting reads to
+    /// <see cref="ProtocolOptions.MaxPendingRequests"/>.
+    /// </summary>
     private int RoomOf(Read read) =>
         Math.Max(read.Envelope.Length, Options.MaxPendingBytes / Options.MaxPendingRequests);
 
@@ -86,7 +99,9 @@ internal sealed class ReadHandler(ReplicaContext context, ReplicatedState state)
     }
 
     /// <summary>
-    /// Returns true when a proposal is missing. A faulty primary can have one batch prepared far ahead.
+    /// Returns true if a slot below <paramref name="prepared"/> has no batch. A read does not wait then, because a
+    /// faulty primary could block all reads by getting one batch prepared far ahead. Answering early is safe, because
+    /// the client checks how old the state is.
     /// </summary>
     private bool HasGapBelow(SequenceNumber prepared)
     {

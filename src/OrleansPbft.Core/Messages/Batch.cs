@@ -3,7 +3,8 @@ using System.Collections.Immutable;
 namespace OrleansPbft.Core;
 
 /// <summary>
-/// What one sequence number orders: requests, and the primary's timestamp. Without requests it is the null batch.
+/// The unit that one sequence number orders: a list of requests, and the primary's timestamp. Executing a batch without
+/// requests does nothing.
 /// </summary>
 internal sealed class Batch(
     Instant timestamp,

@@ -1,9 +1,10 @@
 namespace OrleansPbft.Core;
 
 /// <summary>
-/// ⟨CHECKPOINT, n, d, i⟩: after executing n, the replicated state of replica i has the digest d. It is always signed.
+/// A CHECKPOINT message: the digest of the sender's replicated state after a sequence number. It is always signed, so
+/// that it can become part of a certificate.
 /// </summary>
-/// <param name="Sequence">n, a multiple of K.</param>
+/// <param name="Sequence">The last executed sequence number, a multiple of the checkpoint interval.</param>
 /// <param name="Digest">The digest of the services' states, the sessions and the configuration.</param>
 internal sealed record Checkpoint(SequenceNumber Sequence, Digest Digest, ReplicaId Sender) : IPeerMessage
 {
@@ -21,7 +22,9 @@ internal sealed record Checkpoint(SequenceNumber Sequence, Digest Digest, Replic
         writer.WriteDigest(Digest);
     }
 
-    /// <summary>Compares what both say. Two signatures of the same CHECKPOINT may differ.</summary>
+    /// <summary>
+    /// Compares the contents and ignores the envelopes, because two signatures of the same CHECKPOINT may differ.
+    /// </summary>
     public bool Equals(Checkpoint? other) =>
         (Sequence, Digest, Sender) == (other?.Sequence, other?.Digest, other?.Sender);
 

@@ -11,7 +11,7 @@ internal enum ChunkKind : byte
     /// <summary>The <see cref="ChangeSet"/> of the checkpoint with this sequence number.</summary>
     Changes = 1,
 
-    /// <summary>The state's index. Its number is 0.</summary>
+    /// <summary>The list of all key ranges of the state, with their digests. The chunk's number is always 0.</summary>
     Index = 2,
 
     /// <summary>The rows of the <see cref="StateRange"/> at this position of the index.</summary>
@@ -53,17 +53,20 @@ internal readonly record struct ChunkId(ChunkKind Kind, long Number)
     public override string ToString() => $"{Kind} {Number}";
 }
 
-/// <summary>A part of a state, or some of its bytes. The whole is verified, so the sender need not be trusted.</summary>
+/// <summary>
+/// A part of a state, or a slice of that part. The receiver verifies the complete part against a certified digest, so
+/// the sender need not be trusted.
+/// </summary>
 /// <param name="Offset">Where in that part the bytes begin.</param>
 internal readonly record struct Chunk(ChunkId Id, ReadOnlyMemory<byte> Bytes, int Offset = 0);
 
 /// <summary>
-/// ⟨CHUNKS, n, chunk*, i⟩: replica i's answer to a FETCH-CHUNKS. It holds as many of the chunks that it has as
-/// fit. The last one may be cut off.
+/// A CHUNKS message, the answer to a FETCH-CHUNKS. It carries as many of the requested chunks as the sender has and as
+/// fit. The last chunk may be incomplete.
 /// </summary>
 internal sealed record Chunks(SequenceNumber Sequence, ImmutableArray<Chunk> Items, ReplicaId Sender) : IPeerMessage
 {
-    /// <summary>The most bytes of all its chunks together. The largest header takes less.</summary>
+    /// <summary>The most bytes of chunk data in one message. The largest state header fits within this limit.</summary>
     public const int MaxBytes = 256 << 10;
 
     public MessageKind Kind => MessageKind.Chunks;

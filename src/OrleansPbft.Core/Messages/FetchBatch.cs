@@ -1,9 +1,9 @@
 namespace OrleansPbft.Core;
 
-/// <summary>⟨FETCH-BATCH, n, d, i⟩: replica i lacks the batch with the digest d at n.</summary>
+/// <summary>A FETCH-BATCH message: the sender asks for the batch with this sequence number and digest.</summary>
 internal sealed record FetchBatch(SequenceNumber Sequence, Digest Digest, ReplicaId Sender) : IPeerMessage
 {
-    /// <summary>The d that asks the primary for whatever it has proposed at n.</summary>
+    /// <summary>The digest that asks the primary for whichever batch it has proposed at the sequence number.</summary>
     public static Digest AnyProposal => Digest.Zero;
 
     public MessageKind Kind => MessageKind.FetchBatch;

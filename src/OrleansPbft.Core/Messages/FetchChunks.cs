@@ -3,19 +3,24 @@ using System.Collections.Immutable;
 namespace OrleansPbft.Core;
 
 /// <summary>
-/// ⟨FETCH-CHUNKS, n, id*, since, offset, i⟩: replica i is fetching the state at checkpoint n and asks for these chunks.
+/// A FETCH-CHUNKS message: the sender is fetching the state at a checkpoint, and asks for some of its chunks.
 /// </summary>
-/// <param name="Ids">At most <see cref="MaxIds"/>, each once. With none it only renews the lease, and has no answer.</param>
+/// <param name="Ids">
+/// At most <see cref="MaxIds"/> distinct chunks. A message without ids gets no answer. It only renews the lease under
+/// which the receiver keeps that state.
+/// </param>
 internal sealed record FetchChunks(SequenceNumber Sequence, ImmutableArray<ChunkId> Ids, ReplicaId Sender)
     : IPeerMessage
 {
     /// <summary>The most chunks asked for at a time.</summary>
     public const int MaxIds = 256;
 
-    /// <summary>The checkpoint after which the sender may need headers and change sets; at most n.</summary>
+    /// <summary>
+    /// The checkpoint after which the sender may need headers and change sets; at most <see cref="Sequence"/>.
+    /// </summary>
     public SequenceNumber Since { get; init; } = Sequence;
 
-    /// <summary>How many bytes of the first chunk the sender has from this donor already.</summary>
+    /// <summary>How many bytes of the first chunk the sender has already received from this peer.</summary>
     public int Offset { get; init; }
 
     public MessageKind Kind => MessageKind.FetchChunks;

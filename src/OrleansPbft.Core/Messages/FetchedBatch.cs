@@ -1,7 +1,7 @@
 namespace OrleansPbft.Core;
 
 /// <summary>
-/// ⟨BATCH, n, d, i⟩ with the batch whose digest is d: the answer to a FETCH-BATCH. The digest proves the batch, so the
+/// A BATCH message, the answer to a FETCH-BATCH. The receiver checks the batch against the digest that it wants, so the
 /// sender need not be trusted.
 /// </summary>
 internal sealed record FetchedBatch(SequenceNumber Sequence, Batch Batch, ReplicaId Sender) : IPeerMessage

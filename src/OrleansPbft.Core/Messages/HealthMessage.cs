@@ -1,22 +1,24 @@
 namespace OrleansPbft.Core;
 
-/// <summary>⟨HEALTH, v, e, t, H, i⟩: how replica i is, for the health checks of its peers (ADR 0051).</summary>
+/// <summary>A HEALTH message: the sender's condition, for the health checks of its peers (ADR 0051).</summary>
 /// <remarks>Hosts send and read it. No rule of the protocol depends on it.</remarks>
-/// <param name="View">The view that it is in or changes to.</param>
+/// <param name="View">The view that the sender is in or is changing to.</param>
 internal sealed record HealthMessage(View View, SequenceNumber LastExecuted, ReplicaId Sender) : IPeerMessage
 {
-    /// <summary>t, by the wall clock of i.</summary>
+    /// <summary>When the message was sent, by the sender's wall clock.</summary>
     public Instant At { get; init; }
 
-    /// <summary>H: the peers whose HEALTH it has received lately.</summary>
+    /// <summary>The peers from which the sender has recently received a HEALTH.</summary>
     public ReplicaSet Hears { get; init; }
 
     public ReplicaCondition Condition { get; init; }
 
-    /// <summary>True if requests have waited for a long time, and it has executed nothing meanwhile.</summary>
+    /// <summary>
+    /// True if requests have waited at the sender for a long time, and the sender has executed nothing meanwhile.
+    /// </summary>
     public bool IsStalled { get; init; }
 
-    /// <summary>The median time of its recent flushes; 0 if it has flushed too rarely to say.</summary>
+    /// <summary>The median duration of the sender's recent journal flushes; 0 if there were too few flushes.</summary>
     public long FlushMicroseconds { get; init; }
 
     public MessageKind Kind => MessageKind.Health;

@@ -3,14 +3,14 @@ namespace OrleansPbft.Core;
 /// <summary>An authenticated message.</summary>
 internal interface IMessage
 {
-    /// <summary>What the receiver's machine is stepped with.</summary>
+    /// <summary>Wraps the message as an input for the receiver's state machine.</summary>
     Input AsInput();
 }
 
 /// <summary>What a client asks of replicas: a <see cref="Request"/> or a <see cref="Read"/>.</summary>
 internal interface IClientMessage : IMessage
 {
-    /// <summary>Who asks.</summary>
+    /// <summary>The client that sent the message.</summary>
     ClientId Client { get; }
 
     /// <summary>The signed envelope exactly as received.</summary>

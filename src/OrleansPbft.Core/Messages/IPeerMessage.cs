@@ -4,29 +4,35 @@ namespace OrleansPbft.Core;
 internal delegate byte[] EnvelopeWriter(IPeerMessage message);
 
 /// <summary>
-/// A message of a replica to its peers. Votes are not among them: they are values, see <see cref="Vote"/>.
+/// A message from a replica to its peers. PREPARE and COMMIT do not implement this interface, because a
+/// <see cref="Vote"/> is a struct that should not be boxed.
 /// </summary>
 internal interface IPeerMessage : IMessage
 {
     /// <summary>The kind, as on the wire.</summary>
     MessageKind Kind { get; }
 
-    /// <summary>The sender: the one identity that the tag proves.</summary>
+    /// <summary>The sender, as proved by the envelope's signature or MAC.</summary>
     ReplicaId Sender { get; }
 
     /// <summary>How many bytes <see cref="WriteBody"/> writes.</summary>
     int BodyBytes { get; }
 
-    /// <summary>The batch that travels behind the tag, bound by a digest in the body. Empty for most kinds.</summary>
+    /// <summary>
+    /// The encoded batch that follows the signature or MAC. A digest in the body authenticates it. Empty for most
+    /// kinds.
+    /// </summary>
     ReadOnlyMemory<byte> Payload => default;
 
     /// <summary>
-    /// The signed bytes as received, for the kinds that are shown to third parties. Empty in one's own message.
+    /// The signed bytes as received, for the kinds that are shown to third parties. Empty in a message that this
+    /// replica has made.
     /// </summary>
     ReadOnlyMemory<byte> Envelope => default;
 
     /// <summary>
-    /// Gives an envelope to each nested message that has none. The core signs nothing, so its own have none.
+    /// Returns the message with an envelope for each nested message. This replica's own nested messages lack an
+    /// envelope until then, because only the host signs.
     /// </summary>
     IPeerMessage SignNested(EnvelopeWriter sign) => this;
 

@@ -6,66 +6,66 @@ internal enum MessageKind : byte
     /// <summary>Not a message.</summary>
     None = 0,
 
-    /// <summary>⟨REQUEST, s, m, o*⟩ of a client.</summary>
+    /// <summary>REQUEST: a client's operations, to be ordered and executed.</summary>
     Request = 1,
 
-    /// <summary>⟨PRE-PREPARE, v, n, d⟩ of the primary, with the batch that digests to d.</summary>
+    /// <summary>PRE-PREPARE: the primary proposes a batch for a view and sequence number.</summary>
     PrePrepare = 2,
 
-    /// <summary>⟨PREPARE, v, n, d, i⟩ of a backup.</summary>
+    /// <summary>PREPARE: a backup has accepted the primary's proposal.</summary>
     Prepare = 3,
 
-    /// <summary>⟨COMMIT, v, n, d, i⟩ of a replica.</summary>
+    /// <summary>COMMIT: a replica knows that a quorum has accepted the proposal.</summary>
     Commit = 4,
 
-    /// <summary>⟨CHECKPOINT, n, d, i⟩ of a replica.</summary>
+    /// <summary>CHECKPOINT: the digest of a replica's state at a sequence number.</summary>
     Checkpoint = 5,
 
-    /// <summary>⟨REPLY, v, s, m, n, r, i⟩ to a client.</summary>
+    /// <summary>REPLY: a replica's answer to a REQUEST.</summary>
     Reply = 6,
 
-    /// <summary>⟨STATUS, v, h, e, i⟩: where a replica stands, so that peers resend what it lacks.</summary>
+    /// <summary>STATUS: a replica's view and progress, so that its peers resend the messages that it lacks.</summary>
     Status = 7,
 
-    /// <summary>⟨SUSPECT, v, i⟩: replica i finds that view v does not work.</summary>
+    /// <summary>SUSPECT: a replica wants a view to end.</summary>
     Suspect = 8,
 
-    /// <summary>⟨VIEW-CHANGE, v, C, P, Q, i⟩ of a replica that has left all views before v.</summary>
+    /// <summary>VIEW-CHANGE: a replica has left all earlier views, and reports its checkpoint and its log.</summary>
     ViewChange = 9,
 
-    /// <summary>⟨NEW-VIEW, v, S, X⟩ of the primary of v.</summary>
+    /// <summary>NEW-VIEW: a primary begins its view, with a quorum of VIEW-CHANGEs as proof.</summary>
     NewView = 10,
 
-    /// <summary>⟨READ, m, o*⟩ of a client.</summary>
+    /// <summary>READ: a client's read-only operations, to be answered without ordering.</summary>
     Read = 11,
 
-    /// <summary>⟨READ-REPLY, v, m, e, p, r, i⟩ to a client.</summary>
+    /// <summary>READ-REPLY: a replica's answer to a READ.</summary>
     ReadReply = 12,
 
-    /// <summary>⟨FETCH-BATCH, n, d, i⟩: replica i lacks the batch of digest d.</summary>
+    /// <summary>FETCH-BATCH: a replica asks for a batch that it lacks.</summary>
     FetchBatch = 13,
 
-    /// <summary>⟨BATCH, n, d, i⟩ with the batch that digests to d.</summary>
+    /// <summary>BATCH: the answer to a FETCH-BATCH.</summary>
     Batch = 14,
 
-    /// <summary>⟨FETCH-CHUNKS, n, id*, i⟩: replica i lacks these chunks of the state at checkpoint n.</summary>
+    /// <summary>FETCH-CHUNKS: a replica asks for parts of the state at a checkpoint.</summary>
     FetchChunks = 15,
 
-    /// <summary>⟨CHUNKS, n, chunk*, i⟩: chunks of the state at checkpoint n.</summary>
+    /// <summary>CHUNKS: the answer to a FETCH-CHUNKS.</summary>
     Chunks = 16,
 
     /// <summary>
-    /// ⟨SESSION-KEY, e, X⟩ of a replica or a client: others derive from it the keys of the MACs that they share with
-    /// it.
+    /// SESSION-KEY: the Diffie-Hellman public key of a replica or a client, from which a receiver derives the MAC keys
+    /// that it shares with the sender.
     /// </summary>
     SessionKey = 17,
 
-    /// <summary>⟨PACK, m*, i⟩: several messages of a replica to one receiver, under one MAC.</summary>
+    /// <summary>PACK: several messages of a replica to one receiver, under one MAC.</summary>
     Pack = 18,
 
-    /// <summary>⟨STABLE-CHECKPOINT, C, i⟩: the certificate of a stable checkpoint, for a peer that is behind.</summary>
+    /// <summary>STABLE-CHECKPOINT: the certificate of a stable checkpoint, for a peer that is behind.</summary>
     StableCheckpoint = 19,
 
-    /// <summary>⟨HEALTH, v, e, t, H, i⟩: how a replica is, for the health checks of its peers.</summary>
+    /// <summary>HEALTH: a replica's condition, for the health checks of its peers.</summary>
     Health = 20,
 }

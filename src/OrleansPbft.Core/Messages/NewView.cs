@@ -2,11 +2,19 @@ using System.Collections.Immutable;
 
 namespace OrleansPbft.Core;
 
-/// <summary>⟨NEW-VIEW, v, S, X⟩ of the primary of v: the VIEW-CHANGEs that it gathered, and what they decide.</summary>
-/// <param name="ViewChanges">S: at least q VIEW-CHANGEs for v, in ascending order of their senders.</param>
-/// <param name="Decision">X, as the sender says. Every receiver decides from S itself, and must get the same.</param>
+/// <summary>
+/// A NEW-VIEW message, with which a primary begins its view. It has the VIEW-CHANGEs that the primary gathered, and the
+/// decision that follows from them.
+/// </summary>
+/// <param name="ViewChanges">
+/// At least a quorum of VIEW-CHANGEs for this view, in ascending order of their senders.
+/// </param>
+/// <param name="Decision">
+/// The decision that the sender claims. Every receiver recomputes it from the VIEW-CHANGEs, and requires the same
+/// result.
+/// </param>
 /// <param name="Envelope">
-/// The signed bytes as received, kept for replicas that missed them. Empty in one's own message.
+/// The signed bytes as received, kept for replicas that missed them. Empty in a message that this replica has made.
 /// </param>
 internal sealed record NewView(
     View View,
@@ -25,11 +33,13 @@ internal sealed record NewView(
     public void WriteBody(ref WireWriter writer) => CertificateEncoding.Write(ref writer, this);
 
     /// <summary>
-    /// Returns true when <paramref name="entry"/>, named by some P, did not commit before this view and never will:
-    /// something else was chosen there, or nothing.
+    /// Returns true if this NEW-VIEW proves that a prepared <paramref name="entry"/> of an earlier view did not commit
+    /// and never will: the decision has another batch at that sequence number, or no batch.
     /// </summary>
-    /// <remarks>If q replicas had prepared the entry, a correct one of them would be in S,
-    /// and the entry would have been chosen.</remarks>
+    /// <remarks>
+    /// If a quorum had prepared the entry, a correct member of that quorum would have reported it in one of the
+    /// VIEW-CHANGEs, and the decision would have chosen it.
+    /// </remarks>
     public bool Disproves(in LogEntry entry) =>
         entry.View < View
         && entry.Sequence > Decision.Start.Sequence
@@ -40,10 +50,12 @@ internal sealed record NewView(
         {
             ViewChanges =
             [
-                .. ViewChanges.Select(one => one.Envelope.IsEmpty ? one with { Envelope = sign(one) } : one),
+                .. ViewChanges.Select(change =>
+                    change.Envelope.IsEmpty ? change with { Envelope = sign(change) } : change
+                ),
             ],
         };
 
     public override string ToString() =>
-        $"NEW-VIEW {View} of {string.Join(",", ViewChanges.Select(static one => one.Sender.Index))} {Decision} from {Sender}";
+        $"NEW-VIEW {View} of {string.Join(",", ViewChanges.Select(static change => change.Sender.Index))} {Decision} from {Sender}";
 }

@@ -3,10 +3,10 @@ using System.Text.Unicode;
 
 namespace OrleansPbft;
 
-/// <summary>What became of one operation of a bundle.</summary>
+/// <summary>The outcome of one operation of a request.</summary>
 public enum OperationStatus : byte
 {
-    /// <summary>The service applied it and this is its result.</summary>
+    /// <summary>The service executed the operation. The data is the service's result.</summary>
     Done = 0,
 
     /// <summary>The service threw. Nothing changed, and every replica gives the same answer.</summary>
@@ -18,28 +18,32 @@ public enum OperationStatus : byte
     Rejected = 2,
 
     /// <summary>
-    /// The request had no room left for it: too few bytes for its result, or too few steps for a grain's call. After
-    /// four of these, the remaining operations are skipped with the same status. Nothing changed. The data may be a
-    /// sentence with the size of the result and its limit, in UTF-8.
+    /// The request had no room left for the operation: too few bytes for its result, or too few steps for a grain's
+    /// call. Nothing changed. After four such operations, the rest of the request is skipped with the same status. The
+    /// data may be a sentence with the size of the result and its limit, in UTF-8.
     /// </summary>
     ResultTooLarge = 3,
 }
 
 /// <summary>One operation's result.</summary>
-/// <param name="Status">What became of it.</param>
-/// <param name="Data">The service's result, or the reason it gave.</param>
+/// <param name="Status">The outcome of the operation.</param>
+/// <param name="Data">
+/// The service's result if the operation was done. Otherwise a reason in UTF-8, which may be empty.
+/// </param>
 public readonly record struct OperationResult(OperationStatus Status, ReadOnlyMemory<byte> Data)
 {
     /// <summary>
-    /// The operation's place in the ledger, from 0, with which its receipt can be had. Null if it was not ordered, if
-    /// the cluster keeps no ledger, or if it changed nothing and the ledger had no room for it (docs/guides/receipts.md).
+    /// The operation's zero-based index in the ledger, which is needed to ask for its receipt. Null if the operation
+    /// was not ordered, if the cluster keeps no ledger, or if the operation changed nothing and the ledger had no room
+    /// for it (docs/guides/receipts.md).
     /// </summary>
     public long? LedgerIndex { get; init; }
 
-    /// <summary>
-    /// The data as text, or in hexadecimal digits if they are not UTF-8. The status comes first unless the operation
-    /// was done.
-    /// </summary>
+    /// <summary>Formats the result for display.</summary>
+    /// <returns>
+    /// The data as text, or in hexadecimal digits if it is not UTF-8. Any status but <see cref="OperationStatus.Done"/>
+    /// precedes the data.
+    /// </returns>
     public override string ToString()
     {
         var data = Utf8.IsValid(Data.Span) ? Encoding.UTF8.GetString(Data.Span) : Convert.ToHexStringLower(Data.Span);

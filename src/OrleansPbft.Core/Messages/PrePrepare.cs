@@ -1,8 +1,11 @@
 namespace OrleansPbft.Core;
 
-/// <summary>⟨PRE-PREPARE, v, n, d⟩ with its batch: the primary's proposal, and its own vote for it.</summary>
+/// <summary>
+/// A PRE-PREPARE message with its batch: the primary's proposal, which also counts as the primary's vote.
+/// </summary>
 /// <remarks>
-/// The signature covers (v, n, d). The batch travels behind it and is bound by d, so evidence stays small.
+/// The signature covers the view, the sequence number and the batch's digest. The batch follows the signature, so the
+/// signature can be checked without the batch.
 /// </remarks>
 internal sealed class PrePrepare(
     View view,
@@ -29,11 +32,11 @@ internal sealed class PrePrepare(
     public ReadOnlyMemory<byte> Envelope { get; } = envelope;
 
     /// <summary>
-    /// True when this replica could verify some request in it neither by its MAC nor by its signature.
+    /// True if the batch has a request that this replica could verify neither by its MAC nor by its signature.
     /// </summary>
     /// <remarks>
-    /// This replica then votes for it only after f + 1 others sent COMMIT: one of these is correct, so f + 1 correct
-    /// replicas could verify the requests.
+    /// This replica then votes for the batch only after f + 1 peers have sent COMMIT. One of those peers is correct, so
+    /// a quorum has accepted the batch, and correct replicas have verified its requests.
     /// </remarks>
     public bool IsUnauthenticated { get; init; }
 

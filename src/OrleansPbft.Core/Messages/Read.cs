@@ -3,9 +3,9 @@ using System.Collections.Immutable;
 namespace OrleansPbft.Core;
 
 /// <summary>
-/// ⟨READ, m, o*⟩: read-only operations that a client asks all replicas, outside any session and without ordering.
+/// A READ message: read-only operations that a client sends to all replicas, outside any session and without ordering.
 /// </summary>
-/// <remarks>Immutable. A replica answers all its operations from one state.</remarks>
+/// <remarks>The class is immutable. A replica answers all operations of one read from the same state.</remarks>
 internal sealed class Read(
     ClientId client,
     long number,
@@ -13,15 +13,19 @@ internal sealed class Read(
     ReadOnlyMemory<byte> envelope
 ) : IClientMessage
 {
-    /// <summary>Whose key signed it.</summary>
+    /// <summary>The client whose key signed the read.</summary>
     public ClientId Client { get; } = client;
 
     /// <summary>
-    /// m, 1 or more. A client never reuses it, so an answer to an earlier read cannot pass for an answer to this one.
+    /// The read's number, 1 or more. A client never reuses a number, so an old answer cannot be replayed as the answer
+    /// to this read.
     /// </summary>
     public long Number { get; } = number;
 
-    /// <summary>The operations, in order: 1 .. B of them, each opaque to the protocol.</summary>
+    /// <summary>
+    /// The operations, in order: 1 to <see cref="ProtocolOptions.MaxOperationsPerRequest"/> of them, each opaque to the
+    /// protocol.
+    /// </summary>
     public ImmutableArray<ReadOnlyMemory<byte>> Operations { get; } = operations;
 
     /// <summary>The signed envelope exactly as received.</summary>

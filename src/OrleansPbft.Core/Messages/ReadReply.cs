@@ -1,8 +1,8 @@
 namespace OrleansPbft.Core;
 
 /// <summary>
-/// ⟨READ-REPLY, v, m, e, p, r, i⟩: replica i's answer to a read. <see cref="QuorumRead"/> says what a client makes of q
-/// of them.
+/// A READ-REPLY message: one replica's answer to a read. <see cref="QuorumRead"/> explains when a client accepts the
+/// answers.
 /// </summary>
 internal sealed class ReadReply(
     View view,
@@ -15,19 +15,19 @@ internal sealed class ReadReply(
     ReplicaId sender
 )
 {
-    /// <summary>The view replica i is in: a hint, believed when f + 1 replicas give it.</summary>
+    /// <summary>The sender's last active view. A client believes a view once f + 1 replicas have reached it.</summary>
     public View View { get; } = view;
 
     public ClientId Client { get; } = client;
 
     public long Number { get; } = number;
 
-    /// <summary>e: the results come from the state right after executing e.</summary>
+    /// <summary>The results come from the state right after the batch with this sequence number.</summary>
     public SequenceNumber Executed { get; } = executed;
 
     /// <summary>
-    /// p: the highest sequence number that replica i had prepared, in any view, when the read arrived. It is below e if
-    /// the replica executed more before it answered.
+    /// The highest sequence number that the sender had prepared, in any view, when the read arrived. It is below
+    /// <see cref="Executed"/> if the sender executed further batches before it answered.
     /// </summary>
     public SequenceNumber Prepared { get; } = prepared;
 

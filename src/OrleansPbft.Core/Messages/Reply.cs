@@ -30,33 +30,34 @@ internal enum ReplyStatus : byte
     Busy = 6,
 
     /// <summary>
-    /// It was executed, but its results were dropped to keep the session's reply cache within its bytes.
+    /// The request was executed, but its results were dropped to keep the session's reply cache within its size limit.
     /// </summary>
     ResultDropped = 7,
 
     /// <summary>
-    /// This replica is a backup. The request waits there, but the primary of <see cref="Reply.View"/> would order it
-    /// sooner.
+    /// The sender is a backup. It keeps and forwards the request, but sending the request directly to the primary of
+    /// <see cref="Reply.View"/> is faster.
     /// </summary>
     NotPrimary = 8,
 
     /// <summary>
-    /// The session expires too far in the future. Nothing was executed, but a replay could be once that time is near.
-    /// The results are a <see cref="AgreedTimeEncoding"/>.
+    /// The session expires too far in the future. The request was not executed, but could be if somebody replays it
+    /// closer to the expiry. The results hold the agreed time (<see cref="AgreedTimeEncoding"/>).
     /// </summary>
     ExpiryTooFar = 9,
 
     /// <summary>
-    /// The access list does not admit the client. Nothing was executed, but a replay could be if that changes.
+    /// The access list does not admit the client. The request was not executed, but could be if somebody replays it
+    /// after the client is admitted.
     /// </summary>
     NotListed = 10,
 }
 
 /// <summary>
-/// ⟨REPLY, v, s, m, n, r, i⟩: replica i's answer. A client believes it once f + 1 replicas give the same.
+/// A REPLY message: one replica's answer to a request. A client accepts an answer once f + 1 replicas give it.
 /// </summary>
-/// <param name="View">The view that replica i is in. It tells the client who the primary is.</param>
-/// <param name="Sequence">n at which the request was executed, or zero if it was not.</param>
+/// <param name="View">The sender's last active view, which tells the client who the primary is.</param>
+/// <param name="Sequence">The sequence number at which the request was executed, or zero if it was not.</param>
 /// <param name="Results">The results in their canonical encoding (<see cref="OperationResults"/>), or a hint.</param>
 internal sealed record Reply(
     View View,

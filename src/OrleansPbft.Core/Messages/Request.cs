@@ -3,9 +3,7 @@ using System.Collections.Immutable;
 
 namespace OrleansPbft.Core;
 
-/// <summary>
-/// ⟨REQUEST, s, m, o*⟩: one numbered request of one client session, carrying a bundle of 1 .. B operations.
-/// </summary>
+/// <summary>A REQUEST message: one numbered request of a client session, with one or more operations.</summary>
 /// <remarks>
 /// Immutable. Peers digest and verify <see cref="Envelope"/>, the bytes that the client signed, never a re-encoding.
 /// </remarks>
@@ -17,13 +15,16 @@ internal sealed class Request(
 {
     public RequestId Id { get; } = id;
 
-    /// <summary>The bundle, in order: 1 .. B operations, each opaque to the protocol.</summary>
+    /// <summary>
+    /// The operations, in order: 1 to <see cref="ProtocolOptions.MaxOperationsPerRequest"/> of them, each opaque to the
+    /// protocol.
+    /// </summary>
     public ImmutableArray<ReadOnlyMemory<byte>> Operations { get; } = operations;
 
     /// <summary>
-    /// SHA-256 of the bundle: count (u32) ‖ count × (length (u32) ‖ operation). A reply names it, because
-    /// <see cref="Id"/> can come twice: two programs with one key may draw the same session, and a faulty client may
-    /// use a number twice.
+    /// Computes the SHA-256 of the operations: count (u32) ‖ count × (length (u32) ‖ operation). A reply contains this
+    /// digest, because two different requests can have the same <see cref="Id"/>: two programs with one key may choose
+    /// the same session id, and a faulty client may reuse a number.
     /// </summary>
     public Digest ComputeDigest()
     {

@@ -1,7 +1,7 @@
 namespace OrleansPbft.Core;
 
 /// <summary>
-/// ⟨STABLE-CHECKPOINT, C, i⟩: replica i sends the certificate of its stable checkpoint to a peer that is behind.
+/// A STABLE-CHECKPOINT message: the certificate of the sender's stable checkpoint, for a peer that is behind.
 /// </summary>
 internal sealed record StableCheckpoint(CheckpointCertificate Certificate, ReplicaId Sender) : IPeerMessage
 {

@@ -1,12 +1,12 @@
 namespace OrleansPbft.Core;
 
 /// <summary>
-/// ⟨STATUS, v, g, a, h, e, o, i⟩: where replica i stands. Peers answer with exactly what it lacks.
+/// A STATUS message: the sender's view and progress. Peers answer by resending the messages that the sender lacks.
 /// </summary>
-/// <param name="View">The view that it is in or changes to.</param>
-/// <param name="IsActive">a: whether it has the NEW-VIEW of that view; always in view 0.</param>
-/// <param name="StableCheckpoint">h, its last stable checkpoint.</param>
-/// <param name="LastExecuted">e, the last sequence number it executed.</param>
+/// <param name="View">The view that the sender is in or is changing to.</param>
+/// <param name="IsActive">True if the sender has the NEW-VIEW of that view. Always true in view 0.</param>
+/// <param name="StableCheckpoint">The sender's last stable checkpoint.</param>
+/// <param name="LastExecuted">The last sequence number that the sender has executed.</param>
 internal sealed record Status(
     View View,
     bool IsActive,
@@ -15,13 +15,13 @@ internal sealed record Status(
     ReplicaId Sender
 ) : IPeerMessage
 {
-    /// <summary>g: how many views it has given up, from v on.</summary>
+    /// <summary>How many views the sender has given up, counted from its current view.</summary>
     public long ViewsGivenUp { get; init; }
 
-    /// <summary>The first view that it has not given up.</summary>
+    /// <summary>The first view that the sender has not given up.</summary>
     public View WantedView => new(View.Number + ViewsGivenUp);
 
-    /// <summary>o: the highest sequence number of its view at which it knows of a proposal.</summary>
+    /// <summary>The highest sequence number at which the sender knows of a proposal in its view.</summary>
     public SequenceNumber HighestOpen { get; init; } = LastExecuted;
 
     public MessageKind Kind => MessageKind.Status;

@@ -1,18 +1,16 @@
 namespace OrleansPbft.Core;
 
-/// <summary>
-/// ⟨SUSPECT, v, t, g, i⟩: at time t, replica i finds that view v does not work. It goes on working in the view.
-/// </summary>
+/// <summary>A SUSPECT message: the sender wants a view to end, but keeps voting in that view.</summary>
 /// <remarks>
-/// A suspicion is a lease, unless it is final. The replica repeats it with a later t while the cause lasts, and each
-/// message counts only for a short while. So an old one is worth nothing.
+/// Unless it is final, a suspicion counts only for a short time, like a lease. The sender repeats it with a new
+/// timestamp while the cause lasts. So replaying an old SUSPECT has no effect.
 /// </remarks>
 internal sealed record Suspect(View View, ReplicaId Sender) : IPeerMessage
 {
-    /// <summary>t, by the wall clock of i.</summary>
+    /// <summary>When the message was sent, by the sender's wall clock.</summary>
     public Instant At { get; init; }
 
-    /// <summary>g: true when i has given up v and all views before it, for good.</summary>
+    /// <summary>True if the sender has permanently given up this view and all earlier views.</summary>
     public bool IsFinal { get; init; }
 
     public MessageKind Kind => MessageKind.Suspect;

@@ -3,20 +3,25 @@ using System.Collections.Immutable;
 namespace OrleansPbft.Core;
 
 /// <summary>
-/// An entry of P or Q: a digest that a replica prepared, or pre-prepared, at n, and the latest view in which it did.
+/// An entry of a VIEW-CHANGE: a digest that a replica prepared or pre-prepared at a sequence number, and the latest
+/// view in which it did so.
 /// </summary>
 internal readonly record struct LogEntry(SequenceNumber Sequence, Digest Digest, View View);
 
 /// <summary>
-/// ⟨VIEW-CHANGE, v, C, P, Q, i⟩: replica i has left all views before v, and says what it knows (TOCS 2002, section
-/// 4.5).
+/// A VIEW-CHANGE message: the sender has left all views before <paramref name="View"/>, and reports its log (TOCS 2002,
+/// section 4.5).
 /// </summary>
-/// <param name="Certificate">C: the proof of its stable checkpoint h.</param>
+/// <param name="Certificate">The proof of the sender's stable checkpoint.</param>
 /// <param name="Prepared">
-/// P, in ascending order of n. It names at most one digest for each n: the one that prepared last.
+/// The prepared set (the paper's P): for each sequence number, in ascending order, the digest that was prepared last.
 /// </param>
-/// <param name="PrePrepared">Q, in ascending order of n and digest.</param>
-/// <param name="Envelope">The signed bytes as received, which a NEW-VIEW includes. Empty in one's own message.</param>
+/// <param name="PrePrepared">
+/// The pre-prepared set (the paper's Q): the accepted digests, in ascending order of sequence number and digest.
+/// </param>
+/// <param name="Envelope">
+/// The signed bytes as received, which a NEW-VIEW includes. Empty in a message that this replica has made.
+/// </param>
 internal sealed record ViewChange(
     View View,
     CheckpointCertificate Certificate,
@@ -26,7 +31,10 @@ internal sealed record ViewChange(
     ReadOnlyMemory<byte> Envelope = default
 ) : IPeerMessage
 {
-    /// <summary>The most digests that Q names for one n. Those of the latest views stay.</summary>
+    /// <summary>
+    /// The most digests that the pre-prepared set has for one sequence number. The digests of the latest views are
+    /// kept.
+    /// </summary>
     public const int MaxPrePrepared = 4;
 
     public SequenceNumber StableCheckpoint => Certificate.Sequence;
@@ -35,14 +43,14 @@ internal sealed record ViewChange(
 
     public int BodyBytes => CertificateEncoding.BytesOf(this);
 
-    /// <summary>The entry of P at <paramref name="sequence"/>, or null.</summary>
+    /// <summary>The prepared entry at <paramref name="sequence"/>, or null.</summary>
     public LogEntry? PreparedAt(SequenceNumber sequence)
     {
         var at = FirstAt(Prepared, sequence);
         return at < Prepared.Length && Prepared[at].Sequence == sequence ? Prepared[at] : null;
     }
 
-    /// <summary>The entries of Q at <paramref name="sequence"/>.</summary>
+    /// <summary>The pre-prepared entries at <paramref name="sequence"/>.</summary>
     public ReadOnlySpan<LogEntry> PrePreparedAt(SequenceNumber sequence)
     {
         var from = FirstAt(PrePrepared, sequence);
@@ -53,8 +61,8 @@ internal sealed record ViewChange(
     }
 
     /// <summary>
-    /// Returns true when P or Q names <paramref name="digest"/> at <paramref name="sequence"/>. The sender then has
-    /// that batch.
+    /// Returns true if the sender has prepared or pre-prepared <paramref name="digest"/> at
+    /// <paramref name="sequence"/>. The sender can then be asked for that batch.
     /// </summary>
     public bool Names(SequenceNumber sequence, Digest digest)
     {
@@ -73,7 +81,7 @@ internal sealed record ViewChange(
 
     public IPeerMessage SignNested(EnvelopeWriter sign) => this with { Certificate = Certificate.SignNested(sign) };
 
-    /// <summary>Returns true when both say the same. Their signatures may differ.</summary>
+    /// <summary>Returns true if both messages have the same contents. Their signatures may differ.</summary>
     public bool HasSameContent(ViewChange other) =>
         View == other.View
         && Certificate.Id == other.Certificate.Id

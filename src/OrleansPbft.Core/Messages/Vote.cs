@@ -5,15 +5,22 @@ namespace OrleansPbft.Core;
 /// </summary>
 internal enum VotePhase : byte
 {
-    /// <summary>⟨PREPARE, v, n, d, i⟩: backup i accepted the primary's proposal of d at (v, n).</summary>
+    /// <summary>
+    /// PREPARE: the sender, a backup, has accepted the primary's proposal of this digest for this view and sequence
+    /// number.
+    /// </summary>
     Prepare = MessageKind.Prepare,
 
-    /// <summary>⟨COMMIT, v, n, d, i⟩: d is prepared at (v, n) at replica i.</summary>
+    /// <summary>
+    /// COMMIT: the sender has prepared this digest at this sequence number, so it knows that a quorum has accepted the
+    /// proposal.
+    /// </summary>
     Commit = MessageKind.Commit,
 }
 
 /// <summary>
-/// A PREPARE or a COMMIT (PBFT 4.2). Most messages are votes, so this is a value and costs no allocation.
+/// A PREPARE or a COMMIT (OSDI 1999, section 4.2). Most messages are votes, so this is a struct and costs no
+/// allocation.
 /// </summary>
 internal readonly record struct Vote(
     VotePhase Phase,

@@ -1,11 +1,12 @@
 namespace OrleansPbft.Core;
 
 /// <summary>
-/// Keeps a leader from proposing more bytes than its links carry in a short time (ADR 0038). Its votes and heartbeats
-/// wait behind them.
+/// Keeps a leader from proposing more bytes than its links carry in a short time (ADR 0038). The primary's votes and
+/// heartbeats queue behind its proposals, so too many bytes in flight would make the backups suspect it.
 /// </summary>
 /// <remarks>
-/// The limit begins low in each view, and follows how long batches take. Latency alone does not lower it.
+/// The limit begins low in each view. It grows while batches are executed quickly, and shrinks when a batch is slow.
+/// The network's base latency alone does not lower the limit.
 /// </remarks>
 internal sealed class CongestionWindow(ProtocolOptions options)
 {
@@ -21,8 +22,8 @@ internal sealed class CongestionWindow(ProtocolOptions options)
     private const int BatchesPerLimit = 4;
 
     /// <summary>
-    /// The limit is at most so many times what was seen in flight. A link may let a short burst pass faster than a long
-    /// one.
+    /// The limit grows to at most this multiple of the bytes that were really in flight. A link may carry a short burst
+    /// faster than a long burst, so a small sample proves little.
     /// </summary>
     private const int MaxGrowth = 2 * BatchesPerLimit;
 
@@ -30,12 +31,12 @@ internal sealed class CongestionWindow(ProtocolOptions options)
     private long _limit = options.MaxRequestBytes;
     private long _bytesInFlight;
 
-    // Of the batch before those in flight; after a pause, both are its end.
+    // The times of the last executed batch. After an idle period, both are the time of the first new proposal.
     private (Instant ProposedAt, Instant ExecutedAt) _last;
     private TimeSpan _baseLatency = TimeSpan.MaxValue; // what a batch would take if it had no bytes
 
     /// <summary>
-    /// After how many bytes of envelopes the next batch is full. It is 0 while nothing more may be proposed.
+    /// How many bytes of request envelopes fill the next batch. It is 0 while nothing more may be proposed.
     /// </summary>
     public int Room => _bytesInFlight < _limit ? (int)Math.Min(_limit / BatchesPerLimit, options.MaxBatchBytes) : 0;
 
@@ -53,10 +54,11 @@ internal sealed class CongestionWindow(ProtocolOptions options)
     {
         Invariant.RequireAtMost(mark.Bytes, _bytesInFlight, "only a batch in flight is finished");
         (_bytesInFlight, _last) = (_bytesInFlight - mark.Bytes, (mark.ProposedAt, now));
-        // Late votes can make either one short.
+        // Estimate how long the bytes in flight took, as TCP BBR does: the longer of the time to propose them and the
+        // time to get them executed. Delayed votes can make either interval look too short.
         var took = TimeSpans.Max(mark.ProposingTime, now.Since(mark.Since));
         var unexplained = took - (_period * ((double)mark.BytesInFlight / MinBytesPerPeriod));
-        // At most three message delays, of a tenth of the period each.
+        // The base latency is capped at three message delays, one for each phase, of a tenth of the period each.
         _baseLatency = TimeSpans.Min(TimeSpans.Min(took, _period * 0.3), TimeSpans.Max(unexplained, _baseLatency));
 
         var allowed = _baseLatency + (_period / 5);
@@ -64,10 +66,12 @@ internal sealed class CongestionWindow(ProtocolOptions options)
         _limit = took > allowed ? Math.Clamp(fitting, options.MaxRequestBytes, _limit) : Math.Max(_limit, fitting);
     }
 
-    /// <summary>What is remembered of a batch in flight.</summary>
-    /// <param name="BytesInFlight">Its bytes and those ahead of it.</param>
-    /// <param name="ProposingTime">Within what time all of those were proposed.</param>
-    /// <param name="Since">When the batch before them was executed.</param>
+    /// <summary>The measurements that are taken when a batch is proposed.</summary>
+    /// <param name="BytesInFlight">
+    /// The bytes of this batch and of the earlier batches that were still in flight.
+    /// </param>
+    /// <param name="ProposingTime">The interval in which all those batches were proposed.</param>
+    /// <param name="Since">When the last batch before those batches was executed.</param>
     public readonly record struct Mark(
         int Bytes,
         Instant ProposedAt,

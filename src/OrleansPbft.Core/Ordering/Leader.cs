@@ -7,9 +7,11 @@ namespace OrleansPbft.Core;
 /// proposes.
 /// </summary>
 /// <remarks>
-/// It is active only while its replica is the primary of an active view. Its requests come from the replica's
-/// <see cref="RequestPool"/>, which keeps each until it is executed, and repeats what the leader may have lost.
-/// Deterministic, synchronous and not thread-safe, like the replica.
+/// <para>The leader is active only while its replica is the primary of an active view. Like the replica, it is
+/// deterministic, synchronous and not thread-safe.</para>
+/// <para>The leader's state may be lost at any time. The replica's <see cref="RequestPool"/> keeps each request until
+/// it is executed, and hands it over again. The replica also checks the sequence number of each proposal
+/// (<see cref="LeaderUpdater.TryAcceptProposals"/>), so a new leader cannot cause an equivocation.</para>
 /// </remarks>
 internal sealed class Leader(ReplicaId self, ProtocolOptions options)
 {
@@ -29,12 +31,13 @@ internal sealed class Leader(ReplicaId self, ProtocolOptions options)
     private SequenceNumber _stableCheckpoint;
     private SequenceNumber _requestedCheckpoint;
     private SequenceNumber _defersUntil;
-    private Instant _mayPadAt; // when it may again propose empty batches for a requested checkpoint
+    private Instant _mayPadAt; // the earliest time for more empty batches towards a requested checkpoint
     private Instant _now;
     private long _wallOffset; // microseconds that the wall clock is ahead of _now
     private int _expected; // how many requests may be ready soon after the last execution; see RequestQueue.Expect
 
-    // While it waits for a burst: how many requests were ready when the burst last grew by RequestQueue.BatchCost.
+    // Set while the leader waits for a burst of requests to end. Began is the start of the wait. GrewAt is when the
+    // burst last grew by RequestQueue.BatchCost requests, and Ready is how many requests were ready then.
     private (int Ready, Instant Began, Instant GrewAt)? _burst;
     private Instant _executedAt; // when a batch was last executed
     private TimeSpan _lastTook; // how long the last batch took, from its proposal to its execution
@@ -46,7 +49,10 @@ internal sealed class Leader(ReplicaId self, ProtocolOptions options)
     /// <summary>How many proposals this replica has not executed yet.</summary>
     public int Outstanding => _outstanding.Count;
 
-    /// <summary>True once it proposes nothing beyond the next checkpoint.</summary>
+    /// <summary>
+    /// True once the cluster is shutting down. The leader then proposes up to the next checkpoint, and nothing beyond
+    /// it.
+    /// </summary>
     public bool IsClosed { get; private set; }
 
     /// <summary>Takes one input, and adds what must be done to <paramref name="output"/>, in order.</summary>
@@ -56,7 +62,10 @@ internal sealed class Leader(ReplicaId self, ProtocolOptions options)
         Poll(now, output);
     }
 
-    /// <summary>Takes one input of several that came together. <see cref="Poll"/> must follow the last.</summary>
+    /// <summary>
+    /// Handles an input without proposing, so that inputs that arrive together can share a batch. Call
+    /// <see cref="Poll"/> after the last input.
+    /// </summary>
     public void Take(Instant now, in LeaderInput input)
     {
         Advance(now);
@@ -84,13 +93,14 @@ internal sealed class Leader(ReplicaId self, ProtocolOptions options)
         }
     }
 
-    /// <summary>Proposes what is due.</summary>
+    /// <summary>Proposes the batches that are due.</summary>
     public void Poll(Instant now, EffectBuffer output)
     {
         Advance(now);
 
-        // These batches would execute no request, so they are empty. They do not wait for room in the pipeline, and so
-        // the queued requests wait for one round of votes instead of up to K / Pipeline.
+        // The state has changed so much that execution defers every request until the next checkpoint (_defersUntil).
+        // Fill the sequence numbers up to there with empty batches. They ignore the pipeline limit, so the queued
+        // requests wait for one round of votes instead of up to CheckpointInterval / Pipeline rounds.
         while (_leads && Queued > 0 && _next <= _defersUntil && _next <= _stableCheckpoint.Plus(_options.LogWindow))
             Propose([], output);
         while (IsTimeToPropose(output))
@@ -111,7 +121,8 @@ internal sealed class Leader(ReplicaId self, ProtocolOptions options)
 
     private void OnOrder(Request request)
     {
-        // Not ours to order, or more than our replica can have waiting; it hands them over again.
+        // Drop the request if this replica is not the primary, or if the queue is far larger than the replica's pool
+        // can be. That loses nothing, because the pool hands over each waiting request again.
         if (!_leads || _queue.Count >= 2L * _options.MaxPendingRequests)
             return;
         if (!_known.Add(request.Id))
@@ -121,8 +132,8 @@ internal sealed class Leader(ReplicaId self, ProtocolOptions options)
     }
 
     /// <summary>
-    /// Takes the replica's new position. Proposals that it executed are done, and a new view starts with an empty
-    /// queue.
+    /// Applies the replica's view and progress. Executed proposals leave the pipeline, and a new view starts with an
+    /// empty queue.
     /// </summary>
     private void OnUpdate(LeaderUpdate update)
     {
@@ -130,7 +141,8 @@ internal sealed class Leader(ReplicaId self, ProtocolOptions options)
             return;
         if (update.View != _view || update.IsPrimary != _leads)
         {
-            // Within a view the next number never goes back, so that nothing is proposed twice.
+            // Within a view the next sequence number never goes back. Two proposals for one number would be an
+            // equivocation.
             if (update.View != _view || update.NextSequence > _next)
                 _next = update.NextSequence;
             if (update.View != _view)
@@ -196,7 +208,8 @@ internal sealed class Leader(ReplicaId self, ProtocolOptions options)
     /// requests of many sessions stream in, it waits for all of them.
     /// </summary>
     /// <remarks>
-    /// It is never time while <see cref="ProtocolOptions.Pipeline"/> proposals are outstanding, or beyond the window.
+    /// Returns false while <see cref="ProtocolOptions.Pipeline"/> proposals are outstanding, while the congestion
+    /// window is full, and beyond the log window, where backups would not vote.
     /// </remarks>
     private bool IsTimeToPropose(EffectBuffer output)
     {
@@ -207,12 +220,13 @@ internal sealed class Leader(ReplicaId self, ProtocolOptions options)
         if (IsClosed)
             return (_next.Value - 1) % _options.CheckpointInterval != 0; // empty batches, if no requests wait
         if (Queued == 0)
-            return _next <= _requestedCheckpoint && IsDue(_mayPadAt, output); // empty batches lead there
+            return _next <= _requestedCheckpoint && IsDue(_mayPadAt, output); // pad up to the checkpoint
 
         _queue.ComputeShares(_now, areShared: _load.IsBusy);
         if (_queue.Ready == 0 && _outstanding.Count == 0)
         {
-            // Only throttled clients wait. If nobody else asks for a while, they go on, or the backups would suspect us.
+            // Only throttled clients have requests waiting. If the cluster stays idle, end their pause early: backups
+            // that see requests wait while nothing is executed would suspect this primary.
             var idleSince = Instant.Max(_executedAt, _viewBeganAt);
             if (!IsDue(Instant.Min(_queue.PausedUntil, idleSince.Plus(_options.RequestTimeout / 4)), output))
                 return false;
@@ -220,7 +234,8 @@ internal sealed class Leader(ReplicaId self, ProtocolOptions options)
             return true;
         }
 
-        // All clients that wait have their share in flight; an update comes when that is executed.
+        // Every waiting client is paused or has its whole share in flight. No timer is needed, because the replica
+        // sends an update when an outstanding batch is executed.
         if (_queue.Ready == 0)
             return false;
         if (_queue.Ready >= _options.MaxBatchSize || _queue.ReadyBytes >= _options.MaxBatchBytes)
@@ -240,7 +255,7 @@ internal sealed class Leader(ReplicaId self, ProtocolOptions options)
         }
         else if (since == Instant.Never)
         {
-            return false; // these requests go along with others', or when nothing is in flight
+            return false; // only clients above their share wait, and they get no extra batch in the pipeline
         }
 
         return IsDue(since.Plus(hold), output);
@@ -252,8 +267,8 @@ internal sealed class Leader(ReplicaId self, ProtocolOptions options)
     /// <see cref="ProtocolOptions.MaxBatchDelay"/>.
     /// </summary>
     /// <remarks>
-    /// Only ready requests prolong the wait, and this wait counts as busy. So one client prolongs it by no more than
-    /// its share.
+    /// Only requests within their client's share prolong the wait. The wait counts as a busy pipeline, so that the
+    /// shares stay in force. One client therefore cannot prolong the wait with more requests than its share.
     /// </remarks>
     private Instant BurstEnds(TimeSpan hold)
     {
@@ -261,7 +276,8 @@ internal sealed class Leader(ReplicaId self, ProtocolOptions options)
         if (_queue.Ready >= burst.Ready + RequestQueue.BatchCost)
             (burst.Ready, burst.GrewAt) = (_queue.Ready, _now);
         _burst = burst;
-        // Those in flight will ask again too.
+        // While batches are outstanding, a lull does not end the burst: their clients will send new requests once they
+        // are answered.
         var pause = _outstanding.Count > 0 ? Instant.Never : Instant.Max(burst.GrewAt, _executedAt).Plus(hold);
         return Instant.Min(pause, burst.Began.Plus(_options.MaxBatchDelay));
     }
@@ -289,7 +305,8 @@ internal sealed class Leader(ReplicaId self, ProtocolOptions options)
         Invariant.RequireAbove(_next, _lastProposed, "no sequence number is proposed twice in a view");
         Invariant.RequireAtMost(_next, _stableCheckpoint.Plus(_options.LogWindow), "a proposal is in the window");
 
-        // Our own clock, and no earlier batch's time: the log may hold any time that a faulty primary invented.
+        // Take the timestamp from our own clock only. The log may hold any time that a faulty primary invented, and
+        // backups would refuse a proposal that continued from there.
         var timestamp = new Instant(Math.Clamp(_now.Microseconds + _wallOffset, 0, WireLimits.MaxTimestamp));
         var batch = BatchEncoding.Encode(timestamp, content);
         var proposal = new PrePrepare(_view, _next, batch, self);
@@ -302,6 +319,8 @@ internal sealed class Leader(ReplicaId self, ProtocolOptions options)
 
         var (sequence, requests) = (proposal.Sequence, batch.Requests.Length);
         output.Add(Effect.Report(ProtocolEventKind.Proposed, _view, sequence, batch.Digest, self, requests, batch));
+        // Persist before broadcasting. A primary that forgot a proposal in a crash would use its sequence number again
+        // for another batch.
         output.Add(Effect.Persist(JournalRecordKind.PrePrepared, _view, sequence, batch.Digest, proposal));
         output.Add(Effect.Broadcast(proposal));
     }

@@ -9,13 +9,13 @@ internal enum LeaderInputKind : byte
     /// <summary>The replica hands over a request to order.</summary>
     Order,
 
-    /// <summary>The replica says where it stands.</summary>
+    /// <summary>The replica reports its view and progress.</summary>
     Update,
 
     Tick,
 
     /// <summary>
-    /// The host's wall clock was set, or has drifted from the host's steady clock, which steps are told.
+    /// The host's wall clock was set, or has drifted from the monotonic clock that the host passes to each step.
     /// </summary>
     WallClock,
 
@@ -51,7 +51,9 @@ internal readonly struct LeaderInput
 
     public LeaderUpdate Update => (LeaderUpdate)_subject!;
 
-    /// <summary>Only of kind <see cref="LeaderInputKind.Throttle"/>.</summary>
+    /// <summary>
+    /// The client to pause, and the end of the pause. Valid only for <see cref="LeaderInputKind.Throttle"/>.
+    /// </summary>
     public (ClientId Client, Instant Until) Throttled => ((ClientId, Instant))_subject!;
 
     public static LeaderInput Throttle(ClientId client, Instant until) =>

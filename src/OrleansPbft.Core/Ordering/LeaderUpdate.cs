@@ -1,8 +1,8 @@
 namespace OrleansPbft.Core;
 
 /// <summary>
-/// What a replica tells its own leader. It is a snapshot, so only the newest one matters. If one is lost, a request may
-/// wait until it is forwarded again.
+/// A replica's view and progress, as reported to its own leader. Each update supersedes the earlier updates. If an
+/// update is lost, a request may be delayed until the replica hands it over again.
 /// </summary>
 /// <param name="IsPrimary">
 /// True if the leader leads: this replica is the primary of the view, and the view is active.
@@ -22,7 +22,10 @@ internal sealed record LeaderUpdate(
     /// </summary>
     public IReadOnlyList<RequestId>? Evicted { get; init; }
 
-    /// <summary>Requests that were ordered, but deferred. Null if there are none.</summary>
+    /// <summary>
+    /// Requests that were in an executed batch but were deferred, and so must be proposed again. Null if there are
+    /// none.
+    /// </summary>
     public IReadOnlySet<RequestId>? Deferred { get; init; }
 
     /// <inheritdoc cref="ReplicatedState.RequestedCheckpoint"/>

@@ -6,7 +6,8 @@ internal sealed class LeaderUpdater(ReplicaContext context, ReplicatedState stat
     private SequenceNumber _firstFree; // the leader proposes from here on
     private SequenceNumber _nextUnused; // follows the last proposal that was accepted from any leader of this view
 
-    // It cannot know what it proposed while its state was wrong, so it no longer leads that view.
+    // The view in which this replica's state diverged. The replica does not lead that view again, even after the
+    // repair, because it cannot be sure which sequence numbers it had used.
     private View? _divergedIn;
     private LeaderUpdate? _sent;
     private List<RequestId>? _evicted;
@@ -21,6 +22,9 @@ internal sealed class LeaderUpdater(ReplicaContext context, ReplicatedState stat
     public void Start() =>
         _nextUnused = _firstFree = SequenceNumber.Max(Replica.HighestOpen, Replica.LastExecuted).Next;
 
+    /// <summary>
+    /// Has the leader begin after the re-proposals, because the NEW-VIEW has fixed the batches up to there.
+    /// </summary>
     public void OnViewEntered() =>
         _nextUnused = _firstFree = SequenceNumber.Max(Replica.LastNewView!.Decision.Last, LowWatermark).Next;
 

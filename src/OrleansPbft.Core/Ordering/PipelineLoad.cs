@@ -11,7 +11,7 @@ internal sealed class PipelineLoad(TimeSpan period)
 {
     private Instant _periodBegan;
     private Instant _last;
-    private long _idle; // microseconds of the period
+    private long _idle; // the idle microseconds in the current period
     private bool _isIdle = true;
 
     /// <summary>True when something was in flight for at least a quarter of the last whole period.</summary>

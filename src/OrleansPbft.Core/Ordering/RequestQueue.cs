@@ -5,11 +5,13 @@ namespace OrleansPbft.Core;
 /// because another asks for much.
 /// </summary>
 /// <remarks>
-/// A turn is one request. Each further operation in it counts as <see cref="OperationBytes"/> more bytes, because it
-/// takes time however short it is. A request larger than <see cref="TurnBytes"/> puts its client in debt, and a client
-/// in debt skips turns until it has paid. So clients share bytes evenly too (deficit round robin). A client also has no
-/// more requests in flight than its <see cref="Share"/>. So one that floods does not fill every batch beside clients
-/// that ask for little. The replica bounds the queue: it hands over only what it admitted.
+/// <para>The scheduling is deficit round robin. In each turn a client gets one request into a batch. A request larger
+/// than <see cref="TurnBytes"/> puts its client in debt, and the client skips turns until the debt is paid. So clients
+/// also share the bytes evenly. Each operation after a request's first counts as <see cref="OperationBytes"/> more
+/// bytes, because even a short operation takes time.</para>
+/// <para>A client has at most <see cref="Share"/> requests in flight, so a flooding client cannot fill every batch and
+/// slow down light clients. The queue has no limit of its own: the replica hands over only the requests that it has
+/// admitted.</para>
 /// </remarks>
 internal sealed class RequestQueue
 {
@@ -32,12 +34,14 @@ internal sealed class RequestQueue
     public int Count { get; private set; }
 
     /// <summary>
-    /// How many requests a client may have in flight, as last found by <see cref="ComputeShares"/>. Unlimited before.
+    /// How many requests a client may have in flight, as last computed by <see cref="ComputeShares"/>. It is unlimited
+    /// before the first call.
     /// </summary>
     /// <remarks>
-    /// The share is the number of rounds in which clients with no more demand skip at most <see cref="BatchCost"/>
-    /// turns together. So a client alone is unlimited. Beside one client that sends one request at a time, its share is
-    /// 9. Beside nine or more of those, it is 1. Clients that all send many requests get large shares.
+    /// Picture rounds in which every client takes one turn, and a client that has run out of requests skips its turn.
+    /// The share is the number of rounds in which at most <see cref="BatchCost"/> turns are skipped in total. A lone
+    /// client is unlimited. Beside one client that sends one request at a time, the share is 9. Beside nine or more
+    /// such clients, it is 1. If all clients send many requests, the share is large.
     /// </remarks>
     public int Share { get; private set; } = int.MaxValue;
 
@@ -71,7 +75,10 @@ internal sealed class RequestQueue
             lane.PausedUntil = null;
     }
 
-    /// <summary>Adds a request behind the others of its session, or else before all others of its client.</summary>
+    /// <summary>
+    /// Adds a request at the end of its session's queue. With <paramref name="goesFirst"/>, the request goes before all
+    /// other requests of its client.
+    /// </summary>
     public void Add(Request request, Instant now, bool goesFirst = false)
     {
         if (!_byClient.TryGetValue(request.Id.Client, out var lane))
@@ -92,7 +99,9 @@ internal sealed class RequestQueue
     {
         RemoveIdleLanes(now);
         Share = areShared && _byClient.Count > 1 ? FindShare() : int.MaxValue;
-        (Ready, ReadyBytes, ReadySince) = (0, 0, Instant.Never);
+        Ready = 0;
+        ReadyBytes = 0;
+        ReadySince = Instant.Never;
         PausedUntil = Instant.Never;
         foreach (var lane in _byClient.Values)
         {
@@ -110,7 +119,8 @@ internal sealed class RequestQueue
 
             Ready += ready;
             ReadyBytes += lane.Bytes * ready / lane.Count;
-            // It asks for more than its share, so its requests go along with those of others.
+            // This client wants more than its share. Its requests join batches that are proposed anyway, and do not
+            // start the batch timer.
             if (ready < lane.Count)
                 continue;
             var since = Instant.Max(lane.OldestArrival, lane.ThrottledAt);
@@ -168,12 +178,12 @@ internal sealed class RequestQueue
     }
 
     /// <summary>
-    /// Notes that a taken request was executed. Until the given time its client counts among those that share, whether
-    /// it asks for more or not.
+    /// Notes that a taken request was executed. Until <paramref name="until"/>, its client counts in the computation of
+    /// the shares even if it has no requests, because it will probably send another.
     /// </summary>
     public void Finish(RequestId id, Instant until)
     {
-        var lane = _byClient[id.Client]; // it stays while anything of it is in flight
+        var lane = _byClient[id.Client]; // a lane is never removed while it has requests in flight
         Invariant.RequireAbove(lane.InFlight, 0, "only a request in flight is finished");
         lane.InFlight--;
         lane.Answered++;
@@ -184,8 +194,8 @@ internal sealed class RequestQueue
 
     /// <summary>Requeues a finished request that was deferred, ahead of all others of its client.</summary>
     /// <remarks>
-    /// The client may now have one request in flight, and one more for each that is finished. Otherwise each batch
-    /// would be full of its requests, of which one is executed.
+    /// The client's limit drops to one request in flight, and grows by one for each finished request. Otherwise the
+    /// client's costly requests would fill each batch, only to be deferred again.
     /// </remarks>
     public void Requeue(Request request, Instant now)
     {
@@ -194,8 +204,8 @@ internal sealed class RequestQueue
     }
 
     /// <summary>
-    /// How many requests may be ready soon: those that are now, and one more for each that was finished since the last
-    /// call, as far as its client's share has room.
+    /// Estimates how many requests will be ready soon: the ready requests, plus a follow-up for each request that
+    /// finished since the last call, as far as its client's share allows.
     /// </summary>
     public int Expect()
     {
@@ -210,7 +220,7 @@ internal sealed class RequestQueue
     }
 
     /// <summary>Drops waiting requests that were executed or evicted.</summary>
-    /// <param name="known">What is dropped is removed from this set.</param>
+    /// <param name="known">A set from which the ids of the dropped requests are removed.</param>
     public void Drop(IReadOnlyList<RequestId> requests, HashSet<RequestId> known)
     {
         var ids = requests.ToHashSet();
@@ -226,7 +236,10 @@ internal sealed class RequestQueue
         _byClient.Clear();
         _turns.Clear();
         Count = 0;
-        (Share, Ready, ReadyBytes, ReadySince) = (int.MaxValue, 0, 0, Instant.Never);
+        Share = int.MaxValue;
+        Ready = 0;
+        ReadyBytes = 0;
+        ReadySince = Instant.Never;
     }
 
     private int ShareOf(Lane lane) => lane.PausedUntil is null ? Math.Min(Share, lane.MaxInFlight) : 0;
@@ -250,7 +263,7 @@ internal sealed class RequestQueue
         foreach (var lane in _byClient.Values)
             least = Math.Min(least, lane.Demand);
 
-        // How many clients ask for the least, for one more than that, and so on.
+        // A histogram: asking[i] is the number of clients whose demand is least + i.
         Span<int> asking = stackalloc int[BatchCost];
         asking.Clear();
         foreach (var lane in _byClient.Values)
@@ -261,7 +274,9 @@ internal sealed class RequestQueue
 
         // When the share grows by one, every client that asks for no more than the old share lets one more turn pass.
         // The share never exceeds least + BatchCost.
-        var (share, passing, passed) = (least, 0, 0);
+        var share = least;
+        var passing = 0;
+        var passed = 0;
         while (share - least < BatchCost)
         {
             passing += asking[share - least];
@@ -275,14 +290,15 @@ internal sealed class RequestQueue
     }
 
     /// <summary>
-    /// How much of a batch a request takes: its bytes, and something for each operation after the first.
+    /// The bytes that a request is charged in a batch: its encoded size, plus <see cref="OperationBytes"/> for each
+    /// operation after the first.
     /// </summary>
     public static int BytesOf(Request request) =>
         BatchEncoding.RequestHeaderBytes
         + request.Envelope.Length
         + (Math.Max(0, request.Operations.Length - 1) * OperationBytes);
 
-    /// <summary>What waits of one client: a queue for each session. The sessions take turns.</summary>
+    /// <summary>The waiting requests of one client, in a queue for each session. The sessions take turns.</summary>
     private sealed class Lane(ClientId client)
     {
         private readonly Dictionary<SessionId, LinkedListNode<LinkedList<Queued>>> _bySession = [];
@@ -301,14 +317,18 @@ internal sealed class RequestQueue
         /// <summary>How many requests were taken and not finished.</summary>
         public int InFlight { get; set; }
 
-        /// <summary>See <see cref="Requeue"/>.</summary>
+        /// <summary>
+        /// The client's own limit of requests in flight, which <see cref="Requeue"/> and <see cref="Pause"/> lower to
+        /// 1.
+        /// </summary>
         public int MaxInFlight { get; set; } = int.MaxValue;
 
         /// <summary>See <see cref="Pause"/>; null if the client is not paused.</summary>
         public Instant? PausedUntil { get; set; }
 
         /// <summary>
-        /// How many were finished since the last <see cref="Expect"/>. The client may soon ask for as many more.
+        /// How many requests were finished since the last <see cref="Expect"/>. The client may soon send as many new
+        /// requests.
         /// </summary>
         public int Answered { get; set; }
 
@@ -318,10 +338,10 @@ internal sealed class RequestQueue
         /// <summary>Above 0 unless the client is in debt.</summary>
         public int Credit { get; set; } = 1;
 
-        /// <summary>True while the client takes turns: something waits, or it is in debt.</summary>
+        /// <summary>True while the client is in the round robin: it has waiting requests, or is in debt.</summary>
         public bool HasTurn { get; set; }
 
-        /// <summary>Until when the client counts among those that share, although it asks for nothing.</summary>
+        /// <summary>Until when the client counts in the computation of the shares, even without requests.</summary>
         public Instant Until { get; set; } = new(long.MinValue);
 
         /// <summary>When the client was last seen with its whole share in flight.</summary>
@@ -400,10 +420,10 @@ internal sealed class RequestQueue
 
         public Instant Arrived { get; }
 
-        /// <summary>Its place among all that waits of its client.</summary>
+        /// <summary>The request's node in the list of all waiting requests of its client.</summary>
         public LinkedListNode<Queued> ArrivalNode { get; }
 
-        /// <summary>Its place in its session's queue.</summary>
+        /// <summary>The request's node in its session's queue.</summary>
         public LinkedListNode<Queued> SessionNode { get; }
     }
 }

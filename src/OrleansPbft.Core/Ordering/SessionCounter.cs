@@ -1,8 +1,8 @@
 namespace OrleansPbft.Core;
 
 /// <summary>
-/// Counts how many sessions have asked lately. Most of them ask again once they are answered, so a leader can expect
-/// that many requests.
+/// Counts the sessions that have recently sent a request. Most sessions send another request once they are answered, so
+/// the leader can expect that many requests.
 /// </summary>
 /// <param name="period">
 /// How long a session counts: at least this long after its last request, and less than twice as long.

@@ -4,17 +4,21 @@ namespace OrleansPbft.Core;
 /// Decides when a view ends. It is a view synchronizer with the two steps of Bracha's broadcast (ADR 0034).
 /// </summary>
 /// <remarks>
-/// A replica that suspects its view broadcasts SUSPECT, and keeps working. When f + 1 replicas suspect the view
-/// at the same time, it gives the view up for good. When q have given it up, it leaves. So wherever one correct replica
-/// goes, f + 1 correct ones bring all others along.
+/// <para>A view ends in three steps. A replica that <i>suspects</i> its view broadcasts SUSPECT, and keeps voting. When
+/// f + 1 replicas suspect the view at the same time, the replica <i>gives up</i> the view: its suspicion becomes
+/// permanent, but it still votes. When a quorum has given up the view, the replica <i>leaves</i> it and stops
+/// voting.</para>
+/// <para>So f faulty replicas cannot end a view, and no correct replica leaves a view alone. Only progress depends on
+/// this class and its time-outs. A view change at any moment is safe.</para>
 /// </remarks>
 internal sealed class Pacemaker(ReplicaContext context) : ReplicaComponent(context)
 {
     /// <summary>How often a suspicion is sent within its lease, so that a lost message does not end it.</summary>
     private const int SendsPerLease = 4;
 
-    // After these shares of the term, a resignation or f + 1 suspicions are reported as the planned rotation. They are
-    // due at 0.8 and 1, but the term may have begun a little earlier at other replicas.
+    // Fractions of the primary's term. A resignation, or f + 1 suspicions, after that fraction is reported as the
+    // planned rotation instead of a failure. The two are really due at 0.8 and 1, but the term may have begun a little
+    // earlier at other replicas.
     private const double PlannedResignation = 0.6;
     private const double PlannedSuspicion = 0.9;
 
@@ -74,9 +78,13 @@ internal sealed class Pacemaker(ReplicaContext context) : ReplicaComponent(conte
     public void OnEquivocation() => _primaryEquivocated = true;
 
     /// <summary>
-    /// Handles a SUSPECT. A final one counts for ever. Any other counts for one lease, if it is recent.
+    /// Handles a SUSPECT. A final SUSPECT counts for ever. Any other SUSPECT counts for one lease, and only if its
+    /// timestamp is recent.
     /// </summary>
-    /// <remarks>Otherwise a Byzantine replica could collect old suspicions, and replay them together.</remarks>
+    /// <remarks>
+    /// Without the expiry, a Byzantine replica could collect occasional suspicions of correct replicas, and replay them
+    /// together to depose a correct primary.
+    /// </remarks>
     public void OnSuspect(Suspect suspect)
     {
         var age = Int128.Abs((Int128)suspect.At.Microseconds - Context.Clock.WallTime.Microseconds);
@@ -99,7 +107,9 @@ internal sealed class Pacemaker(ReplicaContext context) : ReplicaComponent(conte
     }
 
     /// <summary>
-    /// Notes progress. Re-proposals count only once all are executed, or slow replicas could vote on them for ever.
+    /// Notes that a batch was executed. A new view counts as making progress only once all its re-proposals are
+    /// executed. Otherwise the time-outs would not grow, and slow replicas could repeat the same re-proposals in view
+    /// after view.
     /// </summary>
     public void OnExecuted(ReplicaEvent.BatchExecuted executed)
     {
@@ -133,7 +143,7 @@ internal sealed class Pacemaker(ReplicaContext context) : ReplicaComponent(conte
     {
         if (!IsPrimary || !Replica.IsActive || Replica.IsDiverged || HasGivenUp || Cluster.Replicas == 1)
             return;
-        // The backups see only a resignation, so nobody else can report this fault.
+        // The backups see only a resignation and not its cause, so only this replica can report its slow disk.
         if (cause == SuspicionCause.SlowDisk)
             Report(ProtocolEventKind.Suspected, Replica.LastExecuted, about: Self, amount: (long)cause);
         GiveUpBefore(Replica.View.Next, cause);
@@ -145,10 +155,13 @@ internal sealed class Pacemaker(ReplicaContext context) : ReplicaComponent(conte
         if (Replica.HasPendingRequests)
             _timers.OnBusy(Now);
         var isWaiting = Replica.IsActive ? Replica.HasPendingRequests || HasOpenReproposals : _hasViewChangeQuorum;
-        // Fetching a state is our own delay.
+        // While this replica fetches or saves a state, its requests wait through no fault of the primary, so the
+        // time-outs do not run.
         _timers.SetWaiting(isWaiting && !Replica.NeedsState && Replica.IsStateDurable, Now);
 
         var isSuspicionDue = UpdateSuspicion();
+        // Give up the view when f + 1 replicas suspect it. One of them is correct, so the faulty replicas alone cannot
+        // depose a primary.
         var isSuspected = CountSuspecting() >= Cluster.WeakQuorum;
         var wanted = isSuspected && IsViewOver ? ViewWantedBy(Cluster.WeakQuorum) : Replica.View.Next;
         if (isSuspected && wanted > WantedView)
@@ -160,6 +173,9 @@ internal sealed class Pacemaker(ReplicaContext context) : ReplicaComponent(conte
 
         if (isSuspicionDue)
             BroadcastSuspicion();
+        // Leave only when a quorum has given up. That quorum includes f + 1 correct replicas, whose final SUSPECTs make
+        // every correct replica give up, and then leave, too. If f + 1 were enough, faulty replicas could send their
+        // SUSPECTs to this replica only. It would stop voting while the others stayed in the view.
         var next = isSuspected ? ViewWantedBy(Cluster.Quorum) : Replica.View;
         if (next <= Replica.View)
             return;
@@ -195,7 +211,7 @@ internal sealed class Pacemaker(ReplicaContext context) : ReplicaComponent(conte
 
         if (_cause != SuspicionCause.None && Now < _repeatAt)
             return false;
-        var hasResigned = IsPrimary && HasGivenUp; // that was reported, with its real cause
+        var hasResigned = IsPrimary && HasGivenUp; // Resign has reported the real cause already
         if (_cause == SuspicionCause.None && !hasResigned)
             Report(ProtocolEventKind.Suspected, Replica.LastExecuted, about: Primary, amount: (long)cause);
         _cause = cause;
@@ -203,8 +219,12 @@ internal sealed class Pacemaker(ReplicaContext context) : ReplicaComponent(conte
         return true;
     }
 
-    private void EndSuspicion() =>
-        (_cause, _repeatAt, _suspicions[Self.Index]) = (SuspicionCause.None, Instant.Never, default);
+    private void EndSuspicion()
+    {
+        _cause = SuspicionCause.None;
+        _repeatAt = Instant.Never;
+        _suspicions[Self.Index] = default;
+    }
 
     private void BroadcastSuspicion()
     {
@@ -215,7 +235,8 @@ internal sealed class Pacemaker(ReplicaContext context) : ReplicaComponent(conte
     }
 
     /// <summary>
-    /// Gives up all views before <paramref name="wanted"/>. That is durable, because others may leave for it.
+    /// Gives up all views before <paramref name="wanted"/>, and records that in the journal. A peer may leave the view
+    /// because of our final SUSPECT, and could be stranded if a crash made us take the SUSPECT back.
     /// </summary>
     /// <param name="defaultCause">The cause to report if this replica does not suspect the view itself.</param>
     private void GiveUpBefore(View wanted, SuspicionCause defaultCause)
@@ -229,7 +250,8 @@ internal sealed class Pacemaker(ReplicaContext context) : ReplicaComponent(conte
     }
 
     /// <summary>
-    /// Clears the suspicion of the last view. A NEW-VIEW can bring this replica to a view without a view change.
+    /// Clears our suspicion, and restarts the timers once for each view. It is called both when a view change starts
+    /// and when a view is entered, because a NEW-VIEW can arrive without a view change at this replica.
     /// </summary>
     private void BeginView()
     {
@@ -256,7 +278,9 @@ internal sealed class Pacemaker(ReplicaContext context) : ReplicaComponent(conte
         return count;
     }
 
-    /// <summary>How many replicas suspect the view now. One that has given it up suspects it for good.</summary>
+    /// <summary>
+    /// Counts the replicas that suspect the view now. A replica that has given up the view always counts.
+    /// </summary>
     private int CountSuspecting()
     {
         var (count, view) = (0, Replica.View);

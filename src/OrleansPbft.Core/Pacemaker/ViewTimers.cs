@@ -4,8 +4,9 @@ namespace OrleansPbft.Core;
 /// The three time-outs that end a view: its primary is absent, it makes no progress, or its term is over.
 /// </summary>
 /// <remarks>
-/// The first two double with each view that makes no progress, so no network is too slow for them. The term needs no
-/// judgement of the primary: it limits how long a slow or censoring one stays (ADR 0042).
+/// The first two time-outs double with each view that makes no progress, up to a limit, so that a slow network
+/// eventually gets enough time. The term ends however well the primary seems to work. It limits the harm of a primary
+/// that is slow or censors clients without being detected (ADR 0042).
 /// </remarks>
 internal sealed class ViewTimers(ProtocolOptions options)
 {
@@ -21,7 +22,8 @@ internal sealed class ViewTimers(ProtocolOptions options)
     private int _viewsWithoutProgress;
 
     /// <summary>
-    /// The least wait before a silent primary is suspected. A tick that is later than this counts as a pause.
+    /// How long a request must have waited before a silent primary is suspected. If a tick is late by more than this
+    /// time, this replica's own process is taken to have been paused.
     /// </summary>
     private TimeSpan Grace => options.SilenceTimeout / 6;
 
@@ -33,7 +35,7 @@ internal sealed class ViewTimers(ProtocolOptions options)
     public void ResetSilence(Instant now) => _listeningSince = now;
 
     /// <summary>
-    /// Restarts the silence timer after a pause, in which messages of the primary may have queued up.
+    /// Restarts the silence timer after this process was paused, because messages of the primary may be waiting unread.
     /// </summary>
     public void OnWokenLate(TimeSpan delay, Instant now)
     {
@@ -70,7 +72,10 @@ internal sealed class ViewTimers(ProtocolOptions options)
         _busyAt = now;
     }
 
-    /// <summary>Says whether this replica waits for the primary now.</summary>
+    /// <summary>
+    /// Records whether this replica is now waiting for the primary. The time-outs for silence and progress run only
+    /// while it waits.
+    /// </summary>
     public void SetWaiting(bool isWaiting, Instant now) =>
         _waitingSince = isWaiting ? Instant.Min(_waitingSince, now) : Instant.Never;
 
@@ -78,10 +83,10 @@ internal sealed class ViewTimers(ProtocolOptions options)
     public bool IsTermEnding(Instant now) => WasBusySince(_termBegan.Plus(options.PrimaryTerm * 0.8), now);
 
     /// <summary>
-    /// Returns true if the view works, and this share of its term has passed. A SUSPECT does not say why it was sent.
-    /// This tells the planned rotation from a failure, for reports only.
+    /// Returns true if the view works and the fraction <paramref name="share"/> of its term has passed. A SUSPECT does
+    /// not say why it was sent, so reports use this method to tell the planned rotation from a failure.
     /// </summary>
-    /// <remarks>A view works if it made progress within half of the time-out for silence.</remarks>
+    /// <remarks>A view works if it made progress within the last half of the time-out for silence.</remarks>
     public bool IsRotationExpected(double share, Instant now) =>
         WasBusySince(_termBegan.Plus(options.PrimaryTerm * share), now)
         && now < _progressAt.Plus(options.SilenceTimeout / 2);

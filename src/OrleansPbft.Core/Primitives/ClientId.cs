@@ -20,8 +20,10 @@ public readonly record struct ClientId(UInt128 Value) : IComparable<ClientId>
         return new(BinaryPrimitives.ReadUInt128BigEndian(hash));
     }
 
-    /// <summary>Reads the 32 hexadecimal digits that <see cref="ToString"/> writes, in either case.</summary>
-    /// <returns>False if the text is anything else.</returns>
+    /// <summary>Reads the 32 hexadecimal digits that <see cref="ToString"/> writes, in upper or lower case.</summary>
+    /// <param name="text">The digits, without a prefix or white space.</param>
+    /// <param name="id">The id. It is meaningful only if the method returns true.</param>
+    /// <returns>True if the text is exactly 32 hexadecimal digits.</returns>
     public static bool TryParse(ReadOnlySpan<char> text, out ClientId id)
     {
         var isNumber = UInt128.TryParse(
@@ -37,6 +39,7 @@ public readonly record struct ClientId(UInt128 Value) : IComparable<ClientId>
     /// <inheritdoc/>
     public int CompareTo(ClientId other) => Value.CompareTo(other.Value);
 
-    /// <inheritdoc/>
+    /// <summary>Formats the id so that <see cref="TryParse"/> can read it.</summary>
+    /// <returns>32 lowercase hexadecimal digits.</returns>
     public override string ToString() => Value.ToString("x32", null);
 }

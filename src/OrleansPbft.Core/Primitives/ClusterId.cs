@@ -20,6 +20,7 @@ public readonly record struct ClusterId(UInt128 Value)
         return new(BinaryPrimitives.ReadUInt128BigEndian(bytes));
     }
 
-    /// <inheritdoc/>
+    /// <summary>Formats the id for display.</summary>
+    /// <returns>32 lowercase hexadecimal digits.</returns>
     public override string ToString() => Value.ToString("x32", null);
 }

@@ -17,8 +17,8 @@ internal static class Crc32C
             bytes = bytes[sizeof(ulong)..];
         }
 
-        foreach (var one in bytes)
-            crc = BitOperations.Crc32C(crc, one);
+        foreach (var value in bytes)
+            crc = BitOperations.Crc32C(crc, value);
         return ~crc;
     }
 }

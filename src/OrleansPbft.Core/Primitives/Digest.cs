@@ -10,7 +10,7 @@ public readonly struct Digest : IEquatable<Digest>, IComparable<Digest>
     internal const int Bytes = 32;
 
     [ThreadStatic]
-    private static IncrementalHash? _hasher; // for short inputs, making one costs a third as much as hashing
+    private static IncrementalHash? _hasher; // reused: creating a hasher costs a third of hashing a short input
 
     private readonly ulong _a;
     private readonly ulong _b;
@@ -28,9 +28,15 @@ public readonly struct Digest : IEquatable<Digest>, IComparable<Digest>
         _d = BinaryPrimitives.ReadUInt64BigEndian(bytes[24..]);
     }
 
-    private Digest(ulong a, ulong b, ulong c, ulong d) => (_a, _b, _c, _d) = (a, b, c, d);
+    private Digest(ulong a, ulong b, ulong c, ulong d)
+    {
+        _a = a;
+        _b = b;
+        _c = c;
+        _d = d;
+    }
 
-    /// <summary>All zeroes: the digest of nothing, such as the root of an empty map.</summary>
+    /// <summary>All zeroes. It stands for the absence of a digest, such as that of the empty state.</summary>
     internal static Digest Zero => default;
 
     /// <summary>SHA-256 of <paramref name="data"/>.</summary>
@@ -65,16 +71,22 @@ public readonly struct Digest : IEquatable<Digest>, IComparable<Digest>
     /// <inheritdoc/>
     public override int GetHashCode() => _a.GetHashCode();
 
-    /// <summary>Orders digests as their bytes do.</summary>
+    /// <summary>Compares two digests byte by byte.</summary>
+    /// <returns>
+    /// A negative number if this digest sorts first, zero if both are equal, and otherwise a positive number.
+    /// </returns>
     public int CompareTo(Digest other) => (_a, _b, _c, _d).CompareTo((other._a, other._b, other._c, other._d));
 
-    /// <summary>Whether all 32 bytes are equal.</summary>
+    /// <summary>Compares two digests.</summary>
+    /// <returns>True if all 32 bytes are equal.</returns>
     public static bool operator ==(Digest left, Digest right) => left.Equals(right);
 
-    /// <summary>Whether any byte differs.</summary>
+    /// <summary>Compares two digests.</summary>
+    /// <returns>True if any byte differs.</returns>
     public static bool operator !=(Digest left, Digest right) => !left.Equals(right);
 
-    /// <summary>All 64 hexadecimal digits.</summary>
+    /// <summary>Formats the whole digest.</summary>
+    /// <returns>64 lowercase hexadecimal digits.</returns>
     public string ToHex() => $"{_a:x16}{_b:x16}{_c:x16}{_d:x16}";
 
     /// <summary>Reads what <see cref="ToHex"/> writes.</summary>
@@ -88,6 +100,7 @@ public readonly struct Digest : IEquatable<Digest>, IComparable<Digest>
         return isDigest;
     }
 
-    /// <summary>The first eight hexadecimal digits, for people.</summary>
+    /// <summary>Abbreviates the digest for display. Use <see cref="ToHex"/> to store or compare it.</summary>
+    /// <returns>The first eight hexadecimal digits.</returns>
     public override string ToString() => $"{_a >> 32:x8}";
 }

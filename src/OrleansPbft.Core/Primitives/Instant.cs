@@ -9,7 +9,7 @@ internal readonly record struct Instant(long Microseconds) : IComparable<Instant
     internal static Instant Never => new(long.MaxValue);
 
     /// <summary>The same point in time, in UTC.</summary>
-#pragma warning disable RS0030 // The core is told the time. To convert it asks nobody.
+#pragma warning disable RS0030 // The core must not read a clock, and these conversions read none.
     public DateTimeOffset ToDateTimeOffset() => DateTimeOffset.UnixEpoch.AddMicroseconds(Microseconds);
 
     /// <summary>The same point in time, in whole microseconds.</summary>

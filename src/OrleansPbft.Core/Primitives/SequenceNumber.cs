@@ -1,13 +1,15 @@
 namespace OrleansPbft;
 
-/// <summary>n: the place of a batch in the one order that all correct replicas execute. The first batch is 1.</summary>
+/// <summary>
+/// The position of a batch in the order that all correct replicas execute. The first batch has the number 1.
+/// </summary>
 /// <param name="Value">0 (nothing yet) or more.</param>
 public readonly record struct SequenceNumber(long Value) : IComparable<SequenceNumber>
 {
     /// <summary>Before the first batch.</summary>
     internal static SequenceNumber Zero => new(0);
 
-    /// <summary>n + 1.</summary>
+    /// <summary>The following sequence number.</summary>
     internal SequenceNumber Next => new(Value + 1);
 
     /// <summary>The first multiple of <paramref name="interval"/> from this number on.</summary>
@@ -16,23 +18,28 @@ public readonly record struct SequenceNumber(long Value) : IComparable<SequenceN
     /// <inheritdoc/>
     public int CompareTo(SequenceNumber other) => Value.CompareTo(other.Value);
 
-    /// <summary>n + <paramref name="distance"/>.</summary>
+    /// <summary>The sequence number that is <paramref name="distance"/> batches later.</summary>
     internal SequenceNumber Plus(long distance) => new(Value + distance);
 
     internal static SequenceNumber Max(SequenceNumber left, SequenceNumber right) => left > right ? left : right;
 
-    /// <summary>Whether <paramref name="left"/> comes first.</summary>
+    /// <summary>Compares two sequence numbers.</summary>
+    /// <returns>True if <paramref name="left"/> is lower.</returns>
     public static bool operator <(SequenceNumber left, SequenceNumber right) => left.Value < right.Value;
 
-    /// <summary>Whether <paramref name="left"/> comes later.</summary>
+    /// <summary>Compares two sequence numbers.</summary>
+    /// <returns>True if <paramref name="left"/> is higher.</returns>
     public static bool operator >(SequenceNumber left, SequenceNumber right) => left.Value > right.Value;
 
-    /// <summary>Whether <paramref name="left"/> does not come later.</summary>
+    /// <summary>Compares two sequence numbers.</summary>
+    /// <returns>True if <paramref name="left"/> is lower or equal.</returns>
     public static bool operator <=(SequenceNumber left, SequenceNumber right) => left.Value <= right.Value;
 
-    /// <summary>Whether <paramref name="left"/> does not come first.</summary>
+    /// <summary>Compares two sequence numbers.</summary>
+    /// <returns>True if <paramref name="left"/> is higher or equal.</returns>
     public static bool operator >=(SequenceNumber left, SequenceNumber right) => left.Value >= right.Value;
 
-    /// <inheritdoc/>
+    /// <summary>Formats the number for display.</summary>
+    /// <returns>A text such as <c>n128</c>.</returns>
     public override string ToString() => $"n{Value}";
 }

@@ -2,14 +2,15 @@ namespace OrleansPbft.Core;
 
 /// <summary>Names a session among those of its client. The client chooses it (ADR 0044).</summary>
 /// <param name="Value">
-/// The expiry in seconds since 1970 (32 bits), then 31 random bits, because programs may share a key.
+/// The expiry in seconds since 1970 (32 bits), then 31 random bits. The random bits keep apart the sessions of programs
+/// that share a client key.
 /// </param>
 internal readonly record struct SessionId(long Value)
 {
     private const int RandomBits = 31;
     private const long MicrosecondsPerSecond = 1_000_000;
 
-    /// <summary>What stands for the session of a read, which has none.</summary>
+    /// <summary>The placeholder for reads, which belong to no session.</summary>
     public static SessionId None => new(0);
 
     /// <summary>No request of the session is executed at this agreed time, or later.</summary>

@@ -1,30 +1,38 @@
 namespace OrleansPbft;
 
-/// <summary>v: a period in which one replica, <c>v mod n</c>, is the primary. Starts at 0 and only grows.</summary>
+/// <summary>
+/// A period in which one replica is the primary: the replica whose index is the view's number modulo n. Each epoch
+/// starts in view 0, and its view only grows.
+/// </summary>
 /// <param name="Number">0 or more. One view change a second would take 292 billion years to exhaust it.</param>
 public readonly record struct View(long Number) : IComparable<View>
 {
     /// <summary>The view every cluster starts in.</summary>
     internal static View Initial => new(0);
 
-    /// <summary>v + 1.</summary>
+    /// <summary>The following view.</summary>
     internal View Next => new(Number + 1);
 
     /// <inheritdoc/>
     public int CompareTo(View other) => Number.CompareTo(other.Number);
 
-    /// <summary>Whether <paramref name="left"/> is the older view.</summary>
+    /// <summary>Compares two views.</summary>
+    /// <returns>True if <paramref name="left"/> is older.</returns>
     public static bool operator <(View left, View right) => left.Number < right.Number;
 
-    /// <summary>Whether <paramref name="left"/> is the newer view.</summary>
+    /// <summary>Compares two views.</summary>
+    /// <returns>True if <paramref name="left"/> is newer.</returns>
     public static bool operator >(View left, View right) => left.Number > right.Number;
 
-    /// <summary>Whether <paramref name="left"/> is not the newer view.</summary>
+    /// <summary>Compares two views.</summary>
+    /// <returns>True if <paramref name="left"/> is older or equal.</returns>
     public static bool operator <=(View left, View right) => left.Number <= right.Number;
 
-    /// <summary>Whether <paramref name="left"/> is not the older view.</summary>
+    /// <summary>Compares two views.</summary>
+    /// <returns>True if <paramref name="left"/> is newer or equal.</returns>
     public static bool operator >=(View left, View right) => left.Number >= right.Number;
 
-    /// <inheritdoc/>
+    /// <summary>Formats the view for display.</summary>
+    /// <returns>A text such as <c>v3</c>.</returns>
     public override string ToString() => $"v{Number}";
 }

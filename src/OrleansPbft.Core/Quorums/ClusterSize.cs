@@ -1,17 +1,25 @@
 namespace OrleansPbft;
 
-/// <summary>n, and every threshold that follows from it. No other type calculates with numbers of votes.</summary>
+/// <summary>The number of replicas, n, and the vote thresholds that follow from it.</summary>
 /// <remarks>
 /// The thresholds work for any n, not only for 3f + 1. Two quorums share at least f + 1 replicas, so at least one
 /// correct one, and f silent replicas never prevent a quorum.
 /// </remarks>
+/// <example>
+/// <code>
+/// var size = new ClusterSize(7);
+/// Console.WriteLine(size.MaxFaulty); // 2
+/// Console.WriteLine(size.Quorum); // 5
+/// </code>
+/// </example>
 public sealed class ClusterSize
 {
     /// <summary>The most replicas one cluster can have: votes are sets of 64 bits.</summary>
     internal const int MaxReplicas = 64;
 
     /// <summary>Describes a cluster of <paramref name="replicas"/> replicas.</summary>
-    /// <exception cref="ArgumentOutOfRangeException">Not 1 and not 4 .. 64.</exception>
+    /// <param name="replicas">4 to 64, or 1 for development.</param>
+    /// <exception cref="ArgumentOutOfRangeException"><paramref name="replicas"/> is neither 1 nor 4 to 64.</exception>
     public ClusterSize(int replicas)
     {
         if (replicas != 1 && replicas is < 4 or > MaxReplicas)
@@ -25,31 +33,35 @@ public sealed class ClusterSize
 
         Replicas = replicas;
         MaxFaulty = (replicas - 1) / 3;
+        // Two quorums share at least 2 * Quorum - n replicas. This is the smallest size for which they share f + 1. The
+        // usual 2f + 1 would be too small whenever n is above 3f + 1.
         Quorum = (replicas + MaxFaulty + 2) / 2; // ceil((n + f + 1) / 2)
         WeakQuorum = MaxFaulty + 1;
     }
 
-    /// <summary>n.</summary>
+    /// <summary>The number of replicas, n.</summary>
     public int Replicas { get; }
 
     /// <summary>f = (n - 1) / 3: how many replicas may be faulty in any way.</summary>
     public int MaxFaulty { get; }
 
-    /// <summary>q = ceil((n + f + 1) / 2), which is 2f + 1 at n = 3f + 1.</summary>
+    /// <summary>How many votes a decision needs: ceil((n + f + 1) / 2), which is 2f + 1 if n = 3f + 1.</summary>
     public int Quorum { get; }
 
     /// <summary>f + 1: at least one of that many replicas is correct.</summary>
     public int WeakQuorum { get; }
 
     /// <summary>
-    /// q - 1: a slot is prepared with the primary's PRE-PREPARE and PREPAREs of this many distinct backups.
+    /// How many PREPAREs of distinct backups make a batch prepared. The primary's PRE-PREPARE is the vote that
+    /// completes the quorum.
     /// </summary>
     internal int PreparesNeeded => Quorum - 1;
 
-    /// <summary>The primary of <paramref name="view"/>: v mod n.</summary>
+    /// <summary>Finds the primary of <paramref name="view"/>.</summary>
+    /// <returns>The replica whose index is the view's number modulo <see cref="Replicas"/>.</returns>
     public ReplicaId PrimaryOf(View view) => new((int)(view.Number % Replicas));
 
-    /// <summary>Whether <paramref name="replica"/> is one of the n.</summary>
+    /// <summary>Returns true if the cluster has <paramref name="replica"/>.</summary>
     internal bool Contains(ReplicaId replica) => (uint)replica.Index < (uint)Replicas;
 
     /// <summary>All n replicas.</summary>

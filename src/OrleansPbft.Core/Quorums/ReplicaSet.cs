@@ -11,7 +11,7 @@ public readonly record struct ReplicaSet(ulong Bits)
     /// <summary>No replica.</summary>
     public static ReplicaSet Empty => default;
 
-    /// <summary>How many replicas are in it.</summary>
+    /// <summary>The number of replicas in the set, from 0 to 64.</summary>
     public int Count => BitOperations.PopCount(Bits);
 
     /// <summary>Replicas 0 .. <paramref name="count"/> - 1.</summary>
@@ -26,13 +26,16 @@ public readonly record struct ReplicaSet(ulong Bits)
     /// <summary>This set without those of <paramref name="others"/>.</summary>
     internal ReplicaSet Except(ReplicaSet others) => new(Bits & ~others.Bits);
 
-    /// <summary>Whether <paramref name="replica"/> is in it.</summary>
+    /// <summary>Tests for a replica, whose index must be 0 to 63.</summary>
+    /// <returns>True if <paramref name="replica"/> is in the set.</returns>
     public bool Contains(ReplicaId replica) => (Bits & (1UL << replica.Index)) != 0;
 
-    /// <summary>The members in ascending order.</summary>
+    /// <summary>Enumerates the replicas in the set.</summary>
+    /// <returns>An enumerator that yields them in ascending order.</returns>
     public Enumerator GetEnumerator() => new(Bits);
 
-    /// <summary>The members' indexes in ascending order.</summary>
+    /// <summary>Lists the replicas in the set.</summary>
+    /// <returns>A new array of their indexes, in ascending order.</returns>
     public int[] ToIndexes()
     {
         var indexes = new int[Count];
@@ -50,10 +53,11 @@ public readonly record struct ReplicaSet(ulong Bits)
     {
         private ulong _rest = bits;
 
-        /// <summary>The member last moved to.</summary>
+        /// <summary>The replica at the enumerator's position.</summary>
         public ReplicaId Current { get; private set; }
 
-        /// <summary>Moves to the next member.</summary>
+        /// <summary>Moves to the next replica.</summary>
+        /// <returns>False if the set has no more replicas.</returns>
         public bool MoveNext()
         {
             if (_rest == 0)

@@ -62,7 +62,10 @@ internal sealed class VoteTally(int replicas)
     /// <summary>
     /// The digest that at least <paramref name="needed"/> replicas voted for; null when there is none.
     /// </summary>
-    /// <param name="needed">A quorum, so that there can be only one such digest.</param>
+    /// <param name="needed">
+    /// The threshold. At most one digest can reach a quorum. If several digests reach a lower threshold, the first is
+    /// returned.
+    /// </param>
     public Digest? Agreed(int needed)
     {
         if (Voters.Count < needed)

@@ -8,7 +8,7 @@ internal sealed class ForwardQueue(TimeSpan repeatAfter)
     private readonly LinkedList<LinkedList<PendingRequest>> _turns = [];
     private readonly LinkedList<PendingRequest> _forwarded = []; // the oldest first
 
-    /// <summary>From when on <see cref="Next"/> has a request.</summary>
+    /// <summary>The earliest time at which <see cref="Next"/> returns a request.</summary>
     public Instant NextDue =>
         _turns.Count > 0 ? new(long.MinValue) : _forwarded.First?.Value.ForwardedAt.Plus(repeatAfter) ?? Instant.Never;
 

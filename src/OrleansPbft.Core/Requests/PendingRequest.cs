@@ -14,12 +14,12 @@ internal sealed class PendingRequest
 
     public Instant Arrived { get; }
 
-    /// <summary>When it was last sent to the primary.</summary>
+    /// <summary>When the request was last sent to the primary.</summary>
     public Instant ForwardedAt { get; set; }
 
-    /// <summary>Its place among the pending requests of its client.</summary>
+    /// <summary>The request's node in the list of its client's pending requests.</summary>
     public LinkedListNode<PendingRequest> ClientNode { get; }
 
-    /// <summary>Its place in the <see cref="ForwardQueue"/>.</summary>
+    /// <summary>The request's node in the <see cref="ForwardQueue"/>.</summary>
     public LinkedListNode<PendingRequest> ForwardNode { get; }
 }

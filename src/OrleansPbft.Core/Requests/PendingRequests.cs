@@ -34,9 +34,13 @@ internal sealed class PendingRequests(ProtocolOptions options)
     }
 
     /// <summary>
-    /// Finds the request to evict for a client's first one: the newest of the client that has the most.
+    /// Chooses a request to evict, so that a client with no waiting requests gets in. The victim is the newest request
+    /// of the client that uses the most capacity.
     /// </summary>
-    /// <returns>Null if the client has something waiting, or nobody has more than it asks for.</returns>
+    /// <returns>
+    /// Null if the new request's client already has a request waiting, or if no client uses more than the new request
+    /// needs.
+    /// </returns>
     public Request? FindEvictionCandidate(RequestId id, int bytes)
     {
         if (_byClient.ContainsKey(id.Client))

@@ -1,8 +1,11 @@
 namespace OrleansPbft.Core;
 
 /// <summary>Admits requests, and keeps them until they are executed (OSDI 1999, section 4.1).</summary>
-/// <remarks>The primary hands them to its <see cref="Leader"/>. A backup tells the client who the primary is, and also
-/// forwards them at a limited rate, for clients that cannot reach the primary.</remarks>
+/// <remarks>
+/// The primary hands the requests to its <see cref="Leader"/>. A backup tells the client who the primary is, and
+/// forwards the requests at a limited rate. Forwarding serves clients that cannot reach the primary. It also keeps a
+/// faulty client from deposing a correct primary by sending a request only to the backups.
+/// </remarks>
 internal sealed class RequestPool(ReplicaContext context) : ReplicaComponent(context)
 {
     /// <summary>
@@ -28,8 +31,10 @@ internal sealed class RequestPool(ReplicaContext context) : ReplicaComponent(con
     private bool MayForward => Count > 0 && Replica.IsActive && !Replica.IsDiverged;
 
     /// <summary>Handles a request from its client, or from the replica <paramref name="forwardedBy"/>.</summary>
-    /// <remarks>Only the client itself gets a cached reply or a hint. A Byzantine replica can repeat whatever clients
-    /// once sent, and must not be able to fill their connections.</remarks>
+    /// <remarks>
+    /// A forwarded request causes no cached reply, redirect or refusal. A Byzantine replica can replay every request
+    /// that it has seen, and could otherwise flood the clients with our replies.
+    /// </remarks>
     public void OnRequest(Request request, ReplicaId? forwardedBy)
     {
         if (Replica.IsDiverged)
@@ -101,7 +106,7 @@ internal sealed class RequestPool(ReplicaContext context) : ReplicaComponent(con
         }
     }
 
-    /// <summary>Answers the requests that were executed in a fetched state.</summary>
+    /// <summary>Removes and answers the waiting requests that a fetched state shows to be executed already.</summary>
     public void RemoveSettled()
     {
         foreach (var pending in _pending.ToArray())
@@ -132,9 +137,13 @@ internal sealed class RequestPool(ReplicaContext context) : ReplicaComponent(con
     }
 
     /// <summary>
-    /// Removes a request that no future batch will execute, and answers it. The primary is not to blame for it.
+    /// Removes and answers a request that no future batch will execute. If the request kept waiting, this replica would
+    /// suspect a correct primary.
     /// </summary>
-    /// <remarks>Its session may have expired, or its client may have been removed from the access list.</remarks>
+    /// <remarks>
+    /// The request may have been executed, its session may have expired, or its client may have been removed from the
+    /// access list.
+    /// </remarks>
     private bool RemoveIfSettled(Request request)
     {
         var reply = Replica.FindReply(request);

@@ -10,15 +10,22 @@ internal interface IReplicaScheduler
     /// <summary>Returns false if the next batch must wait for a later step, because messages need to leave first.</summary>
     bool TryBeginBatch();
 
-    /// <summary>Has a read that has waited arrive again, in its client's turn.</summary>
+    /// <summary>
+    /// Queues a read whose awaited batch is executed. The host delivers the read again when its client's turn comes.
+    /// </summary>
     /// <returns>False if the read is to be answered at once.</returns>
     bool TryRequeue(Read read);
 
-    /// <summary>Says what the replica works on from now on, and returns what it worked on before.</summary>
+    /// <summary>
+    /// Charges the replica's time to <paramref name="workload"/> from now on, and returns the previous workload.
+    /// </summary>
     Workload SwitchTo(Workload workload);
 }
 
-/// <summary>Does all work at once, and measures nothing. It serves recovery and tools, which have nobody to keep waiting.</summary>
+/// <summary>
+/// Does all work at once, and measures nothing. Recovery and tools use it, because a long step delays no peer or client
+/// there.
+/// </summary>
 internal sealed class InlineScheduler : IReplicaScheduler
 {
     public static InlineScheduler Instance { get; } = new();

@@ -4,30 +4,33 @@ namespace OrleansPbft.Core;
 
 /// <summary>The headers and change sets of the last checkpoints, for peers that are behind. Not thread-safe.</summary>
 /// <remarks>
-/// It takes at most a quarter of the state's size, and keeps nothing for longer than a day of agreed time. What a peer
-/// is fetching may take as much as the state. Replicas need not agree on any of this.
+/// The history takes at most a quarter of the state's size, and keeps nothing for longer than a day of agreed time.
+/// While a peer is catching up from it, the history may grow as large as the state. The history is not replicated, so
+/// it may differ between replicas.
 /// </remarks>
-/// <param name="minBytes">How much it may take however small the state is.</param>
+/// <param name="minBytes">How many bytes the history may take, however small the state is.</param>
 internal sealed class ChangeHistory(IStateStorage storage, long minBytes)
 {
-    /// <summary>Key: n. Value: the header.</summary>
+    /// <summary>The key space that maps a checkpoint's sequence number to its header.</summary>
     public const byte HeaderSpace = 0xF2;
 
-    /// <summary>Key: n ‖ the number of a piece. Value: that piece of the change set.</summary>
+    /// <summary>
+    /// The key space that maps a checkpoint's sequence number and a piece number to that piece of its change set.
+    /// </summary>
     public const byte ChangeSpace = 0xF3;
 
     private const int PieceBytes = 64 << 10;
 
     private static readonly TimeSpan MaxAge = TimeSpan.FromDays(1);
 
-    private long _oldest; // no entry is before it
+    private long _oldest; // no kept checkpoint has a lower sequence number
 
     public long Bytes { get; private set; }
 
     /// <summary>The oldest checkpoint from which a peer is catching up; null for none.</summary>
     public SequenceNumber? NeededAfter { get; set; }
 
-    /// <summary>Version: <see cref="Bytes"/>.</summary>
+    /// <summary>The key of the row whose version field stores <see cref="Bytes"/>.</summary>
     private static ReadOnlySpan<byte> SizeKey => "history"u8;
 
     /// <inheritdoc cref="IRowReader.Get"/>
@@ -38,7 +41,10 @@ internal sealed class ChangeHistory(IStateStorage storage, long minBytes)
     public ReadOnlyMemory<byte> ReadHeader(long sequence) =>
         storage.Current.Get(HeaderSpace, StateStore.KeyOf(sequence))?.Value ?? default;
 
-    /// <summary>Reads a change set from an offset on, up to about so many bytes; empty if it is not kept.</summary>
+    /// <summary>
+    /// Reads about <paramref name="maxBytes"/> bytes of a change set, from <paramref name="offset"/> on. The result is
+    /// empty if the change set is not kept.
+    /// </summary>
     /// <inheritdoc cref="IRowReader.Get"/>
     public ReadOnlyMemory<byte> ReadChanges(long sequence, int offset, int maxBytes)
     {
@@ -58,7 +64,7 @@ internal sealed class ChangeHistory(IStateStorage storage, long minBytes)
     }
 
     /// <summary>Returns the writes that add a header, and remove the oldest checkpoints beyond the limits.</summary>
-    /// <param name="pending">The writes that will come before them.</param>
+    /// <param name="pending">Writes that are not stored yet, and will precede the returned writes.</param>
     public List<WriteBatch> Add(SequenceNumber sequence, StateHeader header, IReadOnlyList<WriteBatch> pending)
     {
         Bytes += BytesOf(header);
@@ -82,7 +88,7 @@ internal sealed class ChangeHistory(IStateStorage storage, long minBytes)
         }
         catch (DamagedStateException)
         {
-            return Finish(isKept: true); // the storage has counted it, and a later checkpoint removes the rest
+            return Finish(isKept: true); // the storage has noted the damage; a later checkpoint prunes the rest
         }
 
         (_oldest, Bytes) = (sequence.Value, BytesOf(header));
@@ -111,7 +117,10 @@ internal sealed class ChangeHistory(IStateStorage storage, long minBytes)
         storage.Write(new WriteBatch(ChangeSpace, [.. pieces]));
     }
 
-    /// <summary>Returns the writes that remove everything, because the next checkpoint does not follow from it.</summary>
+    /// <summary>
+    /// Returns the writes that delete the whole history. Use it when the next checkpoint does not continue the kept
+    /// checkpoints.
+    /// </summary>
     public WriteBatch[] Clear()
     {
         (_oldest, Bytes) = (0, 0);

@@ -7,7 +7,7 @@ namespace OrleansPbft.Core;
 /// <param name="Tables">The changes of each table that has any.</param>
 internal sealed record ChangeSet(WriteBatch[] Tables)
 {
-    /// <summary>Reads the bytes that a certified header names.</summary>
+    /// <summary>Decodes a change set. The caller must have verified the bytes against a certified header.</summary>
     public static ChangeSet Decode(ReadOnlySpan<byte> bytes)
     {
         List<WriteBatch> tables = [];

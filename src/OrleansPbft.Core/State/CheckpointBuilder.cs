@@ -2,7 +2,7 @@ using System.Collections.Immutable;
 
 namespace OrleansPbft.Core;
 
-/// <summary>What was at a key at the last checkpoint, and what is there now. Either may be a removal.</summary>
+/// <summary>A key's row at the last checkpoint, and its row now. A removal stands for an absent row.</summary>
 internal readonly record struct RowChange(Row Before, Row After);
 
 /// <summary>Computes a checkpoint from the previous one and the changes since: its ranges, hashes and digest.</summary>
@@ -81,7 +81,7 @@ internal sealed class CheckpointBuilder(
         foreach (var change in changes)
             (byRange[IndexOf(change.After.KeySpan, ranges)] ??= []).Add(change);
 
-        // One range at a time, because that fits into the processor's cache.
+        // Hash and sort one range at a time, because the data of one range fits into the processor's cache.
         var rows = new Row[changes.Length];
         var filled = 0;
         for (var i = 0; i < ranges.Length; i++)

@@ -1,14 +1,17 @@
 namespace OrleansPbft.Core;
 
 /// <summary>
-/// A service whose state says which clients may use the cluster. What others ask is not executed, at any replica.
+/// A service whose state says which clients may use the cluster. No replica executes the requests of an unlisted
+/// client.
 /// </summary>
 internal interface IClientList
 {
-    /// <summary>The name under which a cluster has it, behind the services of the application.</summary>
+    /// <summary>
+    /// The service's name in a cluster's list of services, where it follows the application's services.
+    /// </summary>
     const string ServiceName = "Clients";
 
-    /// <summary>What <see cref="IsName"/> allows, for people.</summary>
+    /// <summary>Describes the names that <see cref="IsName"/> allows, for error messages.</summary>
     const string NameRule = "1 to 64 letters, digits, dots, dashes and underscores";
 
     private const int MaxNameLength = 64;
@@ -20,16 +23,23 @@ internal interface IClientList
             && name.All(static c => char.IsAsciiLetterOrDigit(c) || c is '.' or '-' or '_');
     }
 
-    /// <summary>Names all services of a cluster.</summary>
+    /// <summary>
+    /// Appends this service to a comma-separated list of services, if the cluster has an access list.
+    /// </summary>
     static string AddTo(string services, bool isListed) => isListed ? $"{services},{ServiceName}" : services;
 
     /// <summary>How many clients are in the cluster file. They always stay on the list, and may allow others.</summary>
     int PermanentClients { get; }
 
-    /// <summary>Replaces the clients of the cluster file. Removing one also removes those that it allowed.</summary>
+    /// <summary>
+    /// Replaces the clients of the cluster file. Removing such a client also removes the clients that it has allowed.
+    /// </summary>
     void SetPermanent(IEnumerable<(ClientId Client, string Name)> clients);
 
-    /// <summary>The client that put this one on the list. Zero if it is in the cluster file, or not listed.</summary>
+    /// <summary>
+    /// Returns the client that added <paramref name="client"/> to the list. Zero if <paramref name="client"/> is in the
+    /// cluster file, or is not listed.
+    /// </summary>
     ClientId AllowedBy(ClientId client);
 
     /// <summary>True if the client may use the cluster. Any thread may ask.</summary>

@@ -7,16 +7,22 @@ namespace OrleansPbft.Core;
 /// </remarks>
 internal interface IConfigurationService
 {
-    /// <summary>The name under which a cluster has it, behind all other services.</summary>
+    /// <summary>The service's name in a cluster's list of services, where it comes last.</summary>
     const string ServiceName = "Configuration";
 
     /// <summary>The name of its table in the state.</summary>
     const string TableName = ServiceName + "/1";
 
-    /// <summary>True once it has decided on the next configuration. Nothing is executed after that batch.</summary>
+    /// <summary>
+    /// True once the service has decided on the next configuration. The epoch executes nothing after the deciding
+    /// batch.
+    /// </summary>
     bool HasEnded { get; }
 
-    /// <summary>False until the replicas of a new cluster agree on their program. No other service runs then.</summary>
+    /// <summary>
+    /// False until the replicas of a new cluster agree on the application code that they run. No other service executes
+    /// operations before that.
+    /// </summary>
     bool IsProgramAgreed { get; }
 
     /// <summary>The last batch that asked for a checkpoint. A hint for the leader, not part of the state.</summary>

@@ -11,6 +11,6 @@ internal interface ICountedService
     /// </summary>
     int Steps { get; }
 
-    /// <summary>The operations that follow are those of another request or read.</summary>
+    /// <summary>Resets the count of steps, because a new request or read begins.</summary>
     void BeginRequest();
 }

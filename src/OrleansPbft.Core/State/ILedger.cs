@@ -3,17 +3,21 @@ namespace OrleansPbft.Core;
 /// <summary>Records ordered operations in a Merkle log (ADR 0055). It is exempt from the quota.</summary>
 internal interface ILedger
 {
-    /// <summary>The name under which a cluster has it, behind the services of the application.</summary>
+    /// <summary>
+    /// The ledger's name in a cluster's list of services, where it follows the application's services.
+    /// </summary>
     const string ServiceName = "TransparencyLog";
 
     /// <summary>The name of its table in the state.</summary>
     const string TableName = ServiceName + "/1";
 
-    /// <summary>Adds it to the names of an application's services, if the options ask for it.</summary>
+    /// <summary>Appends the ledger to a comma-separated list of services, if the options enable the ledger.</summary>
     static string AddTo(string services, ProtocolOptions options) =>
         options.LedgerMiB > 0 ? $"{services},{ServiceName}" : services;
 
-    /// <summary>The operations that follow are those of this request. Returns the index of the next entry.</summary>
+    /// <summary>
+    /// Begins to record the operations of <paramref name="request"/>. Returns the index of the next ledger entry.
+    /// </summary>
     long Begin(Request request);
 
     /// <summary>Records the operation that has just ended.</summary>
@@ -34,14 +38,16 @@ internal interface IHistorySource
     /// <summary>The keys or grains that the last operation changed if it succeeded, each once, in UTF-8.</summary>
     IEnumerable<ReadOnlyMemory<byte>> LastChanged { get; }
 
-    /// <summary>Returns a key or grain as <see cref="LastChanged"/> spells it.</summary>
-    /// <param name="reader">Who wants its history; null for this replica's operator.</param>
+    /// <summary>Converts the name of a key or grain to the form that <see cref="LastChanged"/> uses.</summary>
+    /// <param name="reader">The client that asks for the history; null for this replica's operator.</param>
     /// <exception cref="OperationRejectedException">The name is invalid, or the reader has no access.</exception>
     string ResolveForHistory(string name, ClientId? reader);
 
-    /// <summary>True if a client may read an operation of another one, and its result.</summary>
+    /// <summary>Returns true if <paramref name="reader"/> may read another client's operation and its result.</summary>
     bool MayRead(ClientId reader, ReadOnlySpan<byte> operation);
 
-    /// <summary>True if the role authority has given the client a name.</summary>
+    /// <summary>
+    /// Returns true if the application's role authority, which assigns roles to clients, has given the client a name.
+    /// </summary>
     bool IsNamed(ClientId client) => false;
 }

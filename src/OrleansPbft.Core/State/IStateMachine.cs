@@ -11,6 +11,35 @@ namespace OrleansPbft;
 /// Prefer replicated grains. Nothing checks that an implementation of this interface is deterministic, and nothing
 /// limits its work.
 /// </remarks>
+/// <example>
+/// A service that stores each operation, and returns the last operation to a query:
+/// <code>
+/// sealed class Register : IStateMachine
+/// {
+///     public string Name => "Register/1";
+///
+///     public StateTable State { get; private set; } = new();
+///
+///     public void Apply(
+///         ReadOnlySpan&lt;byte&gt; operation,
+///         in OperationContext context,
+///         IBufferWriter&lt;byte&gt; result
+///     ) => State.Set("value"u8, operation);
+///
+///     public void Query(ReadOnlySpan&lt;byte&gt; operation, IBufferWriter&lt;byte&gt; result)
+///     {
+///         if (State.Find("value"u8) is { } entry)
+///             result.Write(entry.Value.AsSpan());
+///     }
+///
+///     public bool Restore(StateTable state)
+///     {
+///         State = state;
+///         return true;
+///     }
+/// }
+/// </code>
+/// </example>
 [Experimental("PBFT901")]
 public interface IStateMachine
 {
@@ -21,11 +50,13 @@ public interface IStateMachine
     string Name { get; }
 
     /// <summary>
-    /// The whole state, with everything applied so far: the service's own table, updated when this is read.
+    /// The table with the service's whole state. When this property is read, the table must reflect every operation
+    /// applied so far.
     /// </summary>
     /// <remarks>
-    /// It is read after each batch. A service that keeps its data in this one table needs no memory for it. One that
-    /// fills a new table each time works too, but then each batch costs the whole state.
+    /// The replica reads the property after each batch. A service that keeps its data in the table that
+    /// <see cref="Restore"/> gave it need not hold the data in memory. A service may also fill a new table each time,
+    /// but then the cost of each batch grows with the whole state.
     /// </remarks>
     StateTable State { get; }
 
@@ -38,12 +69,15 @@ public interface IStateMachine
     internal bool ChecksQuota => false;
 
     /// <summary>
-    /// False if a client that may change nothing could have made the last successful <see cref="Apply"/>. The ledger
-    /// limits the room for such operations. A service without access rules leaves this true.
+    /// False if the last successful <see cref="Apply"/> needed no permission to change anything. Any client can send
+    /// such operations, so the ledger limits the space that they take. A service without access rules leaves this true.
     /// </summary>
     internal bool WasLastPrivileged => true;
 
-    /// <summary>True if the operation only runs work that earlier operations have left. That decides who pays for its time.</summary>
+    /// <summary>
+    /// Returns true if the operation only runs work that earlier operations have scheduled, such as reminders. Its time
+    /// is then accounted as scheduled work, not as an ordinary request.
+    /// </summary>
     internal bool IsPoll(ReadOnlySpan<byte> operation) => false;
 
     /// <summary>Does a bounded step of deleting what is no longer needed. It is called after each batch with requests.</summary>
@@ -53,20 +87,27 @@ public interface IStateMachine
     /// Applies one ordered operation and writes its result. It must be deterministic: only state, operation and context
     /// may influence it.
     /// </summary>
+    /// <param name="operation">The bytes that the client sent. The client may be faulty, so validate them.</param>
+    /// <param name="context">The client, the agreed time and a random seed, which are equal at all replicas.</param>
+    /// <param name="result">Receives the result for the client.</param>
     /// <exception cref="OperationRejectedException">
     /// The operation is malformed or not allowed. The state must be unchanged.
     /// </exception>
     /// <remarks>
-    /// <para>If this throws, the state must not have changed. Every replica then returns the same error. Only running
-    /// out of memory or stack stops the replica, because that may not happen to the others. So limit what an operation
-    /// can make the service allocate.</para> <para>A result may take the bytes that earlier results left of
-    /// <see cref="ProtocolOptions.MaxResultBytes"/>. The service may ask for a buffer of up to four times that option.
-    /// Anything larger is answered as too large. Writing the result then throws, so change the state after that, or
-    /// undo the change: clients send such an operation again if it shared its request with other calls.</para>
+    /// <para>If this method throws, the state must not have changed. Every replica then returns the same error. Only
+    /// running out of memory or stack stops the replica, because that might not happen at the other replicas. So limit
+    /// what an operation can make the service allocate.</para>
+    /// <para>The results of one request share <see cref="ProtocolOptions.MaxResultBytes"/>. <paramref name="result"/>
+    /// throws if the service writes more than the remaining bytes, and may throw if it asks for a buffer of more than
+    /// four times that option. The operation is then answered with <see cref="OperationStatus.ResultTooLarge"/>. So
+    /// write the result before changing the state, or undo the change: a client sends such an operation again if it
+    /// shared its request with other calls.</para>
     /// </remarks>
     void Apply(ReadOnlySpan<byte> operation, in OperationContext context, IBufferWriter<byte> result);
 
     /// <summary>Answers a read-only operation. It must not change the state.</summary>
+    /// <param name="operation">The bytes that the client sent.</param>
+    /// <param name="result">Receives the answer, with the same size limit as in <see cref="Apply"/>.</param>
     /// <exception cref="OperationRejectedException">The operation is malformed or not read-only.</exception>
     void Query(ReadOnlySpan<byte> operation, IBufferWriter<byte> result);
 
@@ -84,10 +125,13 @@ public interface IStateMachine
     /// <summary>
     /// Replaces the whole state by <paramref name="state"/>. From then on the table belongs to the service.
     /// </summary>
-    /// <returns>False if this is no state of this service. Nothing has changed then.</returns>
+    /// <returns>
+    /// True if the service has adopted the table. False if the table is not a valid state of this service, which must
+    /// then be unchanged.
+    /// </returns>
     /// <remarks>
-    /// It is called at each start, and to take back an operation that the quota refuses. So it should not read all
-    /// entries.
+    /// The replica calls this method at each start, after a state transfer, and to roll back an operation that exceeds
+    /// the quota. So the method should not read all entries.
     /// </remarks>
     bool Restore(StateTable state);
 }

@@ -1,11 +1,19 @@
 namespace OrleansPbft.Core;
 
-/// <summary>A service that has reads whose answer waits for a change (ADR 0060). Topics are names of its own choice.</summary>
+/// <summary>
+/// A service with long polls: reads that are answered only when something changes (ADR 0060). A topic is a name that
+/// the service chooses for something that can change.
+/// </summary>
 internal interface IWatchedService
 {
-    /// <summary>The topics for which the last query waits; null if it does not. Its result must not depend on the state.</summary>
+    /// <summary>
+    /// Returns the topics that the last query waits for, or null if that query is to be answered at once. The result of
+    /// a waiting query is sent later, so it must not depend on the state.
+    /// </summary>
     string[]? TakeAwaited();
 
-    /// <summary>The topics that have changed since the last call; null if any may have.</summary>
+    /// <summary>
+    /// Returns the topics that have changed since the last call. Null means that every topic may have changed.
+    /// </summary>
     IReadOnlyCollection<string>? TakeChanged();
 }

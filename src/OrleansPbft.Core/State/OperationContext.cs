@@ -3,10 +3,16 @@ namespace OrleansPbft;
 /// <summary>Everything that an operation may use besides the state. It is the same on every replica.</summary>
 public readonly record struct OperationContext
 {
-    internal OperationContext(ClientId client, Instant timestamp, SequenceNumber sequence, int position, ulong seed) =>
-        (Client, Timestamp, Sequence, Position, Seed) = (client, timestamp, sequence, position, seed);
+    internal OperationContext(ClientId client, Instant timestamp, SequenceNumber sequence, int position, ulong seed)
+    {
+        Client = client;
+        Timestamp = timestamp;
+        Sequence = sequence;
+        Position = position;
+        Seed = seed;
+    }
 
-    /// <summary>Who asked.</summary>
+    /// <summary>The client that signed the request.</summary>
     public ClientId Client { get; init; }
 
     /// <summary>The agreed time, in UTC and whole microseconds. It is later than that of every batch before it.</summary>
@@ -16,13 +22,16 @@ public readonly record struct OperationContext
         init => Timestamp = Instant.Of(value);
     }
 
-    /// <summary>n of the batch.</summary>
+    /// <summary>The sequence number of the batch that contains the operation.</summary>
     public SequenceNumber Sequence { get; init; }
 
     /// <summary>The operation's index in its batch, counted through all requests, from 0.</summary>
     public int Position { get; init; }
 
-    /// <summary>64 bits that differ for every operation. A faulty primary can influence them.</summary>
+    /// <summary>
+    /// A seed for pseudo-random numbers, which differs for every operation. It is not secret, and a faulty primary can
+    /// influence it.
+    /// </summary>
     public ulong Seed { get; init; }
 
     /// <inheritdoc cref="Time"/>

@@ -59,18 +59,18 @@ internal static class OperationResults
     }
 
     /// <summary>
-    /// Finds the first operation of whose results more than <paramref name="faulty"/> differ from the rest. So
-    /// Byzantine replicas can neither hide it nor name another one.
+    /// Returns the index of the first operation for which more than <paramref name="faulty"/> replicas differ from the
+    /// most common result. Correct replicas then disagree, so Byzantine replicas alone cannot get an operation blamed.
     /// </summary>
     /// <param name="encodings">What each replica answered to the same request.</param>
     public static int FindDispute(ReadOnlyMemory<byte>[] encodings, int faulty)
     {
-        var readable = encodings.Select(static one => TryRead(one, out var results) ? results : []).ToArray();
-        for (var i = 0; i < readable.Max(static one => one.Length); i++)
+        var readable = encodings.Select(static encoding => TryRead(encoding, out var results) ? results : []).ToArray();
+        for (var i = 0; i < readable.Max(static reply => reply.Length); i++)
         {
             var most = readable
-                .Where(one => i < one.Length)
-                .GroupBy(one => one[i].ToString(), StringComparer.Ordinal)
+                .Where(reply => i < reply.Length)
+                .GroupBy(reply => reply[i].ToString(), StringComparer.Ordinal)
                 .Max(static same => same.Count());
             if (readable.Length - most > faulty)
                 return i;
@@ -100,8 +100,9 @@ internal static class OperationResults
 
 /// <summary>Builds the results of one request in one reused buffer, up to a size limit.</summary>
 /// <remarks>
-/// A service must see nothing here that differs between replicas. So it gets as much room as it asks for, the room is
-/// cleared, and only the bytes it wrote decide whether a result fits.
+/// The reused buffer differs between replicas, and a service must not be able to observe that. So the size of the
+/// memory that the service gets depends only on its request, the memory is cleared, and only the written bytes decide
+/// whether a result fits.
 /// </remarks>
 internal sealed class OperationResultsBuilder : IBufferWriter<byte>
 {
@@ -114,7 +115,7 @@ internal sealed class OperationResultsBuilder : IBufferWriter<byte>
     private int _limit;
     private int _room; // room that the service was given and has not used
     private int _maxRoom;
-    private bool _isShared; // by several operations
+    private bool _isShared; // true if the request has several operations
 
     /// <summary>How many results did not fit.</summary>
     public int Oversized { get; private set; }
@@ -177,8 +178,8 @@ internal sealed class OperationResultsBuilder : IBufferWriter<byte>
     }
 
     /// <summary>
-    /// Ends the result with <paramref name="reason"/> in place of what was written. A reason that is too long for any
-    /// request is left out.
+    /// Ends the result with <paramref name="reason"/> in place of the bytes that were written. A reason that does not
+    /// fit is left out.
     /// </summary>
     public void EndResult(OperationStatus status, ReadOnlySpan<byte> reason)
     {
@@ -188,7 +189,7 @@ internal sealed class OperationResultsBuilder : IBufferWriter<byte>
         if (reason.Length > _limit - _length)
         {
             if (_isShared)
-                status = OperationStatus.ResultTooLarge; // by itself it may have room for its reason
+                status = OperationStatus.ResultTooLarge; // the client resends it alone, and the reason may fit then
             reason = default;
         }
 
@@ -246,7 +247,7 @@ internal sealed class OperationResultsBuilder : IBufferWriter<byte>
         _room = Math.Max(sizeHint, MinRoom);
         Reserve(_room);
         var memory = _buffer.AsMemory(_length, _room);
-        memory.Span.Clear(); // it may hold earlier results, and a service could answer with them by advancing over them
+        memory.Span.Clear(); // otherwise a service could return stale bytes by advancing without writing
         return memory;
     }
 
@@ -260,7 +261,8 @@ internal sealed class OperationResultsBuilder : IBufferWriter<byte>
 }
 
 /// <summary>
-/// The request has no room left for an operation: for its result, or for its steps. The core makes a status of it.
+/// The request has no room left for an operation's result or steps. The replica turns this exception into
+/// <see cref="OperationStatus.ResultTooLarge"/>.
 /// </summary>
 /// <param name="sizes">A sentence with the result's size and the limit; empty if they are not known.</param>
 internal sealed class ResultTooLargeException(string sizes = "")

@@ -1,13 +1,16 @@
 namespace OrleansPbft.Core;
 
-/// <summary>Splits and merges a table's ranges at a checkpoint. Every replica gets the same ones.</summary>
+/// <summary>
+/// Splits and merges a table's key ranges at a checkpoint. The result is deterministic, so every replica gets the same
+/// ranges.
+/// </summary>
 /// <remarks>
-/// The promise: no range with several rows stays above twice the usual limit, whatever keys clients choose. Splitting
-/// reads and hashes, and evenly filled ranges all reach the limit together. So below that hard limit, a checkpoint
-/// splits only in proportion to what was inserted.
+/// No range with several rows stays above twice the limit, whatever keys clients choose. Splitting must read and hash a
+/// range, and evenly filled ranges all reach the limit together. To spread that cost, a checkpoint splits ranges below
+/// twice the limit only in proportion to the inserted data.
 /// </remarks>
 /// <param name="limit">The usual limit of a range's <see cref="StateRange.Weight"/>.</param>
-/// <param name="rows">Has the table as it is at this checkpoint.</param>
+/// <param name="rows">Reads the table as it is at this checkpoint.</param>
 internal sealed class RangeBalancer(long limit, IRowReader rows)
 {
     /// <param name="growth">By how much weight ranges have grown since the last checkpoint.</param>
@@ -17,8 +20,8 @@ internal sealed class RangeBalancer(long limit, IRowReader rows)
         HashSet<StateRange> splitting = new(ReferenceEqualityComparer.Instance);
         foreach (
             var range in ranges
-                .Where(one => one.Weight > limit && one.Count > 1)
-                .OrderByDescending(static one => one.Weight)
+                .Where(candidate => candidate.Weight > limit && candidate.Count > 1)
+                .OrderByDescending(static candidate => candidate.Weight)
         )
         {
             if (growth <= 0 && range.Weight <= 2 * limit)
@@ -28,7 +31,9 @@ internal sealed class RangeBalancer(long limit, IRowReader rows)
         }
 
         List<StateRange> result = [];
-        foreach (var range in ranges.SelectMany(one => splitting.Contains(one) ? Split(one) : [one]))
+        foreach (
+            var range in ranges.SelectMany(candidate => splitting.Contains(candidate) ? Split(candidate) : [candidate])
+        )
         {
             if (
                 result is [.., var last]
@@ -58,11 +63,17 @@ internal sealed class RangeBalancer(long limit, IRowReader rows)
         );
     }
 
-    /// <summary>The shortest key that is above one row and not above the next.</summary>
+    /// <summary>
+    /// Returns the shortest key that is above the key of <paramref name="last"/> and not above the key of
+    /// <paramref name="next"/>.
+    /// </summary>
     private static byte[] Between(Row last, Row next) =>
         next.KeySpan[..(last.KeySpan.CommonPrefixLength(next.KeySpan) + 1)].ToArray();
 
-    /// <summary>Cuts a range into parts of about equal weight. The first part's hash is what the others leave.</summary>
+    /// <summary>
+    /// Cuts a range into parts of about equal weight. The first part needs no hashing: its hash is the range's hash
+    /// minus the hashes of the other parts.
+    /// </summary>
     private List<StateRange> Split(StateRange range)
     {
         var all = range.TryRead(rows) ?? throw new DamagedStateException($"It is in the {range}.");

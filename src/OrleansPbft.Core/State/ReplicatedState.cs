@@ -3,7 +3,7 @@ using System.Text;
 
 namespace OrleansPbft.Core;
 
-/// <summary>Is told that an operation ended with an exception.</summary>
+/// <summary>Called when an operation has ended with an exception.</summary>
 internal delegate void OperationFailureHandler(ReadOnlySpan<byte> operation, Exception failure);
 
 /// <summary>
@@ -21,27 +21,28 @@ internal sealed class ReplicatedState
 
     private readonly ProtocolOptions _options;
     private readonly IStateMachine[] _services;
-    private readonly ICountedService[] _counted; // some of the services
+    private readonly ICountedService[] _counted; // the services that count their steps
     private readonly IClientList? _clients; // one of the services; null if all clients are served
     private readonly IConfigurationService? _configuration; // the last service; null in a local cluster
     private readonly ILedger? _ledger; // one of the services; null if the cluster keeps none
     private readonly long _cacheBytes;
     private SessionTable _sessions;
-    private StateBuffer _buffer; // as the last batch has left it
-    private long _repairedDamage; // as of the last restore
+    private StateBuffer _buffer; // the tables after the last batch
+    private long _repairedDamage; // the storage's RepairedDamage at the last restore
     private long _weightBeforeBatch;
     private long _uncommittedWork;
     private readonly Dictionary<ClientId, long> _workInBatch = [];
     private readonly HashSet<RequestId> _deferred = []; // in the last batch
     private readonly OperationResultsBuilder _results = new();
 
-    // Separate, so that no read can influence what is executed.
+    // Reads have their own builder. They differ between replicas, so they must not influence ordered execution.
     private readonly OperationResultsBuilder _readResults = new();
 
     /// <summary>Starts empty, before the first batch.</summary>
     /// <param name="cacheBytes">About how much memory the unchanged rows of one table may take.</param>
     /// <param name="services">
-    /// The services, in the same order at every replica. <see cref="ServiceAddress"/> says how operations find theirs.
+    /// The services, in the same order at every replica. <see cref="ServiceAddress"/> explains how an operation names
+    /// its service.
     /// </param>
     public ReplicatedState(
         ProtocolOptions options,
@@ -71,15 +72,14 @@ internal sealed class ReplicatedState
         _configuration = services[^1] as IConfigurationService;
         _ledger = services.OfType<ILedger>().SingleOrDefault();
         _sessions = new(options);
-        // That service has the configuration in the state itself, whose digest must be the same in the next epoch.
+        // A configuration service keeps the settings in the state itself. They must not enter the digest separately
+        // then, because the next epoch starts from the same digest under other settings.
         Configuration = _configuration is null ? DigestOf(options, cluster) : Digest.Zero;
-        (Store, _cacheBytes, _repairedDamage) = (
-            new(storage, options.MinHistoryBytes),
-            cacheBytes,
-            storage.RepairedDamage
-        );
+        Store = new(storage, options.MinHistoryBytes);
+        _cacheBytes = cacheBytes;
+        _repairedDamage = storage.RepairedDamage;
         _buffer = Open(StateSnapshot.Empty(["", .. services.Select(static service => service.Name)], storage));
-        Commit(); // for what a service has from its start
+        Commit(); // a service may start with entries or a header
         _buffer.MoveTo(Initial = ComputeSnapshot());
     }
 
@@ -87,7 +87,7 @@ internal sealed class ReplicatedState
     public ReplicatedState(ProtocolOptions options, ClusterId cluster, params IStateMachine[] services)
         : this(options, cluster, new MemoryStateStorage(), DefaultCacheBytes, services) { }
 
-    /// <summary>Has the last certified checkpoint. Execution never writes there.</summary>
+    /// <summary>Stores the last certified checkpoint. Execution never writes to the store.</summary>
     public StateStore Store { get; }
 
     /// <summary>The last checkpoint that was computed or restored. The later changes are in memory.</summary>
@@ -125,11 +125,16 @@ internal sealed class ReplicatedState
     /// <summary>True when the epoch has ended. <see cref="LastExecuted"/> is then its last checkpoint.</summary>
     public bool HasEnded => !IsLost && _configuration?.HasEnded == true;
 
-    /// <summary>The checkpoint that a backup has last asked for; zero for none.</summary>
+    /// <summary>
+    /// The checkpoint that a client last requested in order to take a backup of the state; zero for none.
+    /// </summary>
     public SequenceNumber RequestedCheckpoint =>
         _configuration?.CheckpointRequestedAt.RoundUp(_options.CheckpointInterval) ?? SequenceNumber.Zero;
 
-    /// <summary>The checkpoint up to which all requests are deferred, because too many changes wait; zero for none.</summary>
+    /// <summary>
+    /// The checkpoint up to which all requests are deferred, because the changes since the last checkpoint have reached
+    /// their memory limit; zero for none.
+    /// </summary>
     public SequenceNumber DefersUntil =>
         _buffer.ChangedWeight >= _options.MaxChangedWeight
             ? LastExecuted.RoundUp(_options.CheckpointInterval)
@@ -138,7 +143,7 @@ internal sealed class ReplicatedState
     /// <summary>The agreed time of the last batch that had requests.</summary>
     public Instant LastTimestamp { get; private set; }
 
-    /// <summary>Is told each exception with which an operation ends, for the log. It must not throw.</summary>
+    /// <summary>Called with each exception that ends an operation, for logging. The handler must not throw.</summary>
     public OperationFailureHandler? OnOperationFailed { get; set; }
 
     public int Sessions => _sessions.Count;
@@ -147,8 +152,8 @@ internal sealed class ReplicatedState
     public IReadOnlyList<IStateMachine> Services => _services;
 
     /// <summary>
-    /// Computes a digest of the state that is equal at all correct replicas. At a checkpoint it is the one that they
-    /// sign. In between it only has a checksum of the changes, so it reads nothing.
+    /// Computes a digest of the state that is equal at all correct replicas. At a checkpoint, this is the digest that
+    /// the replicas sign. Between checkpoints, it covers the later changes only by a checksum, so no rows are read.
     /// </summary>
     public Digest ComputeDigestOfLastBatch()
     {
@@ -166,7 +171,10 @@ internal sealed class ReplicatedState
         );
     }
 
-    /// <summary>The same, with what the services have changed outside of a batch.</summary>
+    /// <summary>
+    /// Like <see cref="ComputeDigestOfLastBatch"/>, but first commits any changes that the services have made outside
+    /// of a batch.
+    /// </summary>
     public Digest ComputeDigest()
     {
         if (!IsLost)
@@ -183,7 +191,7 @@ internal sealed class ReplicatedState
     }
 
     /// <summary>Replaces the whole state. It reads only the sessions, and what the services read.</summary>
-    /// <param name="snapshot">If it is in another storage, it is copied first.</param>
+    /// <param name="snapshot">The new state. If it is in another storage, it is copied first.</param>
     /// <returns>False if these services or options cannot have such a state. Nothing has changed then.</returns>
     /// <exception cref="DamagedStateException">A row is unreadable, missing or wrong. The state is lost.</exception>
     public bool Restore(StateSnapshot snapshot)
@@ -220,8 +228,9 @@ internal sealed class ReplicatedState
     /// Compares all stored rows with their certified checksums. Returns true if they differ: the state is then lost.
     /// </summary>
     /// <remarks>
-    /// A missing or wrong row can make a service fail in any way, so this comes before the program is blamed. It reads
-    /// the whole state, and is only for failures that would otherwise stop the replica.
+    /// A missing or wrong row can make a service fail in any way, so call this method before reporting a failure as a
+    /// bug of the application. It reads the whole state, so use it only for failures that would otherwise stop the
+    /// replica.
     /// </remarks>
     internal bool FindDamage()
     {
@@ -242,7 +251,10 @@ internal sealed class ReplicatedState
     /// <summary>
     /// Returns the reply to a request that was executed or never will be. Null if it may still be executed.
     /// </summary>
-    /// <remarks>Every answer given here stays true, even at a replica that lags behind.</remarks>
+    /// <remarks>
+    /// These replies need no ordering, even at a replica that lags behind. An executed request stays executed, and
+    /// session windows and the agreed time only move forward.
+    /// </remarks>
     /// <exception cref="DamagedStateException">The row of the reply is damaged.</exception>
     internal Reply? Answer(Request request, View view, ReplicaId self)
     {
@@ -269,14 +281,14 @@ internal sealed class ReplicatedState
     internal bool Allows(ClientId client) => _clients?.Allows(client) != false;
 
     /// <summary>
-    /// Requests of the last batch whose client had caused enough work there, or that found too many changes waiting for
-    /// a checkpoint. They have to be ordered again.
+    /// The requests of the last batch that were not executed and must be ordered again. Either their client had reached
+    /// its work limit, or the changes since the last checkpoint had reached their memory limit.
     /// </summary>
     internal IReadOnlySet<RequestId> Deferred => _deferred;
 
     /// <summary>
-    /// Executes the batch at n = last executed + 1, each request at most once, and replies to all that are not
-    /// deferred.
+    /// Executes the batch that follows <see cref="LastExecuted"/>, and replies to every request that is not deferred. A
+    /// request that was executed before gets its cached reply.
     /// </summary>
     /// <returns>False if the state is lost. The batch then counts as not executed, but its replies are valid.</returns>
     /// <remarks>If the batch ends a checkpoint interval, this also computes the checkpoint.</remarks>
@@ -336,7 +348,8 @@ internal sealed class ReplicatedState
                 Commit();
             }
 
-            // The sequence numbers up to the next checkpoint are skipped, so that no batches are needed to get there.
+            // This batch has ended the epoch, and the next epoch needs a certified checkpoint to start from. Skip to
+            // the next checkpoint's sequence number, so that no further batches are needed to get there.
             if (HasEnded)
                 LastExecuted = sequence.RoundUp(_options.CheckpointInterval);
             RequireState();
@@ -467,7 +480,10 @@ internal sealed class ReplicatedState
         }
     }
 
-    /// <summary>Throws if a service has caught the exception of a read.</summary>
+    /// <summary>
+    /// Throws if the state is lost. A service may have swallowed the exception of a failed read, and its result would
+    /// then differ from that of the other replicas.
+    /// </summary>
     private void RequireState()
     {
         if (IsLost)
@@ -482,8 +498,8 @@ internal sealed class ReplicatedState
     }
 
     /// <summary>
-    /// Returns the results, and the <see cref="Work"/> that they took. One that did not fit counts as one of the
-    /// largest size.
+    /// Returns the encoded results, and the <see cref="Work"/> that they took. A result that did not fit is charged as
+    /// a result of the maximum size.
     /// </summary>
     private byte[] End(OperationResultsBuilder results, out long work)
     {
@@ -507,6 +523,8 @@ internal sealed class ReplicatedState
         IReplicaScheduler scheduler
     )
     {
+        // A request can be ordered twice: after a retransmission, after a view change, or by a faulty primary. The
+        // sessions are replicated state, so all correct replicas skip the same duplicates.
         if (Answer(request, view, self) is { } known)
             return known;
         if (!Allows(request.Id.Client))
@@ -521,8 +539,9 @@ internal sealed class ReplicatedState
         if (request.Id.Number - (session?.Highest ?? 0) > _options.SessionWindow)
             return Reply.Refuse(request, view, ReplyStatus.AboveWindow, default, self);
 
-        // Another client's work in this batch cannot defer a request. Otherwise a faulty primary could censor it by what
-        // it puts before it. Only the higher limit of the weight can, which bounds the memory whatever a batch has.
+        // The work limit is for each client separately. With a shared limit, a faulty primary could censor a request by
+        // putting costly requests before it. The one shared limit within a batch is MaxChangedWeightInBatch, which is
+        // needed to bound the memory whatever the batch contains.
         var before = _workInBatch.GetValueOrDefault(request.Id.Client);
         if (
             before >= _options.MaxClientWork
@@ -560,7 +579,7 @@ internal sealed class ReplicatedState
         _workInBatch[request.Id.Client] = before + work;
         if ((_uncommittedWork += work) > _options.MaxClientWork / 16)
         {
-            Commit(); // so that its weight counts
+            Commit(); // so that ChangedWeight includes these changes when the next request is checked
             _uncommittedWork = 0;
         }
 
@@ -581,15 +600,15 @@ internal sealed class ReplicatedState
         ServiceAddress.IsFor(operation.Span, _services.Length - 1);
 
     /// <summary>
-    /// Gives each service its table; the first one is that of the sessions. False if a service refuses its table, or
-    /// makes something else of it.
+    /// Gives each service its table. Table 0 holds the sessions, and is skipped. Returns false if a service refuses its
+    /// table, or has different contents after restoring it.
     /// </summary>
     private bool RestoreServices(StateBuffer buffer)
     {
         using var culture = CommonCulture.Enter();
         return _services
             .Zip(buffer.Tables.Skip(1))
-            .All(static one => one.First.Restore(new(one.Second)) && one.First.State.TryMoveTo(one.Second));
+            .All(static pair => pair.First.Restore(new(pair.Second)) && pair.First.State.TryMoveTo(pair.Second));
     }
 
     private static void ApplyWithoutGrowth(
@@ -654,12 +673,13 @@ internal sealed class ReplicatedState
     }
 
     /// <summary>
-    /// Returns true when this machine ran out of memory or stack, or could not read a row, even if another exception
-    /// wraps that. The others may not have.
+    /// Returns true for a failure that other replicas may not share: this machine ran out of memory or stack, or could
+    /// not read a row. Inner exceptions count too.
     /// </summary>
     /// <remarks>
-    /// Such a replica must not go on: it would execute differently from the others. A read changes nothing, so it stops
-    /// nobody. An array that is longer than .NET allows counts too, because only the message of its exception differs.
+    /// Such a failure must not become an operation's result, because this replica would diverge. A read-only query
+    /// changes nothing, so there it may. Allocating an array beyond .NET's maximum length counts too, because only the
+    /// exception's message tells it from a real lack of memory.
     /// </remarks>
     internal static bool IsOfThisMachine(Exception failure)
     {

@@ -9,7 +9,7 @@ internal static class ServiceAddress
     /// <summary>The most services of a cluster.</summary>
     public const int MaxServices = StateHeader.MaxTables - 1; // one table is that of the sessions
 
-    // No operation of the services here begins with it, so a forgotten address is noticed.
+    // No operation of a built-in service begins with such a byte, so an operation without an address is noticed.
     private const byte First = 0x80;
 
     /// <summary>Addresses an operation to a service.</summary>

@@ -22,10 +22,11 @@ internal sealed record CachedReply(long Number, SequenceNumber Sequence, Digest 
 
 /// <summary>One session: its window of executed requests, and their results. Part of the replicated state.</summary>
 /// <remarks>
-/// The replies are only in <paramref name="table"/>, so a session takes the same memory however many it keeps. A member
-/// that reads them throws <see cref="DamagedStateException"/> if a row is damaged.
-/// Key: session (i64) ‖ client ‖ number modulo W (u16),
-/// all big-endian. Version: the number. Value: allowed by ‖ n (i64) ‖ request's digest ‖ has results (u8) ‖ results.
+/// <para>The replies are stored only in <paramref name="table"/>, so a session takes the same memory however many
+/// replies it keeps. A method that reads replies throws <see cref="DamagedStateException"/> if a row is damaged.</para>
+/// <para>Each reply is a row. Key: session (i64) ‖ client ‖ request number modulo the window (u16), all big-endian.
+/// Version: the request number. Value: <see cref="AllowedBy"/> ‖ sequence number (i64) ‖ request's digest ‖ has results
+/// (u8) ‖ results.</para>
 /// </remarks>
 internal sealed class Session(StateTable table, SessionId id, ClientId client, int window, ClientId allowedBy = default)
 {
@@ -37,19 +38,23 @@ internal sealed class Session(StateTable table, SessionId id, ClientId client, i
     public ClientId Client => client;
 
     /// <summary>
-    /// <see cref="IClientList.AllowedBy"/> when the session began. It is kept here because the list may change.
+    /// The client that had put this session's client on the access list when the session began
+    /// (<see cref="IClientList.AllowedBy"/>). The session stores it because the list may change.
     /// </summary>
     public ClientId AllowedBy => allowedBy;
 
     /// <summary>
-    /// The highest number executed. The window is the W numbers up to it. One request can move it up by at most W.
+    /// The highest executed request number, at which the session's window ends. One request can raise it by at most the
+    /// size of the window.
     /// </summary>
     public long Highest { get; private set; }
 
-    /// <summary>The size of the results that it keeps.</summary>
+    /// <summary>The bytes of all results that the session keeps.</summary>
     public int ResultBytes { get; private set; }
 
-    /// <summary>Grows by the <see cref="Work"/> of each row from which a reply or its results are removed.</summary>
+    /// <summary>
+    /// The total <see cref="Work"/> that was spent on removing this session's replies and dropping their results.
+    /// </summary>
     public long WorkDone { get; private set; }
 
     private long Lowest => Math.Max(1, Highest - window + 1);
@@ -117,8 +122,8 @@ internal sealed class Session(StateTable table, SessionId id, ClientId client, i
     }
 
     /// <summary>
-    /// Drops results from the lowest number on, also that of a request that was executed late. So a client can rely on
-    /// the newest being kept.
+    /// Drops results until at most <paramref name="maxBytes"/> remain. The order is that of the request numbers, not of
+    /// execution, so a client can rely on the results of its highest numbers being kept.
     /// </summary>
     public void DropResults(int maxBytes)
     {
@@ -132,7 +137,7 @@ internal sealed class Session(StateTable table, SessionId id, ClientId client, i
             throw new DamagedStateException("A session's reply is missing.");
     }
 
-    /// <summary>Removes all its entries from the table.</summary>
+    /// <summary>Removes all rows of this session from the table.</summary>
     public void Clear()
     {
         for (var number = Lowest; number <= Highest; number++)
@@ -162,11 +167,14 @@ internal sealed class Session(StateTable table, SessionId id, ClientId client, i
         return true;
     }
 
-    /// <summary>Finds the row of an executed number. A number above all executed ones, as usual, reads nothing.</summary>
+    /// <summary>
+    /// Finds the row of an executed request. In the usual case, the number is above <see cref="Highest"/>, and no row
+    /// is read.
+    /// </summary>
     private Row? Find(long number) =>
         number <= Highest && table.Get(KeyOf(number)) is { } row && row.Version == number ? row : null;
 
-    /// <summary>Sets or empties the place of a number.</summary>
+    /// <summary>Stores a reply in the row for a request number, or removes that row if the reply is null.</summary>
     private void Keep(long number, CachedReply? reply)
     {
         var key = KeyOf(number);

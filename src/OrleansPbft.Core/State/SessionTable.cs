@@ -4,14 +4,16 @@ namespace OrleansPbft.Core;
 /// All sessions, as part of the replicated state. They make each request execute at most once (ADR 0044).
 /// </summary>
 /// <remarks>
-/// A session begins with its first executed request. Nothing executes in it after its expiry, and it is never removed
-/// before that, so a replay can neither execute twice nor evict anything. An expired session is held for another
-/// half of <see cref="ProtocolOptions.MaxSessionLifetime"/>, so that its client can still learn whether a request was
-/// executed. It counts against its client's share for all that time, so nobody can shorten this for others.
+/// <para>A session begins with its first executed request. It is never removed before its expiry, and executes nothing
+/// after its expiry. So a replayed request can neither execute twice nor evict another session.</para>
+/// <para>A session is <i>held</i> until half of <see cref="ProtocolOptions.MaxSessionLifetime"/> after its expiry, so
+/// that its client can still learn whether a request was executed. A held session counts against its client's share of
+/// the table, so one client cannot push out the sessions of others. Afterwards the session is <i>released</i>, and is
+/// removed when its space is needed.</para>
 /// </remarks>
 internal sealed class SessionTable(ProtocolOptions options)
 {
-    /// <summary>The results of all sessions together may take as much as those of this many full ones.</summary>
+    /// <summary>The limit of all cached results together, as a multiple of the limit for one session.</summary>
     private const int FullSessions = 512;
 
     /// <summary>How many sessions one batch releases. It is more than a batch of the default size can open.</summary>
@@ -31,7 +33,7 @@ internal sealed class SessionTable(ProtocolOptions options)
     private readonly SortedSet<Session> _removable = new(ByExpiry);
     private readonly Dictionary<ClientId, int> _heldByClient = [];
     private readonly Dictionary<ClientId, int> _heldByAllowedBy = [];
-    private readonly Dictionary<ClientId, Owner> _owners = []; // those that have sessions with large results
+    private readonly Dictionary<ClientId, Owner> _owners = []; // the clients that have sessions with large results
     private readonly SortedSet<Owner> _largestFirst = new(Owner.LargestFirst);
     private StateTable _rows = new();
     private (long Session, UInt128 Client) _lastReleased; // the sessions up to this one are removable
@@ -39,11 +41,15 @@ internal sealed class SessionTable(ProtocolOptions options)
 
     public int Count => _sessions.Count;
 
-    /// <summary>Grows by the <see cref="Work"/> of removing replies and dropping results, equally at every replica.</summary>
+    /// <summary>
+    /// The total <see cref="Work"/> spent on removing replies and dropping results. It grows by the same amounts at
+    /// every replica.
+    /// </summary>
     public long WorkDone { get; private set; }
 
     /// <summary>
-    /// The latest expiry of a removed session. A later session that is not in the table has never existed.
+    /// The latest expiry of any removed session. If a session with a later expiry is not in the table, it has never
+    /// executed a request.
     /// </summary>
     public Instant RemovedUpTo { get; private set; }
 
@@ -93,10 +99,13 @@ internal sealed class SessionTable(ProtocolOptions options)
 
     public Session? Find(RequestId id) => _sessions.GetValueOrDefault((id.Client, id.Session));
 
-    /// <summary>Moves on to the agreed time of the next batch. Call it before <see cref="TryOpen"/>.</summary>
+    /// <summary>
+    /// Releases and removes old sessions, given the agreed time of the next batch. Call it before
+    /// <see cref="TryOpen"/>.
+    /// </summary>
     /// <remarks>
-    /// A nearly empty table keeps its sessions however old they are, so that their outcomes outlast an outage.
-    /// After an outage all sessions have expired at once, so each batch does only a bounded part.
+    /// A nearly empty table keeps its sessions however old they are, so that clients can learn the outcome of their
+    /// requests after an outage. Many sessions may expire at once, so the work in each batch is limited.
     /// </remarks>
     public void Expire(Instant time)
     {
@@ -111,9 +120,10 @@ internal sealed class SessionTable(ProtocolOptions options)
 
     /// <summary>Opens a session. Returns null if there is no room for this client.</summary>
     /// <remarks>
-    /// Each client in the cluster file has an equal share of the table; without a list, the table is one share. One
-    /// client may use a quarter of a share. The clients that another has allowed may together use the three quarters
-    /// that it does not need itself. So no organisation can keep another out, however many keys it makes.
+    /// Each client in the cluster file has an equal share of the table. Without an access list, the whole table is one
+    /// share. Any single client may use a quarter of a share. All clients that a share's owner has added to the list
+    /// may together use the other three quarters. So with a list, no organisation can lock another out, however many
+    /// keys it makes.
     /// </remarks>
     public Session? TryOpen(RequestId id, IClientList? clients = null)
     {
@@ -133,8 +143,9 @@ internal sealed class SessionTable(ProtocolOptions options)
 
     /// <summary>Records that a request was executed, with its results.</summary>
     /// <remarks>
-    /// If all results together take too much room, it drops as many as it must. It begins with the client that has the
-    /// most, counting the keys that this client has allowed, and there with the oldest session. Small results always stay.
+    /// If all cached results together exceed their limit, results are dropped. The victim is the oldest session of the
+    /// client with the most bytes, where a client is also charged for the clients that it has added to the access list.
+    /// Each session may always keep a small amount of results.
     /// </remarks>
     public void Record(Session session, CachedReply reply)
     {
@@ -213,7 +224,10 @@ internal sealed class SessionTable(ProtocolOptions options)
         _largestFirst.Add(owner);
     }
 
-    /// <summary>The sessions with large results of one client, and of the keys that it has allowed.</summary>
+    /// <summary>
+    /// The sessions with large results that belong to one client, or to the clients that it has added to the access
+    /// list.
+    /// </summary>
     private sealed class Owner(ClientId client)
     {
         public static Comparer<Owner> LargestFirst { get; } =

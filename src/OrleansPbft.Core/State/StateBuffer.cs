@@ -2,7 +2,10 @@ using System.Collections.Immutable;
 
 namespace OrleansPbft.Core;
 
-/// <summary>A checkpoint and the changes to all its tables since. It makes the next checkpoint. Not thread-safe.</summary>
+/// <summary>
+/// A checkpoint, plus the later changes to all its tables. The next checkpoint is built from this buffer. Not
+/// thread-safe.
+/// </summary>
 internal sealed class StateBuffer
 {
     /// <inheritdoc cref="TableBuffer(StateSnapshot, int, long, Action)"/>
@@ -48,7 +51,10 @@ internal sealed class StateBuffer
     public StateSnapshot TakeSnapshot(SequenceNumber sequence, Instant time, in Digest configuration, int rangeBytes) =>
         Capture(sequence, time, configuration, rangeBytes).Build(Checkpoint.Rows);
 
-    /// <summary>Goes on from the checkpoint that was sealed, or else from the snapshot that was just taken.</summary>
+    /// <summary>
+    /// Makes <paramref name="checkpoint"/> the new base. It must be the result of the sealed builder or, if nothing is
+    /// sealed, the snapshot that was just taken.
+    /// </summary>
     public void MoveTo(StateSnapshot checkpoint)
     {
         Invariant.Require(checkpoint.Header.Previous == Checkpoint.Id, "a checkpoint follows the one before it");

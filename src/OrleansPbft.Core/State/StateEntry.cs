@@ -11,10 +11,16 @@ public sealed class StateEntry
     /// <summary>The most bytes of an entry's key and value together.</summary>
     public const int MaxBytes = 256 << 10;
 
-    /// <summary>The most bytes of a key. The state's index may repeat it.</summary>
+    /// <summary>
+    /// The most bytes of a key. The limit is lower than that of an entry, because the state's index uses keys as the
+    /// bounds of its ranges.
+    /// </summary>
     public const int MaxKeyBytes = 16 << 10;
 
     /// <summary>Makes an entry. The arrays must never change, because they are not copied.</summary>
+    /// <param name="key">The key. A default array counts as empty.</param>
+    /// <param name="version">Any number that the service wants to store with the entry.</param>
+    /// <param name="value">The value. A default array counts as empty.</param>
     /// <exception cref="ArgumentException">
     /// The key takes more than <see cref="MaxKeyBytes"/> bytes, or both take more than <see cref="MaxBytes"/>.
     /// </exception>
@@ -26,13 +32,13 @@ public sealed class StateEntry
         RequireFit(Key.AsSpan(), Value.AsSpan());
     }
 
-    /// <summary>Its key.</summary>
+    /// <summary>The entry's key, of at most <see cref="MaxKeyBytes"/> bytes.</summary>
     public ImmutableArray<byte> Key { get; }
 
     /// <summary>A number of the service's choice, such as the revision of the last write.</summary>
     public long Version { get; }
 
-    /// <summary>Its value.</summary>
+    /// <summary>The entry's value, which may be empty.</summary>
     public ImmutableArray<byte> Value { get; }
 
     internal static StateEntry Of(Row entry) => new([.. entry.KeySpan], entry.Version, [.. entry.Value.Span]);

@@ -4,11 +4,15 @@ using System.Text.Unicode;
 
 namespace OrleansPbft.Core;
 
-/// <summary>What the state's digest covers besides configuration and sequence number (ADR 0027, ADR 0053).</summary>
+/// <summary>
+/// The summary of a state. The state's digest covers this header, the configuration and the sequence number (ADR 0027,
+/// ADR 0053).
+/// </summary>
 /// <remarks>
-/// The first table holds the sessions and has no name. The others belong to the services and have their names. Encoded:
-/// time (i64) ‖ previous n (i64) ‖ its digest ‖ changes ‖ index ‖ count (u8) ‖ count × (length (u8) ‖ name ‖ entries
-/// (i64) ‖ size (i64) ‖ length (u16) ‖ header). This is the first chunk of every transfer.
+/// The first table holds the sessions and has no name. The other tables belong to the services and have their names.
+/// The header is the first chunk of every state transfer. Encoded: time (i64) ‖ previous sequence number (i64) ‖
+/// previous digest ‖ changes ‖ index ‖ count (u8) ‖ count × (length (u8) ‖ name ‖ entries (i64) ‖ size (i64) ‖ length
+/// (u16) ‖ table header).
 /// </remarks>
 /// <param name="Timestamp">The agreed time.</param>
 internal readonly record struct StateHeader(Instant Timestamp, ImmutableArray<StateHeader.Table> Tables)
@@ -25,13 +29,17 @@ internal readonly record struct StateHeader(Instant Timestamp, ImmutableArray<St
     /// <summary>What the header says of one table.</summary>
     internal readonly record struct Table(string Name, long Count, long Size, ImmutableArray<byte> Header);
 
-    /// <summary>The checkpoint before it; the default for a cluster's first state.</summary>
+    /// <summary>The previous checkpoint; the default value for a cluster's first state.</summary>
     public CheckpointId Previous { get; init; }
 
-    /// <summary>Its <see cref="ChangeSet"/>.</summary>
+    /// <summary>
+    /// The length and digest of the <see cref="ChangeSet"/> that leads from the previous checkpoint to this state.
+    /// </summary>
     public ContentDescriptor Changes { get; init; }
 
-    /// <summary>Its ranges, as <see cref="StateRange.EncodeIndex"/> writes them.</summary>
+    /// <summary>
+    /// The length and digest of the state's list of key ranges, as <see cref="StateRange.EncodeIndex"/> writes it.
+    /// </summary>
     public ContentDescriptor Index { get; init; }
 
     /// <summary>How many bytes all entries take, with those of the sessions.</summary>

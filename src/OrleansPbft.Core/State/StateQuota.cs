@@ -3,7 +3,7 @@ namespace OrleansPbft.Core;
 /// <summary>While the state is at <see cref="ProtocolOptions.MaxStateMiB"/>, no operation may enlarge it.</summary>
 internal static class StateQuota
 {
-    /// <summary>What the caller is told.</summary>
+    /// <summary>The error message for a refused operation.</summary>
     public const string Refusal =
         "The state has reached its quota, and this call would make it larger. Reads and deletions work. Delete something, or have MaxStateMiB raised.";
 

@@ -8,19 +8,24 @@ namespace OrleansPbft.Core;
 /// itself (a partition in TOCS 2002, section 6.2.1).
 /// </summary>
 /// <param name="Size">The bytes of its encoded rows.</param>
-/// <param name="Checksum">That of the <see cref="LtHash"/> of its rows.</param>
+/// <param name="Checksum">The checksum of the <see cref="LtHash"/> of the range's rows.</param>
 internal sealed record StateRange(byte Table, KeyRange Keys, long Count, long Size, Digest Checksum)
 {
-    /// <summary>How many bytes a row weighs beside its own, because hashing it costs as much whatever its size.</summary>
+    /// <summary>The weight that each row adds beyond its bytes, because hashing a row has a fixed cost.</summary>
     public const int RowWeight = 128;
 
     private const int ValueBytes = sizeof(long) + Digest.Bytes;
     private const int MaxSize = 1 << 30;
 
-    /// <summary>The hash behind the checksum; null until this replica has computed it. Nobody may change it.</summary>
+    /// <summary>
+    /// The full hash from which the checksum is computed; null until this replica has hashed the rows. The object is
+    /// shared, and must not be modified.
+    /// </summary>
     public LtHash? Hash { get; init; }
 
-    /// <summary>What decides whether it is split or merged.</summary>
+    /// <summary>
+    /// The cost of reading and hashing the range, in bytes. It decides whether the range is split or merged.
+    /// </summary>
     public long Weight => Size + (Count * RowWeight);
 
     public static StateRange Of(byte table, KeyRange keys, long count, long size, LtHash hash) =>
@@ -33,7 +38,10 @@ internal sealed record StateRange(byte Table, KeyRange Keys, long Count, long Si
     public static byte[] EncodeIndex(IEnumerable<StateRange> ranges) =>
         Row.EncodeAll([.. ranges.Select(static range => range.ToRow(withHash: false))]);
 
-    /// <summary>Reads the rows of an index. Null unless it is the one that the header names, and fits its tables.</summary>
+    /// <summary>
+    /// Decodes a state's index. Returns null unless the index has the digest that the header names, and matches the
+    /// header's tables.
+    /// </summary>
     public static ImmutableArray<StateRange>? ReadIndex(IReadOnlyList<Row>? rows, in StateHeader header)
     {
         if (rows is null || rows.Any(static row => row.Key.IsEmpty || row.Value.Length < ValueBytes))
@@ -59,7 +67,10 @@ internal sealed record StateRange(byte Table, KeyRange Keys, long Count, long Si
         return ContentDescriptor.Of(EncodeIndex(index)) == header.Index && Covers(index, header) ? index : null;
     }
 
-    /// <summary>Key: table (u8) ‖ first key. Version: the count. Value: size (i64) ‖ checksum ‖ perhaps the hash.</summary>
+    /// <summary>
+    /// Encodes the range as a row of the index. Key: table (u8) ‖ first key. Version: the row count. Value: size (i64)
+    /// ‖ checksum ‖ optionally the full hash.
+    /// </summary>
     public Row ToRow(bool withHash)
     {
         Span<byte> value = stackalloc byte[ValueBytes + (withHash && Hash is not null ? LtHash.Bytes : 0)];
@@ -71,7 +82,10 @@ internal sealed record StateRange(byte Table, KeyRange Keys, long Count, long Si
         return new([Table, .. Keys.From], Count, value);
     }
 
-    /// <summary>Reads its rows. Null if they cannot be read, or their count or size is another. Nothing is hashed.</summary>
+    /// <summary>
+    /// Reads the range's rows without hashing them. Returns null if they cannot be read, or if their count or size is
+    /// wrong.
+    /// </summary>
     public List<Row>? TryRead(IRowReader reader)
     {
         var (rows, size) = (new List<Row>(), 0L);
@@ -86,7 +100,7 @@ internal sealed record StateRange(byte Table, KeyRange Keys, long Count, long Si
         }
         catch (DamagedStateException)
         {
-            return null; // the storage has counted it
+            return null; // the storage has noted the damage, which starts a repair
         }
 
         return rows.Count == Count && size == Size ? rows : null;
@@ -112,7 +126,10 @@ internal sealed record StateRange(byte Table, KeyRange Keys, long Count, long Si
     public override string ToString() =>
         $"range {Convert.ToHexStringLower(Keys.From.AsSpan(..Math.Min(16, Keys.From.Length)))}… of table {Table}";
 
-    /// <summary>A state from a file need not be certified, so its index may be anything.</summary>
+    /// <summary>
+    /// Returns true if the ranges cover exactly the header's tables. A matching digest does not prove that, because a
+    /// state from a file need not be certified.
+    /// </summary>
     private static bool Covers(ImmutableArray<StateRange> index, StateHeader header) =>
         index.All(static range =>
             !range.Keys.IsEmpty && range is { Count: >= 0 and <= MaxSize, Size: >= 0 and <= MaxSize }
@@ -124,8 +141,8 @@ internal sealed record StateRange(byte Table, KeyRange Keys, long Count, long Si
                 (
                     table.Key,
                     table.First().Keys.From.Length,
-                    table.Sum(static one => one.Count),
-                    table.Sum(static one => one.Size)
+                    table.Sum(static range => range.Count),
+                    table.Sum(static range => range.Size)
                 )
             )
             .SequenceEqual(header.Tables.Select(static (table, i) => (i, 0, table.Count, table.Size)));

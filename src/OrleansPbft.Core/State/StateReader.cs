@@ -2,7 +2,7 @@ using System.Collections.Immutable;
 
 namespace OrleansPbft.Core;
 
-#pragma warning disable RS0030 // of System.IO it uses only the exception
+#pragma warning disable RS0030 // The core must do no I/O. This file uses only an exception type of System.IO.
 
 /// <summary>Reads the chunks of <see cref="StateSnapshot.ReadAll"/>, and verifies each before its use.</summary>
 /// <remarks>It keeps the index and one range, so the state can be larger than memory.</remarks>
@@ -11,7 +11,7 @@ internal sealed class StateReader : IDisposable
     private readonly IEnumerator<Chunk> _chunks;
 
     /// <summary>Reads the first chunk, which is the header.</summary>
-    /// <exception cref="System.IO.InvalidDataException">It is no header.</exception>
+    /// <exception cref="System.IO.InvalidDataException">The first chunk is not a valid header.</exception>
     public StateReader(IEnumerable<Chunk> chunks)
     {
         _chunks = chunks.GetEnumerator();
@@ -24,15 +24,19 @@ internal sealed class StateReader : IDisposable
         Header = header;
     }
 
-    /// <summary>Names the tables and their index. The caller compares its digest with a certified one.</summary>
+    /// <summary>
+    /// The state's header, against which all other chunks are verified. The caller must compare its digest with a
+    /// certified digest.
+    /// </summary>
     public StateHeader Header { get; }
 
     /// <summary>Reads all entries by key, each with the number of its table. Enumerate it once.</summary>
     /// <exception cref="System.IO.InvalidDataException">The chunks are not the whole state that the header describes.</exception>
     public IEnumerable<(int Table, Row Entry)> ReadEntries() =>
-        ReadRanges(ReadIndex()).SelectMany(static one => one.Rows, static (one, row) => ((int)one.Range.Table, row));
+        ReadRanges(ReadIndex())
+            .SelectMany(static part => part.Rows, static (part, row) => ((int)part.Range.Table, row));
 
-    /// <summary>Replaces what a storage has by this state.</summary>
+    /// <summary>Replaces the contents of <paramref name="storage"/> with this state.</summary>
     /// <inheritdoc cref="ReadEntries"/>
     public StateSnapshot CopyTo(IStateStorage storage, CheckpointId id)
     {

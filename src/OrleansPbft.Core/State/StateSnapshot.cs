@@ -4,8 +4,8 @@ using System.Text;
 namespace OrleansPbft.Core;
 
 /// <summary>The state at one checkpoint. Any thread may read it, while its replica keeps or leases it.</summary>
-/// <param name="ranges">Its index.</param>
-/// <param name="storage">Where it is, or will be saved.</param>
+/// <param name="ranges">The state's index: all its key ranges, in order.</param>
+/// <param name="storage">The storage in which the state is saved, or will be saved.</param>
 internal sealed class StateSnapshot(
     CheckpointId id,
     StateHeader header,
@@ -31,10 +31,16 @@ internal sealed class StateSnapshot(
 
     public IStateStorage Storage => storage;
 
-    /// <summary>The state before it, and the changes since. Null once <see cref="StateStore"/> has saved it.</summary>
+    /// <summary>
+    /// The previous checkpoint, and the changes that lead from there to this state. Null once <see cref="StateStore"/>
+    /// has saved this state.
+    /// </summary>
     public (StateSnapshot Previous, ChangeSet Changes)? Unsaved { get; set; }
 
-    /// <summary>Makes empty tables, from which the first state of a cluster follows. It is no checkpoint.</summary>
+    /// <summary>
+    /// Makes a snapshot of empty tables, as the base on which a cluster's first state is built. The snapshot is not a
+    /// checkpoint.
+    /// </summary>
     public static StateSnapshot Empty(IEnumerable<string> names, IStateStorage storage)
     {
         var header = new StateHeader(default, [.. names.Select(static name => new StateHeader.Table(name, 0, 0, []))]);
@@ -42,19 +48,21 @@ internal sealed class StateSnapshot(
         return new(default, header, ranges, new([], MemoryRows.Empty), storage);
     }
 
-    /// <summary>Returns its content with some tables emptied, from which the first state of another cluster follows.</summary>
-    /// <param name="tables">Their numbers. A negative one is ignored.</param>
+    /// <summary>
+    /// Returns this state with some tables emptied, as the base on which a new cluster's first state is built.
+    /// </summary>
+    /// <param name="tables">The indexes of the tables to empty. Negative indexes are ignored.</param>
     public StateSnapshot Without(params int[] tables) =>
         new(
             default,
             new(
                 header.Timestamp,
-                [.. header.Tables.Select((one, i) => tables.Contains(i) ? new(one.Name, 0, 0, []) : one)]
+                [.. header.Tables.Select((table, i) => tables.Contains(i) ? new(table.Name, 0, 0, []) : table)]
             ),
             [
                 .. ranges
-                    .Where(one => !tables.Contains(one.Table) || one.Keys.To is null)
-                    .Select(one => tables.Contains(one.Table) ? StateRange.Empty(one.Table) : one),
+                    .Where(range => !tables.Contains(range.Table) || range.Keys.To is null)
+                    .Select(range => tables.Contains(range.Table) ? StateRange.Empty(range.Table) : range),
             ],
             new(
                 [
@@ -90,7 +98,10 @@ internal sealed class StateSnapshot(
     /// <inheritdoc cref="ReadAll"/>
     public void Verify() => _ = ReadAll().Count();
 
-    /// <summary>Makes it the state that a storage has, and returns it there. No replica may be running on that.</summary>
+    /// <summary>
+    /// Stores this state in <paramref name="other"/>, and returns the stored snapshot. No replica may be running on
+    /// that storage.
+    /// </summary>
     /// <inheritdoc cref="ReadAll"/>
     public StateSnapshot CopyTo(IStateStorage other)
     {
@@ -103,7 +114,10 @@ internal sealed class StateSnapshot(
         return reader.CopyTo(other, id);
     }
 
-    /// <summary>Names the first entries of the services that are different in another state, for people.</summary>
+    /// <summary>
+    /// Lists the first few keys of the services whose entries differ from those in <paramref name="other"/>, for the
+    /// operator's log.
+    /// </summary>
     public string NameDifferences(StateSnapshot other)
     {
         try
@@ -112,8 +126,8 @@ internal sealed class StateSnapshot(
             [
                 .. Except(other)
                     .Concat(other.Except(this))
-                    .Select(static one =>
-                        Encoding.UTF8.GetString(one.KeySpan[..Math.Min(MaxNameBytes, one.Key.Length)])
+                    .Select(static row =>
+                        Encoding.UTF8.GetString(row.KeySpan[..Math.Min(MaxNameBytes, row.Key.Length)])
                     )
                     .Distinct()
                     .Take(MaxNamed + 1),

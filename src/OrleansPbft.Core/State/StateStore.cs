@@ -5,15 +5,18 @@ namespace OrleansPbft.Core;
 
 /// <summary>The one certified checkpoint that a storage holds (ADR 0053). Not thread-safe.</summary>
 /// <remarks>
-/// The promise: after any crash, the rows are those of the stored header, or are marked as unverified. Each step is one
-/// atomic write. Nothing is executed from unverified rows.
+/// After any crash, the stored rows either match the stored header or are marked as unverified, because each step is
+/// one atomic write. Nothing is executed from unverified rows.
 /// </remarks>
 internal sealed class StateStore
 {
     /// <summary>The space of the index. Its rows are those of <see cref="StateRange.ToRow"/>.</summary>
     public const byte IndexSpace = 0xF0;
 
-    /// <summary>The space of the three rows below, and of the size of the <see cref="ChangeHistory"/>.</summary>
+    /// <summary>
+    /// The key space for metadata: the rows at <see cref="SalvageKey"/>, <see cref="CheckpointKey"/> and
+    /// <see cref="VerifiedKey"/>, and the size of the <see cref="ChangeHistory"/>.
+    /// </summary>
     public const byte MarkSpace = 0xF1;
 
     private const long Unverified = -1;
@@ -25,7 +28,7 @@ internal sealed class StateStore
     private long _salvage;
     private long _peakBytes;
 
-    /// <summary>Reads what the storage has.</summary>
+    /// <summary>Opens the store, and reads which checkpoint the storage holds.</summary>
     /// <param name="minHistoryBytes">The <see cref="ProtocolOptions.MinHistoryBytes"/>.</param>
     public StateStore(IStateStorage storage, long minHistoryBytes = ProtocolOptions.DefaultMinHistoryBytes)
     {
@@ -33,34 +36,47 @@ internal sealed class StateStore
         Reload();
     }
 
-    /// <summary>The row that a storage gives another version whenever it drops rows that it cannot read.</summary>
+    /// <summary>
+    /// The key of a row whose version the storage changes at each salvage, that is, whenever it drops unreadable rows.
+    /// </summary>
     public static ReadOnlySpan<byte> SalvageKey => "salvage"u8;
 
     public IStateStorage Storage { get; }
 
     public ChangeHistory History { get; }
 
-    /// <summary>The checkpoint that the rows are, or are to become; null if there is none.</summary>
+    /// <summary>The stored checkpoint, or the target of an unfinished transfer; null if there is neither.</summary>
     public CheckpointId? Id { get; private set; }
 
-    /// <summary>The header of that checkpoint.</summary>
+    /// <summary>The header of the checkpoint <see cref="Id"/>.</summary>
     public StateHeader Header { get; private set; }
 
-    /// <summary>The index of that checkpoint; null if it is missing.</summary>
+    /// <summary>The index of the checkpoint <see cref="Id"/>; null if the index is missing.</summary>
     public ImmutableArray<StateRange>? Ranges { get; private set; }
 
-    /// <summary>That checkpoint; null while the rows are unverified.</summary>
+    /// <summary>The state at the checkpoint <see cref="Id"/>; null while the rows are unverified.</summary>
     public StateSnapshot? State { get; private set; }
 
-    /// <summary>That checkpoint, although ranges may be wrong or missing. Null without its index.</summary>
+    /// <summary>
+    /// The state at the checkpoint <see cref="Id"/>, in which ranges may be wrong or missing. Null if the index is
+    /// missing.
+    /// </summary>
     public StateSnapshot? UnverifiedState =>
         Ranges is { } ranges ? new(Id!.Value, Header, ranges, new([], Storage.Current), Storage) : null;
 
-    /// <summary>Version: n. Value: the state's digest ‖ its header ‖ CRC-32C of n and those two (i64).</summary>
-    /// <remarks>Without the CRC, a wrong header would look like a state that was kept with other options.</remarks>
+    /// <summary>
+    /// The key of the row that names the stored checkpoint. Version: the sequence number. Value: the state's digest ‖
+    /// its header ‖ the CRC-32C of all three (i64).
+    /// </summary>
+    /// <remarks>
+    /// Without the CRC, a damaged header would be mistaken for a state that was saved with other options.
+    /// </remarks>
     private static ReadOnlySpan<byte> CheckpointKey => "checkpoint"u8;
 
-    /// <summary>Version: that of <see cref="SalvageKey"/> when all rows were last verified.</summary>
+    /// <summary>
+    /// The key of the row that marks the state as verified. Its version is the version that the row at
+    /// <see cref="SalvageKey"/> had at the verification, so a later salvage voids the mark.
+    /// </summary>
     private static ReadOnlySpan<byte> VerifiedKey => "verified"u8;
 
     /// <summary>Returns true when the rows are marked as verified, and none was dropped since.</summary>
@@ -76,7 +92,10 @@ internal sealed class StateStore
     public void Reload()
     {
         var rows = Storage.Current;
-        (Id, Ranges, State, _isUnused) = (null, null, null, false);
+        Id = null;
+        Ranges = null;
+        State = null;
+        _isUnused = false;
         try
         {
             _salvage = SalvageOf(rows);
@@ -91,17 +110,17 @@ internal sealed class StateStore
             (Id, Header) = (new(new(stored.Version), new(stored.Value.Span[..Digest.Bytes])), header);
             _peakBytes = Math.Max(_peakBytes, header.Bytes + History.Bytes);
             Ranges = StateRange.ReadIndex([.. rows.Scan(IndexSpace, KeyRange.All)], header);
-            if (IsVerified(rows) && Ranges?.All(static one => one.Hash is not null) == true)
+            if (IsVerified(rows) && Ranges?.All(static range => range.Hash is not null) == true)
                 State = UnverifiedState;
         }
         catch (DamagedStateException)
         {
-            // The storage has counted it. The replica fetches what is not known by now.
+            // The storage has noted the damage. The replica will fetch the parts that could not be loaded.
         }
     }
 
-    /// <summary>Writes a certified checkpoint, with the unsaved ones before it.</summary>
-    /// <returns>False if they do not follow from the stored one. Nothing has changed then.</returns>
+    /// <summary>Writes a certified checkpoint, together with the unsaved checkpoints before it.</summary>
+    /// <returns>False if these checkpoints do not build on the stored checkpoint. Nothing has changed then.</returns>
     public bool Save(StateSnapshot state)
     {
         Stack<StateSnapshot> unsaved = [];
@@ -138,7 +157,10 @@ internal sealed class StateStore
         Storage.Write(Mark(VerifiedKey, Unverified) with { Flushes = true });
     }
 
-    /// <summary>Applies the next checkpoint's changes to unverified rows. Those that were right stay right.</summary>
+    /// <summary>
+    /// Applies the next checkpoint's changes to unverified rows. Rows that were correct for the old checkpoint are then
+    /// correct for the new checkpoint, and need not be fetched.
+    /// </summary>
     public void WriteChanges(CheckpointId id, StateHeader header, ChangeSet changes)
     {
         Invariant.Require(State is null && header.Previous == Id, "a change set follows its checkpoint");
@@ -146,7 +168,10 @@ internal sealed class StateStore
         History.WriteChanges(id.Sequence, changes);
     }
 
-    /// <summary>Begins to turn the rows into those of a checkpoint, range by range.</summary>
+    /// <summary>
+    /// Makes a checkpoint the target of a transfer by ranges. The rows are marked as unverified until
+    /// <see cref="Finish"/>.
+    /// </summary>
     public void Begin(CheckpointId id, StateHeader header, ImmutableArray<StateRange> ranges)
     {
         State = null;
@@ -157,7 +182,8 @@ internal sealed class StateStore
     public void WriteRange(StateRange range, List<Row> rows)
     {
         Invariant.Require(State is null && range.Hash is not null, "only a verified range replaces unverified rows");
-        // Reads are slower while the storage has cleared ranges, and a new replica has nothing to clear.
+        // Clear the range only if it has rows. Range deletions slow down the storage's reads, and a new replica has
+        // nothing to clear.
         var isEmpty = (range with { Count = 0, Size = 0 }).TryRead(Storage.Current) is not null;
         Storage.Write(new WriteBatch(range.Table, [.. rows], isEmpty ? null : range.Keys));
     }
@@ -186,7 +212,10 @@ internal sealed class StateStore
     public bool HasSoundRanges() =>
         Ranges?.All(range => range.Verify(range.TryRead(Storage.Current)) is not null) == true;
 
-    /// <summary>Replaces the state by one whose verified ranges come in order. No replica may be running on it.</summary>
+    /// <summary>
+    /// Replaces the stored state. The caller supplies all ranges, verified and in order. No replica may be running on
+    /// the storage.
+    /// </summary>
     public StateSnapshot Import(
         CheckpointId id,
         StateHeader header,
@@ -208,7 +237,7 @@ internal sealed class StateStore
         return state;
     }
 
-    /// <summary>The key of a number, which sorts as numbers do.</summary>
+    /// <summary>Encodes a non-negative number as a big-endian key, so that the keys sort in numeric order.</summary>
     internal static byte[] KeyOf(long number)
     {
         var key = new byte[sizeof(long)];
@@ -229,18 +258,21 @@ internal sealed class StateStore
 
     private static Row[] ChangesOf(ImmutableArray<StateRange> before, ImmutableArray<StateRange> after)
     {
-        SortedSet<Row> rows = new(Row.ByKey); // of two with one key, it keeps the first
+        SortedSet<Row> rows = new(Row.ByKey); // keeps the first row of a key, so a new range wins over a removal
         rows.UnionWith(
             after
                 .Except<StateRange>(before, ReferenceEqualityComparer.Instance)
-                .Select(static one => one.ToRow(withHash: true))
+                .Select(static range => range.ToRow(withHash: true))
         );
         foreach (var gone in before.Except<StateRange>(after, ReferenceEqualityComparer.Instance))
             rows.Add(Row.Removal([gone.Table, .. gone.Keys.From]));
         return [.. rows];
     }
 
-    /// <summary>A salvage on another thread may have overtaken <see cref="Reload"/>. All rows must be verified again then.</summary>
+    /// <summary>
+    /// Returns the write that marks the rows as verified. If another thread has salvaged the storage since
+    /// <see cref="Reload"/>, this reports damage, so that all rows are verified again.
+    /// </summary>
     private WriteBatch MarkAsVerified()
     {
         try
@@ -250,7 +282,7 @@ internal sealed class StateStore
         }
         catch (DamagedStateException)
         {
-            Storage.ReportDamage(); // the storage does not count a read of a snapshot that a salvage has ended
+            Storage.ReportDamage(); // a salvage closed this reader, which the storage does not count as damage
         }
 
         return Mark(VerifiedKey, _salvage);
@@ -284,6 +316,9 @@ internal sealed class StateStore
             new(MarkSpace, [CheckpointRow(id.Sequence.Value, [.. digest, .. header.Encode()])]) { Compacts = hasShrunk }
         );
         Storage.Write(batches);
-        (Id, Header, Ranges, _isUnused) = (id, header, ranges, false);
+        Id = id;
+        Header = header;
+        Ranges = ranges;
+        _isUnused = false;
     }
 }

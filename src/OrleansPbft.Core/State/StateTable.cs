@@ -6,11 +6,20 @@ namespace OrleansPbft;
 
 /// <summary>A service's whole state: a short header, and entries in the order of their keys.</summary>
 /// <remarks>
-/// <para>After each batch, or after a costly request, the replica takes over the changes, and stores them as rows. It looks only at what the
-/// entries are then, so the order of changes, and changes that were taken back, leave no trace.</para>
-/// <para>Any member may read the disk. Let its exceptions pass: the replica discards the result anyway, repairs its
-/// state, and executes the operation again. Not thread-safe.</para>
+/// <para>After each batch, or after a costly request, the replica collects the table's changes. Only the entries at
+/// that moment matter, so the order of changes, and changes that were undone, do not affect the state's digest.</para>
+/// <para>Any member that touches entries may read the disk, and throws if the disk is damaged. Do not catch that
+/// exception: the replica discards the operation's result anyway, repairs its state, and executes the operation again.
+/// The class is not thread-safe.</para>
 /// </remarks>
+/// <example>
+/// <code>
+/// var table = new StateTable();
+/// table.Set("greeting"u8, "hello"u8);
+/// if (table.Find("greeting"u8) is { } entry)
+///     Console.WriteLine(Encoding.UTF8.GetString(entry.Value.AsSpan())); // hello
+/// </code>
+/// </example>
 [Experimental("PBFT901")]
 public sealed class StateTable
 {
@@ -22,7 +31,7 @@ public sealed class StateTable
     private ImmutableSortedSet<Row>.Builder _changes = NoChanges.ToBuilder(); // only what differs from _committed
     private ImmutableArray<byte> _header = [];
     private TableBuffer? _committed;
-    private EmptyRanges _empty = EmptyRanges.None; // because of removals that are still in memory
+    private EmptyRanges _empty = EmptyRanges.None; // runs of in-memory removals that scans can skip
     private SequenceNumber _emptyTrimmedAt;
     private long _insertions;
 
@@ -37,7 +46,9 @@ public sealed class StateTable
     public ReadOnlySpan<byte> Header => _header.AsSpan();
 
     /// <summary>How many entries there are.</summary>
-    /// <exception cref="OverflowException">There are too many. Use <see cref="LongCount"/>.</exception>
+    /// <exception cref="OverflowException">
+    /// There are more than <see cref="int.MaxValue"/> entries. Use <see cref="LongCount"/>.
+    /// </exception>
     public int Count => checked((int)LongCount);
 
     /// <summary>How many entries there are.</summary>
@@ -46,7 +57,10 @@ public sealed class StateTable
     /// <summary>How many bytes count against the quota: keys, values, and 14 for each entry.</summary>
     public long Size { get; private set; }
 
-    /// <summary>All entries, in the order of their keys' bytes. Later changes of this batch do not show.</summary>
+    /// <summary>
+    /// All entries, in the byte order of their keys. The sequence does not show changes made after the property was
+    /// read. Finish enumerating it within the current operation.
+    /// </summary>
     public IEnumerable<StateEntry> Entries => Scan(KeyRange.All).Select(StateEntry.Of);
 
     /// <summary>A digest of the header and all entries, to compare small tables in tests.</summary>
@@ -54,8 +68,8 @@ public sealed class StateTable
         Digest.Of([(byte)Header.Length, .. Header, .. Row.EncodeAll([.. Fork().Scan(KeyRange.All)])]);
 
     /// <summary>
-    /// The bytes of all rows that were read, and <see cref="Work.SeekBytes"/> for each search. It is equal at every
-    /// replica, wherever the rows were.
+    /// The bytes of all rows that were read, plus <see cref="Work.SeekBytes"/> for each search. The count is equal at
+    /// every replica, whether the rows came from a cache or from the disk.
     /// </summary>
     internal long BytesVisited { get; set; }
 
@@ -63,7 +77,7 @@ public sealed class StateTable
     internal long RowsScanned { get; set; }
 
     /// <summary>Sets the header; the bytes are copied.</summary>
-    /// <exception cref="ArgumentException">It has more than <see cref="MaxHeaderBytes"/> bytes.</exception>
+    /// <exception cref="ArgumentException">The header has more than <see cref="MaxHeaderBytes"/> bytes.</exception>
     public void SetHeader(ReadOnlySpan<byte> header)
     {
         if (header.Length > MaxHeaderBytes)
@@ -75,29 +89,39 @@ public sealed class StateTable
             _header = [.. header];
     }
 
-    /// <summary>Sets the entry at its key.</summary>
+    /// <summary>Adds an entry, or replaces the entry with the same key.</summary>
+    /// <exception cref="ArgumentNullException"><paramref name="entry"/> is null.</exception>
     public void Set(StateEntry entry)
     {
         ArgumentNullException.ThrowIfNull(entry);
         Apply(new(entry.Key.AsSpan(), entry.Version, entry.Value.AsSpan()));
     }
 
-    /// <summary>Sets an entry without a version; key and value are copied.</summary>
-    /// <exception cref="ArgumentException">It is larger than a <see cref="StateEntry"/> may be.</exception>
+    /// <summary>Adds or replaces an entry, with the version 0. The key and the value are copied.</summary>
+    /// <exception cref="ArgumentException">
+    /// The key has more than <see cref="StateEntry.MaxKeyBytes"/> bytes, or key and value together have more than
+    /// <see cref="StateEntry.MaxBytes"/>.
+    /// </exception>
     public void Set(ReadOnlySpan<byte> key, ReadOnlySpan<byte> value)
     {
         StateEntry.RequireFit(key, value);
         Apply(new(key, version: 0, value));
     }
 
-    /// <summary>Removes the entry at <paramref name="key"/>. Returns false if there is none.</summary>
+    /// <summary>Removes the entry at <paramref name="key"/>.</summary>
+    /// <returns>True if the entry existed.</returns>
     public bool Remove(ReadOnlySpan<byte> key) => Get(key) is not null && Apply(Row.Removal(key)) is not null;
 
-    /// <summary>The entry at <paramref name="key"/>, or null.</summary>
+    /// <summary>Looks up the entry at <paramref name="key"/>.</summary>
+    /// <returns>A copy of the entry, or null if there is none.</returns>
     public StateEntry? Find(ReadOnlySpan<byte> key) => Get(key) is { } entry ? StateEntry.Of(entry) : null;
 
-    /// <summary>Returns an independent table with the same content, without copying any entries.</summary>
-    /// <remarks>Use it within an operation, for example to take changes back. It is not valid after the batch.</remarks>
+    /// <summary>Makes a cheap copy of the table, which shares its entries.</summary>
+    /// <returns>A table with the same contents. Changes to either table do not show in the other.</returns>
+    /// <remarks>
+    /// Use the copy within one operation, for example to undo changes. It is not valid once the replica has collected
+    /// the original's changes, which may happen after any request.
+    /// </remarks>
     public StateTable Fork() =>
         new()
         {
@@ -143,7 +167,8 @@ public sealed class StateTable
         BytesVisited += Work.SeekBytes;
         RowsScanned++;
 
-        // No row has a longer key, so the bounds need no more than tells them from any row.
+        // No key is longer than MaxKeyBytes. So a bound that is cut one byte beyond that length still selects the same
+        // rows.
         keys = new(Cut(keys.From), keys.To is null ? null : Cut(keys.To));
         return Scan(keys, isDescending, _changes.ToImmutable(), _empty, _insertions);
 
@@ -151,7 +176,10 @@ public sealed class StateTable
             key.Length > StateEntry.MaxKeyBytes ? key[..(StateEntry.MaxKeyBytes + 1)] : key;
     }
 
-    /// <summary>Goes on from a buffer, if that has the same header and entries. It then reads its earlier one no more.</summary>
+    /// <summary>
+    /// Makes <paramref name="buffer"/> this table's base if both have the same header and entries. Otherwise returns
+    /// false. The previous base is not read after a successful move.
+    /// </summary>
     internal bool TryMoveTo(TableBuffer buffer)
     {
         if (!Header.SequenceEqual(buffer.Header.AsSpan()) || ChangesTo(buffer).Count > 0)
@@ -160,7 +188,7 @@ public sealed class StateTable
         return true;
     }
 
-    /// <summary>Gives a buffer its content, and goes on from there.</summary>
+    /// <summary>Applies the pending changes to <paramref name="buffer"/>, which becomes this table's base.</summary>
     /// <inheritdoc cref="IRowReader.Get"/>
     internal void CommitTo(TableBuffer buffer)
     {
@@ -177,7 +205,10 @@ public sealed class StateTable
         _emptyTrimmedAt = buffer.LastCheckpoint;
     }
 
-    /// <summary>Scans the table as it was when the last three arguments were taken.</summary>
+    /// <summary>
+    /// Scans the table as it was when the caller captured <paramref name="changes"/>, <paramref name="empty"/> and
+    /// <paramref name="insertions"/>.
+    /// </summary>
     private IEnumerable<Row> Scan(
         KeyRange keys,
         bool isDescending,
@@ -218,7 +249,8 @@ public sealed class StateTable
         if (_committed == buffer)
             return _changes;
 
-        // The service has filled a new table.
+        // This table is not based on the buffer, for example because the service has filled a new table. Find the
+        // differences by comparing all rows.
         var result = new StateTable(buffer);
         foreach (var row in buffer.Count == 0 ? [] : result.Scan(KeyRange.All))
             result.Apply(Row.Removal(row.KeySpan));
@@ -230,7 +262,10 @@ public sealed class StateTable
     private void Rebase(TableBuffer committed)
     {
         _changes.Clear();
-        (_committed, _header, LongCount, Size) = (committed, committed.Header, committed.Count, committed.Size);
+        _committed = committed;
+        _header = committed.Header;
+        LongCount = committed.Count;
+        Size = committed.Size;
     }
 
     private Row? Visit(Row? row)

@@ -4,9 +4,13 @@ using System.Runtime.InteropServices;
 namespace OrleansPbft.Core;
 
 /// <summary>
-/// One table as the last batch has left it: a checkpoint's rows, the changes since, and a cache. Not thread-safe.
+/// One table after the last batch: a checkpoint's rows, the changes since, and a cache of unchanged rows. Not
+/// thread-safe.
 /// </summary>
-/// <remarks>No result depends on what is cached, or on when a sealed checkpoint is computed.</remarks>
+/// <remarks>
+/// At the end of a checkpoint interval, its changes are <i>sealed</i>: they are set aside while a background job hashes
+/// them, and execution continues. No result depends on what is cached, or on when that job ends.
+/// </remarks>
 internal sealed class TableBuffer
 {
     /// <summary>About how much memory a cached row takes beside its bytes.</summary>
@@ -22,7 +26,9 @@ internal sealed class TableBuffer
     private long _cachedBytes;
 
     /// <param name="cacheBytes">About how much memory unchanged rows may take.</param>
-    /// <param name="onDamage">Is told before a read throws, because whoever reads may catch that.</param>
+    /// <param name="onDamage">
+    /// Called before a failed read throws, because the service that reads might swallow the exception.
+    /// </param>
     public TableBuffer(StateSnapshot checkpoint, int table, long cacheBytes, Action? onDamage)
     {
         _table = (byte)table;
@@ -48,7 +54,10 @@ internal sealed class TableBuffer
 
     public bool IsChanged => _changed.Count > 0 || !Header.SequenceEqual(_checkpoint.Header.Tables[_table].Header);
 
-    /// <summary>A checksum of all changes since the checkpoint, in order. It shows accidents, and proves nothing.</summary>
+    /// <summary>
+    /// A checksum of this interval's changes, in order. It reveals accidental differences between replicas, but is not
+    /// cryptographically secure.
+    /// </summary>
     public ulong ChangesChecksum { get; private set; }
 
     /// <inheritdoc cref="IRowReader.Get"/>
@@ -67,7 +76,10 @@ internal sealed class TableBuffer
     }
 
     /// <summary>Sets or removes a row.</summary>
-    /// <param name="isOfChangeSet">True to record it even if it changes nothing: several batches may add up to that.</param>
+    /// <param name="isOfChangeSet">
+    /// True to record the change even if the row stays the same. A fetched change set has such rows if one batch
+    /// changed a row and another changed it back, and its digest covers them.
+    /// </param>
     /// <inheritdoc cref="IRowReader.Get"/>
     public void Apply(Row change, bool isOfChangeSet = false)
     {
@@ -111,7 +123,10 @@ internal sealed class TableBuffer
         (ChangedWeight, ChangesChecksum) = (0, 0);
     }
 
-    /// <summary>Goes on from the checkpoint that has the sealed changes.</summary>
+    /// <summary>
+    /// Makes <paramref name="checkpoint"/>, which includes the sealed changes, the new base. The sealed rows become
+    /// ordinary cached rows.
+    /// </summary>
     public void MoveTo(StateSnapshot checkpoint)
     {
         _checkpoint = checkpoint;
@@ -160,7 +175,10 @@ internal sealed class TableBuffer
         }
     }
 
-    /// <summary>Empties a full cache. The storage has a better one: this only saves calls to it.</summary>
+    /// <summary>
+    /// Empties the cache when it is full. That simple policy is enough, because the storage has its own cache, and this
+    /// cache only saves calls to the storage.
+    /// </summary>
     private void LimitCache()
     {
         // Clearing re-adds every changed row. The limit grows with their number, to amortize that cost.
@@ -178,7 +196,7 @@ internal sealed class TableBuffer
         /// <summary>The most slots that one scan may have to sort.</summary>
         private const int MaxUnsorted = 65_536;
 
-        private readonly SortedSet<Slot> _sorted = new(SlotComparer.Instance); // the oldest of All
+        private readonly SortedSet<Slot> _sorted = new(SlotComparer.Instance); // the first _sorted.Count slots of All
 
         public List<Slot> All { get; } = [];
 
@@ -220,12 +238,14 @@ internal sealed class TableBuffer
         }
     }
 
-    /// <summary>What is at one key: a row, or a removal if there is none.</summary>
+    /// <summary>The current row of one key. A removal stands for an absent row.</summary>
     private sealed class Slot(Row row)
     {
         public Row Row { get; set; } = row;
 
-        /// <summary>What was here when the current interval began; null if the interval has not changed this key.</summary>
+        /// <summary>
+        /// The key's row when the current interval began; null if the interval has not changed this key.
+        /// </summary>
         public Row? Original { get; set; }
 
         /// <summary>True if the sealed interval has changed this key.</summary>
@@ -247,7 +267,8 @@ internal sealed class TableBuffer
 
         public int GetHashCode(Slot slot) => GetHashCode(slot.Row.KeySpan);
 
-        // Clients choose the keys, and only the hash of strings is made to withstand that.
+        // Clients choose the keys, and could provoke hash collisions. .NET's string hash is designed to resist that
+        // attack, so hash the bytes as characters.
         public int GetHashCode(ReadOnlySpan<byte> key) =>
             string.GetHashCode(MemoryMarshal.Cast<byte, char>(key)) + (key.Length % 2 == 0 ? 0 : key[^1] + 1);
 

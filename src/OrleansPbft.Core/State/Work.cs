@@ -6,13 +6,17 @@ namespace OrleansPbft.Core;
 /// </summary>
 internal static class Work
 {
-    /// <summary>What an operation costs if it is rejected or fails. That takes exceptions, which are slow.</summary>
+    /// <summary>
+    /// The cost of an operation that is rejected or fails. It is high because throwing an exception is slow.
+    /// </summary>
     public const int OfFailure = 16 << 10;
 
     /// <summary>How many bytes of rows the key-value store may read for one unit.</summary>
     public const int RowBytesPerUnit = 32;
 
-    /// <summary>As how many bytes a search for a key counts, because it may read a block of the disk.</summary>
+    /// <summary>
+    /// The bytes that a search for a key is charged, because the search may read a block from the disk.
+    /// </summary>
     public const int SeekBytes = 1024;
 
     /// <summary>What a scan costs for its start and for each row, because it may have to seek past tombstones each time.</summary>

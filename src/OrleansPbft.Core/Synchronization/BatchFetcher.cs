@@ -1,7 +1,9 @@
 namespace OrleansPbft.Core;
 
 /// <summary>Pulls the batches that this replica lacks, and serves those that its peers lack (ADR 0043).</summary>
-/// <remarks>Each peer has at most one request outstanding, so copies never pile up on a narrow link.</remarks>
+/// <remarks>
+/// This replica has at most one request outstanding with each peer, so large answers never pile up on a slow link.
+/// </remarks>
 internal sealed class BatchFetcher(ReplicaContext context) : ReplicaComponent(context)
 {
     private readonly Fetch?[] _outstanding = new Fetch?[context.Options.Cluster.Replicas];
@@ -25,7 +27,8 @@ internal sealed class BatchFetcher(ReplicaContext context) : ReplicaComponent(co
     }
 
     /// <summary>
-    /// Notes how far the primary has proposed. Links keep their order, so what is missing now was lost.
+    /// Notes how far the primary has proposed. Links deliver in order, so a proposal that has not arrived before the
+    /// primary's STATUS was lost.
     /// </summary>
     public void OnStatus(Status peer)
     {
@@ -34,7 +37,8 @@ internal sealed class BatchFetcher(ReplicaContext context) : ReplicaComponent(co
     }
 
     /// <summary>
-    /// Fetches what the votes name from now on, including the votes that peers are about to send again.
+    /// Marks the open slots as overdue, so that a missing batch is fetched from a peer that voted for it. That includes
+    /// the slots whose votes the peers are about to resend.
     /// </summary>
     public void OnStalled() =>
         _overdueUpTo = SequenceNumber.Max(
@@ -69,7 +73,7 @@ internal sealed class BatchFetcher(ReplicaContext context) : ReplicaComponent(co
                     : null;
             if (proposal is { Envelope.IsEmpty: false })
                 Emit(Effect.Relay(fetch.Sender, proposal));
-            // From before a restart, so the host signs it again.
+            // Our own proposal was recovered from the journal without its signature, so the host signs it again.
             else if (proposal?.Sender == Self)
                 Emit(Effect.Send(fetch.Sender, proposal));
             else
@@ -99,10 +103,12 @@ internal sealed class BatchFetcher(ReplicaContext context) : ReplicaComponent(co
     }
 
     /// <summary>
-    /// Ends a peer's request if the batch is here or the time is over. The time-out follows how long answers take.
+    /// Ends the request to a peer if the batch has arrived or the request has timed out, and adapts that peer's
+    /// time-out to the measured delay.
     /// </summary>
     /// <remarks>
-    /// It falls slowly, because the next batch may be larger, and this one may have come from another peer.
+    /// The time-out shrinks only slowly, because the next batch may be larger, and this batch may have come from
+    /// another peer.
     /// </remarks>
     private void Complete(int peer)
     {
@@ -156,9 +162,12 @@ internal sealed class BatchFetcher(ReplicaContext context) : ReplicaComponent(co
     }
 
     /// <summary>
-    /// Returns true if some peer was asked lately. After that a second one may be, because the first may be faulty.
+    /// Returns true if some peer was recently asked for this batch. Later, the peer <paramref name="second"/> may be
+    /// asked too, because the first peer may be faulty.
     /// </summary>
-    /// <remarks>The wait is the time-out of the second peer, which the first cannot stretch.</remarks>
+    /// <remarks>
+    /// The wait is the second peer's time-out, which the first peer cannot inflate by answering slowly.
+    /// </remarks>
     private bool IsRequested(SequenceNumber sequence, ReplicaId second)
     {
         foreach (var fetch in _outstanding)

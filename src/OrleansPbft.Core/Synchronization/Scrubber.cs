@@ -1,13 +1,15 @@
 namespace OrleansPbft.Core;
 
 /// <summary>
-/// Compares the stable state with its digest, range by range and round and round. So rot is found while the peers still
-/// have good copies, and so are wrong rows that the storage's checksums have let through.
+/// Continuously verifies the stored state against its certified digest, a few ranges at a time. This finds disk
+/// corruption while the peers still have good copies, and also wrong rows that pass the storage's own checksums.
 /// </summary>
-/// <remarks>What it finds counts as <see cref="IStateStorage.Damage"/>, which <see cref="StateTransfer"/> repairs.</remarks>
+/// <remarks>
+/// A mismatch raises <see cref="IStateStorage.Damage"/>, and <see cref="StateTransfer"/> then repairs the state.
+/// </remarks>
 internal sealed class Scrubber(ReplicaContext context, IStateStorage storage) : ReplicaComponent(context)
 {
-    /// <summary>A round takes about this many seconds at most, which is a day.</summary>
+    /// <summary>The approximate longest duration of one pass over the whole state: a day.</summary>
     private const int RoundSeconds = 86_400;
 
     private const int MinBytesPerSecond = 64 << 10;
@@ -17,7 +19,10 @@ internal sealed class Scrubber(ReplicaContext context, IStateStorage storage) : 
     private Instant _stepAt;
     private (byte Table, byte[] Key)? _next;
 
-    /// <summary>It has no timer, because an idle replica wakes for its heartbeats.</summary>
+    /// <summary>
+    /// Starts the next check when it is due, and collects its result. The scrubber needs no timer, because even an idle
+    /// replica is polled at each heartbeat.
+    /// </summary>
     public override void Poll()
     {
         if (_check is null && Now >= _stepAt)
@@ -36,9 +41,12 @@ internal sealed class Scrubber(ReplicaContext context, IStateStorage storage) : 
         _stepAt = Now.Plus(TimeSpan.FromSeconds(1));
         if (Replica.StableState is not { Ranges: var ranges } state)
             return;
-        // The time of day says where to begin, so that restarts do not keep it from the end.
+        // After a restart, the time of day chooses the first range. If every start began with range 0, a replica that
+        // restarts often would never check the last ranges.
         var position = _next is var (table, key)
-            ? ranges.TakeWhile(one => one.Table < table || (one.Table == table && !one.Keys.IsBelowEnd(key))).Count()
+            ? ranges
+                .TakeWhile(range => range.Table < table || (range.Table == table && !range.Keys.IsBelowEnd(key)))
+                .Count()
             : (int)(Context.Clock.WallTime.Microseconds / 1_000_000 % RoundSeconds * ranges.Length / RoundSeconds);
         var (bytesPerSecond, bytes) = (Math.Max(MinBytesPerSecond, state.Header.Bytes / RoundSeconds), 0L);
         var first = position;

@@ -2,8 +2,11 @@ using System.Collections.Immutable;
 
 namespace OrleansPbft.Core;
 
-/// <summary>Sends peers the chunks that they ask for, and has the storage keep only the states that are read.</summary>
-/// <remarks>A peer has at most one lease: on one state, and on the change sets that follow its own.</remarks>
+/// <summary>Serves the state transfers of peers, and tells the storage which old snapshots it may free.</summary>
+/// <remarks>
+/// A peer's request gives it a lease. The lease keeps the requested state, and the change sets that lead there from the
+/// peer's own state. Each peer has at most one lease, which bounds what a faulty peer can make us keep.
+/// </remarks>
 internal sealed class StateDonor(ReplicaContext context, ReplicatedState state) : ReplicaComponent(context)
 {
     /// <summary>How long a lease outlasts the last request.</summary>
@@ -11,13 +14,13 @@ internal sealed class StateDonor(ReplicaContext context, ReplicatedState state) 
 
     private readonly Lease?[] _leases = new Lease?[context.Options.Cluster.Replicas];
 
-    // A peer has one job at a time. Its newest request waits for that job.
+    // For each peer, the background job that reads its chunks, and its newest request that waits for that job to end.
     private readonly (Job<Chunks>? Job, FetchChunks? Next)[] _reading = new (Job<Chunks>?, FetchChunks?)[
         context.Options.Cluster.Replicas
     ];
     private (CheckpointId? Stored, Instant Until) _retained;
 
-    /// <summary>The states that the host is reading, each as often as it has leased it.</summary>
+    /// <summary>The snapshots that the host is reading. A snapshot appears once for each lease.</summary>
     public List<StateSnapshot> LeasedByHost { get; } = [];
 
     private StateStore Store => state.Store;
@@ -38,7 +41,8 @@ internal sealed class StateDonor(ReplicaContext context, ReplicatedState state) 
             return;
         if (fetch.Ids[0].Kind is ChunkKind.Index or ChunkKind.Range && lease.State is { } leased)
         {
-            // Nothing bounds this read: in an old snapshot, the storage steps over every row that was written since.
+            // Read in a background job, because the time is unbounded: in an old snapshot, the storage steps over every
+            // row that was written since.
             var isVerified = lease.IsVerified && !state.IsLost;
             _reading[fetch.Sender.Index].Job = Context.StartJob(
                 leased,
@@ -61,14 +65,17 @@ internal sealed class StateDonor(ReplicaContext context, ReplicatedState state) 
         Emit(Effect.Send(fetch.Sender, Answer(fetch, chunks)));
     }
 
-    /// <summary>Ends the peers' leases, because they may be on the state that was just replaced, and frees that.</summary>
+    /// <summary>
+    /// Ends all leases of peers, because they may refer to the state that was just replaced. The next poll frees that
+    /// state.
+    /// </summary>
     public void OnStateRestored()
     {
         Array.Clear(_leases);
         _retained = default;
     }
 
-    /// <summary>Ends the lease of a peer that has got beyond its state.</summary>
+    /// <summary>Ends the lease of a peer that has signed a later checkpoint than the leased state.</summary>
     public void OnCheckpoint(Checkpoint checkpoint)
     {
         if (_leases[checkpoint.Sender.Index]?.Sequence < checkpoint.Sequence)
@@ -114,7 +121,7 @@ internal sealed class StateDonor(ReplicaContext context, ReplicatedState state) 
         ]);
     }
 
-    private void UpdateHistory() => Store.History.NeededAfter = _leases.Min(static one => one?.Since);
+    private void UpdateHistory() => Store.History.NeededAfter = _leases.Min(static lease => lease?.Since);
 
     private Lease Renew(Lease? old, FetchChunks fetch)
     {
@@ -138,7 +145,7 @@ internal sealed class StateDonor(ReplicaContext context, ReplicatedState state) 
         }
         catch (DamagedStateException)
         {
-            // The storage has counted it. The peer asks the others for the rest.
+            // The storage has noted the damage. Send the chunks so far, and the peer asks other replicas for the rest.
         }
 
         return new(fetch.Sequence, items.ToImmutable(), Self);
@@ -158,7 +165,10 @@ internal sealed class StateDonor(ReplicaContext context, ReplicatedState state) 
         }
     }
 
-    /// <summary>Reads a header, and as many of those before it as the peer needs and one answer holds.</summary>
+    /// <summary>
+    /// Reads the requested header, and then the headers of earlier checkpoints, as far back as the peer needs and one
+    /// answer holds.
+    /// </summary>
     private IEnumerable<Chunk> ReadHeaders(FetchChunks fetch, Lease lease)
     {
         var (sequence, room) = (new SequenceNumber(fetch.Ids[0].Number), Chunks.MaxBytes);
@@ -192,12 +202,16 @@ internal sealed class StateDonor(ReplicaContext context, ReplicatedState state) 
         )
             return null;
 
-        // A wrong range gets its sender accused, so the donor hashes the rows that it has reason to doubt.
+        // The peer accuses a replica that sends a wrong range. So if our own rows are unverified, verify the range
+        // before sending it.
         var rows = range.TryRead(reader);
         return rows is not null && (isVerified || range.Verify(rows) is not null) ? Row.EncodeAll(rows) : null;
     }
 
-    /// <returns>A chunk's bytes from the offset on, or at least so many of them. Empty if this replica lacks them.</returns>
+    /// <returns>
+    /// A chunk's bytes from <paramref name="offset"/> on: all the rest, or at least <paramref name="minBytes"/>. Empty
+    /// if this replica lacks the chunk.
+    /// </returns>
     private delegate ReadOnlyMemory<byte> ChunkReader(ChunkId id, int offset, int minBytes);
 
     private sealed class Lease(SequenceNumber sequence)
@@ -211,12 +225,15 @@ internal sealed class StateDonor(ReplicaContext context, ReplicatedState state) 
 
         public Instant Until { get; set; }
 
-        /// <summary>Null if this replica does not have it.</summary>
+        /// <summary>The leased state; null if this replica does not have it.</summary>
         public StateSnapshot? State { get; set; }
 
         public bool IsVerified { get; set; }
 
-        /// <summary>Returns a chunk from an offset on, and keeps it for the peer's next request. Only for the peer's job.</summary>
+        /// <summary>
+        /// Returns a chunk from an offset on, and caches the chunk for the peer's next request. Only the peer's
+        /// background job may call this method.
+        /// </summary>
         public ReadOnlyMemory<byte> Read(ChunkId id, int offset, Func<byte[]?> load)
         {
             if (_lastRead.Id != id || _lastRead.Bytes is null)

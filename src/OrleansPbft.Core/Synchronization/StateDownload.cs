@@ -2,33 +2,40 @@ using System.Collections.Immutable;
 
 namespace OrleansPbft.Core;
 
-/// <summary>Turns what a <see cref="StateStore"/> has into one certified checkpoint. Donors need not be trusted.</summary>
+/// <summary>
+/// Brings a <see cref="StateStore"/> to one certified checkpoint, the target. The donors, which are the peers that send
+/// the chunks, need not be trusted.
+/// </summary>
 /// <remarks>
-/// <para>It follows the headers back to the stored checkpoint, and applies the change sets since. If the stored rows
-/// were verified, that is all. Otherwise, or without those change sets, it gets the index, verifies each local range,
-/// and wants those that differ.</para>
-/// <para>Each chunk is verified against the certified digest, and is stored at once. So it also serves a later target,
-/// or this replica after a restart. Not thread-safe.</para>
+/// <para>The download follows the chain of headers from the target back to the stored checkpoint, and applies the
+/// change sets in between. If the stored rows were verified, it is then done. Otherwise, or if the change sets are
+/// unavailable, it fetches the target's index, verifies each local range, and fetches the ranges that differ.</para>
+/// <para>Every chunk is verified by a chain of digests. The certificate proves the target's header. A header proves the
+/// previous header, its own change set and its index. The index proves each range. Progress is stored as it is made, so
+/// it is not lost with a later target or a restart. The class is not thread-safe.</para>
 /// </remarks>
 internal sealed class StateDownload
 {
-    /// <summary>Change sets are applied in order, so it wants only about this many bytes ahead.</summary>
+    /// <summary>
+    /// Change sets are applied in order, and wait in memory until then. So only about this many bytes are requested
+    /// ahead.
+    /// </summary>
     private const int MaxBytesAhead = 16 << 20;
 
     private readonly ReplicatedState _local;
     private readonly StateStore _store;
     private readonly ReplicaContext? _context;
-    private readonly Dictionary<ChunkId, ContentDescriptor> _wants = []; // all of one kind
-    private readonly SortedSet<long> _ready = []; // the numbers of those that are not outstanding
-    private readonly List<Link> _links = []; // those that are not applied yet, the oldest last
+    private readonly Dictionary<ChunkId, ContentDescriptor> _wants = []; // the missing chunks of the current phase
+    private readonly SortedSet<long> _ready = []; // the numbers of the missing chunks that are not requested yet
+    private readonly List<Link> _links = []; // the checkpoints that are not applied yet, the oldest last
     private readonly Dictionary<long, ChangeSet> _arrived = [];
     private ChunkKind _phase = ChunkKind.Header;
-    private CheckpointId? _stored; // as this download has left it
+    private CheckpointId? _stored; // the store's checkpoint after this download's last write
     private StateHeader? _header;
-    private int _linksWanted; // at the end of _links
+    private int _linksWanted; // how many links, from the end of _links, have had their change sets requested
     private long _bytesAhead;
     private IEnumerator<int>? _applying;
-    private Job<StateSnapshot?>? _hashing; // the change set that is being applied
+    private Job<StateSnapshot?>? _hashing; // hashes the change set that is being applied
     private StateRange[] _ranges = [];
     private int _visited;
 
@@ -37,7 +44,10 @@ internal sealed class StateDownload
     public StateDownload(CheckpointId target, ReplicatedState local, ReplicaContext? context = null)
     {
         _context = context;
-        (Id, _local, _store, _stored) = (target, local, local.Store, local.Store.Id);
+        Id = target;
+        _local = local;
+        _store = local.Store;
+        _stored = local.Store.Id;
         if (_stored != target)
         {
             Want(ChunkId.Header(target.Sequence), new(0, target.Digest));
@@ -57,13 +67,17 @@ internal sealed class StateDownload
 
     public bool HasHeader => _header is not null;
 
-    /// <summary>True if the store has gone on without this download, which must not be used any more.</summary>
+    /// <summary>
+    /// True if other code has moved the store to a different checkpoint. This download must not be used any more.
+    /// </summary>
     public bool IsOvertaken => _store.Id != _stored;
 
-    /// <summary>True while it wants what donors keep only for a while: earlier headers, and change sets.</summary>
+    /// <summary>
+    /// True while the download needs earlier headers or change sets, which donors keep only for a limited time.
+    /// </summary>
     public bool NeedsHistory => HasHeader && _phase is ChunkKind.Header or ChunkKind.Changes;
 
-    /// <summary>The checkpoint after which it may need that history.</summary>
+    /// <summary>The checkpoint after which the download may need headers and change sets.</summary>
     public SequenceNumber Since =>
         _phase <= ChunkKind.Changes && _stored?.Sequence < Sequence ? _stored.Value.Sequence : Sequence;
 
@@ -80,8 +94,10 @@ internal sealed class StateDownload
     /// <summary>How many bytes of the change sets or of the ranges are done, and how many there are.</summary>
     public (long Done, long Total) Progress { get; private set; }
 
-    /// <summary>Applies change sets or verifies local ranges, until it has handled about so many rows.</summary>
-    /// <returns>How many it has handled.</returns>
+    /// <summary>
+    /// Applies change sets or verifies local ranges, until about <paramref name="maxRows"/> rows are handled.
+    /// </summary>
+    /// <returns>The number of handled rows.</returns>
     public long Walk(long maxRows)
     {
         var rows = 0L;
@@ -100,7 +116,7 @@ internal sealed class StateDownload
     /// <summary>Returns true when a chunk is missing, whether it is outstanding or not.</summary>
     public bool Wants(ChunkId id) => _wants.ContainsKey(id);
 
-    /// <summary>The certified length of a chunk that it wants; 0 for a header, which is never cut.</summary>
+    /// <summary>Returns the certified length of a missing chunk; 0 for a header, which always arrives whole.</summary>
     public int BytesOf(ChunkId id) => _wants[id].Bytes;
 
     /// <summary>Lets another donor be asked for a chunk. A late answer is still accepted.</summary>
@@ -168,7 +184,7 @@ internal sealed class StateDownload
         Progress = (0, Progress.Total + header.Changes.Bytes);
         var cost = Progress.Total + (_links.Count * (long)bytes.Length);
         if (cost > Math.Max(_header.Value.Bytes, _local.Options.MinHistoryBytes))
-            SkipHistory(); // the ranges are less
+            SkipHistory(); // fetching the ranges is cheaper than fetching all these change sets
         else if (header.Previous == _stored)
             WantChanges();
         else if (header.Previous.Sequence > _stored?.Sequence)
@@ -224,7 +240,10 @@ internal sealed class StateDownload
         return 1;
     }
 
-    /// <summary>Takes the store to the next checkpoint, unless its rows lead elsewhere. Yields the rows handled.</summary>
+    /// <summary>
+    /// Moves the store to the next checkpoint, step by step, and yields the number of rows in each step. If verified
+    /// rows plus the change set do not give the certified digest, the store stays unchanged.
+    /// </summary>
     private IEnumerable<int> Apply(CheckpointId id, StateHeader header, ChangeSet changes)
     {
         if (_store.State is not { } verified)
@@ -260,14 +279,15 @@ internal sealed class StateDownload
         if (StateRange.ReadIndex(Row.DecodeAll(bytes), _header!.Value) is not { } ranges)
             return false;
 
-        // A range that the verified rows have already need not be read.
+        // If the verified local state has a range with the same keys and checksum, that range need not be read or
+        // hashed again.
         var known = (_store.State?.Ranges ?? [])
-            .Where(static one => one.Count > 0)
-            .ToDictionary(static one => one.Checksum);
+            .Where(static range => range.Count > 0)
+            .ToDictionary(static range => range.Checksum);
         BeginRanges(
             [
-                .. ranges.Select(one =>
-                    known.GetValueOrDefault(one.Checksum) is { } same && same.Keys == one.Keys ? same : one
+                .. ranges.Select(range =>
+                    known.GetValueOrDefault(range.Checksum) is { } same && same.Keys == range.Keys ? same : range
                 ),
             ],
             trustsHashes: true
@@ -279,7 +299,7 @@ internal sealed class StateDownload
     {
         _store.Begin(Id, _header!.Value, ranges);
         (_phase, _stored) = (ChunkKind.Range, Id);
-        _ranges = [.. ranges.Select(one => trustsHashes ? one : one with { Hash = null })];
+        _ranges = [.. ranges.Select(range => trustsHashes ? range : range with { Hash = null })];
     }
 
     private long VisitNext()

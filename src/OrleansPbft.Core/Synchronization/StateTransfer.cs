@@ -7,11 +7,12 @@ namespace OrleansPbft.Core;
 /// Fetches the state at the stable checkpoint when this replica lacks it, or the ranges of it that are damaged.
 /// </summary>
 /// <remarks>
-/// <para>The promise: a transfer or repair is reported only when the journal has saved its state.</para>
-/// <para>Chunks come from several donors at once, and each is verified against the certified digest (TOCS 2002, section
-/// 6.2). Meanwhile the replica goes on voting. If the checkpoint moves on, the download is finished all the same. The
-/// next one then needs only what has changed since, so they get shorter while change sets come faster than
-/// they are made.</para>
+/// <para>Chunks come from several peers, the donors, at once. Each chunk is verified against the certified digest (TOCS
+/// 2002, section 6.2), so a faulty donor can only waste time. Unless its state has diverged, the replica keeps voting
+/// meanwhile. That is safe, because a vote depends on the log and not on the state.</para>
+/// <para>If the stable checkpoint advances, the current download is still finished. The next download needs only the
+/// changes since, so the replica catches up as long as it fetches changes faster than the cluster makes them.</para>
+/// <para>A transfer or repair is reported as complete only when the journal has saved its state.</para>
 /// </remarks>
 internal sealed class StateTransfer(ReplicaContext context, ReplicatedState state) : ReplicaComponent(context)
 {
@@ -25,7 +26,10 @@ internal sealed class StateTransfer(ReplicaContext context, ReplicatedState stat
     /// <summary>How often one donor is asked in a status interval, so that empty answers cause no busy loop.</summary>
     public const int MaxRequests = 32;
 
-    /// <summary>How many local rows are handled in one step. The walk then pauses for a quarter of that time.</summary>
+    /// <summary>
+    /// How many local rows are applied or verified in one step. The work then pauses for a quarter of the time that the
+    /// step took, so that the replica can handle messages.
+    /// </summary>
     private const int RowsPerSlice = 4096;
 
     private readonly Donor[] _donors =
@@ -40,15 +44,16 @@ internal sealed class StateTransfer(ReplicaContext context, ReplicatedState stat
     private bool _isUnavailable; // too few donors have the download's target
     private long _damage; // as counted when this transfer began
     private bool _isRepair;
-    private Instant _renewAt; // the leases
+    private Instant _renewAt; // when the leases at the donors are renewed
     private (long Chunks, long Bytes) _taken; // by the earlier downloads of this transfer
     private long _sliceLeft = RowsPerSlice;
-    private Instant _sliceBegan; // the step that used up the slice
-    private Instant? _nextSliceAt; // null until a later step shows how long that took
+    private Instant _sliceBegan; // the time of the step that used up the slice
+    private Instant? _nextSliceAt; // null until the time of a later step shows how long the slice took
 
     /// <summary>True from when damage is found, until all is repaired and saved.</summary>
     public bool IsDamaged =>
-        state.IsLost || (_unsaved.Count > 0 && _unsaved.Any(static one => one.Kind == ProtocolEventKind.StateRepaired));
+        state.IsLost
+        || (_unsaved.Count > 0 && _unsaved.Any(static done => done.Kind == ProtocolEventKind.StateRepaired));
 
     /// <inheritdoc cref="StateDownload.Progress"/>
     public (long Present, long Total)? Progress => _download?.Progress;
@@ -92,7 +97,7 @@ internal sealed class StateTransfer(ReplicaContext context, ReplicatedState stat
             Begin();
         if (LowWatermark == SequenceNumber.Zero)
         {
-            Finish(state.Initial); // no certificate names it, and it is in memory
+            Finish(state.Initial); // the initial state has no certificate, and every replica has it in memory
             return;
         }
 
@@ -127,7 +132,7 @@ internal sealed class StateTransfer(ReplicaContext context, ReplicatedState stat
 
     public void OnChunks(Chunks chunks)
     {
-        var donor = Array.Find(_donors, one => one.Id == chunks.Sender);
+        var donor = Array.Find(_donors, peer => peer.Id == chunks.Sender);
         Invariant.Require(donor is not null, "CHUNKS come only from peers");
         if (donor.Unanswered > 0)
             donor.Unanswered--;
@@ -150,7 +155,7 @@ internal sealed class StateTransfer(ReplicaContext context, ReplicatedState stat
             var outcome = donor.Assemble(chunk, download) is { } whole
                 ? download.Offer(chunk.Id, whole)
                 : ChunkOutcome.NotWanted;
-            // Another donor may have been quicker.
+            // A requested chunk counts as useful even if another donor has delivered it first.
             wasUseful |= outcome == ChunkOutcome.Accepted || requested.Contains(chunk.Id);
             if (outcome != ChunkOutcome.Bad)
                 continue;
@@ -170,7 +175,7 @@ internal sealed class StateTransfer(ReplicaContext context, ReplicatedState stat
             && requested.Contains(partial.Id)
             && download.Wants(partial.Id)
         )
-            donor.Due = Instant.Never; // it is asked for the rest
+            donor.Due = Instant.Never; // RequestChunks asks this donor for the rest of the chunk
         else
             Release(donor);
         if (!donor.IsUsable)
@@ -178,7 +183,7 @@ internal sealed class StateTransfer(ReplicaContext context, ReplicatedState stat
         if (
             download.Result is null
             && donor.LacksState
-            && (LacksDonors || Array.TrueForAll(_donors, static one => one.Part is null))
+            && (LacksDonors || Array.TrueForAll(_donors, static peer => peer.Part is null))
         )
             OnUnavailable();
     }
@@ -196,11 +201,19 @@ internal sealed class StateTransfer(ReplicaContext context, ReplicatedState stat
         Raise(new ReplicaEvent.StateUnavailable());
     }
 
-    /// <summary>Starts a transfer, or starts again after damage. Then, or after a divergence, it verifies all rows.</summary>
+    /// <summary>
+    /// Starts a transfer, or restarts it because more damage was found. After damage or a divergence, no local row is
+    /// trusted until it is verified.
+    /// </summary>
     private void Start()
     {
         if (_download is null)
-            (_taken, _isRepair, _sliceLeft, _nextSliceAt) = (default, false, RowsPerSlice, null);
+        {
+            _taken = default;
+            _isRepair = false;
+            _sliceLeft = RowsPerSlice;
+            _nextSliceAt = null;
+        }
         state.Store.Reload();
         _damage = Storage.Damage;
         if (_download is null || (state.IsLost && !_isRepair))
@@ -224,21 +237,30 @@ internal sealed class StateTransfer(ReplicaContext context, ReplicatedState stat
     private void Begin()
     {
         ResetDonors();
-        (_taken, _isUnavailable, _renewAt) = (Taken, false, Now.Plus(Options.StatusInterval));
+        _taken = Taken;
+        _isUnavailable = false;
+        _renewAt = Now.Plus(Options.StatusInterval);
         _download = new(Replica.Stable.Id, state, Context);
     }
 
     private void ResetDonors()
     {
         foreach (var donor in _donors)
-            (donor.Part, donor.Partial, donor.LacksState) = (null, null, false);
+        {
+            donor.Part = null;
+            donor.Partial = null;
+            donor.LacksState = false;
+        }
     }
 
-    /// <summary>Has all donors keep the target. This replica may verify its own rows for long before it asks them.</summary>
+    /// <summary>
+    /// Asks the idle donors to keep the target state. Their leases could otherwise expire while this replica spends a
+    /// long time verifying its own rows.
+    /// </summary>
     private void RenewLeases()
     {
         _renewAt = Now.Plus(StateDonor.LeaseTime / 5);
-        foreach (var donor in _donors.Where(static one => one.Part is null))
+        foreach (var donor in _donors.Where(static peer => peer.Part is null))
             Emit(Effect.Send(donor.Id, new FetchChunks(_download!.Sequence, [], Self) { Since = _download.Since }));
     }
 
@@ -264,7 +286,7 @@ internal sealed class StateTransfer(ReplicaContext context, ReplicatedState stat
     private void RequestChunks()
     {
         var isNewInterval = Now >= _intervalBegan.Plus(Options.StatusInterval);
-        var retriesAll = LacksDonors; // they may have the state by now, or name a newer one
+        var retriesAll = LacksDonors; // donors may have the state by now, or may send a newer certificate
         if (isNewInterval)
             _intervalBegan = Now;
         foreach (var donor in _donors)
@@ -365,7 +387,7 @@ internal sealed class StateTransfer(ReplicaContext context, ReplicatedState stat
         }
         catch (DamagedStateException)
         {
-            return false; // a row that was not looked at is damaged, so the next transfer looks at all
+            return false; // a local row that this transfer trusted is damaged, so the next verifies all rows
         }
 
         if (_hasFailed)
@@ -390,19 +412,25 @@ internal sealed class StateTransfer(ReplicaContext context, ReplicatedState stat
     {
         public ReplicaId Id => id;
 
-        /// <summary>What it was asked for; null if it owes nothing of it.</summary>
+        /// <summary>The chunks that the donor was asked for; null if it has no open request.</summary>
         public Part? Part { get; set; }
 
-        /// <summary>When its answer is overdue; never while it has yet to be asked for the rest of a chunk.</summary>
+        /// <summary>
+        /// When the donor's answer is overdue. It is <c>Never</c> while the donor has yet to be asked for the rest of a
+        /// chunk.
+        /// </summary>
         public Instant Due { get; set; }
 
-        /// <summary>The chunk of which it has sent only the beginning. All of a chunk comes from one donor.</summary>
+        /// <summary>
+        /// The chunk of which the donor has sent only the beginning. A whole chunk comes from one donor, so that a
+        /// wrong chunk identifies the faulty donor.
+        /// </summary>
         public PartialChunk? Partial { get; set; }
 
-        /// <summary>How often it was asked in this status interval.</summary>
+        /// <summary>How often the donor was asked in this status interval.</summary>
         public int Requests { get; set; }
 
-        /// <summary>How many answers it still owes, also to requests that have timed out.</summary>
+        /// <summary>How many requests the donor has not answered, including requests that have timed out.</summary>
         public int Unanswered { get; set; }
 
         public bool LacksState { get; set; }
@@ -411,7 +439,10 @@ internal sealed class StateTransfer(ReplicaContext context, ReplicatedState stat
 
         public bool IsUsable => !LacksState && !IsFaulty;
 
-        /// <summary>Adds bytes to a wanted chunk. Returns all of them once there are as many as are certified.</summary>
+        /// <summary>
+        /// Appends received bytes to a missing chunk. Returns the whole chunk once it has its certified length, and
+        /// null before.
+        /// </summary>
         public ReadOnlyMemory<byte>? Assemble(Chunk chunk, StateDownload download)
         {
             if (!download.Wants(chunk.Id))

@@ -22,10 +22,10 @@ internal sealed class Synchronizer(ReplicaContext context) : ReplicaComponent(co
     private static readonly Instant LongAgo = new(long.MinValue / 2);
 
     private readonly Instant[] _answeredAt = [.. Enumerable.Repeat(LongAgo, context.Options.Cluster.Replicas)];
-    private Instant _announcedAt = LongAgo; // when it last told everybody that it has given up the view
+    private Instant _announcedAt = LongAgo; // the last broadcast that repeated that we have given up the view
     private Instant _statusDue = Instant.Never;
     private Instant _broadcastAt;
-    private bool _wasIdle = true; // when _statusDue was set
+    private bool _wasIdle = true; // true if there was no open work when _statusDue was set
     private Instant _waitingSince; // when _statusDue was set
     private TimeSpan _estimate; // twice the recent waits for a batch
     private bool _isViewNew; // from the start of a view change to the first batch after it
@@ -55,12 +55,15 @@ internal sealed class Synchronizer(ReplicaContext context) : ReplicaComponent(co
 
     public void Start() => _broadcastAt = Now;
 
-    /// <summary>Postpones the next STATUS, unless this replica lacks something that execution does not bring.</summary>
+    /// <summary>
+    /// Postpones the next STATUS, because executing a batch is progress. The STATUS is not postponed if this replica
+    /// has diverged, or may have missed a view change.
+    /// </summary>
     public void OnExecuted()
     {
         if (Replica.IsDiverged)
             return;
-        _broadcastAt = Now; // it has just voted
+        _broadcastAt = Now; // our votes for this batch have served as a heartbeat
         if (!Replica.IsActive || Replica.IsViewOver)
             return;
         if (!_wasIdle && _statusDue != Instant.Never)
@@ -68,8 +71,13 @@ internal sealed class Synchronizer(ReplicaContext context) : ReplicaComponent(co
         (_statusDue, _isViewNew) = (Instant.Never, false);
     }
 
-    /// <summary>Postpones the next STATUS, because the VIEW-CHANGE says everything.</summary>
-    public void OnViewChangeStarted() => (_statusDue, _backOff, _isViewNew) = (Instant.Never, 0, true);
+    /// <summary>Postpones the next STATUS, because the VIEW-CHANGE has just told the peers our view.</summary>
+    public void OnViewChangeStarted()
+    {
+        _statusDue = Instant.Never;
+        _backOff = 0;
+        _isViewNew = true;
+    }
 
     /// <summary>Ends the back-off, because a new view, certificate or fetched state shows that peers answer.</summary>
     public void ResetBackOff()
@@ -79,7 +87,10 @@ internal sealed class Synchronizer(ReplicaContext context) : ReplicaComponent(co
             StartTimer();
     }
 
-    /// <summary>Handles a peer's STATUS. A peer is answered no more often than a correct one asks.</summary>
+    /// <summary>
+    /// Handles a peer's STATUS. Answers are limited to two in a status interval, so that a faulty peer cannot cause
+    /// unlimited retransmissions.
+    /// </summary>
     public void OnStatus(Status peer)
     {
         ref var answeredAt = ref _answeredAt[peer.Sender.Index];
@@ -91,8 +102,9 @@ internal sealed class Synchronizer(ReplicaContext context) : ReplicaComponent(co
 
         answeredAt = Now;
 
-        // The sender may wait for others to give up this view too, who have not heard that we did. One
-        // broadcast serves all such senders; one for each would make n³ messages.
+        // The sender has left our view, and may be waiting for replicas that have not heard that we gave the view up.
+        // So tell all replicas again. One broadcast serves all such senders. A broadcast for each sender would cost n³
+        // messages in the cluster.
         var isAwaited = Replica.WantedView > Replica.View && peer.View > Replica.View;
         if (isAwaited && Now >= _announcedAt.Plus(Options.StatusInterval / 2))
         {
@@ -104,9 +116,12 @@ internal sealed class Synchronizer(ReplicaContext context) : ReplicaComponent(co
     }
 
     /// <summary>
-    /// Sends a peer the votes that it lacks. If it is ahead, it gets our STATUS, and so sends what we lack.
+    /// Resends our votes for the slots that a peer has not executed. A peer that is ahead gets our STATUS, so that it
+    /// resends the messages that we lack.
     /// </summary>
-    /// <param name="sentBefore">How many messages the other components have sent it, for the report.</param>
+    /// <param name="sentBefore">
+    /// How many messages the other components have just resent to the peer, for the report.
+    /// </param>
     public void Retransmit(Status peer, int sentBefore)
     {
         var before = Context.Output.Count - sentBefore;
@@ -152,7 +167,7 @@ internal sealed class Synchronizer(ReplicaContext context) : ReplicaComponent(co
         if (!isIdle)
             _backOff = Math.Min(_backOff + 1, MaxDoublings);
         else if (_expirations == MaxDoublings)
-            _backOff = 0; // its cause is long past
+            _backOff = 0; // the replica has been idle for long, so the cause of the back-off is gone
         StartTimer();
         if (isIdle)
             return;
@@ -165,9 +180,10 @@ internal sealed class Synchronizer(ReplicaContext context) : ReplicaComponent(co
 
     /// <summary>Moves the time-out towards twice the wait for a batch.</summary>
     /// <remarks>
-    /// It at most doubles, so one outage teaches it little. It falls by an eighth, because the batches of a pipeline
-    /// execute in bursts. A wait with a retransmission may have been longer than was measured, so the back-off stays
-    /// until a batch needs none (Karn's algorithm).
+    /// One sample at most doubles the time-out, so a single outage has little effect. The time-out falls by at most an
+    /// eighth, because the batches of a pipeline execute in bursts with tiny waits. A wait that included a
+    /// retransmission is not measured in full, so the back-off stays until a batch needs no retransmission (Karn's
+    /// algorithm).
     /// </remarks>
     private void AdaptTimeout(TimeSpan waited)
     {
@@ -185,8 +201,9 @@ internal sealed class Synchronizer(ReplicaContext context) : ReplicaComponent(co
 
     /// <summary>Sends our votes for the slots after <paramref name="executed"/>.</summary>
     /// <remarks>
-    /// A replica that fetches the state executes nothing meanwhile, but others may need its votes. So the slots for
-    /// which it has sent COMMIT are skipped.
+    /// A replica that is fetching a state executes nothing, so the same first slots would be resent for ever, although
+    /// others may need its votes in later slots. In that case, the slots for which the peer has already sent COMMIT are
+    /// skipped.
     /// </remarks>
     private void ResendVotes(ReplicaId peer, SequenceNumber executed)
     {

@@ -8,18 +8,20 @@ namespace OrleansPbft.Node;
 
 /// <summary>Runs one member's replica, epoch after epoch (ADR 0049).</summary>
 /// <remarks>
-/// Each epoch has a new replica and a new journal. When the replica has certified the end of its epoch, or a peer
-/// proves it, this stops the replica, lets the <see cref="MemberDirectory"/> advance, and starts from there as after a
-/// restart. It runs on the node's thread. Other threads may use its properties, <see cref="Learn"/> and
-/// <see cref="PrepareVotingKey"/>.
+/// <para>Each epoch has a new replica and a new journal. When the replica has certified the end of its epoch, or a peer
+/// has sent that certificate, the manager performs a handover: it stops the replica, advances the
+/// <see cref="MemberDirectory"/>, and starts a new replica from that directory as it would after a restart.</para>
+/// <para>The manager runs on the node's thread. Other threads may use its properties, <see cref="Learn"/> and
+/// <see cref="PrepareVotingKey"/>.</para>
 /// </remarks>
 internal sealed class EpochManager(INodeEnvironment host, NodeScheduler scheduler) : IDisposable
 {
-    /// <summary>How often it polls for work that does not wake it.</summary>
+    /// <summary>The polling interval, for conditions that cause no wake-up.</summary>
     private static readonly TimeSpan Interval = TimeSpan.FromMilliseconds(250);
 
     /// <summary>
-    /// How long it waits after its disk has failed, and before it ends for an upgrade. Peers may need its certificate.
+    /// The delay before a failed or blocked handover is retried. The process also waits this long before it stops for
+    /// an upgrade, because peers may still need to fetch the epoch's certificate.
     /// </summary>
     private static readonly TimeSpan Pause = TimeSpan.FromSeconds(1);
 
@@ -42,17 +44,22 @@ internal sealed class EpochManager(INodeEnvironment host, NodeScheduler schedule
     /// <summary>The epoch that the member has entered.</summary>
     public EpochContext Cluster { get; private set; } = null!; // set by Start
 
-    /// <summary>What the member's voting key allows it in that epoch.</summary>
+    /// <summary>Whether the member's voting key lets it vote in the entered epoch, and if not, why.</summary>
     public MemberStanding Standing { get; private set; }
 
-    /// <summary>The cluster as far as the member has heard of it. It may not have entered that epoch yet.</summary>
+    /// <summary>
+    /// The newest cluster file that the member knows. The member may not have entered the file's last epoch yet.
+    /// </summary>
     public ClusterFile Newest => _newest;
 
     /// <summary>The digest of the process's program, in hexadecimal digits.</summary>
     public string ProgramDigest => field ??= ConfigurationChanges.Of(host.Program).Digest.ToHex();
 
     /// <summary>Opens the member's directory, and enters its epoch.</summary>
-    /// <param name="exchange">Adds what the process knows of later epochs, before the identity key is chosen.</param>
+    /// <param name="exchange">
+    /// Receives the newest known cluster file, and returns it with any later epochs that the process knows. It is
+    /// called before the identity key is chosen.
+    /// </param>
     /// <exception cref="JournalException">The directory is lost, in use, damaged, or another member's.</exception>
     public void Start(Func<ClusterFile, ClusterFile>? exchange = null)
     {
@@ -63,8 +70,8 @@ internal sealed class EpochManager(INodeEnvironment host, NodeScheduler schedule
         UpdateFolder();
     }
 
-    /// <summary>Takes a verified cluster file that may know later epochs.</summary>
-    /// <exception cref="InvalidDataException">It is of another history.</exception>
+    /// <summary>Adopts a verified cluster file if the file has later epochs than <see cref="Newest"/>.</summary>
+    /// <exception cref="InvalidDataException">The file contradicts the history that this member knows.</exception>
     public void Learn(ClusterFile file)
     {
         lock (_gate)
@@ -77,8 +84,11 @@ internal sealed class EpochManager(INodeEnvironment host, NodeScheduler schedule
         Wake();
     }
 
-    /// <summary>Makes the key that is to follow the voting key, unless it is there. Null if it has another voting key.</summary>
-    /// <param name="replaced">The fingerprint of the voting key.</param>
+    /// <summary>Creates the member's next voting key, or loads that key if it exists already.</summary>
+    /// <param name="replaced">The fingerprint of the voting key to be replaced.</param>
+    /// <returns>
+    /// The next key; null if the member is not voting, or if its current key has another fingerprint.
+    /// </returns>
     public ProvenKey? PrepareVotingKey(string replaced)
     {
         lock (_gate)
@@ -93,8 +103,8 @@ internal sealed class EpochManager(INodeEnvironment host, NodeScheduler schedule
         }
     }
 
-    /// <summary>Builds all that the member would run in a proposed epoch, as a handover does, and starts none of it.</summary>
-    /// <returns>Why that fails; null if it works.</returns>
+    /// <summary>Builds the replica and connections of a proposed epoch as a trial, without starting them.</summary>
+    /// <returns>Why the trial failed; null if it succeeded.</returns>
     public string? TryBuild(ClusterConfiguration next, KeyPair identity)
     {
         if (FindProblemWithOptions(next) is { } problem)
@@ -108,19 +118,24 @@ internal sealed class EpochManager(INodeEnvironment host, NodeScheduler schedule
             host.TryConnections(cluster, replica, identity);
             return null;
         }
-        catch (Exception failure) // whatever it is, it would stop this member in that epoch
+        catch (Exception failure) // any exception here would also stop the member in the proposed epoch
         {
             return $"It cannot build what that epoch needs: {failure.GetType().Name}: {failure.Message}";
         }
     }
 
-    /// <summary>Counts the replicas that say that they work in an epoch, or a later one, and have its first state.</summary>
-    /// <remarks>One that changes its view counts too. It may need this member's vote to finish that.</remarks>
+    /// <summary>
+    /// Counts the replicas that report that they are running in the file's newest epoch, or a later epoch, and have
+    /// that epoch's initial state.
+    /// </summary>
+    /// <remarks>
+    /// A replica in a view change counts too, because it may need this member's vote to finish the view change.
+    /// </remarks>
     public async Task<int> CountWorkingAsync(ClusterFile file) =>
-        (await host.Network.ReadStatusAsync(file)).Count(one =>
-            one.Epoch >= file.Current.Epoch
-            && one.LastExecuted >= file.Start.Sequence.Value
-            && one.State is nameof(ReplicaCondition.Normal) or nameof(ReplicaCondition.ViewChanging)
+        (await host.Network.ReadStatusAsync(file)).Count(status =>
+            status.Epoch >= file.Current.Epoch
+            && status.LastExecuted >= file.Start.Sequence.Value
+            && status.State is nameof(ReplicaCondition.Normal) or nameof(ReplicaCondition.ViewChanging)
         );
 
     public async Task RunAsync()
@@ -133,11 +148,11 @@ internal sealed class EpochManager(INodeEnvironment host, NodeScheduler schedule
                 if (isBroken)
                     await RestartAsync(next: null);
                 isBroken = false;
-                _polling = new(); // first, so that no wake-up is lost while the poll waits
+                _polling = new(); // created before the poll, so that a wake-up during the poll is not lost
                 await PollAsync();
                 await scheduler.Delay(Interval, _polling);
             }
-            catch (Exception failure) // a full disk, for example. The directory can go on from any point
+            catch (Exception failure) // such as a full disk; reopening the directory recovers from any point
             {
                 host.Log.EpochNotEntered(failure);
                 isBroken = true;
@@ -164,7 +179,7 @@ internal sealed class EpochManager(INodeEnvironment host, NodeScheduler schedule
         }
     }
 
-    /// <summary>Starts the replica of the directory's epoch, or says why there is none.</summary>
+    /// <summary>Starts the replica of the directory's epoch, or logs why the member cannot run a replica.</summary>
     private void Enter(bool endsForUpgrade = false)
     {
         using var outside = NodeScheduler.Leave();
@@ -177,7 +192,9 @@ internal sealed class EpochManager(INodeEnvironment host, NodeScheduler schedule
         var cluster = host.CreateCluster(file, _ofReplica.VotingKey, inactive, proposed: null);
         var replica = inactive is null ? CreateReplica(cluster) : null;
 
-        (Cluster, Standing, _replica) = (cluster, standing, replica);
+        Cluster = cluster;
+        Standing = standing;
+        _replica = replica;
         host.Enter(cluster, replica);
         if (inactive is null)
             host.Log.EpochEntered(file.Current.Epoch, cluster.Hosted[0], cluster.Options.Cluster, file.Start.Sequence);
@@ -223,7 +240,9 @@ internal sealed class EpochManager(INodeEnvironment host, NodeScheduler schedule
             replica?.Dispose();
     }
 
-    /// <summary>Says why the process's build or its own settings do not allow it to run a configuration; null if they do.</summary>
+    /// <summary>
+    /// Returns why the process's build or its own settings cannot run a configuration; null if they can.
+    /// </summary>
     private string? FindProblemWithOptions(ClusterConfiguration configuration)
     {
         if (FormatVersions.FindUnsupported(configuration.Options) is { } unsupported)
@@ -261,7 +280,7 @@ internal sealed class EpochManager(INodeEnvironment host, NodeScheduler schedule
     {
         var (current, replica) = (_directory!.Cluster, _replica);
 
-        // After a restart it first executes its journal, which may lead to the state that the next epoch needs.
+        // A restarted replica must first replay its journal, which may produce the initial state of the next epoch.
         if (replica is { Monitor.HasStepped: false, Halted: null })
             return;
         if (replica?.Loop.End is var (final, stable))
@@ -276,14 +295,15 @@ internal sealed class EpochManager(INodeEnvironment host, NodeScheduler schedule
         lock (_gate)
             _hasOldJournals = _hasOldJournals && !_directory.DeleteOldJournals(hasState);
 
-        // While its disk is full, the replica knows more than its journal.
+        // While a flush is pending, as on a full disk, the replica's state is ahead of its journal. A handover then
+        // would rely on records that a crash could lose.
         if (_newest.Current.Epoch > current.Current.Epoch && replica?.Loop.NeedsFlush != true)
             await HandOverAsync(_newest, replica);
     }
 
     private async Task HandOverAsync(ClusterFile newest, ReplicaHost? replica)
     {
-        // It would begin that epoch's journal in an older format.
+        // This build does not support the new epoch's formats. It would create that epoch's journal in an older format.
         if (FormatVersions.FindUnsupported(newest.Current.Options) is { } unsupported)
         {
             if (_reportedUnsupported != newest.Current.Epoch)
@@ -292,8 +312,9 @@ internal sealed class EpochManager(INodeEnvironment host, NodeScheduler schedule
             return;
         }
 
-        // A journal that this process cannot execute, after a halt or an early upgrade, may be among the last that lead
-        // to the next epoch's state. There is no way back to it, so this waits until a correct replica has that state.
+        // After a halt or a premature upgrade, this process cannot replay its journal. That journal may be one of the
+        // last from which the next epoch's initial state can be computed, and a handover cannot be undone. So the
+        // handover waits until f + 1 replicas, at least one of them correct, report that they have that state.
         var working = replica is { Halted: null } ? replica : null;
         if (working is null && Standing == MemberStanding.Voting && !await HasWeakQuorumAsync(newest))
         {
@@ -311,7 +332,9 @@ internal sealed class EpochManager(INodeEnvironment host, NodeScheduler schedule
         }
     }
 
-    /// <summary>True if f + 1 replicas work in the file's epoch. Otherwise the log says how many do.</summary>
+    /// <summary>
+    /// Returns true if f + 1 replicas are running in the file's newest epoch. Otherwise logs how many are.
+    /// </summary>
     private async Task<bool> HasWeakQuorumAsync(ClusterFile file)
     {
         var (epoch, needed) = (file.Current.Epoch, file.Current.Membership.Cluster.WeakQuorum);
@@ -322,9 +345,12 @@ internal sealed class EpochManager(INodeEnvironment host, NodeScheduler schedule
         return working >= needed;
     }
 
-    /// <summary>Stops the replica, and starts that of a later epoch, or the same one from its journal.</summary>
-    /// <param name="next">The cluster up to that later epoch; null for the same one.</param>
-    /// <param name="state">The state with which the replica has ended its epoch, if it has.</param>
+    /// <summary>
+    /// Stops the replica, and then either starts the replica of a later epoch or restarts the current epoch from its
+    /// journal.
+    /// </summary>
+    /// <param name="next">The cluster file that ends with the later epoch; null to restart the current epoch.</param>
+    /// <param name="state">The final state of the old epoch; null if the replica has not reached that state.</param>
     private async Task RestartAsync(ClusterFile? next, StateSnapshot? state = null, bool endsForUpgrade = false)
     {
         _replica?.Loop.Stop();
@@ -340,7 +366,7 @@ internal sealed class EpochManager(INodeEnvironment host, NodeScheduler schedule
         }
 
         Enter(endsForUpgrade);
-        await Task.Yield(); // calls wait for the new replica's first step, and not for the folder
+        await Task.Yield(); // pending calls should not wait for the folder's update, so step the new replica first
         UpdateFolder();
     }
 

@@ -1,9 +1,13 @@
 namespace OrleansPbft.Node;
 
-/// <summary>Asks the other members whether there is a later epoch, for a node whose replica has not seen its own end.</summary>
+/// <summary>
+/// Asks the other members whether a later epoch has begun, in case this member's replica has missed the end of its
+/// epoch.
+/// </summary>
 /// <remarks>
-/// A peer with an open link is in this member's epoch, and is not asked. Neither is one whose link has only just closed,
-/// as all do during a handover. Each peer is asked by itself, so none delays another.
+/// A peer with an open link is in this member's epoch, and is not asked. A peer whose link has only just closed is not
+/// asked either, because all links close during a normal change of epochs. The peers are asked concurrently, so a slow
+/// peer delays no other.
 /// </remarks>
 internal sealed class EpochWatcher(INodeEnvironment host, EpochManager epochs, NodeScheduler scheduler)
 {

@@ -5,8 +5,11 @@ using OrleansPbft.Storage;
 
 namespace OrleansPbft.Node;
 
-/// <summary>What a member's node gets from its process: a silo, or a simulation. It decides nothing about epochs.</summary>
-/// <remarks>The node calls it on its own thread, so whatever takes long must be asynchronous.</remarks>
+/// <summary>
+/// The files, network and factories that a member's node gets from its process, which is a silo or a simulation. An
+/// implementation makes no decisions about epochs.
+/// </summary>
+/// <remarks>The methods are called on the node's thread, so long operations must be asynchronous.</remarks>
 internal interface INodeEnvironment
 {
     IMemberFolder Folder { get; }
@@ -18,41 +21,47 @@ internal interface INodeEnvironment
     /// <summary>The settings that name the application code of this process.</summary>
     IReadOnlyDictionary<string, string> Program { get; }
 
-    /// <summary>The process's own options. The agreed ones replace those of the same names.</summary>
+    /// <summary>The process's own options. The cluster's agreed options override them.</summary>
     ProtocolOptions Options { get; }
 
     JournalOptions JournalOptions { get; }
 
-    /// <summary>The command that gives this member a new journal directory, for messages.</summary>
+    /// <summary>The command line that gives this member a new journal directory. Error messages quote it.</summary>
     string DeclareLostCommand { get; }
 
     /// <inheritdoc cref="MemberDirectory.Open"/>
     MemberDirectory OpenDirectory();
 
-    /// <summary>Describes an epoch, with <see cref="EpochContext.CreateMember"/>.</summary>
+    /// <summary>Creates the context of an epoch by calling <see cref="EpochContext.CreateMember"/>.</summary>
     EpochContext CreateCluster(ClusterFile file, KeyPair? votingKey, string? inactive, ClusterConfiguration? proposed);
 
     /// <summary>Makes the services and the replica of an epoch.</summary>
     /// <param name="journal">Null for the trial of a proposed epoch, whose replica never runs.</param>
     ReplicaHost CreateReplica(EpochContext cluster, RecoveredJournal? journal);
 
-    /// <summary>Builds the connections of a proposed epoch, and opens none. It throws if that fails.</summary>
+    /// <summary>
+    /// Builds the connections of a proposed epoch as a trial, without opening them. Throws if they cannot be built.
+    /// </summary>
     void TryConnections(EpochContext cluster, ReplicaHost replica, KeyPair identity);
 
     /// <summary>Moves the rest of the process into an epoch. The replica sends from its next step on.</summary>
-    /// <param name="replica">Null if the member runs none. <see cref="EpochContext.Inactive"/> says why.</param>
+    /// <param name="replica">
+    /// Null if the member runs no replica. <see cref="EpochContext.Inactive"/> then gives the reason.
+    /// </param>
     void Enter(EpochContext cluster, ReplicaHost? replica);
 
-    /// <summary>Checks that a new program reads the first state of its epoch, and disposes of the lease.</summary>
+    /// <summary>
+    /// Checks that the upgraded program can read the initial state of its epoch, and disposes of the lease.
+    /// </summary>
     void CheckUpgrade(long epoch, StateLease lease);
 
     /// <summary>Ends the process, because the cluster has switched to another program.</summary>
     void StopForUpgrade();
 
-    /// <summary>Is told once that the member was removed, and that a quorum works without it.</summary>
+    /// <summary>Called once, when the member has been removed and a quorum is running without it.</summary>
     void OnSafeToStop();
 
-    /// <summary>Is told of an unexpected exception, after which the node no longer follows the epochs.</summary>
+    /// <summary>Called after an unexpected exception. The node then no longer follows changes of the epoch.</summary>
     void OnFailed(Exception failure);
 }
 
@@ -61,19 +70,23 @@ internal interface IMemberFolder
 {
     string Path { get; }
 
-    /// <summary>The name of its member.</summary>
+    /// <summary>The name of the member that owns the folder.</summary>
     string Member { get; }
 
-    /// <summary>The cluster file as it was at the start.</summary>
+    /// <summary>The cluster file as it was when the process started.</summary>
     ClusterFile File { get; }
 
     /// <summary>The member's identity key.</summary>
     KeyPair Identity { get; }
 
-    /// <summary>Why the identity key that <see cref="Identity"/> has replaced is still in the folder; null if it is not.</summary>
+    /// <summary>
+    /// Why the previous identity key could not be erased from the folder; null if no retired key remains.
+    /// </summary>
     string? RetiredIdentityProblem { get; }
 
-    /// <summary>Switches to the next identity key if an epoch names it, and erases the retired one.</summary>
+    /// <summary>
+    /// Switches to the next identity key if the configuration names that key, and erases the retired key.
+    /// </summary>
     void UseIdentityOf(ClusterConfiguration configuration);
 
     /// <summary>Loads the identity key that a configuration names; null if the folder lacks it. The caller disposes of it.</summary>
@@ -82,25 +95,31 @@ internal interface IMemberFolder
     /// <summary>Reads which program is installed for the next start; null if the folder does not say.</summary>
     IReadOnlyDictionary<string, string>? LoadNextProgram();
 
-    /// <summary>Brings its cluster file up to date. Returns why it cannot; null if it has.</summary>
+    /// <summary>Updates the folder's cluster file.</summary>
+    /// <returns>Why the update failed; null if it succeeded.</returns>
     string? TryUpdate(ClusterFile file);
 }
 
-/// <summary>How a member asks the others, outside the protocol.</summary>
+/// <summary>
+/// Lets a member query the other members and submit configuration commands, outside the replica's protocol messages.
+/// </summary>
 internal interface IMemberNetwork
 {
-    /// <summary>The peers that are known to be in this member's epoch; null where nothing tells.</summary>
+    /// <summary>The peers that are known to be in this member's epoch; null if the transport cannot tell.</summary>
     ReplicaSet? Linked { get; }
 
-    /// <summary>Asks a peer for certificates, and returns <paramref name="known"/> with what they prove.</summary>
-    /// <exception cref="InvalidDataException">The peer proves another history.</exception>
+    /// <summary>
+    /// Asks a peer for epoch certificates, and returns the cluster file of <paramref name="known"/> extended by the
+    /// certified epochs.
+    /// </summary>
+    /// <exception cref="InvalidDataException">The peer's certificates contradict the known history.</exception>
     Task<ClusterFile> FollowAsync(EpochContext known, ReplicaId peer);
 
     /// <summary>Asks the members of a file's newest epoch for their status. Those that do not answer are left out.</summary>
     Task<IReadOnlyList<Admin.ReplicaStatusDocument>> ReadStatusAsync(ClusterFile file);
 
     /// <inheritdoc cref="ConfigurationClient.SubmitAsync"/>
-    /// <exception cref="PbftException">It was refused, or not answered in time.</exception>
+    /// <exception cref="PbftException">The command was refused, or not answered in time.</exception>
     Task SubmitAsync(ConfigurationCommand command);
 
     /// <inheritdoc cref="ConfigurationClient.ReadProposalsAsync"/>

@@ -8,14 +8,15 @@ using OrleansPbft.Storage;
 namespace OrleansPbft.Node;
 
 /// <summary>
-/// Submits the commands that need no administrator: which program this silo has, and that it is ready for a proposal.
+/// Submits the configuration commands that need no administrator. They declare which program this silo runs, and
+/// confirm that the silo is ready for a proposed configuration.
 /// </summary>
 internal sealed class MemberAgent(INodeEnvironment host, EpochManager epochs, NodeScheduler scheduler)
 {
     private static readonly TimeSpan Interval = TimeSpan.FromMilliseconds(250);
     private static readonly TimeSpan RetryDelay = TimeSpan.FromSeconds(2);
 
-    private readonly Dictionary<string, string> _lastLogged = []; // by subject, so that the log does not repeat it
+    private readonly Dictionary<string, string> _lastLogged = []; // by subject, to avoid repeated log messages
     private readonly Dictionary<Digest, string?> _buildProblems = []; // by the digest of a configuration
     private bool _isSafeToStop;
 
@@ -56,7 +57,7 @@ internal sealed class MemberAgent(INodeEnvironment host, EpochManager epochs, No
                         or UnauthorizedAccessException
             )
         {
-            // Refusals are usual, such as when the others have just decided without this silo.
+            // Refusals are normal, for example when the other members have just adopted a proposal without this silo.
             var isUnexpected = failure is PbftNotListedException or not PbftException;
             var reason =
                 failure is PbftNotListedException
@@ -91,10 +92,12 @@ internal sealed class MemberAgent(INodeEnvironment host, EpochManager epochs, No
         }
         else if (epochs.Standing == MemberStanding.Voting)
         {
-            // It was restarted with the next program or identity key. That proposal still needs its confirmation.
+            // The silo runs no replica, for example because it was already restarted with a proposed program or
+            // identity key. That proposal still needs this silo's confirmation, so read the proposals from the other
+            // members.
             var open = await host.Network.ReadProposalsAsync();
             var runnable = open.Where(AwaitsThisSilo)
-                .Where(one => current.Next(one.Changes).DescribeDifference(host.Program) is null);
+                .Where(proposal => current.Next(proposal.Changes).DescribeDifference(host.Program) is null);
             await ConfirmReadyAsync(current, runnable);
             await scheduler.Delay(RetryDelay);
         }
@@ -102,11 +105,13 @@ internal sealed class MemberAgent(INodeEnvironment host, EpochManager epochs, No
 
     private bool AwaitsThisSilo(Proposal proposal) => proposal.Round is not null && !proposal.Ready.Contains(Member);
 
-    /// <summary>Confirms all at once, so that one refusal delays no other proposal.</summary>
+    /// <summary>
+    /// Confirms readiness for all proposals concurrently, so that one refusal delays no other proposal.
+    /// </summary>
     private Task ConfirmReadyAsync(ClusterConfiguration current, IEnumerable<Proposal> proposals) =>
         Task.WhenAll(
             proposals
-                .Select(one => TrySignReady(current, one))
+                .Select(proposal => TrySignReady(current, proposal))
                 .OfType<Respond>()
                 .Select(ready => host.Network.SubmitAsync(ready))
         );
@@ -140,7 +145,8 @@ internal sealed class MemberAgent(INodeEnvironment host, EpochManager epochs, No
     }
 
     /// <summary>
-    /// A removed member may be the only one with the certificate, until a quorum of the new members has it.
+    /// Reports that a removed member may stop, once a quorum is running in the new epoch. Until then, the removed
+    /// member may hold the only copy of the epoch's certificate.
     /// </summary>
     private async Task ReportSafeToStopAsync(EpochContext cluster)
     {

@@ -3,8 +3,10 @@ using System.Collections.Concurrent;
 namespace OrleansPbft.Node;
 
 /// <summary>Runs a member's asynchronous methods on its node's thread, between two iterations of the loop.</summary>
-/// <remarks>So they need no locks against the replica, and a simulation can repeat them from its seed.</remarks>
-/// <param name="onFailed">Gets the exception with which one of the methods has ended.</param>
+/// <remarks>
+/// The methods therefore need no locks against the replica, and a simulation can repeat them from its seed.
+/// </remarks>
+/// <param name="onFailed">Called with any exception that ends a scheduled method.</param>
 internal sealed class NodeScheduler(HostClock clock, Action wake, Action<Exception> onFailed) : SynchronizationContext
 {
     private readonly ConcurrentQueue<(SendOrPostCallback Callback, object? State)> _posted = new();
@@ -17,11 +19,13 @@ internal sealed class NodeScheduler(HostClock clock, Action wake, Action<Excepti
     /// <summary>Starts a method with the next <see cref="RunDue"/>. Any thread may call it.</summary>
     public void Start(Func<Task> method) => Post(_ => _ = RunAsync(method), null);
 
-    /// <summary>Leaves all methods where they wait, for good. Any thread may call it.</summary>
+    /// <summary>Stops the scheduler permanently, so that no waiting method continues. Any thread may call it.</summary>
     public void Stop() => _isStopped = true;
 
-    /// <summary>Completes after this time. Only for the methods that run here.</summary>
-    /// <param name="early">Completes it, so that its owner can end the wait.</param>
+    /// <summary>
+    /// Returns a task that completes after the delay. Only methods that run on this scheduler may call it.
+    /// </summary>
+    /// <param name="early">The source of the returned task, with which the caller can end the delay early.</param>
     public Task Delay(TimeSpan delay, TaskCompletionSource? early = null)
     {
         var ended = early ?? new();
@@ -29,8 +33,14 @@ internal sealed class NodeScheduler(HostClock clock, Action wake, Action<Excepti
         return ended.Task;
     }
 
-    /// <summary>Leaves this context until the result is disposed of, for a call of the application's code.</summary>
-    /// <remarks>That code may wait for a task, which could never continue here while it waits.</remarks>
+    /// <summary>
+    /// Clears the thread's synchronization context until the result is disposed of. Use it around calls of application
+    /// code.
+    /// </summary>
+    /// <remarks>
+    /// Application code may block on a task. That would deadlock if the task's continuation were posted to this
+    /// scheduler.
+    /// </remarks>
     public static IDisposable Leave()
     {
         var context = Current;

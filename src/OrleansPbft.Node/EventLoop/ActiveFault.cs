@@ -4,17 +4,17 @@ using OrleansPbft.Security;
 namespace OrleansPbft.Node;
 
 /// <summary>
-/// A fault of one replica while it lasts. Thread-safe.
+/// Applies an injected fault to the messages of one replica, until the fault is cleared or replaced. Thread-safe.
 /// </summary>
 internal sealed class ActiveFault
 {
     private readonly ReplicaId _self;
     private readonly IEnvelopeSink _sink;
-    private readonly Behaviour _behaviour; // gate
+    private readonly Behaviour _behaviour; // guarded by _gate
     private readonly DelayQueue? _delays;
-    private readonly Lock _gate = new(); // guards what is marked "gate"
-    private readonly List<PeerEnvelope> _toPeers = []; // gate
-    private readonly List<ClientEnvelope> _toClients = []; // gate
+    private readonly Lock _gate = new();
+    private readonly List<PeerEnvelope> _toPeers = []; // guarded by _gate
+    private readonly List<ClientEnvelope> _toClients = []; // guarded by _gate
 
     public ActiveFault(ReplicaId self, Behaviour behaviour, Fault? fault, IEnvelopeSink sink, TimeProvider time)
     {
@@ -27,13 +27,15 @@ internal sealed class ActiveFault
             _delays = new(behaviour.Delay, sink, time);
     }
 
-    /// <summary>The fault by its name; null if it has none.</summary>
+    /// <summary>
+    /// The fault's mode and argument, for display; null if the behaviour was set without a named fault.
+    /// </summary>
     public Fault? Fault { get; }
 
-    /// <summary>True if the replica's loop stands still.</summary>
+    /// <summary>True if the fault pauses the replica's loop.</summary>
     public bool IsPaused { get; }
 
-    /// <summary>How often the replica did something that a correct one does not.</summary>
+    /// <summary>How often the fault has made the replica deviate from correct behaviour.</summary>
     public long Acts
     {
         get
@@ -43,11 +45,11 @@ internal sealed class ActiveFault
         }
     }
 
-    /// <summary>Notes an incoming envelope. Returns false if the replica does not get it.</summary>
+    /// <summary>Shows an incoming envelope to the fault. Returns false if the envelope must be dropped.</summary>
     public bool Receives(in IncomingEnvelope envelope)
     {
         if (envelope.Origin == _self.Index)
-            return true; // a proposal of its own leader
+            return true; // a proposal from the replica's own leader
         if (IsPaused)
             return false;
         lock (_gate)
@@ -55,14 +57,14 @@ internal sealed class ActiveFault
         return true;
     }
 
-    /// <summary>Returns true when the replica gets to see an input.</summary>
+    /// <summary>Returns false if the fault hides this input from the replica.</summary>
     public bool Accepts(in Input input)
     {
         lock (_gate)
             return _behaviour.Accepts(input);
     }
 
-    /// <summary>Sends what the faulty replica sends in place of a message.</summary>
+    /// <summary>Sends a message to replicas, as altered by the fault.</summary>
     public void Send(ReplicaSet to, in Effect effect, string? traceParent)
     {
         lock (_gate)
@@ -72,7 +74,7 @@ internal sealed class ActiveFault
         }
     }
 
-    /// <summary>Sends what the faulty replica sends in place of an envelope that it should pass on.</summary>
+    /// <summary>Relays another sender's envelope, as altered by the fault.</summary>
     public void Relay(ReplicaId to, ReadOnlyMemory<byte> envelope, string? traceParent)
     {
         lock (_gate)
@@ -82,9 +84,8 @@ internal sealed class ActiveFault
         }
     }
 
-    /// <summary>
-    /// Sends what the faulty replica sends in place of replies. Returns what became of those to requests.
-    /// </summary>
+    /// <summary>Sends the replies to requests and reads, as altered by the fault.</summary>
+    /// <returns>Whether the replies to requests were sent unchanged, altered or withheld.</returns>
     public ReplyFate Reply(ReadOnlySpan<Reply> replies, ReadOnlySpan<ReadReply> reads)
     {
         lock (_gate)
@@ -110,8 +111,8 @@ internal sealed class ActiveFault
     }
 
     /// <summary>
-    /// Ends the fault. What was held back leaves at once if the replica is healed, and is lost if it gets another
-    /// fault.
+    /// Ends the fault. Delayed envelopes are sent at once if the replica becomes correct again, and are dropped if
+    /// another fault replaces this fault.
     /// </summary>
     public void End(bool isHealed) => _delays?.Close(isHealed);
 

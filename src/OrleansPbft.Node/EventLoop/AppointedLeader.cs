@@ -2,7 +2,10 @@ using OrleansPbft.Core;
 
 namespace OrleansPbft.Node;
 
-/// <summary>The <see cref="Leader"/> of one appointment: its queue of requests and its proposals. Not thread-safe.</summary>
+/// <summary>
+/// Holds the <see cref="Leader"/>, with its queue of requests and its proposals, until the replica appoints a new
+/// leader. Not thread-safe.
+/// </summary>
 internal sealed class AppointedLeader(LeaderAppointment appointment)
 {
     private readonly Leader _machine = new(appointment.Replica, appointment.Options);
@@ -11,7 +14,7 @@ internal sealed class AppointedLeader(LeaderAppointment appointment)
 
     public LeaderAppointment Appointment => appointment;
 
-    /// <summary>Queues a request, or notes what the replica reports.</summary>
+    /// <summary>Passes an input to the leader: a request to queue, or an update from the replica.</summary>
     public void Take(Instant now, in LeaderInput input) => _machine.Take(now, input);
 
     /// <summary>Ends a round: makes the batches that are due, and gives each the next sequence number.</summary>

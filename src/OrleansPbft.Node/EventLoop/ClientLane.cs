@@ -3,12 +3,12 @@ using OrleansPbft.Core;
 namespace OrleansPbft.Node;
 
 /// <summary>
-/// The waiting envelopes of all clients. Clients take turns, and none may have more waiting than there is room left.
-/// Not thread-safe.
+/// The inbox queue that all clients share. Clients are served round-robin. A client with waiting envelopes may add more
+/// only while it occupies less than the remaining free space, so no client can fill the queue. Not thread-safe.
 /// </summary>
 /// <remarks>
-/// The key in an envelope says which client it is from. The key is not verified here, and need not be: a client port
-/// has done that, or the envelope comes from a client grain of this process.
+/// The public key in an envelope identifies its client. The lane need not verify that key: either the client port has
+/// verified it, or the envelope comes from a client grain of this process.
 /// </remarks>
 internal sealed class ClientLane(LaneBounds bounds, WireLimits limits) : Lane(bounds)
 {

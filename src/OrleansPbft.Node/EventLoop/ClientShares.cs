@@ -2,14 +2,17 @@ using OrleansPbft.Core;
 
 namespace OrleansPbft.Node;
 
-/// <summary>The clients' shares of a node's time (ADR 0019). Thread-safe.</summary>
+/// <summary>Limits each client's share of a node's processing time (ADR 0019). Thread-safe.</summary>
 /// <remarks>
-/// The promise: while another client is active and within its share, no client gets more than 40 % of the time.
-/// Time that no other client could use is free.
+/// While another client is active and within its share, no client gets more than 40 % of the time. A client is not
+/// charged for time that no other client could have used.
 /// </remarks>
 internal sealed class ClientShares(HostClock clock)
 {
-    /// <summary>It does not shrink with the number of active clients, because most of them need almost nothing.</summary>
+    /// <summary>
+    /// The share of one client. The share does not shrink with the number of active clients, because most clients need
+    /// almost no time.
+    /// </summary>
     private const double Fraction = 0.4;
 
     private const int MaxActive = 4;
@@ -18,10 +21,16 @@ internal sealed class ClientShares(HostClock clock)
     private static readonly TimeSpan Burst = TimeSpan.FromMilliseconds(100);
     private static readonly TimeSpan MaxWait = TimeSpan.FromSeconds(5);
 
-    /// <summary>Each charge keeps a client active for this much longer, without the time spent on other clients.</summary>
+    /// <summary>
+    /// Each charge extends the period in which a client counts as active by this much. Time spent on other clients does
+    /// not use up that period.
+    /// </summary>
     private static readonly TimeSpan ActivityPerCharge = TimeSpan.FromMilliseconds(50);
 
-    /// <summary>A busy client that falls silent may only be waiting for other replicas, which an attacker keeps busy.</summary>
+    /// <summary>
+    /// The longest time for which a silent client still counts as active. A busy client that falls silent may only be
+    /// waiting for other replicas that an attacker keeps busy.
+    /// </summary>
     private static readonly TimeSpan MaxActivity = TimeSpan.FromSeconds(3);
 
     private readonly Lock _gate = new();
@@ -29,7 +38,9 @@ internal sealed class ClientShares(HostClock clock)
     private readonly List<(ClientId Client, Instant Until)> _active = []; // the most recent last
     private int _pruneAt = MinPruned;
 
-    /// <summary>The account for reminders, one-way calls and purging. No key has this id.</summary>
+    /// <summary>
+    /// The pseudo-client that is charged for reminders, one-way calls and purging. No real client has this id.
+    /// </summary>
     private static ClientId Scheduled => new(UInt128.MaxValue);
 
     /// <summary>How long a silo should wait before it polls for scheduled work; zero or less if it need not.</summary>
@@ -47,7 +58,7 @@ internal sealed class ClientShares(HostClock clock)
 
     /// <summary>Charges a client for work that has just ended.</summary>
     /// <param name="cost">How long the work took.</param>
-    /// <param name="surcharge">What the work costs at other times, or at other replicas.</param>
+    /// <param name="surcharge">The additional cost that the work causes later, or at other replicas.</param>
     /// <returns>How long the client must wait now; zero or less if it is within its share.</returns>
     public TimeSpan Charge(ClientId client, TimeSpan cost, TimeSpan surcharge = default)
     {
@@ -61,8 +72,14 @@ internal sealed class ClientShares(HostClock clock)
         }
     }
 
-    /// <summary>Charges for a poll for scheduled work. That work has its own share, because the poller has not caused it.</summary>
-    /// <returns>What the poller must pay nevertheless, because it has not waited for <see cref="ScheduledWorkDelay"/>.</returns>
+    /// <summary>
+    /// Charges for a request that polls for scheduled work. That work has its own share, because the polling client has
+    /// not caused it.
+    /// </summary>
+    /// <returns>
+    /// The part of the cost that the polling client must also pay, because it polled before
+    /// <see cref="ScheduledWorkDelay"/> had passed.
+    /// </returns>
     public TimeSpan ChargeScheduledWork(TimeSpan cost, TimeSpan surcharge)
     {
         var tooEarlyBy = TimeSpans.Max(TimeSpan.Zero, ScheduledWorkDelay);
@@ -92,7 +109,7 @@ internal sealed class ClientShares(HostClock clock)
             if (other == client)
                 ownUntil = Instant.Max(now, until);
 
-            // The others could not be served meanwhile, so that time does not make them idle.
+            // Other clients could not be served during this work, so its duration does not count as their idle time.
             until = Instant.Min(until.Plus(cost), latest);
             if (until < now || other == client)
                 _active.RemoveAt(i);

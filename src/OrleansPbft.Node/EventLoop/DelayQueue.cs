@@ -3,26 +3,26 @@ using OrleansPbft.Security;
 namespace OrleansPbft.Node;
 
 /// <summary>
-/// Delays everything that a slow replica sends by the same time, so the order stays. What finds no room is lost.
-/// Thread-safe.
+/// Delays every envelope of a replica with an injected slowness by the same time, which preserves their order.
+/// Envelopes that exceed the queue's limits are dropped. Thread-safe.
 /// </summary>
 internal sealed class DelayQueue
 {
     /// <summary>How many envelopes may wait.</summary>
     public const int MaxCount = 65_536;
 
-    /// <summary>How many bytes of them may wait.</summary>
+    /// <summary>The limit on the total size of the waiting envelopes.</summary>
     public const long MaxBytes = 64 << 20;
 
     private readonly TimeSpan _delay;
     private readonly IEnvelopeSink _sink;
     private readonly TimeProvider _time;
     private readonly ITimer _timer;
-    private readonly Lock _gate = new(); // guards what is marked "gate"
-    private readonly Queue<Held> _held = []; // gate
-    private long _bytes; // gate
-    private bool _armed; // gate
-    private bool _closed; // gate
+    private readonly Lock _gate = new(); // guards the four fields below
+    private readonly Queue<Held> _held = [];
+    private long _bytes;
+    private bool _armed;
+    private bool _closed;
 
     public DelayQueue(TimeSpan delay, IEnvelopeSink sink, TimeProvider time)
     {
@@ -37,15 +37,18 @@ internal sealed class DelayQueue
         );
     }
 
-    /// <summary>Takes an envelope for a peer; false when there is no room.</summary>
+    /// <summary>Queues an envelope for a peer. Returns false if the queue is full or closed.</summary>
     public bool TryAdd(ReplicaId to, ReadOnlyMemory<byte> envelope, string? traceParent = null) =>
         TryAdd(new(_time.GetTimestamp(), to, null, envelope, traceParent));
 
-    /// <summary>Takes an envelope for a client; false when there is no room.</summary>
+    /// <summary>Queues an envelope for a client. Returns false if the queue is full or closed.</summary>
     public bool TryAdd(ClientId to, ReadOnlyMemory<byte> envelope) =>
         TryAdd(new(_time.GetTimestamp(), default, to, envelope, null));
 
-    /// <summary>Takes no more envelopes. Those that wait leave at once, in order, or are lost.</summary>
+    /// <summary>
+    /// Closes the queue. Waiting envelopes are sent at once if <paramref name="sendRest"/> is true, and dropped
+    /// otherwise.
+    /// </summary>
     public void Close(bool sendRest)
     {
         lock (_gate)

@@ -4,17 +4,20 @@ using OrleansPbft.Core;
 
 namespace OrleansPbft.Node;
 
-/// <summary>Authenticates and sends the messages of one iteration of a loop, or what a fault makes of them.</summary>
+/// <summary>
+/// Authenticates and sends the messages of one iteration of a replica's loop. An injected fault may alter them.
+/// </summary>
 /// <remarks>
-/// Each receiver gets all its messages under one MAC. Replies leave last, because a vote moves the whole cluster, and a
-/// reply only one client. Large results leave in slices, so that later votes and heartbeats do not wait for all of them.
+/// Each receiver gets all its messages under one MAC. Replies are sent last, because the whole cluster waits for a
+/// vote, but only one client waits for a reply. Large amounts of results are spread over several iterations, so that
+/// they do not delay later votes and heartbeats.
 /// </remarks>
 internal sealed class EffectSender(LoopContext context)
 {
     /// <summary>How many bytes of results may wait before the loop takes no more inputs.</summary>
     public const long MaxWaitingBytes = 64 << 20;
 
-    /// <summary>How many bytes of results leave in one iteration.</summary>
+    /// <summary>An iteration sends no further reply once it has sent this many bytes of results.</summary>
     private const int SliceBytes = 4 << 20;
 
     private readonly List<Reply> _replies = [];
@@ -28,7 +31,10 @@ internal sealed class EffectSender(LoopContext context)
 
     private ActiveFault? Fault => context.Faults?.Current;
 
-    /// <summary>Adds an effect. It has left after the next <see cref="Flush"/>, unless it is a reply that waits.</summary>
+    /// <summary>
+    /// Adds an effect, which is sent by the next <see cref="Flush"/> at the latest. Only replies may wait for a later
+    /// flush.
+    /// </summary>
     public void Add(Instant now, in Effect effect, string? traceParent)
     {
         switch (effect.Kind)

@@ -2,11 +2,17 @@ using OrleansPbft.Core;
 
 namespace OrleansPbft.Node;
 
-/// <summary>Adds up what one envelope has caused beside the time of its steps, and whether its sender must pay.</summary>
+/// <summary>
+/// Adds up the costs of one envelope other than the measured processing time, and decides whether its sender is
+/// charged.
+/// </summary>
 /// <param name="envelopeBytes">The size of the envelope.</param>
 internal struct EnvelopeBill(int envelopeBytes)
 {
-    /// <summary>A backup forwards a client's request, and the primary verifies that copy at the backup's expense.</summary>
+    /// <summary>
+    /// The charge for a request that a client sends to a backup. The backup forwards the request, and the primary
+    /// charges the backup for verifying it.
+    /// </summary>
     private static readonly TimeSpan CostOfForwarding = TimeSpan.FromMilliseconds(1);
 
     private int _messages;
@@ -22,10 +28,16 @@ internal struct EnvelopeBill(int envelopeBytes)
     public int Effects { get; private set; }
 
     /// <summary>True if the envelope had only proposals and votes that were new, or chunks that were asked for.</summary>
-    /// <remarks>The log window limits those, so they are free. However busy the cluster is, no correct vote waits.</remarks>
+    /// <remarks>
+    /// Such messages are not charged, because the protocol limits their number. So a correct vote is never throttled,
+    /// however busy the cluster is.
+    /// </remarks>
     public readonly bool IsFree => _messages > 0 && _needed == _messages;
 
-    /// <param name="effects">Those of the message's step. They may include the execution of others' requests.</param>
+    /// <summary>Adds the costs of one message of the envelope.</summary>
+    /// <param name="effects">
+    /// The effects of the step that handled the message. They may include replies to other clients' requests.
+    /// </param>
     public void Add(in Input message, in Account payer, ReadOnlySpan<Effect> effects)
     {
         var isNeeded =

@@ -3,7 +3,8 @@ using OrleansPbft.Security;
 namespace OrleansPbft.Node;
 
 /// <summary>
-/// Makes a replica faulty, and heals it, while it runs. Its loop looks here in each iteration. Thread-safe.
+/// Injects a fault into a running replica, and clears the fault. The replica's loop reads the switch in each iteration.
+/// Thread-safe.
 /// </summary>
 /// <param name="replica">The replica.</param>
 /// <param name="sink">Takes the messages that the faulty replica sends.</param>
@@ -19,11 +20,9 @@ internal sealed class FaultSwitch(ReplicaId replica, IEnvelopeSink sink, TimePro
     /// <summary>The current fault; null while the replica is correct.</summary>
     public ActiveFault? Current => _current;
 
-    /// <summary>
-    /// Replaces the replica's behaviour. Null heals it. Setting the same behaviour again starts it anew.
-    /// </summary>
-    /// <param name="behaviour">What the replica does from now on.</param>
-    /// <param name="fault">The name of the fault for people; null if it has none.</param>
+    /// <summary>Replaces the replica's behaviour, and ends the previous fault.</summary>
+    /// <param name="behaviour">The faulty behaviour; null to make the replica correct again.</param>
+    /// <param name="fault">The fault's mode and argument, for display; null if the behaviour has no name.</param>
     public void Set(Behaviour? behaviour, Fault? fault = null)
     {
         lock (_gate)

@@ -1,8 +1,8 @@
 namespace OrleansPbft.Node;
 
 /// <summary>
-/// The two clocks of a host. The steady clock, which steps are told, starts at the time of day and only goes forward.
-/// The wall clock can be set.
+/// The two clocks of a host. The steady clock is monotonic, starts at the current UTC time, and supplies the time for
+/// each step of a state machine. The wall clock is the system's UTC time, which can jump.
 /// </summary>
 internal sealed class HostClock
 {
@@ -17,10 +17,10 @@ internal sealed class HostClock
         _start = WallNow.Microseconds;
     }
 
-    /// <summary>What the steady clock shows.</summary>
+    /// <summary>The time of the steady (monotonic) clock.</summary>
     public Instant Now => new(_start + (_time.GetElapsedTime(_startTimestamp).Ticks / TimeSpan.TicksPerMicrosecond));
 
-    /// <summary>What the wall clock shows. People and their machines can set it.</summary>
+    /// <summary>The time of the wall clock, which an operator or time synchronization can change.</summary>
     public Instant WallNow => new((_time.GetUtcNow() - DateTimeOffset.UnixEpoch).Ticks / TimeSpan.TicksPerMicrosecond);
 
     public TimeProvider Time => _time;

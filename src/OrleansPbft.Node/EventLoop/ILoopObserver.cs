@@ -3,33 +3,35 @@ using OrleansPbft.Core;
 namespace OrleansPbft.Node;
 
 /// <summary>
-/// Sees what a replica's loop does, and changes nothing. Instruments, logs and recorders do this in a silo, and
-/// checkers in a simulation.
+/// Observes a replica's loop without influencing the protocol. A silo uses observers for metrics, logs and traces, and
+/// a simulation uses them to check invariants.
 /// </summary>
 /// <remarks>Methods are called on the node's thread, unless they say otherwise.</remarks>
 internal interface ILoopObserver
 {
     /// <summary>An envelope was verified.</summary>
-    /// <param name="origin">Who handed it on.</param>
-    /// <param name="inputs">What it says.</param>
+    /// <param name="origin">
+    /// The index of the replica that delivered the envelope, or <see cref="IncomingEnvelope.FromClients"/>.
+    /// </param>
+    /// <param name="inputs">The messages in the envelope.</param>
     void OnVerified(int origin, IReadOnlyList<Input> inputs) { }
 
-    /// <summary>An envelope was refused when it was verified.</summary>
+    /// <summary>An envelope failed verification.</summary>
     void OnRejected(int origin, RejectReason reason) { }
 
     /// <summary>An envelope was dropped before it was verified. Called by any thread.</summary>
     void OnDropped(DropReason reason) { }
 
-    /// <summary>The machine is about to be stepped with this.</summary>
+    /// <summary>The replica is about to process this input.</summary>
     void OnStepping(in Arrival arrival) { }
 
-    /// <summary>A step is over.</summary>
-    /// <param name="now">The time that the machine was told.</param>
-    /// <param name="arrival">What it was stepped with; default for its start, and for the leader.</param>
-    /// <param name="effects">What the machine wants done. Nothing of it is performed yet.</param>
+    /// <summary>The replica or its leader has finished a step.</summary>
+    /// <param name="now">The time that was passed to the step.</param>
+    /// <param name="arrival">The step's input; default for the replica's start, and for a step of the leader.</param>
+    /// <param name="effects">The step's effects, none of which has been performed yet.</param>
     void OnStepped(Instant now, in Arrival arrival, ReadOnlySpan<Effect> effects) { }
 
-    /// <summary>Everything that was appended is durable now.</summary>
+    /// <summary>All records that were appended to the journal are now durable.</summary>
     void OnFlushed(Instant began, Instant ended) { }
 
     /// <summary>An effect is about to be performed.</summary>
@@ -47,9 +49,9 @@ internal interface ILoopObserver
     /// <summary>
     /// The replies were sent, or a fault altered or withheld them.
     /// </summary>
-    /// <param name="now">When that began.</param>
+    /// <param name="now">When the sending began.</param>
     /// <param name="replies">The replies that a correct replica would have sent.</param>
-    /// <param name="fate">What became of them.</param>
+    /// <param name="fate">Whether the replies were sent, altered or withheld.</param>
     void OnReplied(Instant now, ReadOnlySpan<Reply> replies, ReplyFate fate) { }
 
     /// <summary>All effects of an iteration are performed. Its messages leave next.</summary>
@@ -61,11 +63,13 @@ internal interface ILoopObserver
     /// <summary>A fault was injected, or has ended if <paramref name="fault"/> is null. Called by any thread.</summary>
     void OnFaultSet(string? fault) { }
 
-    /// <summary>The disk is full, and the machine says nothing until there is room. Or there is room again.</summary>
-    /// <param name="reason">What the journal says; null if there is room again.</param>
+    /// <summary>
+    /// The disk has become full, or has space again. The replica sends nothing while the disk is full.
+    /// </summary>
+    /// <param name="reason">The journal's error message; null if there is space again.</param>
     void OnSpaceChanged(string? reason) { }
 
-    /// <summary>The machine stopped for good. Called once, by any thread.</summary>
+    /// <summary>The replica has halted permanently. Called once, by any thread.</summary>
     void OnHalted(Exception reason);
 }
 
@@ -75,28 +79,28 @@ internal enum DropReason : byte
     /// <summary>Too much from the same origin is waiting already.</summary>
     NoRoom = 0,
 
-    /// <summary>Its origin was disconnected for something that it had sent before.</summary>
+    /// <summary>The envelope's origin was disconnected because of an earlier message.</summary>
     Forgotten,
 
-    /// <summary>Its origin may not hand on anything here.</summary>
+    /// <summary>The envelope's origin is neither a client nor a replica of this cluster.</summary>
     UnknownOrigin,
 
     /// <summary>This replica has stopped for good.</summary>
     Halted,
 
-    /// <summary>This replica is made to look crashed.</summary>
+    /// <summary>This replica simulates a crash, as an injected fault.</summary>
     Crashed,
 }
 
 /// <summary>What became of the replies that a correct replica would have sent.</summary>
 internal enum ReplyFate
 {
-    /// <summary>They left unchanged.</summary>
+    /// <summary>The replies were sent unchanged.</summary>
     Sent,
 
-    /// <summary>An injected fault sent something else in their place.</summary>
+    /// <summary>An injected fault altered the replies.</summary>
     Altered,
 
-    /// <summary>An injected fault held them back.</summary>
+    /// <summary>An injected fault suppressed the replies.</summary>
     Withheld,
 }

@@ -2,11 +2,12 @@ using OrleansPbft.Core;
 
 namespace OrleansPbft.Node;
 
-/// <summary>The envelopes that wait for a replica's loop. Each lane keeps its order.</summary>
+/// <summary>Holds the envelopes that wait for a replica's loop, in several queues called lanes.</summary>
 /// <remarks>
-/// Every origin has its own lane, bounded in messages and bytes, and the lanes take turns. So a sender that floods
-/// pushes out nobody but itself. A lane whose sender has exceeded its share of the node's time is skipped until that
-/// debt is paid. Any thread may add, and only the loop takes.
+/// Every origin has its own lanes, bounded in messages and bytes, and the lanes are served round-robin. So a sender
+/// that floods the replica loses only its own envelopes. A lane whose sender has exceeded its share of the node's time
+/// is skipped until the sender is within its share again. Any thread may add envelopes, but only the loop removes them
+/// for processing.
 /// </remarks>
 internal sealed class Inbox
 {
@@ -23,8 +24,9 @@ internal sealed class Inbox
     private readonly int _replicas;
     private readonly Lock _gate = new(); // guards the lanes and the next two fields
 
-    // First come the lanes of the peers' messages, by replica id. Then those of the requests that peers forward, and those
-    // of their fetches, so that neither holds up a vote. The last lane is for all clients.
+    // There are three groups of n lanes, each indexed by replica id: protocol messages, forwarded client requests, and
+    // fetches of batches or state. They are separate so that requests and fetches never delay a vote. One last lane is
+    // shared by all clients.
     private readonly Lane[] _lanes;
     private int _count;
     private int _turn;
@@ -35,8 +37,9 @@ internal sealed class Inbox
         _replicas = options.Cluster.Replicas;
         _lanes = new Lane[(LanesPerPeer * _replicas) + 1];
 
-        // A peer's votes and proposals of two windows, and several of the largest envelopes. Then some bursts of
-        // forwarded requests, which a delay may bring together.
+        // A message lane holds a peer's votes and proposals for two log windows, and several envelopes of the maximum
+        // size. A lane of forwarded requests holds several bursts, because a network delay can make them arrive
+        // together.
         var envelopeBytes = LargestEnvelopes * limits.MaxEnvelopeBytes;
         var messages = new LaneBounds(
             (8 * options.LogWindow) + options.MaxPendingRequests,
@@ -58,7 +61,10 @@ internal sealed class Inbox
     /// <summary>How many envelopes wait.</summary>
     public int Count => Volatile.Read(ref _count);
 
-    /// <summary>When a throttled sender may have its turn again; never if the last take found none waiting.</summary>
+    /// <summary>
+    /// The earliest time at which a lane that the last <see cref="TryTake"/> skipped may be served; <c>Never</c> if no
+    /// lane was skipped.
+    /// </summary>
     public Instant ThrottledUntil { get; private set; } = Instant.Never;
 
     /// <summary>How many bytes the lanes of messages, of forwarded requests and of clients can hold together.</summary>
@@ -67,8 +73,10 @@ internal sealed class Inbox
         + (((2 * options.Cluster.Replicas) - 1) * LargestEnvelopes * new WireLimits(options).MaxEnvelopeBytes);
 
     /// <summary>Puts an envelope into the lane of its origin.</summary>
-    /// <param name="isThrottled">True if it waits behind others for <see cref="ThrottledUntil"/>.</param>
-    /// <returns>Why it is dropped; null if it is not.</returns>
+    /// <param name="isThrottled">
+    /// True if the envelope is queued behind other envelopes in a throttled lane, so the loop need not be woken.
+    /// </param>
+    /// <returns>Why the envelope was dropped; null if it was queued.</returns>
     public DropReason? TryAdd(in IncomingEnvelope envelope, out bool isThrottled)
     {
         isThrottled = false;
@@ -89,14 +97,17 @@ internal sealed class Inbox
         }
     }
 
-    /// <summary>Returns false while a peer's link should not be read: its lane is half full, or too much was dropped.</summary>
+    /// <summary>
+    /// Returns false while a peer's link should not be read, because the peer's lane is half full or too many of its
+    /// envelopes were dropped.
+    /// </summary>
     public bool HasRoom(ReplicaId peer)
     {
         lock (_gate)
             return _lanes[peer.Index].IsBelowHalf && !_shares.OwesForDropped(peer);
     }
 
-    /// <summary>Drops everything that waits from a peer, and returns how many envelopes that were.</summary>
+    /// <summary>Drops all waiting envelopes of a peer, and returns their number.</summary>
     public int Forget(ReplicaId peer)
     {
         lock (_gate)

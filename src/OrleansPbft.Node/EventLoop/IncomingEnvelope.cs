@@ -2,12 +2,12 @@ using OrleansPbft.Core;
 
 namespace OrleansPbft.Node;
 
-/// <summary>Unverified bytes that reached a replica, and what the transport knows of them.</summary>
-/// <param name="Bytes">A whole envelope. It must not change any more.</param>
-/// <param name="Origin">The id of the replica that handed it on, or <see cref="FromClients"/>.</param>
-/// <param name="TraceParent">The W3C trace context it belongs to; null for none.</param>
+/// <summary>An envelope that has reached a replica, with the transport's information about it.</summary>
+/// <param name="Bytes">The whole envelope. The bytes must not be modified afterwards.</param>
+/// <param name="Origin">The id of the replica that delivered the envelope, or <see cref="FromClients"/>.</param>
+/// <param name="TraceParent">The envelope's W3C trace context, if any.</param>
 /// <param name="Verified">
-/// What the bytes say, if this process has verified them for this replica before; else null.
+/// The decoded message, if this process has already verified the envelope for this replica; otherwise null.
 /// </param>
 internal readonly record struct IncomingEnvelope(
     ReadOnlyMemory<byte> Bytes,
@@ -23,8 +23,12 @@ internal readonly record struct IncomingEnvelope(
     public bool IsRequeued { get; init; }
 }
 
-/// <summary>What a replica is stepped with: an authenticated message, or something that its own host says.</summary>
-/// <param name="TraceParent">The trace context that came with it.</param>
-/// <param name="At">When it was verified.</param>
-/// <param name="Origin">Who handed it on, see <see cref="IncomingEnvelope.Origin"/>; 0 for what the host says.</param>
+/// <summary>
+/// The input of one step of a replica: an authenticated message, or a notification from the replica's host.
+/// </summary>
+/// <param name="TraceParent">The trace context that came with the message.</param>
+/// <param name="At">When the message was verified, which is also the time of the step.</param>
+/// <param name="Origin">
+/// The message's <see cref="IncomingEnvelope.Origin"/>; 0 for a notification from the host.
+/// </param>
 internal readonly record struct Arrival(Input Input, string? TraceParent, Instant At, int Origin = 0);

@@ -5,10 +5,12 @@ internal class Lane(LaneBounds bounds, Account account = default)
 {
     private readonly Queue<IncomingEnvelope> _envelopes = [];
 
-    /// <summary>How many wait.</summary>
+    /// <summary>The number of waiting envelopes.</summary>
     public int Count { get; private set; }
 
-    /// <summary>True if the lane had to wait when it last had its turn.</summary>
+    /// <summary>
+    /// True if the last <see cref="Peek"/> found that the sender had exceeded its share of the node's time.
+    /// </summary>
     public bool IsThrottled { get; private set; }
 
     public bool IsBelowHalf => 2 * Count < bounds.Count && 2 * Bytes < bounds.Bytes;
@@ -27,7 +29,10 @@ internal class Lane(LaneBounds bounds, Account account = default)
         return true;
     }
 
-    /// <summary>Finds out who pays for the next envelope, and from when on that account may be served.</summary>
+    /// <summary>
+    /// Finds the account that is charged for the next envelope, and returns the earliest time at which that account may
+    /// be served.
+    /// </summary>
     public virtual Instant Peek(TimeShares shares, Instant now, out Account payer)
     {
         payer = account;
@@ -55,7 +60,7 @@ internal class Lane(LaneBounds bounds, Account account = default)
     protected virtual bool TryDequeue(out IncomingEnvelope envelope) => _envelopes.TryDequeue(out envelope);
 }
 
-/// <summary>How much from one origin may wait to be verified.</summary>
-/// <param name="Count">The most envelopes.</param>
-/// <param name="Bytes">The most bytes of all these envelopes.</param>
+/// <summary>The capacity of a <see cref="Lane"/>.</summary>
+/// <param name="Count">The maximum number of envelopes.</param>
+/// <param name="Bytes">The maximum total size of the envelopes.</param>
 internal readonly record struct LaneBounds(int Count, long Bytes);

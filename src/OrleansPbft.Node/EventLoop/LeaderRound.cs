@@ -3,8 +3,8 @@ using OrleansPbft.Core;
 namespace OrleansPbft.Node;
 
 /// <summary>
-/// Identifies one leader of one replica, by reference. A replica makes a new appointment when it starts, and whenever
-/// it has lost its leader.
+/// Identifies one instance of a replica's leader, by reference equality. A replica makes a new appointment when it
+/// starts, and whenever its leader has failed or lost its state.
 /// </summary>
 internal sealed class LeaderAppointment(ReplicaId replica, ProtocolOptions options)
 {
@@ -13,13 +13,15 @@ internal sealed class LeaderAppointment(ReplicaId replica, ProtocolOptions optio
     public ProtocolOptions Options => options;
 }
 
-/// <summary>Everything that one iteration of a replica has for its leader.</summary>
+/// <summary>All inputs that one iteration of a replica passes to its leader, in one call.</summary>
 /// <param name="Now">The replica's steady clock. The leader has no clock of its own.</param>
 internal sealed record LeaderRound(LeaderAppointment Appointment, Instant Now, LeaderInput[] Inputs);
 
 /// <summary>A leader's answer to a <see cref="LeaderRound"/>.</summary>
-/// <param name="Effects">What the leader wants done, in order. The replica checks and performs the effects.</param>
-/// <param name="Rounds">How many rounds the leader has taken. The replica sees from this whether any are missing.</param>
+/// <param name="Effects">The leader's effects, in order. The replica checks and performs them.</param>
+/// <param name="Rounds">
+/// How many rounds the leader has processed. The replica compares this with its own count to detect lost rounds.
+/// </param>
 /// <param name="Queued">How many requests wait to be proposed.</param>
 /// <param name="Outstanding">How many of the leader's proposals are not executed yet.</param>
 internal sealed record LeaderAnswer(Effect[] Effects, long Rounds, int Queued, int Outstanding);

@@ -3,8 +3,8 @@ using OrleansPbft.Core;
 namespace OrleansPbft.Node;
 
 /// <summary>
-/// A replica's side of the calls to its leader. It gathers each round, has the replica check each answer, and appoints
-/// a new leader if the current leader has failed or lost its state (ADR 0058).
+/// A replica's side of the calls to its leader. The supervisor gathers the inputs of each call (a round), has the
+/// replica check each answer, and appoints a new leader if the current leader has failed or lost its state (ADR 0058).
 /// </summary>
 /// <remarks>Only the loop calls its methods, except <see cref="Close"/>. Any thread may read <see cref="IsDrained"/>.</remarks>
 internal sealed class LeaderSupervisor(Replica replica, LoopContext context)
@@ -19,7 +19,7 @@ internal sealed class LeaderSupervisor(Replica replica, LoopContext context)
     private Instant _tickAt = Instant.Never;
     private bool _isPrimary;
     private bool _wasPrimary; // in the last round
-    private bool _isClosed; // as the leader was told
+    private bool _isClosed; // the value of _isClosing when the last round was gathered
     private volatile bool _isClosing;
     private volatile bool _isDrained;
 
@@ -38,7 +38,9 @@ internal sealed class LeaderSupervisor(Replica replica, LoopContext context)
     /// <summary>From the next round on, has the leader propose up to the next checkpoint and nothing after it.</summary>
     public void Close() => _isClosing = true;
 
-    /// <summary>Appoints a new leader if that is due.</summary>
+    /// <summary>
+    /// Appoints a new leader if the previous leader was lost and <see cref="ReplacementInterval"/> allows it.
+    /// </summary>
     /// <returns>True if the replica must take <see cref="Input.LeaderReplaced"/> before any other input.</returns>
     public bool TryReplace(Instant now)
     {
@@ -64,7 +66,8 @@ internal sealed class LeaderSupervisor(Replica replica, LoopContext context)
     /// </remarks>
     public LeaderRound? TakeRound(Instant now, Instant wallTime)
     {
-        // A tick makes the leader name its next time-out again. A backup has dropped the ticks that were due.
+        // A tick makes the leader report its next time-out again. A new primary needs a tick too, because the ticks
+        // that fell due while it was a backup were dropped.
         if (now >= _tickAt || _isClosing != _isClosed || _isPrimary != _wasPrimary)
         {
             (_tickAt, _isClosed) = (Instant.Never, _isClosing);
@@ -78,7 +81,8 @@ internal sealed class LeaderSupervisor(Replica replica, LoopContext context)
         }
         else if (_appointment is not null && _inputs.Count > 0)
         {
-            // Each round has the wall time and the closing, because a leader that has lost them could still propose.
+            // Every round repeats the wall time and the order to close, because a leader that has lost its state would
+            // otherwise propose without them.
             _inputs.Add(LeaderInput.WallClock(wallTime));
             if (_isClosed)
                 _inputs.Add(LeaderInput.Close);
@@ -94,6 +98,8 @@ internal sealed class LeaderSupervisor(Replica replica, LoopContext context)
     /// <param name="answer">Null if the call has failed.</param>
     public ReadOnlySpan<Effect> Accept(LeaderAnswer? answer)
     {
+        // The leader's state is disposable, so its proposals are not trusted. A leader that has lost its state could
+        // use a sequence number twice, and signing both proposals would make this replica equivocate.
         if (answer is null || !replica.TryAcceptProposals(answer.Effects))
         {
             Dismiss();
@@ -108,7 +114,8 @@ internal sealed class LeaderSupervisor(Replica replica, LoopContext context)
                 _tickAt = effect.At;
         }
 
-        // A leader that has missed a round does no harm, but lacks requests. They would wait for a time-out.
+        // A leader that has missed a round cannot harm safety, but lacks that round's requests. Replace the leader, or
+        // those requests would wait for a time-out.
         if (answer.Rounds != ++_rounds)
             Dismiss();
         return answer.Effects;

@@ -37,7 +37,10 @@ internal sealed record LoopContext
     /// <summary>Can make the replica faulty; null if fault injection is disabled.</summary>
     public FaultSwitch? Faults { get; init; }
 
-    /// <summary>The most envelopes of one iteration, and the most batches. One flush serves them all.</summary>
+    /// <summary>
+    /// The limit on the envelopes that one iteration handles, and on the batches that it executes. One flush serves the
+    /// whole iteration.
+    /// </summary>
     public int EnvelopesPerIteration { get; init; } = DefaultEnvelopesPerIteration;
 
     /// <summary>True if <see cref="Verifier"/> may be called on several threads at once.</summary>

@@ -22,20 +22,26 @@ internal readonly record struct IterationCost(TimeSpan Duration, WorkloadKind Ca
         };
 }
 
-/// <summary>Keeps the iterations of a <see cref="ReplicaLoop"/> short, and charges their time to those who cause it.</summary>
+/// <summary>
+/// Keeps the iterations of a <see cref="ReplicaLoop"/> short, and charges their time to the peers and clients that
+/// cause the work.
+/// </summary>
 /// <remarks>Only for the loop's thread. Jobs run on other threads, and the loop collects them when they have ended.</remarks>
 internal sealed class LoopScheduler(LoopContext context, Inbox inbox, TimeShares shares) : IReplicaScheduler
 {
     /// <summary>The overhead of ordering is averaged over about this much work, which spans several checkpoints.</summary>
     private static readonly TimeSpan OverheadWindow = TimeSpan.FromSeconds(4);
 
-    /// <summary>Nothing leaves during an iteration, not even a heartbeat. So it begins no more work after this time.</summary>
+    /// <summary>
+    /// An iteration begins no more work after this time, because no message, not even a heartbeat, is sent until the
+    /// iteration ends.
+    /// </summary>
     private static readonly TimeSpan MaxIteration = TimeSpan.FromMilliseconds(20);
 
     private readonly TimeProvider _time = context.Clock.Time;
     private readonly ConcurrentQueue<(Job Job, TimeSpan Took, ExceptionDispatchInfo? Failure)> _ended = new();
 
-    // Of the current iteration.
+    // Measurements of the current iteration.
     private readonly TimeSpan[] _spent = new TimeSpan[Enum.GetValues<WorkloadKind>().Length];
     private readonly List<(Account Account, int Effects)> _causes = [];
     private (Account Account, TimeSpan Cost) _costliest;
@@ -46,16 +52,21 @@ internal sealed class LoopScheduler(LoopContext context, Inbox inbox, TimeShares
     private long _switchedAt;
     private TimeSpan _uncharged; // spent on the current envelope
 
-    // What ordered requests have cost lately outside of their own execution, and what that execution took.
+    // The time recently spent on batches and checkpoints, and the time recently spent on executing requests.
     private TimeSpan _overhead;
     private TimeSpan _execution = MaxIteration;
 
-    /// <summary>The clients that this iteration has found beyond their shares. The leader is told of them.</summary>
+    /// <summary>
+    /// The clients that were found to exceed their time shares in this iteration. The leader is told to throttle them.
+    /// </summary>
     public HashSet<ClientId> Overdrawn { get; } = [];
 
     public bool HasEndedJobs => !_ended.IsEmpty;
 
-    /// <summary>Is set by <see cref="Requeue"/>, which does not wake the loop.</summary>
+    /// <summary>
+    /// True if <see cref="Requeue"/> has put a message back. The loop must check this flag, because requeuing does not
+    /// wake it.
+    /// </summary>
     public bool HasRequeued { get; set; }
 
     public bool IsIterationOver => _time.GetElapsedTime(_began) >= MaxIteration;
@@ -89,7 +100,9 @@ internal sealed class LoopScheduler(LoopContext context, Inbox inbox, TimeShares
         return hasAny;
     }
 
-    /// <summary>Ends the <see cref="WorkloadKind.Message"/> of an envelope, and charges for it.</summary>
+    /// <summary>
+    /// Stops measuring the time spent on an envelope, and charges the payer unless the envelope is free.
+    /// </summary>
     public void Charge(in Account payer, in EnvelopeBill bill)
     {
         SwitchTo(default);
@@ -98,7 +111,7 @@ internal sealed class LoopScheduler(LoopContext context, Inbox inbox, TimeShares
         {
             shares.Charge(payer, _uncharged + TimeShares.CostOfBytes(bill.Bytes) + bill.Surcharge);
             if (bill.Effects > 0)
-                _causes.Add((payer, bill.Effects)); // their sending is charged at the end of the iteration
+                _causes.Add((payer, bill.Effects)); // sending the effects is charged in EndIteration
         }
 
         _uncharged = TimeSpan.Zero;
@@ -112,7 +125,7 @@ internal sealed class LoopScheduler(LoopContext context, Inbox inbox, TimeShares
             context.Observer.OnDropped(dropped);
     }
 
-    /// <summary>Goes on measuring after the flush, which is nobody's work.</summary>
+    /// <summary>Resumes measuring after the flush, whose duration is charged to nobody.</summary>
     public void BeginSending() => (_current, _switchedAt) = (new(WorkloadKind.Sending), _time.GetTimestamp());
 
     /// <param name="effects">How many effects the iteration had in all.</param>
@@ -174,7 +187,9 @@ internal sealed class LoopScheduler(LoopContext context, Inbox inbox, TimeShares
             context.Wake();
         });
 
-    /// <summary>Charges for a request's execution, or for a part of it if the request has polls.</summary>
+    /// <summary>
+    /// Charges for a request's execution. A request that polls for scheduled work is charged in several parts.
+    /// </summary>
     private void ChargeRequest(Request request, WorkloadKind kind, TimeSpan execution, bool hasEnded)
     {
         var client = request.Id.Client;
@@ -194,8 +209,8 @@ internal sealed class LoopScheduler(LoopContext context, Inbox inbox, TimeShares
     }
 
     /// <remarks>
-    /// The cost of batches and checkpoints is divided by execution time. A request's size would be the wrong measure,
-    /// because a short grain call can change thousands of rows.
+    /// The cost of batches and checkpoints is distributed over requests in proportion to their execution time. A
+    /// request's size would be the wrong measure, because a short grain call can change thousands of rows.
     /// </remarks>
     private TimeSpan SurchargeFor(TimeSpan execution) =>
         (execution * (_overhead / _execution)) + TimeShares.LongPartOf(execution);

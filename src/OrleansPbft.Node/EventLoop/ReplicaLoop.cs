@@ -34,9 +34,9 @@ internal sealed class ReplicaLoop
     private volatile string? _diskFullReason;
     private volatile bool _needsFlush;
     private volatile EpochEnd? _end;
-    private bool _hasMore = true; // the last iteration has left work, or there was none yet
+    private bool _hasMore = true; // the last iteration has left work, or no iteration has run yet
     private bool _hasStepped; // in this iteration
-    private long? _wallAhead; // as the replica was last told; null before the start
+    private long? _wallAhead; // wall clock minus steady clock, in µs, as last told to the replica; null at first
     private Instant _flushBegan;
     private Instant _retryFlushAt;
     private Instant _replicaWakeAt = Instant.Never;
@@ -69,10 +69,12 @@ internal sealed class ReplicaLoop
     /// <summary>Held while the replica is stepped. Whoever else reads the replica must hold it too.</summary>
     public Lock Stepping { get; } = new();
 
-    /// <summary>Why it stopped for good; null while it works.</summary>
+    /// <summary>Why the replica has halted permanently; null while it is running.</summary>
     public string? Halted => _halted;
 
-    /// <summary>What the journal said when it found no room; null while there is. Nothing is sent meanwhile.</summary>
+    /// <summary>
+    /// The journal's error message while the disk is full; otherwise null. Nothing is sent while the disk is full.
+    /// </summary>
     public string? DiskFullReason => _diskFullReason;
 
     /// <summary>True while the records of an iteration are not durable, and its messages wait.</summary>
@@ -84,9 +86,13 @@ internal sealed class ReplicaLoop
     /// <inheritdoc cref="EffectSender.Waiting"/>
     public int WaitingReplies => _sender.Waiting;
 
-    /// <summary>The stable checkpoint with which the epoch has ended; null until the journal leads to it.</summary>
+    /// <summary>
+    /// The stable checkpoint with which the epoch has ended; null until the journal records that produce it are
+    /// durable.
+    /// </summary>
     /// <remarks>
-    /// The replica knows it a flush earlier. A certificate made then could name a state that a crash loses.
+    /// The replica itself knows the checkpoint before the flush. An epoch certificate made that early could name a
+    /// state that a crash then loses.
     /// </remarks>
     public EpochEnd? End => _end;
 
@@ -102,7 +108,9 @@ internal sealed class ReplicaLoop
     /// <summary>An injected crash: the loop stands still like a stopped process, and continues where it stopped.</summary>
     private bool IsPaused => _context.Faults?.Current is { IsPaused: true };
 
-    /// <summary>Takes an envelope. If there is no room, it is dropped and counted.</summary>
+    /// <summary>
+    /// Queues an envelope in the inbox. An envelope that cannot be queued is dropped, and reported to the observer.
+    /// </summary>
     public void Deliver(in IncomingEnvelope envelope)
     {
         var isThrottled = false;
@@ -116,14 +124,14 @@ internal sealed class ReplicaLoop
             _context.Wake();
     }
 
-    /// <summary>Drops everything that waits from a peer.</summary>
+    /// <summary>Drops all waiting envelopes of a peer.</summary>
     public void Forget(ReplicaId peer)
     {
         for (var dropped = Inbox.Forget(peer); dropped > 0; dropped--)
             _observer.OnDropped(DropReason.Forgotten);
     }
 
-    /// <summary>Gives the replica something that its own host says. No fault drops that.</summary>
+    /// <summary>Queues an input from the replica's own host. Injected faults never drop such inputs.</summary>
     public void Post(in Input input)
     {
         if (_halted is not null)
@@ -184,7 +192,9 @@ internal sealed class ReplicaLoop
     }
 
     /// <summary>Appends the iteration's records to the journal. If nothing needs a flush, it sends at once.</summary>
-    /// <returns>True if the caller must call <see cref="Flush"/> next. Nothing of the iteration has left then.</returns>
+    /// <returns>
+    /// True if the caller must call <see cref="Flush"/> next. No message of the iteration has been sent in that case.
+    /// </returns>
     public bool Append()
     {
         if (_halted is not null)
@@ -195,6 +205,8 @@ internal sealed class ReplicaLoop
             return false;
         try
         {
+            // No message may be sent before the records that it relies on are durable. A replica that forgot a vote in
+            // a crash could cast a conflicting vote after its restart.
             var needsFlush = _output.Append();
             if (_hasStepped)
                 _scheduler.SwitchTo(default);
@@ -231,7 +243,10 @@ internal sealed class ReplicaLoop
         return Append();
     }
 
-    /// <summary>Makes the iteration's records durable, and sends. If the disk is full, a later step asks again.</summary>
+    /// <summary>
+    /// Makes the iteration's records durable, and sends its messages. If the disk is full, a later <see cref="Append"/>
+    /// asks for the flush again.
+    /// </summary>
     public void Flush()
     {
         try
@@ -246,7 +261,7 @@ internal sealed class ReplicaLoop
         catch (JournalOutOfSpaceException full)
         {
             _retryFlushAt = _clock.Now.Plus(RetryFullDiskAfter);
-            _hasMore = true; // the wake-ups for what arrives meanwhile lead to no iteration
+            _hasMore = true; // wake-ups are ignored while the disk is full, so check the inbox afterwards
             SetDiskFull(full.Message);
         }
         catch (Exception failure)
@@ -262,20 +277,25 @@ internal sealed class ReplicaLoop
             _sender.Flush(_clock.Now);
     }
 
-    /// <summary>Stops for good, and reports it. After a violated invariant, nobody may hear what it would say.</summary>
+    /// <summary>
+    /// Halts the replica permanently, and reports the reason. The replica sends nothing more, because after a violated
+    /// invariant its messages could be wrong.
+    /// </summary>
     public void Halt(Exception reason)
     {
         if (Interlocked.CompareExchange(ref _halted, $"{reason.GetType().Name}: {reason.Message}", null) is null)
             _observer.OnHalted(reason);
     }
 
-    /// <summary>Sends a message with this iteration's. Only for <see cref="ILoopObserver.OnPerformed"/>.</summary>
+    /// <summary>
+    /// Adds a broadcast to this iteration's messages. Call it only from <see cref="ILoopObserver.OnPerformed"/>.
+    /// </summary>
     public void Broadcast(IPeerMessage message) => _sender.Add(_clock.Now, Effect.Broadcast(message), null);
 
     /// <summary>Asks for an iteration at this time at the latest. Only on the loop's thread.</summary>
     public void WakeBy(Instant at) => _replicaWakeAt = Instant.Min(_replicaWakeAt, at);
 
-    /// <summary>Steps the replica with what waits. Returns false if there was nothing to do.</summary>
+    /// <summary>Steps the replica with the waiting inputs. Returns false if there was nothing to do.</summary>
     private bool TryStepInputs()
     {
         var began = _clock.Now;
@@ -303,7 +323,7 @@ internal sealed class ReplicaLoop
             _hasMore = !TryStepAllEnvelopes();
             StepSignedRequests();
 
-            // After the messages, which may be what a time-out waits for.
+            // Time-outs come after the messages, because a message that has already arrived may cancel a time-out.
             if (_clock.Now >= _replicaWakeAt)
             {
                 _replicaWakeAt = Instant.Never;
@@ -315,7 +335,9 @@ internal sealed class ReplicaLoop
         }
     }
 
-    /// <summary>Returns false if the iteration has reached a limit first.</summary>
+    /// <summary>
+    /// Handles the envelopes in the inbox. Returns false if the iteration reaches its limit of time or envelopes first.
+    /// </summary>
     private bool TryStepAllEnvelopes()
     {
         for (var left = _context.EnvelopesPerIteration; left > 0; left--)
@@ -415,7 +437,9 @@ internal sealed class ReplicaLoop
         _observer.OnStepped(arrival.At, arrival, output.Effects[before..]);
     }
 
-    /// <summary>Gathers all that the replica has told its leader in this iteration, so that load makes larger batches.</summary>
+    /// <summary>
+    /// Gathers all of this iteration's inputs for the leader into one round, so that batches grow with the load.
+    /// </summary>
     private LeaderRound? GatherLeaderRound()
     {
         var now = _clock.Now;
@@ -438,7 +462,7 @@ internal sealed class ReplicaLoop
     {
         Leader.Add(LeaderInput.Of(request));
         if (Shares.Clients.ThrottledUntil(request.Id.Client) > now)
-            _scheduler.Overdrawn.Add(request.Id.Client); // perhaps under the previous primary
+            _scheduler.Overdrawn.Add(request.Id.Client); // the debt may date from before this replica was the primary
     }
 
     /// <summary>Tells the replica what the wall clock shows: at the start, and when it has drifted.</summary>
@@ -451,7 +475,8 @@ internal sealed class ReplicaLoop
             if (Math.Abs(ahead - told) <= WallClockSlackMicroseconds)
                 return;
 
-            // This thread was held up between the two clocks: the next iteration looks again.
+            // The thread may have been paused between reading the two clocks, which would look like drift. The next
+            // iteration measures again.
             if (_clock.Now.Microseconds - now.Microseconds > WallClockSlackMicroseconds / 2)
                 return;
         }

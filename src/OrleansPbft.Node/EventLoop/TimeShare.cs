@@ -1,12 +1,21 @@
 namespace OrleansPbft.Node;
 
 /// <summary>One party's share of a node's time, as a token bucket that may go into debt. Not thread-safe.</summary>
-/// <remarks>What work costs is known only afterwards. So the party is served first, and waits if that was too much.</remarks>
-/// <param name="burst">How much work a party that was quiet gets at once.</param>
-/// <param name="maxWait">The longest wait for one piece of work. A pause of the whole process is measured as somebody's work too.</param>
+/// <remarks>
+/// The cost of work is known only afterwards. So the party is served first, and must then wait if it has exceeded its
+/// share.
+/// </remarks>
+/// <param name="burst">How much processing time an idle party may use at once without waiting.</param>
+/// <param name="maxWait">
+/// The longest wait that one charge can cause. The limit is needed because a pause of the whole process is measured as
+/// part of some party's work.
+/// </param>
 internal sealed class TimeShare(TimeSpan burst, TimeSpan maxWait)
 {
-    /// <summary>The waits for this many pieces add up, so a party gains nothing by filling the pipeline with costly requests.</summary>
+    /// <summary>
+    /// The waits for several charges add up to at most this multiple of the longest single wait. They must add up, or a
+    /// party would gain by filling the pipeline with costly requests.
+    /// </summary>
     private const int MaxWaits = 4;
 
     /// <summary>The party is not served before this time. It is in the past while the party has credit.</summary>
@@ -14,7 +23,7 @@ internal sealed class TimeShare(TimeSpan burst, TimeSpan maxWait)
 
     /// <summary>Charges for work that has just ended.</summary>
     /// <param name="fraction">How much of the node's time the party may have in the long run, above 0 and up to 1.</param>
-    /// <param name="surcharge">A further cost that has taken no time here and now.</param>
+    /// <param name="surcharge">An additional cost that the work causes later, or on other machines.</param>
     public void Charge(Instant now, TimeSpan cost, double fraction, TimeSpan surcharge = default)
     {
         var paidUntil = Instant.Max(ThrottledUntil, now.Plus(-cost - (burst / fraction)));

@@ -8,7 +8,9 @@ internal enum AccountKind
     /// <summary>The replica's own work, and messages that agreement needs. Nobody is throttled for these.</summary>
     Own = 0,
 
-    /// <summary>What a peer says about itself and the protocol, such as a STATUS or a needless vote.</summary>
+    /// <summary>
+    /// A peer's protocol messages that agreement does not need, such as a STATUS or a redundant vote.
+    /// </summary>
     PeerMessages,
 
     /// <summary>What a peer asks this replica to do: to send a batch or the state, or to order a client's request.</summary>
@@ -41,7 +43,10 @@ internal sealed class TimeShares(ClusterSize cluster, HostClock clock)
     private const double MessageFraction = 0.05;
     private const double RequestFraction = 0.2;
 
-    /// <summary>This pays for 2.5 MB a second. A correct peer forwards at most 1 MB a second.</summary>
+    /// <summary>
+    /// A peer's share for envelopes that are dropped on arrival. It covers 2.5 MB a second, and a correct peer forwards
+    /// at most 1 MB a second.
+    /// </summary>
     private const double DroppedFraction = 0.01;
 
     private const int MinDroppedBytes = 1024;
@@ -50,7 +55,9 @@ internal sealed class TimeShares(ClusterSize cluster, HostClock clock)
     /// <summary>An ordered byte is also proposed, hashed several times, and flushed to the journal.</summary>
     private const int OrderedByteFactor = 12;
 
-    /// <summary>Shorter work delays a vote no more than a flush or the network does.</summary>
+    /// <summary>
+    /// Work beyond this duration is charged extra. Shorter work delays a vote no more than a flush or the network does.
+    /// </summary>
     private static readonly TimeSpan LongWork = TimeSpan.FromMilliseconds(2);
 
     private static readonly TimeSpan MessageBurst = TimeSpan.FromMilliseconds(500);
@@ -62,13 +69,15 @@ internal sealed class TimeShares(ClusterSize cluster, HostClock clock)
     private readonly TimeShare[] _dropped = ForEachPeer(cluster, RequestBurst); // guarded by the inbox's lock
     private readonly int _faulty = Math.Max(1, cluster.MaxFaulty);
 
-    /// <summary>Any thread may use these. The client port charges them too.</summary>
+    /// <summary>The clients' shares. Any thread may use them, and the client port charges them too.</summary>
     public ClientShares Clients { get; } = new(clock);
 
-    /// <summary>What bytes cost in TLS and in the kernel, where the loop cannot measure them: 4 ns each.</summary>
+    /// <summary>
+    /// Estimates the time that bytes take in TLS and in the kernel, which the loop cannot measure: 4 ns a byte.
+    /// </summary>
     public static TimeSpan CostOfBytes(long bytes) => new(bytes * 4 / TimeSpan.NanosecondsPerTick);
 
-    /// <summary>What ordering a request costs beside its execution.</summary>
+    /// <summary>Estimates the cost of ordering a request, excluding its execution.</summary>
     public static TimeSpan CostOfOrdering(Request request) => OrderedByteFactor * CostOfBytes(request.Envelope.Length);
 
     /// <summary>The part of a client's work that is charged extra, because all other clients stand still meanwhile.</summary>
@@ -97,7 +106,8 @@ internal sealed class TimeShares(ClusterSize cluster, HostClock clock)
         switch (account.Kind)
         {
             case AccountKind.PeerMessages:
-                // No such message takes that long. The process was paused, and a correct peer must not be silenced for it.
+                // No protocol message takes longer than this cap. A longer time means that the process was paused, and
+                // a correct peer must not be throttled for that.
                 cost = TimeSpans.Min(cost, MessageBurst / 2);
                 _messages[account.Peer.Index].Charge(clock.Now, cost, MessageFraction / _faulty);
                 break;
@@ -105,8 +115,8 @@ internal sealed class TimeShares(ClusterSize cluster, HostClock clock)
                 _requests[account.Peer.Index].Charge(clock.Now, cost, RequestFraction / _faulty);
                 break;
             case AccountKind.Client:
-                // All replicas execute an ordered request at the same time. With reads, a client can block one replica
-                // after another, and each block holds up the whole cluster.
+                // Long reads cost extra. All replicas execute an ordered request at the same time, but with reads a
+                // client can block one replica after another, and each time delay the whole cluster.
                 Clients.Charge(account.Client, cost, LongReadSurcharge * LongPartOf(cost));
                 break;
         }

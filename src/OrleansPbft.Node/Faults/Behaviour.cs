@@ -3,13 +3,12 @@ using OrleansPbft.Core;
 
 namespace OrleansPbft.Node;
 
-/// <summary>Turns the input and output of a correct replica into those of a faulty one.</summary>
+/// <summary>Alters the input and output of a correct replica, so that the replica appears faulty.</summary>
 /// <remarks>
-/// <para>
-/// It decorates the host's input and output, so the state machines stay correct. This base class changes nothing, and
-/// each mode overrides what it does wrong.
-/// </para>
-/// <para>The same calls and the same seed give the same envelopes. Its memory is bounded. Not thread-safe.</para>
+/// <para>The replica's state machines stay correct. This base class alters nothing, and each fault mode overrides the
+/// methods that it needs.</para>
+/// <para>The same calls and the same seed give the same envelopes. A behaviour uses bounded memory. Not
+/// thread-safe.</para>
 /// </remarks>
 internal abstract class Behaviour(BehaviourContext context)
 {
@@ -18,13 +17,13 @@ internal abstract class Behaviour(BehaviourContext context)
 
     private readonly List<Reply> _replies = [];
 
-    /// <summary>How often it did something that a correct replica does not do.</summary>
+    /// <summary>How often the replica has deviated from correct behaviour.</summary>
     public long Acts { get; private set; }
 
-    /// <summary>How long everything that it sends to others is held back. The host keeps the order.</summary>
+    /// <summary>How long the host delays each envelope to a peer or client. The host preserves their order.</summary>
     public virtual TimeSpan Delay => TimeSpan.Zero;
 
-    /// <summary>True if the host should stop driving its machines.</summary>
+    /// <summary>True if the host should stop stepping the replica and its leader.</summary>
     public virtual bool IsPaused => false;
 
     protected BehaviourContext Context { get; } = context;
@@ -54,8 +53,8 @@ internal abstract class Behaviour(BehaviourContext context)
     /// <summary>False if the input is hidden from the <see cref="Replica"/> and its <see cref="Leader"/>.</summary>
     public virtual bool Accepts(in Input input) => true;
 
-    /// <summary>Adds the envelopes that leave instead of a message.</summary>
-    /// <param name="to">The receivers that the correct machine chose.</param>
+    /// <summary>Adds the envelopes that the faulty replica sends in place of a correct message.</summary>
+    /// <param name="to">The receivers of the correct message.</param>
     public void Send(ReplicaSet to, in Effect effect, ICollection<PeerEnvelope> envelopes)
     {
         // A replica never lies to itself.
@@ -66,11 +65,15 @@ internal abstract class Behaviour(BehaviourContext context)
             Distort(others, effect, envelopes);
     }
 
-    /// <summary>Adds the envelopes that leave instead of another party's envelope that is relayed.</summary>
+    /// <summary>
+    /// Adds the envelopes that the faulty replica sends when it should relay another party's envelope.
+    /// </summary>
     public void Relay(ReplicaId to, ReadOnlyMemory<byte> envelope, ICollection<PeerEnvelope> envelopes) =>
         DistortRelay(to, envelope, envelopes);
 
-    /// <summary>Adds the envelopes that leave instead of replies. They are authenticated together.</summary>
+    /// <summary>
+    /// Adds the envelopes that the faulty replica sends in place of correct replies. They are authenticated together.
+    /// </summary>
     public void Reply(ReadOnlySpan<Reply> replies, ICollection<ClientEnvelope> envelopes)
     {
         _replies.Clear();
@@ -93,7 +96,7 @@ internal abstract class Behaviour(BehaviourContext context)
         AddReplies(sent, envelopes);
     }
 
-    /// <summary>Adds the envelopes that leave instead of replies to reads.</summary>
+    /// <summary>Adds the envelopes that the faulty replica sends in place of correct replies to reads.</summary>
     public void Reply(ReadOnlySpan<ReadReply> replies, ICollection<ClientEnvelope> envelopes)
     {
         var sent = new List<ReadReply>(replies.Length);
@@ -138,7 +141,8 @@ internal abstract class Behaviour(BehaviourContext context)
     protected virtual void AddReplies(ReadOnlySpan<Reply> sent, ICollection<ClientEnvelope> envelopes) { }
 
     /// <summary>
-    /// Called last for every envelope to others. Returns the envelope, another one to send instead, or null to lose it.
+    /// Called last for every envelope to a peer or client. Returns the envelope, a replacement, or null to drop the
+    /// envelope.
     /// </summary>
     protected virtual ReadOnlyMemory<byte>? OnLeaving(ReadOnlyMemory<byte> envelope) => envelope;
 

@@ -1,7 +1,9 @@
 namespace OrleansPbft.Node;
 
 /// <summary>What a faulty replica knows about itself.</summary>
-/// <param name="Random">Makes its choices. The same seed and the same messages give the same lies.</param>
+/// <param name="Random">
+/// The source of the fault's random choices. The same seed and the same messages give the same behaviour.
+/// </param>
 internal sealed record BehaviourContext(ReplicaId Self, ClusterSize Cluster, IFaultSigner Signer, Prng Random)
 {
     /// <summary>The time-out that <see cref="FaultMode.Slow"/> stays just below.</summary>

@@ -34,7 +34,9 @@ internal sealed record Fault
     /// <summary>The client whose requests are dropped. Only for <see cref="FaultMode.Censor"/>.</summary>
     public ClientId Client { get; private init; }
 
-    /// <summary>The share of its messages that is lost, 0 to 1. Only for <see cref="FaultMode.Drop"/>.</summary>
+    /// <summary>
+    /// The fraction of the replica's messages that is lost, from 0 to 1. Only for <see cref="FaultMode.Drop"/>.
+    /// </summary>
     public double Rate { get; private init; }
 
     /// <summary>Makes a fault whose mode needs no argument.</summary>

@@ -1,7 +1,8 @@
 namespace OrleansPbft.Node;
 
 /// <summary>
-/// The ways in which a replica can be faulty. The machine inside stays correct. Only what goes in and out is changed.
+/// The faults that can be injected into a replica. The replica's state machine stays correct, and only its incoming and
+/// outgoing messages are changed.
 /// </summary>
 /// <remarks>
 /// No mode changes what a replica sends to itself: its own leader's proposals arrive unchanged and at once.
@@ -11,57 +12,60 @@ internal enum FaultMode : byte
     /// <summary>Not a mode.</summary>
     None = 0,
 
-    /// <summary>It receives everything, but sends nothing.</summary>
+    /// <summary>The replica receives everything, but sends nothing.</summary>
     Silent,
 
     /// <summary>
-    /// It repeats old messages for ever. Clients get the first result that it gave, peers the first message of each
-    /// kind.
+    /// The replica keeps repeating old messages. Clients always get its first result, and peers get its first message
+    /// of each kind.
     /// </summary>
     Stuck,
 
     /// <summary>
-    /// It gives clients wrong or invalid results, and peers wrong digests of its state. Its votes are right.
+    /// The replica gives clients wrong or invalid results, and gives peers wrong digests of its state. Its votes are
+    /// correct.
     /// </summary>
     Wrong,
 
     /// <summary>
-    /// It tells different peers and clients different lies: votes and checkpoints for different digests, different
-    /// histories in a view change, different results. Sometimes it sends both a lie and the truth.
+    /// The replica tells different peers and clients different lies: votes and checkpoints for different digests,
+    /// different histories in a view change, and different results. Sometimes it sends both a lie and the truth.
     /// </summary>
     Lie,
 
     /// <summary>
-    /// As the primary, it proposes different batches to different peers at the same (v, n). As a backup it behaves
-    /// correctly.
+    /// As the primary, the replica proposes different batches to different peers for the same view and sequence number.
+    /// As a backup it behaves correctly.
     /// </summary>
     Equivocate,
 
-    /// <summary>It delays every message until just before the time-out.</summary>
+    /// <summary>The replica delays every message by almost the request time-out.</summary>
     Slow,
 
     /// <summary>
-    /// It drops one client's requests. So it never orders them as the primary, and never forwards them as a backup.
+    /// The replica drops one client's requests. So it never orders them as the primary, and never forwards them as a
+    /// backup.
     /// </summary>
     Censor,
 
     /// <summary>
-    /// It also sends votes and replies in others' names, authenticated with its own key. Receivers must reject them.
+    /// The replica also sends votes and replies in other replicas' names, signed with its own key. Receivers must
+    /// reject them.
     /// </summary>
     Forge,
 
-    /// <summary>It also sends old messages again, its own and those of others.</summary>
+    /// <summary>The replica also resends old messages that it has sent or received.</summary>
     Replay,
 
-    /// <summary>It damages some of its envelopes.</summary>
+    /// <summary>The replica damages some of its envelopes.</summary>
     Corrupt,
 
-    /// <summary>It loses a share of what it sends.</summary>
+    /// <summary>The replica loses a fraction of its outgoing envelopes.</summary>
     Drop,
 
     /// <summary>
-    /// It neither receives nor sends anything. In fact it is paused: when you clear the fault, it continues where it
-    /// stopped.
+    /// The replica neither receives nor sends anything. It is only paused: when the fault is cleared, the replica
+    /// continues where it stopped.
     /// </summary>
     Crash,
 }

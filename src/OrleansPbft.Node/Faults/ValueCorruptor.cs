@@ -6,7 +6,7 @@ namespace OrleansPbft.Node;
 internal static class ValueCorruptor
 {
     /// <summary>Makes a digest that differs from <paramref name="truth"/>.</summary>
-    /// <param name="variant">Which false digest to make. Each number from 0 to 127 gives another one.</param>
+    /// <param name="variant">Selects the false digest. Each number from 0 to 127 gives a different digest.</param>
     public static Digest Of(Digest truth, int variant = 0)
     {
         Span<byte> bytes = stackalloc byte[Digest.Bytes];
@@ -17,7 +17,7 @@ internal static class ValueCorruptor
     }
 
     /// <summary>Makes results that differ from <paramref name="truth"/>. Often they can still be decoded.</summary>
-    /// <param name="variant">Which false results to make. Each number from 0 to 254 gives others.</param>
+    /// <param name="variant">Selects the false results. Each number from 0 to 254 gives different results.</param>
     public static byte[] Of(ReadOnlyMemory<byte> truth, int variant = 0)
     {
         if (truth.IsEmpty)

@@ -23,12 +23,12 @@ internal sealed class LeaderObserver(ReplicaId replica)
     public void OnBackup() => _waiting.Clear();
 
     /// <summary>
-    /// Writes the spans of a batch that is being proposed. Returns the trace context to send along, or null if no
-    /// request in it is recorded.
+    /// Writes the spans of a batch that is being proposed. Returns the trace context to send with the proposal, or null
+    /// if no request in the batch is traced.
     /// </summary>
     /// <remarks>
-    /// The trace of the first recorded request has the phases of the batch. The traces of the others only have an
-    /// "order" span, which links to that trace.
+    /// The spans of the batch's phases go into the trace of its first traced request. Each other traced request gets
+    /// only an "order" span, which links to that trace.
     /// </remarks>
     public string? OnProposed(PrePrepare proposed, Instant now, string grain = GrainNames.Leader)
     {

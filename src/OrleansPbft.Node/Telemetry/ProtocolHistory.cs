@@ -22,7 +22,7 @@ internal sealed class ProtocolHistory
     /// <summary>How many of the newest checkpoints are kept.</summary>
     public const int CheckpointsKept = ReplicaTimelines.CheckpointsKept;
 
-    /// <summary>How many of the newest events are kept, for all replicas here together.</summary>
+    /// <summary>How many of the newest events are kept, for all replicas of this process together.</summary>
     public const int EventsKept = 1024;
 
     private readonly ClusterSize _cluster;
@@ -35,7 +35,7 @@ internal sealed class ProtocolHistory
     private readonly ReplicaEvents[] _differences; // by replica, also those of other processes
 
     /// <summary>Allocates everything that the history will need.</summary>
-    /// <param name="isKept">Whether to keep a history. Spans and metrics work without one.</param>
+    /// <param name="isKept">Whether to keep a history. Spans and metrics work either way.</param>
     internal ProtocolHistory(ProtocolOptions options, ImmutableArray<ReplicaId> hosted, bool isKept, TimeProvider time)
     {
         _cluster = options.Cluster;
@@ -53,7 +53,7 @@ internal sealed class ProtocolHistory
             .. Enumerable.Range(0, _cluster.Replicas).Select(replica => new ReplicaEvents(new(replica), _events)),
         ];
         ComparesOwn = isKept && hosted.Length > 1;
-        _rates = new([.. _timelines.Select(static one => one?.Rates).OfType<ReplicaRates>()]);
+        _rates = new([.. _timelines.Select(static timelines => timelines?.Rates).OfType<ReplicaRates>()]);
     }
 
     /// <summary>Whether a history is kept, as <c>Pbft:Telemetry:Recorder</c> says.</summary>
@@ -69,15 +69,15 @@ internal sealed class ProtocolHistory
     public TraceListDocument List(int limit, string? kind = null)
     {
         var found = Collect()
-            .Where(one => kind is null || one.Kind == kind)
-            .OrderByDescending(static one => one.Began)
-            .ThenByDescending(static one => one.Key)
+            .Where(trace => kind is null || trace.Kind == kind)
+            .OrderByDescending(static trace => trace.Began)
+            .ThenByDescending(static trace => trace.Key)
             .Take(limit);
         var scope = Scope;
         return new()
         {
             Hosted = _hosted.ToIndexes(),
-            Items = [.. found.Select(one => Draw(scope, one.Kind, one.Key).ToSummary())],
+            Items = [.. found.Select(trace => Draw(scope, trace.Kind, trace.Key).ToSummary())],
         };
     }
 
@@ -99,19 +99,19 @@ internal sealed class ProtocolHistory
     {
         var scope = Scope;
         var keys = Collect()
-            .Where(static one => one.Kind == TraceDocument.RequestKind)
-            .Select(static one => one.Key)
+            .Where(static trace => trace.Kind == TraceDocument.RequestKind)
+            .Select(static trace => trace.Key)
             .OrderDescending();
         return keys.Select(key => Draw(scope, TraceDocument.RequestKind, key).ToSummary())
-            .FirstOrDefault(static one => one.Requests is not 0);
+            .FirstOrDefault(static trace => trace.Requests is not 0);
     }
 
     /// <summary>Gets the newest events, newest last.</summary>
     public EventDocument[] NewestEvents(int limit) => Describe(_events.Newest(limit));
 
-    /// <summary>Gets the events after a given one, oldest first, as far as they are still kept.</summary>
-    /// <param name="id">The number of the given event; 0 for all.</param>
-    /// <param name="limit">The most events to get. If there are more, these are the oldest.</param>
+    /// <summary>Gets the retained events that follow a given event, oldest first.</summary>
+    /// <param name="id">The number of the given event; 0 for all events.</param>
+    /// <param name="limit">The maximum number of events. If there are more, the oldest are returned.</param>
     public EventDocument[] EventsAfter(long id, int limit) => Describe(_events.After(id, limit));
 
     /// <summary>Measures the throughput and latency of this process's replicas.</summary>
@@ -123,11 +123,14 @@ internal sealed class ProtocolHistory
     public LatencyDocument? MeasureFlushes(int replica) =>
         _timelines[replica]?.Rates is { } rates ? RateReport.MeasureFlushes(rates, _clock.Now) : null;
 
-    /// <summary>Whether the replicas here compare their answers. One replica alone has nothing to compare.</summary>
+    /// <summary>
+    /// Whether this process's replicas compare their replies with each other, which needs at least two replicas.
+    /// </summary>
     internal bool ComparesOwn { get; }
 
     /// <summary>
-    /// Compares a reply with the first one to the same request. If they differ, an event names the operation.
+    /// Compares a reply with the first reply to the same request. If they differ, records an event that names the
+    /// operation.
     /// </summary>
     internal void Compare(Reply reply, ILogger log)
     {
@@ -155,7 +158,7 @@ internal sealed class ProtocolHistory
     internal ReplicaEvents? EventsOf(ReplicaId replica) => IsKept ? new(replica, _events) : null;
 
     private static EventDocument[] Describe(RecordedEvent[] events) =>
-        [.. events.Select(static one => EventFormatter.Describe(one))];
+        [.. events.Select(static recorded => EventFormatter.Describe(recorded))];
 
     /// <summary>Reads an id such as n17, v3 or c128.</summary>
     private static bool TryParse(string id, out string kind, out long key)
@@ -171,7 +174,10 @@ internal sealed class ProtocolHistory
         return kind.Length > 0 && long.TryParse(id.AsSpan(1), NumberStyles.None, CultureInfo.InvariantCulture, out key);
     }
 
-    /// <summary>Lists everything that can be drawn, and when it began at the first replica here.</summary>
+    /// <summary>
+    /// Lists all slots, view changes and checkpoints that can be drawn, each with the earliest time at which a replica
+    /// of this process began it.
+    /// </summary>
     private IEnumerable<(string Kind, long Key, long Began)> Collect()
     {
         if (!IsKept)
@@ -191,9 +197,9 @@ internal sealed class ProtocolHistory
             int most
         ) =>
             found
-                .GroupBy(static one => one.Key)
-                .Select(group => (kind, Key: group.Key, Began: group.Min(static one => one.Began)))
-                .OrderByDescending(static one => one.Key)
+                .GroupBy(static entry => entry.Key)
+                .Select(group => (kind, Key: group.Key, Began: group.Min(static entry => entry.Began)))
+                .OrderByDescending(static entry => entry.Key)
                 .Take(most);
     }
 

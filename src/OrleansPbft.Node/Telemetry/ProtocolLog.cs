@@ -187,7 +187,8 @@ internal static partial class ProtocolLog
     ) =>
         log.LogViewChange(
             new(2008, nameof(Suspected)),
-            // These follow each start and stop of the primary. If it stays away, the silo warns about that.
+            // These causes are normal whenever the primary starts or stops. The silo logs a separate warning if the
+            // primary stays away.
             cause
                 is SuspicionCause.TermEnded
                     or SuspicionCause.PrimaryResigned
@@ -236,8 +237,9 @@ internal static partial class ProtocolLog
         );
 
     /// <summary>
-    /// Logs without generated code, which has 25 methods for each message. Compiling those took 40 % of a process's
-    /// first view change (ADR 0031). This path is already compiled by then, because <see cref="Began"/> uses it.
+    /// Logs without the source generator, whose code has 25 methods for each message. JIT-compiling those methods would
+    /// take 40 % of a process's first view change (ADR 0031). This method is already compiled by then, because
+    /// <see cref="Began"/> uses it.
     /// </summary>
 #pragma warning disable CA1848, CA2254 // Generated messages are what this avoids. The callers' templates are constant, and they log only a few times in a view.
     private static void LogViewChange(

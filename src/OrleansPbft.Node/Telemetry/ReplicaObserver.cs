@@ -13,7 +13,7 @@ namespace OrleansPbft.Node;
 /// <remarks>If no history is kept and nobody listens, it costs only a few comparisons.</remarks>
 internal sealed class ReplicaObserver : ILoopObserver
 {
-    // The most links in one span, to requests that it delayed.
+    // The span of a view change or state transfer links to at most this many requests that it has delayed.
     private const int MaxLinks = 32;
 
     private readonly ReplicaId _id;
@@ -165,7 +165,9 @@ internal sealed class ReplicaObserver : ILoopObserver
             SlotSpans.Write(_id, SpanNames.Reply, ActivityKind.Internal, phase);
     }
 
-    /// <summary>The replica's grains; null if it has none.</summary>
+    /// <summary>
+    /// Supplies the recorded calls of replicated grains, for their spans; null if the replica runs no such grains.
+    /// </summary>
     public ICallRecorder? Calls { get; init; }
 
     /// <summary>The grain that runs the leader, for the names of spans.</summary>
@@ -173,11 +175,14 @@ internal sealed class ReplicaObserver : ILoopObserver
 
     public void OnPerformed() => _executions.Clear();
 
-    /// <summary>Records the slots that one step executed. Their reports come later.</summary>
+    /// <summary>
+    /// Records which slots one step executed, and when. The matching protocol events are handled later in the
+    /// iteration.
+    /// </summary>
     public void OnExecuted(SequenceNumber after, SequenceNumber last, Instant began, Instant ended) =>
         _executions.Add((after.Value, last.Value, began.Microseconds, ended.Microseconds));
 
-    /// <summary>Handles a report of the machine.</summary>
+    /// <summary>Records an event that the replica has reported.</summary>
     public void OnReported(in ProtocolEvent what, Instant now)
     {
         switch (what.Kind)
@@ -225,7 +230,8 @@ internal sealed class ReplicaObserver : ILoopObserver
     }
 
     /// <summary>
-    /// Reports the planned rotation of the primary as one quiet event. Returns false for everything else.
+    /// Reports a planned rotation of the primary as one informational event, in place of the usual events of a view
+    /// change. Returns false if the event is not part of a rotation.
     /// </summary>
     private bool TryReportRotation(in ProtocolEvent what, Instant now)
     {
@@ -259,8 +265,8 @@ internal sealed class ReplicaObserver : ILoopObserver
     }
 
     /// <summary>
-    /// Records the end of a phase. This comes after the flush that the phase may have waited for, so the phase includes
-    /// it.
+    /// Records the end of a phase. This runs after the iteration's journal flush, so the phase's duration includes that
+    /// flush.
     /// </summary>
     private void OnPhaseEnded(in ProtocolEvent what, Instant now)
     {

@@ -3,8 +3,8 @@ using System.Reflection;
 namespace OrleansPbft.ReplicatedGrains;
 
 /// <summary>
-/// Sends an id with a call through Orleans. It is in the request context only while that call is sent, so later calls
-/// do not inherit it.
+/// Wraps an Orleans grain reference, and sends a call id (an idempotency key) with each call. The id is in the request
+/// context only while that call is sent, so later calls do not inherit the id.
 /// </summary>
 internal class CallIdProxy : DispatchProxy
 {
@@ -12,7 +12,7 @@ internal class CallIdProxy : DispatchProxy
 
     private string _id = "";
 
-    /// <summary>Orleans' reference.</summary>
+    /// <summary>The wrapped Orleans grain reference.</summary>
     public object Grain { get; private set; } = null!;
 
     public static TGrain Create<TGrain>(TGrain grain, string id)
@@ -24,7 +24,9 @@ internal class CallIdProxy : DispatchProxy
         return proxy;
     }
 
-    /// <summary>Gets the id of the call that has arrived; null if it has none.</summary>
+    /// <summary>
+    /// Removes the id of the incoming call from the request context, and returns it; null if the call has no id.
+    /// </summary>
     public static string? Take()
     {
         var id = RequestContext.Get(ContextKey) as string;

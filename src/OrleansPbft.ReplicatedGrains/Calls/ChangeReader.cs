@@ -3,8 +3,8 @@ using OrleansPbft.Client;
 namespace OrleansPbft.ReplicatedGrains;
 
 /// <summary>A grain's record, or an entry of one of its collections, as a projection sees it.</summary>
-/// <param name="Location">Its key in the replicated state.</param>
-/// <param name="Json">Null if it does not exist.</param>
+/// <param name="Location">The key of the record or entry in the replicated state.</param>
+/// <param name="Json">The current value; null if the value does not exist.</param>
 internal sealed record GrainChange(string Location, byte[]? Json)
 {
     public GrainPath Grain { get; } = ChangeFeed.OwnerOf(Location)!.Value;
@@ -17,8 +17,12 @@ internal sealed record GrainChange(string Location, byte[]? Json)
     public ReadOnlyMemory<byte>? Find(string member) => Json is null ? null : new GrainRecord(Json).Find(member);
 }
 
-/// <summary>Reads the <see cref="ChangeFeed"/>. Each answer is one that f + 1 replicas gave.</summary>
-/// <param name="sources">Each is a grain type, a slash, and a member of its records.</param>
+/// <summary>
+/// Reads the <see cref="ChangeFeed"/> from a client. An answer is accepted only if f + 1 replicas gave it.
+/// </summary>
+/// <param name="sources">
+/// The data to read. Each source is a grain type, a slash, and the stored name of the fields, a state or a collection.
+/// </param>
 internal sealed class ChangeReader(IPbftClient client, string[] sources)
 {
     private const int MaxAttempts = 10;
@@ -43,7 +47,7 @@ internal sealed class ChangeReader(IPbftClient client, string[] sources)
             : (await CompleteAsync(page.Values, cancellationToken), page.Position, page.HasMore);
     }
 
-    /// <summary>Reads the next values that exist; none after the last.</summary>
+    /// <summary>Reads the next page of existing values. The page is empty at the end of the scan.</summary>
     public async Task<GrainChange[]> ScanAsync(string after, CancellationToken cancellationToken) =>
         await CompleteAsync(
             await AskAsync<StoredValue[]>(GrainCall.ScanValues(sources, after), cancellationToken),
@@ -68,8 +72,10 @@ internal sealed class ChangeReader(IPbftClient client, string[] sources)
         return changes;
     }
 
-    /// <summary>Fetches the rest of a large value, all parts at once. It begins again if the value changes meanwhile.</summary>
-    /// <exception cref="InvalidOperationException">It changes each time.</exception>
+    /// <summary>
+    /// Fetches the remaining parts of a large value in parallel, and starts again if the value changes meanwhile.
+    /// </summary>
+    /// <exception cref="InvalidOperationException">The value changed during every attempt.</exception>
     private async Task<byte[]?> CompleteAsync(StoredValue first, CancellationToken cancellationToken)
     {
         for (var attempt = 0; first.Digest is not null; attempt++)
@@ -82,7 +88,7 @@ internal sealed class ChangeReader(IPbftClient client, string[] sources)
             var rest = await Task.WhenAll(
                 Enumerable.Range(1, (first.Length - 1) / step).Select(i => ReadAsync(i * step))
             );
-            byte[] whole = [.. first.Json, .. rest.SelectMany(static one => one.Json ?? [])];
+            byte[] whole = [.. first.Json, .. rest.SelectMany(static part => part.Json ?? [])];
             if (Digest.Of(whole).ToHex() == first.Digest)
                 return whole;
             first = await ReadAsync(0);

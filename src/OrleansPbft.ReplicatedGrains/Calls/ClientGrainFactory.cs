@@ -12,7 +12,7 @@ internal sealed class ClientGrainFactory(IPbftClient client) : GrainFactoryBase
 
     private readonly GrainClient _client = new(client);
 
-    /// <summary>Where observers report what they have missed.</summary>
+    /// <summary>Receives an error when grain observers have missed calls.</summary>
     public ILogger? Log { get; init; }
 
     private ObserverDispatcher Observers => Hosts.GetValue(client.Signer, signer => new(signer, Log));
@@ -21,8 +21,12 @@ internal sealed class ClientGrainFactory(IPbftClient client) : GrainFactoryBase
     public bool HasTransientKey => client.HasTransientKey;
 
     /// <summary>Sends a call, and turns the answer into the grain's result or exception.</summary>
-    /// <param name="observers">Those of the signer, if the method takes any.</param>
-    /// <param name="tester">The tester that answers, if any. It knows where the grain has thrown.</param>
+    /// <param name="observers">
+    /// The dispatcher of the signing client's observers; null if the method takes no observers.
+    /// </param>
+    /// <param name="tester">
+    /// The tester that executes the call, if any, which supplies the stack trace of the grain's exception.
+    /// </param>
     public static async Task<object?> SendAsync(
         IGrainCaller caller,
         ValueReader reader,

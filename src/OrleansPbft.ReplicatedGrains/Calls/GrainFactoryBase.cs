@@ -3,12 +3,12 @@ namespace OrleansPbft.ReplicatedGrains;
 /// <summary>Orleans' <see cref="IGrainFactory"/> for replicated grains. A derived class makes the calls.</summary>
 internal abstract class GrainFactoryBase : IGrainFactory, IGrainReferenceFactory
 {
-    /// <summary>Reads values whose references belong to this factory.</summary>
+    /// <summary>Deserializes values, and creates the grain references in them with this factory.</summary>
     public ValueReader Reader => field ??= new(this);
 
     public abstract object CreateReference(Type contract, GrainPath grain);
 
-    /// <summary>Makes a call, and returns its result. Every failure is in the task.</summary>
+    /// <summary>Calls a grain, and returns the result. A failure of the call is reported through the task.</summary>
     public abstract Task<object?> InvokeAsync(GrainPath grain, GrainMethod method, object?[] arguments, string? callId);
 
     public TGrainInterface GetGrain<TGrainInterface>(Guid primaryKey, string? grainClassNamePrefix = null)

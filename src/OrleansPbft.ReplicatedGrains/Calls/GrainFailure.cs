@@ -9,8 +9,8 @@ using OrleansPbft.Core;
 namespace OrleansPbft.ReplicatedGrains;
 
 /// <summary>
-/// Carries an exception to the caller: its type, its message and those fields of the application that can be sent. It has no
-/// stack and no inner exception, because those differ between replicas.
+/// Carries a grain's exception to the caller: its type, its message, and the serializable fields that the application
+/// has declared. The stack trace and the inner exception are left out, because they differ between replicas.
 /// </summary>
 internal static class GrainFailure
 {
@@ -28,13 +28,19 @@ internal static class GrainFailure
     ])!;
 
     /// <summary>Makes an exception of the same type and with the same fields, but with this message.</summary>
-    /// <returns>The copy, with the original as its inner exception; a refusal if a field cannot be kept.</returns>
+    /// <returns>
+    /// The copy, with the original as its inner exception; an <see cref="OperationRejectedException"/> if the original
+    /// cannot be serialized.
+    /// </returns>
     public static Exception Copy(Exception original, string message, ValueReader reader) =>
         Describe(original) is { } details
             ? Create(original.GetType(), details, message, original, reader)
             : new OperationRejectedException(message, original);
 
-    /// <summary>Turns the exception of a call into its result. Its message must be equal at all replicas.</summary>
+    /// <summary>
+    /// Encodes the exception of a call as the rejection that the client receives. The exception's message must be equal
+    /// at all replicas.
+    /// </summary>
     public static OperationRejectedException ToRejection(Exception failure, string suffix)
     {
         try
@@ -55,7 +61,10 @@ internal static class GrainFailure
         }
     }
 
-    /// <summary>The message without what differs between processes, and without a last line that repeats the value.</summary>
+    /// <summary>
+    /// Returns the message without the names of generated proxy classes, which differ between processes, and without
+    /// the "Actual value" line of an <see cref="ArgumentOutOfRangeException"/>.
+    /// </summary>
     public static string MessageOf(Exception failure)
     {
         var message = CompilerServices.Replacements.WithoutProxyNames(failure.Message);
@@ -66,7 +75,7 @@ internal static class GrainFailure
             : message;
     }
 
-    /// <summary>Truncates a message, and replaces half a surrogate pair.</summary>
+    /// <summary>Truncates a message, and replaces unpaired surrogates so that the result is valid Unicode.</summary>
     public static string Shorten(string message, int chars = MaxMessageChars) =>
         Encoding.UTF8.GetString(Encoding.UTF8.GetBytes(message[..Math.Min(message.Length, chars)]));
 
@@ -83,11 +92,13 @@ internal static class GrainFailure
         }
     }
 
-    /// <summary>Makes the exception that a caller gets in place of a refusal; null if the refusal is all there is.</summary>
-    /// <param name="grainStack">Where the grain has thrown, if that is known.</param>
+    /// <summary>
+    /// Rebuilds the grain's exception from the replicas' refusal. Returns null if the refusal itself should be thrown.
+    /// </summary>
+    /// <param name="grainStack">The stack trace of the grain's exception, if it is known.</param>
     public static Exception? Rebuild(PbftOperationException refusal, ValueReader reader, string? grainStack = null)
     {
-        // f + 1 replicas have named the type, so the name comes from the application's own code.
+        // Loading the type is safe: f + 1 replicas, and so at least one correct replica, have sent this name.
         var typed =
             refusal.Details is { } details
             && Type.GetType(details.Type) is { IsAbstract: false } type
@@ -110,7 +121,8 @@ internal static class GrainFailure
         ValueReader reader
     )
     {
-        // An overridden Message, or a parameter name, would add text that the received message has already.
+        // An overridden Message or a parameter name adds text that the received message already contains. A trial
+        // exception with a placeholder reveals that text, which is then stripped so that it does not appear twice.
         const string Placeholder = "\u0001";
         var fields = (object?[])reader.ReadAll(FieldsOf(type), details.Fields, "The exception")!;
         return
@@ -136,14 +148,15 @@ internal static class GrainFailure
     private static ExceptionDetails? Describe(Exception failure)
     {
         var type = failure.GetType();
-        // These build their message from private fields of .NET, which are not sent.
+        // A rejection needs no details. AggregateException and TypeInitializationException build their messages from
+        // private fields of .NET, which are not sent.
         if (
             failure is OperationRejectedException or AggregateException or TypeInitializationException
             || type.IsGenericType
         )
             return null;
         var fields = FieldsOf(type);
-        if (Codecs.Walk("", fields).Any(static one => one.Codec.Problem is not null))
+        if (Codecs.Walk("", fields).Any(static part => part.Codec.Problem is not null))
             return null;
         var name = $"{type.FullName}, {type.Assembly.GetName().Name}";
         return new(name, ValueWriter.ToElement(fields, failure, "The exception"))

@@ -20,7 +20,10 @@ internal class GrainProxy : DispatchProxy, IGrainBase
     IGrainContext IGrainBase.GrainContext =>
         field ??= new ReplicatedGrainContext(_factory, _contract, Path, activation: null);
 
-    /// <param name="type">The interface that it implements, if that extends <paramref name="contract"/>.</param>
+    /// <param name="type">
+    /// The interface for the proxy to implement, which must extend <paramref name="contract"/>; null for the contract
+    /// itself.
+    /// </param>
     public static GrainProxy Create(
         GrainFactoryBase factory,
         GrainInterface contract,
@@ -32,11 +35,13 @@ internal class GrainProxy : DispatchProxy, IGrainBase
             (GrainProxy)Create(type, typeof(GrainProxy))
         );
         var proxy = (GrainProxy)prototype.MemberwiseClone();
-        (proxy._factory, proxy._contract, proxy.Path) = (factory, contract, path);
+        proxy._factory = factory;
+        proxy._contract = contract;
+        proxy.Path = path;
         return proxy;
     }
 
-    /// <summary>The same grain, with an id for its call.</summary>
+    /// <summary>Returns a copy of this reference whose calls carry an idempotency key.</summary>
     public GrainProxy With(string callId)
     {
         if (_factory is ClientGrainFactory { HasTransientKey: true })

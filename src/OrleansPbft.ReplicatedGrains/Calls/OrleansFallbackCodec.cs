@@ -12,7 +12,9 @@ using References = Orleans.Serialization.Codecs.ReferenceCodec;
 
 namespace OrleansPbft.ReplicatedGrains;
 
-/// <summary>Lets Orleans carry the arguments and results of replicated grains for which it has no serializer, as our JSON.</summary>
+/// <summary>
+/// Serializes the arguments and results of replicated grains as JSON when Orleans has no serializer for their types.
+/// </summary>
 [Alias("OrleansPbft.Value")]
 internal sealed class OrleansFallbackCodec(IServiceProvider services)
     : IGeneralizedCodec,
@@ -23,22 +25,22 @@ internal sealed class OrleansFallbackCodec(IServiceProvider services)
     private Dictionary<Type, Codec> Known =>
         field ??= services
             .GetRequiredService<IOptions<TypeManifestOptions>>()
-            .Value.Interfaces.Where(static one =>
-                one.IsAssignableTo(typeof(IReplicatedGrain)) && !one.ContainsGenericParameters
+            .Value.Interfaces.Where(static contract =>
+                contract.IsAssignableTo(typeof(IReplicatedGrain)) && !contract.ContainsGenericParameters
             )
-            .SelectMany(static one => one.GetInterfaces().Append(one))
-            .SelectMany(static one => one.GetMethods())
-            .Where(static one => !one.IsStatic && GrainMethod.FindProblem(one) is null)
-            .SelectMany(static one => GrainMethod.Of(one).ValuesIn(""))
+            .SelectMany(static contract => contract.GetInterfaces().Append(contract))
+            .SelectMany(static contract => contract.GetMethods())
+            .Where(static method => !method.IsStatic && GrainMethod.FindProblem(method) is null)
+            .SelectMany(static method => GrainMethod.Of(method).ValuesIn(""))
             .SelectMany(static root => Codecs.Walk("", root.Codec))
-            .Select(static one => one.Codec)
-            .Where(static one =>
-                one is ObjectCodec or NodaTimeCodec
-                && one is { Type.IsAbstract: false, Problem: null }
-                && !TypeNames.IsOfPlatform(one.Type)
+            .Select(static part => part.Codec)
+            .Where(static codec =>
+                codec is ObjectCodec or NodaTimeCodec
+                && codec is { Type.IsAbstract: false, Problem: null }
+                && !TypeNames.IsOfPlatform(codec.Type)
             )
-            .DistinctBy(static one => one.Type)
-            .ToDictionary(static one => one.Type);
+            .DistinctBy(static codec => codec.Type)
+            .ToDictionary(static codec => codec.Type);
 
     public bool IsSupportedType(Type type) => type == typeof(OrleansFallbackCodec) || Known.ContainsKey(type);
 
@@ -71,7 +73,7 @@ internal sealed class OrleansFallbackCodec(IServiceProvider services)
         var placeholder = References.CreateRecordPlaceholder(reader.Session);
         var type = TypeSerializerCodec.ReadValue(ref reader, reader.ReadFieldHeader());
         var value = Read(type!, ByteArrayCodec.ReadValue(ref reader, reader.ReadFieldHeader()));
-        reader.ReadFieldHeader(); // the end
+        reader.ReadFieldHeader(); // consumes the end-of-object marker
         References.RecordObject(reader.Session, value, placeholder);
         return value;
     }

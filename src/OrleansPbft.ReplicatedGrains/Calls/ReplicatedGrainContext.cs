@@ -4,8 +4,8 @@ using Orleans.Serialization.Invocation;
 namespace OrleansPbft.ReplicatedGrains;
 
 /// <summary>
-/// What Orleans' extension methods need of a replicated grain or a reference to one: its id, a reference that can be
-/// cast, and deactivation. Nothing else of an Orleans activation exists at a replica.
+/// The minimal grain context that Orleans' extension methods need for a replicated grain or its reference: the grain
+/// id, casting, and deactivation. A replica has none of the other parts of an Orleans activation.
 /// </summary>
 internal sealed class ReplicatedGrainContext(
     GrainFactoryBase factory,
@@ -24,7 +24,7 @@ internal sealed class ReplicatedGrainContext(
 
     public GrainAddress Address => throw Unsupported();
 
-    /// <summary>Orleans' <c>GetStreamProvider</c> looks here.</summary>
+    /// <summary>The services in which Orleans' <c>GetStreamProvider</c> finds the stream provider.</summary>
     public IServiceProvider ActivationServices =>
         activation is null ? throw Unsupported() : ReplicatedStreamProvider.Services;
 

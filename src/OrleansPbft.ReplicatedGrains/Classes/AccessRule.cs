@@ -3,29 +3,36 @@ using Microsoft.AspNetCore.Authorization;
 
 namespace OrleansPbft.ReplicatedGrains;
 
-/// <summary>Who may call one method, by the attributes of the method, its interfaces and its class.</summary>
+/// <summary>
+/// Decides who may call one grain method, from the attributes on the method, its interfaces and its class.
+/// </summary>
 internal sealed class AccessRule
 {
     private readonly GrainsOnlyAttribute[] _grains;
-    private readonly (string[] Roles, AllowGrainsAttribute[] Exempt)[] _roles; // a client needs one role of each; for none, only a name
 
-    /// <param name="declared">The interface methods that it implements. All their rules apply.</param>
+    // One entry for each [Authorize]. A client needs one role of each entry, or only a name if the entry lists no
+    // roles.
+    private readonly (string[] Roles, AllowGrainsAttribute[] Exempt)[] _roles;
+
+    /// <param name="declared">
+    /// The interface methods that <paramref name="implemented"/> implements. The rules of all of them apply.
+    /// </param>
     public AccessRule(Type grain, MethodInfo implemented, MethodInfo[] declared)
     {
         var contracts = GrainInterface
             .AllOf(grain)
-            .Where(one => declared.Any(method => one.IsAssignableTo(method.DeclaringType)));
+            .Where(contract => declared.Any(method => contract.IsAssignableTo(method.DeclaringType)));
         MemberInfo[] methods = [implemented, .. declared];
-        var isOpen = methods.Any(static one => one.IsDefined(typeof(AllowAnonymousAttribute)));
+        var isOpen = methods.Any(static method => method.IsDefined(typeof(AllowAnonymousAttribute)));
         MemberInfo[] types = [grain, .. contracts];
-        var joins = declared.Any(static one =>
-            one.GetCustomAttribute<TransactionAttribute>()?.Requirement == TransactionOption.Join
+        var joins = declared.Any(static method =>
+            method.GetCustomAttribute<TransactionAttribute>()?.Requirement == TransactionOption.Join
         );
         _grains =
         [
             .. methods
                 .Concat(types)
-                .SelectMany(static one => one.GetCustomAttributes<GrainsOnlyAttribute>(inherit: true)),
+                .SelectMany(static member => member.GetCustomAttributes<GrainsOnlyAttribute>(inherit: true)),
             .. joins ? [new GrainsOnlyAttribute()] : Array.Empty<GrainsOnlyAttribute>(),
         ];
         // A type's [AllowGrains] does not lift the stricter rule of a method.
@@ -57,7 +64,7 @@ internal sealed class AccessRule
 
         return from type in GrainClass.AncestorsOf(grain).Concat(grain.GetInterfaces())
             where !TypeNames.IsOfPlatform(type)
-            from member in type.GetMembers(Own).Where(static one => one is not Type).Prepend(type)
+            from member in type.GetMembers(Own).Where(static candidate => candidate is not Type).Prepend(type)
             from declared in member.CustomAttributes
             where IsAccessRule(declared.AttributeType)
             from attribute in member.GetCustomAttributes(declared.AttributeType, inherit: false)
@@ -72,7 +79,9 @@ internal sealed class AccessRule
     public static string[] Split(string? roles) =>
         roles?.Split(',', StringSplitOptions.TrimEntries | StringSplitOptions.RemoveEmptyEntries) ?? [];
 
-    /// <summary>Describes who may call, if this caller may not; otherwise null.</summary>
+    /// <summary>
+    /// Returns null if the caller may call the method. Otherwise describes the allowed callers, for an error message.
+    /// </summary>
     /// <param name="callingGrain">The class of the calling grain; null for a call from outside.</param>
     public string? FindRefusal(Type? callingGrain, Func<ClientInfo?> client)
     {
@@ -81,7 +90,7 @@ internal sealed class AccessRule
             if (!IsAmong(callingGrain, rule.Callers))
                 return rule.Callers.Count == 0
                     ? "other grains"
-                    : $"the grains {string.Join(" and ", rule.Callers.Select(static one => one.Name))}";
+                    : $"the grains {string.Join(" and ", rule.Callers.Select(static caller => caller.Name))}";
         }
 
         foreach (var (roles, exempt) in _roles)
@@ -100,11 +109,11 @@ internal sealed class AccessRule
     private static IEnumerable<(string[], AllowGrainsAttribute[])> RulesOf(MemberInfo[] members, MemberInfo[] exempting)
     {
         var exempt = exempting
-            .SelectMany(static one => one.GetCustomAttributes<AllowGrainsAttribute>(inherit: true))
+            .SelectMany(static member => member.GetCustomAttributes<AllowGrainsAttribute>(inherit: true))
             .ToArray();
         return members
-            .SelectMany(static one => one.GetCustomAttributes<AuthorizeAttribute>(inherit: true))
-            .Select(one => (Split(one.Roles), exempt));
+            .SelectMany(static member => member.GetCustomAttributes<AuthorizeAttribute>(inherit: true))
+            .Select(rule => (Split(rule.Roles), exempt));
     }
 
     /// <summary>True if a class has one of the interfaces that an attribute lists, or the list is empty.</summary>
@@ -113,11 +122,14 @@ internal sealed class AccessRule
 
     private static string? FindProblem(IReadOnlyList<Type> callers) =>
         callers
-            .Where(static one => !one.IsAssignableTo(typeof(IReplicatedGrain)))
+            .Where(static caller => !caller.IsAssignableTo(typeof(IReplicatedGrain)))
             .Select(static other => $"but {other.Name} is not a replicated grain.")
             .FirstOrDefault();
 
-    /// <summary>True for our attributes, and by name for the authorization attributes of other libraries.</summary>
+    /// <summary>
+    /// True for this library's access attributes, and for attributes of other libraries whose type names suggest
+    /// authorization.
+    /// </summary>
     private static bool IsAccessRule(Type attribute) =>
         attribute == typeof(GrainsOnlyAttribute)
         || attribute == typeof(AllowGrainsAttribute)
@@ -125,9 +137,9 @@ internal sealed class AccessRule
         || GrainClass
             .AncestorsOf(attribute)
             .Concat(attribute.GetInterfaces())
-            .Any(static one =>
-                one.Name.Contains("Authoriz", StringComparison.Ordinal)
-                || one.Name is "IFilterMetadata" or "SecurityAttribute"
+            .Any(static type =>
+                type.Name.Contains("Authoriz", StringComparison.Ordinal)
+                || type.Name is "IFilterMetadata" or "SecurityAttribute"
             );
 
     private static string? FindProblem(object attribute) =>

@@ -3,7 +3,9 @@ using System.Reflection;
 
 namespace OrleansPbft.ReplicatedGrains;
 
-/// <summary>Finds the <c>Apply</c> of a journaled grain's state that Orleans would bind dynamically.</summary>
+/// <summary>
+/// Finds the <c>Apply</c> overload of a journaled grain's state for an event, as Orleans does with dynamic binding.
+/// </summary>
 internal static class ApplyMethods
 {
     /// <summary>The types of the events that a state can apply.</summary>
@@ -23,15 +25,19 @@ internal static class ApplyMethods
     private static IEnumerable<MethodInfo> MethodsOf(Type state) =>
         state
             .GetMethods(BindingFlags.Instance | BindingFlags.Public)
-            .Where(static one => one is { Name: "Apply", IsGenericMethod: false } && one.GetParameters().Length == 1);
+            .Where(static method =>
+                method is { Name: "Apply", IsGenericMethod: false } && method.GetParameters().Length == 1
+            );
 
     private static Type EventTypeOf(MethodInfo method) => method.GetParameters()[0].ParameterType;
 
     private static MethodInvoker? Find(Type state, Type @event)
     {
-        var fitting = MethodsOf(state).Where(one => @event.IsAssignableTo(EventTypeOf(one))).ToList();
+        var fitting = MethodsOf(state).Where(method => @event.IsAssignableTo(EventTypeOf(method))).ToList();
         return
-            fitting.FindAll(one => fitting.TrueForAll(other => EventTypeOf(one).IsAssignableTo(EventTypeOf(other))))
+            fitting.FindAll(method =>
+                fitting.TrueForAll(other => EventTypeOf(method).IsAssignableTo(EventTypeOf(other)))
+            )
                 is [var best]
             ? MethodInvoker.Create(best)
             : null;

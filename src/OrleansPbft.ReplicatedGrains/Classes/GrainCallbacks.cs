@@ -3,12 +3,17 @@ using System.Reflection;
 
 namespace OrleansPbft.ReplicatedGrains;
 
-/// <summary>The methods that a grain has asked to be called later. No grain stays in memory, so they are stored by name.</summary>
+/// <summary>
+/// Resolves the stream and outbox callbacks of a grain class. No grain stays in memory between calls, so a callback is
+/// stored as the name of a method.
+/// </summary>
 internal sealed class GrainCallbacks(Type grain)
 {
     private readonly ConcurrentDictionary<string, MethodInfo?> _byName = new(StringComparer.Ordinal);
 
-    /// <exception cref="OperationRejectedException">It is not a method of this grain that has a name of its own.</exception>
+    /// <exception cref="OperationRejectedException">
+    /// The callback is not an instance method of this grain, or is a lambda, generic or overloaded.
+    /// </exception>
     public string NameOf(Delegate callback, ReplicatedGrain instance) =>
         callback.HasSingleTarget
         && callback.Target == instance
@@ -39,8 +44,8 @@ internal sealed class GrainCallbacks(Type grain)
             static (name, grain) =>
                 GrainClass
                     .AncestorsOf(grain)
-                    .Select(one => one.GetMember(name, MemberTypes.Method, Member.Own))
-                    .FirstOrDefault(static one => one.Length > 0)
+                    .Select(ancestor => ancestor.GetMember(name, MemberTypes.Method, Member.Own))
+                    .FirstOrDefault(static methods => methods.Length > 0)
                     is [MethodInfo { IsGenericMethod: false } only]
                     ? only
                     : null,

@@ -19,41 +19,43 @@ internal sealed class GrainClass
         Constructor = new(type, Codecs);
         var fields = Member
             .Of(type, IsOurs)
-            .Where(static one => !one.IsIgnored && !GrainConstructor.IsInfrastructure(one.Field.FieldType))
-            .ToLookup(one => Constructor.IsInjected(one.Field.FieldType));
+            .Where(static member => !member.IsIgnored && !GrainConstructor.IsInfrastructure(member.Field.FieldType))
+            .ToLookup(member => Constructor.IsInjected(member.Field.FieldType));
         Fields = new(type, new(fields[false], Codecs, Member.RetiredBy(type, IsOurs)));
         ServiceFields = [.. fields[true]];
         Facets = [.. DefaultStateOf(type), .. Constructor.Facets];
         HasActivation = type.GetInterfaceMap(typeof(IGrainBase))
-            .TargetMethods.Any(static one =>
-                one.Name.EndsWith(nameof(IGrainBase.OnActivateAsync), StringComparison.Ordinal)
-                && !IsOurs(one.DeclaringType!)
+            .TargetMethods.Any(static method =>
+                method.Name.EndsWith(nameof(IGrainBase.OnActivateAsync), StringComparison.Ordinal)
+                && !IsOurs(method.DeclaringType!)
             );
         IsReentrant = AncestorsOf(type)
-            .Any(static one => !IsOurs(one) && one.IsDefined(typeof(ReentrantAttribute), inherit: false));
+            .Any(static ancestor =>
+                !IsOurs(ancestor) && ancestor.IsDefined(typeof(ReentrantAttribute), inherit: false)
+            );
         (MethodInfo Declared, MethodInfo Implemented)[] mapped = GrainInterface
             .AllOf(type)
             .Select(type.GetInterfaceMap)
             .SelectMany(static map => map.InterfaceMethods.Zip(map.TargetMethods))
             .ToArray();
-        var declarations = mapped.ToLookup(static one => one.Implemented, static one => one.Declared);
+        var declarations = mapped.ToLookup(static pair => pair.Implemented, static pair => pair.Declared);
         Methods =
         [
             .. mapped
-                .Where(static one => one.Declared is { IsPublic: true, IsStatic: false })
-                .Where(static one => GrainMethod.FindProblem(one.Declared) is null)
-                .Select(one =>
+                .Where(static pair => pair.Declared is { IsPublic: true, IsStatic: false })
+                .Where(static pair => GrainMethod.FindProblem(pair.Declared) is null)
+                .Select(pair =>
                     (
-                        Method: GrainMethod.Of(one.Declared),
-                        Rule: new AccessRule(type, one.Implemented, [.. declarations[one.Implemented]])
+                        Method: GrainMethod.Of(pair.Declared),
+                        Rule: new AccessRule(type, pair.Implemented, [.. declarations[pair.Implemented]])
                     )
                 )
-                .OrderBy(static one => one.Method.Name, StringComparer.Ordinal),
+                .OrderBy(static entry => entry.Method.Name, StringComparer.Ordinal),
         ];
-        foreach (var one in Methods)
-            _byName.TryAdd(one.Method.Name, one);
-        foreach (var one in Methods)
-            _byName.TryAdd(one.Method.Signature, one); // a newer caller may know an overload, and send this
+        foreach (var entry in Methods)
+            _byName.TryAdd(entry.Method.Name, entry);
+        foreach (var entry in Methods)
+            _byName.TryAdd(entry.Method.Signature, entry); // a newer caller with an overload sends the signature
         Callbacks = new(type);
         ImplicitSubscriptions = [.. type.GetCustomAttributes<ImplicitStreamSubscriptionAttribute>(inherit: true)];
         _readers = [.. type.GetCustomAttributes<AllowReadAttribute>(inherit: true)];
@@ -62,21 +64,23 @@ internal sealed class GrainClass
 
     public Type Type { get; }
 
-    /// <summary>The interface that gives it its name.</summary>
+    /// <summary>The interface that gives the grain type its name.</summary>
     public GrainInterface Interface { get; }
 
-    /// <summary>An interface that extends all its others.</summary>
+    /// <summary>An interface that extends all grain interfaces of the class.</summary>
     public Type WholeInterface => field ??= GrainInterface.UnionOf(Type);
 
-    /// <summary>The names of the states and collections that it no longer has.</summary>
+    /// <summary>
+    /// The names of the states and collections that the class lists in <see cref="RetiredStateAttribute"/>.
+    /// </summary>
     public string[] RetiredStates =>
         field ??= [
             .. Type.GetCustomAttributes<RetiredStateAttribute>(inherit: true)
-                .Select(static one => one.Name)
+                .Select(static retired => retired.Name)
                 .Order(StringComparer.Ordinal),
         ];
 
-    /// <summary>Its name in calls, and the prefix of its grains' records.</summary>
+    /// <summary>The name of the grain type in calls, which is also the key prefix of its grains' records.</summary>
     public string Name => Interface.Name;
 
     public Codecs Codecs { get; }
@@ -86,15 +90,15 @@ internal sealed class GrainClass
     /// <summary>The fields that are stored.</summary>
     public FieldsCodec Fields { get; }
 
-    /// <summary>The fields that are not stored because they hold what was injected.</summary>
+    /// <summary>The fields that hold constructor-injected objects, and are therefore not stored.</summary>
     public Member[] ServiceFields { get; }
 
-    /// <summary>Its states and collections.</summary>
+    /// <summary>The persistent states and durable collections of the class.</summary>
     public GrainFacet[] Facets { get; }
 
-    public string[] FacetNames => field ??= Array.ConvertAll(Facets, static one => one.Name);
+    public string[] FacetNames => field ??= Array.ConvertAll(Facets, static facet => facet.Name);
 
-    /// <summary>True if it has code that must run before the first call.</summary>
+    /// <summary>True if the class has its own <c>OnActivateAsync</c>.</summary>
     public bool HasActivation { get; }
 
     public bool IsReentrant { get; }
@@ -103,31 +107,35 @@ internal sealed class GrainClass
 
     public ImplicitStreamSubscriptionAttribute[] ImplicitSubscriptions { get; }
 
-    /// <summary>True if the <see cref="ChangeFeed"/> has its changes.</summary>
-    public bool IsFed => _readers.Any(static one => one.Data.HasFlag(GrainData.Changes));
+    /// <summary>True if the <see cref="ChangeFeed"/> records the changes of this class's grains.</summary>
+    public bool IsFed => _readers.Any(static rule => rule.Data.HasFlag(GrainData.Changes));
 
-    /// <summary>The methods by name, each with who may call it.</summary>
+    /// <summary>The methods with their access rules, sorted by name.</summary>
     public (GrainMethod Method, AccessRule Rule)[] Methods { get; }
 
-    /// <summary>False if its assembly was not woven, so nothing stops an endless loop.</summary>
+    /// <summary>
+    /// True if the weaver has added metering to the class's assembly. Otherwise nothing stops an endless loop.
+    /// </summary>
     public bool IsCounted => GrainMeter.IsCounted(Type.Assembly);
 
-    /// <summary>All types that it stores, takes or returns, each with the path that leads to it.</summary>
+    /// <summary>
+    /// The codecs of all types that the class stores, takes or returns, each with a member path for error messages.
+    /// </summary>
     public IEnumerable<(string Path, Codec Codec)> Values =>
         Facets
             .Select(facet => (Path: $"{Name}.{facet.Name}", facet.Codec))
-            .Concat(Fields.Children.Select(one => (Path: Name + one.Step, one.Codec)))
-            .Concat(Methods.SelectMany(one => one.Method.ValuesIn(Name)))
+            .Concat(Fields.Children.Select(child => (Path: Name + child.Step, child.Codec)))
+            .Concat(Methods.SelectMany(entry => entry.Method.ValuesIn(Name)))
             .SelectMany(static root => Codecs.Walk(root.Path, root.Codec));
 
     public GrainContract Contract =>
         new(
             Name,
             Interface.KeyType,
-            [.. Methods.Select(static one => one.Method.Contract)],
+            [.. Methods.Select(static entry => entry.Method.Contract)],
             [
                 .. Values
-                    .Select(static one => one.Codec.Shape)
+                    .Select(static part => part.Codec.Shape)
                     .Append(Fields.Shape)
                     .OfType<string>()
                     .Concat(
@@ -146,14 +154,16 @@ internal sealed class GrainClass
     /// <exception cref="OperationRejectedException">There is no such method.</exception>
     public (GrainMethod Method, AccessRule Rule) Get(string method) => Find(method) ?? throw NoSuchMethod(method);
 
-    /// <summary>True if <see cref="AllowReadAttribute"/> lets a client read this.</summary>
-    /// <param name="client">Null if it has no name.</param>
-    /// <param name="key">That of the grain, in its canonical form; null for all grains.</param>
+    /// <summary>
+    /// True if an <see cref="AllowReadAttribute"/> of the class lets the client read this kind of data.
+    /// </summary>
+    /// <param name="client">The client's name and roles; null if the client has no name.</param>
+    /// <param name="key">The grain's key in its canonical form; null for all grains.</param>
     public bool AllowsRead(GrainData data, ClientInfo? client, string? key) =>
-        _readers.Any(one =>
-            one.Data.HasFlag(data)
-            && (one.Roles is null || AccessRule.Split(one.Roles).Intersect(client?.Roles ?? []).Any())
-            && (!one.OwnerOnly || (key is not null && key == client?.Name))
+        _readers.Any(rule =>
+            rule.Data.HasFlag(data)
+            && (rule.Roles is null || AccessRule.Split(rule.Roles).Intersect(client?.Roles ?? []).Any())
+            && (!rule.OwnerOnly || (key is not null && key == client?.Name))
         );
 
     /// <summary>True if <see cref="AllowSubscribersAttribute"/> lets another class get the items that this class publishes.</summary>
@@ -176,14 +186,14 @@ internal sealed class GrainClass
     {
         var overloads = string.Join(
             " or ",
-            Methods.Where(one => one.Method.Info.Name == method).Select(static one => one.Method.Name)
+            Methods.Where(entry => entry.Method.Info.Name == method).Select(static entry => entry.Method.Name)
         );
         return new($"The grain {Name} has no method {method}.{(overloads.Length > 0 ? $" Call {overloads}." : "")}");
     }
 
     private IEnumerable<GrainFacet> DefaultStateOf(Type type)
     {
-        foreach (var ancestor in AncestorsOf(type).Where(static one => one.IsGenericType))
+        foreach (var ancestor in AncestorsOf(type).Where(static candidate => candidate.IsGenericType))
         {
             var (kind, arguments) = (ancestor.GetGenericTypeDefinition(), ancestor.GenericTypeArguments);
             if (kind == typeof(ReplicatedGrain<>) || kind == typeof(ReplicatedJournaledGrain<,>))

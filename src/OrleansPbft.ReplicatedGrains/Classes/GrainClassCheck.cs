@@ -4,8 +4,8 @@ using Microsoft.Extensions.DependencyInjection;
 namespace OrleansPbft.ReplicatedGrains;
 
 /// <summary>
-/// Finds what Orleans accepts, and what would fail or silently mean something else in a replicated grain. The build
-/// and the silo run the same check, and report all problems at once.
+/// Finds constructs that Orleans accepts, but that would fail or silently behave differently in a replicated grain. The
+/// build and the silo run the same check, and report all problems at once.
 /// </summary>
 internal static class GrainClassCheck
 {
@@ -61,8 +61,8 @@ internal static class GrainClassCheck
         if (
             leaves.Length > 1
             && (
-                leaves.Any(static one => !one.IsVisible)
-                || leaves.DistinctBy(static one => GrainInterface.Of(one).KeyType).Count() > 1
+                leaves.Any(static contract => !contract.IsVisible)
+                || leaves.DistinctBy(static contract => GrainInterface.Of(contract).KeyType).Count() > 1
             )
         )
             yield return $"{type.Name} has several grain interfaces, so they must be public and have the same kind of key.";
@@ -72,33 +72,35 @@ internal static class GrainClassCheck
 
     private static IEnumerable<string> FindUnreplicated(Type type) =>
         type.GetInterfaces()
-            .Where(static one => one.IsAssignableTo(typeof(IAddressable)) && one != typeof(IRemindable))
-            .SelectMany(static one => one.GetInterfaces().Append(one))
+            .Where(static contract => contract.IsAssignableTo(typeof(IAddressable)) && contract != typeof(IRemindable))
+            .SelectMany(static contract => contract.GetInterfaces().Append(contract))
             .Distinct()
-            .Where(one =>
-                one != typeof(IRemindable)
-                && !GrainInterface.AllOf(type).Contains(one)
-                && one.GetMethods(Member.AnyInstance).Length > 0
+            .Where(contract =>
+                contract != typeof(IRemindable)
+                && !GrainInterface.AllOf(type).Contains(contract)
+                && contract.GetMethods(Member.AnyInstance).Length > 0
             )
             .Select(plain =>
                 $"{type.Name} implements {plain.Name}, whose methods the replicas would not execute. Let {plain.Name} extend {nameof(IReplicatedGrain)}, or remove it."
             );
 
-    /// <summary>Finds code that Orleans would call, and replicas never do.</summary>
+    /// <summary>Finds hooks that Orleans would call, but that replicas never call.</summary>
     private static IEnumerable<string> FindIgnored(Type type)
     {
         if (type.IsAssignableTo(typeof(IIncomingGrainCallFilter)))
             yield return $"{type.Name} is its own {nameof(IIncomingGrainCallFilter)}, which replicas do not run. Use [Authorize] and [GrainsOnly], or check Caller in its methods.";
-        var methods = type.GetMethods(Member.AnyInstance).Where(static one => one.DeclaringType != typeof(Grain));
+        var methods = type.GetMethods(Member.AnyInstance).Where(static method => method.DeclaringType != typeof(Grain));
         if (
-            methods.Any(static one => one.Name.EndsWith(nameof(IGrainBase.OnDeactivateAsync), StringComparison.Ordinal))
+            methods.Any(static method =>
+                method.Name.EndsWith(nameof(IGrainBase.OnDeactivateAsync), StringComparison.Ordinal)
+            )
         )
             yield return $"{type.Name}.OnDeactivateAsync would never be called. Remove it: fields and states are stored after each call.";
         if (
-            methods.Any(static one =>
-                one.Name == nameof(IGrainBase.OnActivateAsync)
-                && one.GetBaseDefinition() == one
-                && one.DeclaringType != typeof(ReplicatedGrain)
+            methods.Any(static method =>
+                method.Name == nameof(IGrainBase.OnActivateAsync)
+                && method.GetBaseDefinition() == method
+                && method.DeclaringType != typeof(ReplicatedGrain)
             )
         )
             yield return $"{type.Name}.OnActivateAsync would never be called. Declare it as: public override Task OnActivateAsync(CancellationToken cancellationToken).";
@@ -108,40 +110,40 @@ internal static class GrainClassCheck
     {
         var methods = GrainInterface
             .AllOf(grain.Type)
-            .SelectMany(static one => one.GetMethods())
-            .Where(static one => !one.IsStatic);
+            .SelectMany(static contract => contract.GetMethods())
+            .Where(static method => !method.IsStatic);
         string?[] problems =
         [
-            .. GrainInterface.LeavesOf(grain.Type).Select(static one => GrainInterface.Of(one).Problem),
+            .. GrainInterface.LeavesOf(grain.Type).Select(static contract => GrainInterface.Of(contract).Problem),
             .. grain
-                .Facets.Where(one => grain.RetiredStates.Contains(one.Name))
-                .Select(one =>
-                    $"{grain.Type.Name} has the state or collection '{one.Name}', and also retires it. To keep its data, remove [RetiredState]. To begin empty, give the new one another name."
+                .Facets.Where(facet => grain.RetiredStates.Contains(facet.Name))
+                .Select(facet =>
+                    $"{grain.Type.Name} has the state or collection '{facet.Name}', and also retires it. To keep its data, remove [RetiredState]. To begin empty, give the new one another name."
                 ),
             grain.Fields.Problem is { } clash ? $"{grain.Type.Name} {clash}" : null,
             .. methods.Select(GrainMethod.FindProblem),
             .. grain
-                .ImplicitSubscriptions.Where(static one =>
-                    one.GetType() != typeof(ImplicitStreamSubscriptionAttribute)
-                    || one.StreamIdMapper is not null
-                    || !TypeNames.IsOfPlatform(one.Predicate.GetType())
+                .ImplicitSubscriptions.Where(static subscription =>
+                    subscription.GetType() != typeof(ImplicitStreamSubscriptionAttribute)
+                    || subscription.StreamIdMapper is not null
+                    || !TypeNames.IsOfPlatform(subscription.Predicate.GetType())
                 )
                 .Select(_ =>
                     $"{grain.Type.Name} subscribes with a pattern, a predicate or a mapper, which the build cannot check. Name each namespace in an [ImplicitStreamSubscription]."
                 ),
             .. AccessRule.FindProblems(grain.Type),
-            .. Duplicates(grain.Methods.Select(static one => one.Method.Name))
+            .. Duplicates(grain.Methods.Select(static entry => entry.Method.Name))
                 .Select(name => $"{grain.Name} has two methods {name}. Give one of them an [Alias]."),
-            .. Duplicates(grain.Facets.Select(static one => one.Name))
+            .. Duplicates(grain.Facets.Select(static facet => facet.Name))
                 .Select(name => $"{grain.Name} has two states or collections '{name}'. Give one of them another name."),
             .. grain
-                .Facets.Where(static one => one.Problem is not null)
-                .Select(one => $"{grain.Name}.{one.Name} {one.Problem}"),
+                .Facets.Where(static facet => facet.Problem is not null)
+                .Select(facet => $"{grain.Name}.{facet.Name} {facet.Problem}"),
             .. grain
-                .Values.Where(static one => one.Codec.Problem is not null)
-                .Select(static one => $"{one.Path} {one.Codec.Problem}"),
-            .. (container is null ? [] : grain.Constructor.FindMissing(container)).Select(one =>
-                $"{grain.Type.Name} asks for a {TypeNames.Describe(one.ParameterType)}, which is not registered. Add it to the services of the silo or the tester."
+                .Values.Where(static part => part.Codec.Problem is not null)
+                .Select(static part => $"{part.Path} {part.Codec.Problem}"),
+            .. (container is null ? [] : grain.Constructor.FindMissing(container)).Select(parameter =>
+                $"{grain.Type.Name} asks for a {TypeNames.Describe(parameter.ParameterType)}, which is not registered. Add it to the services of the silo or the tester."
             ),
         ];
         return problems.OfType<string>();
@@ -150,6 +152,6 @@ internal static class GrainClassCheck
     private static IEnumerable<string> Duplicates(IEnumerable<string> names) =>
         names
             .CountBy(static name => name, StringComparer.Ordinal)
-            .Where(static one => one.Value > 1)
-            .Select(static one => one.Key);
+            .Where(static count => count.Value > 1)
+            .Select(static count => count.Key);
 }

@@ -11,24 +11,26 @@ internal sealed class GrainClasses
     private readonly FrozenDictionary<string, GrainClass> _byName;
     private readonly ILookup<string, GrainClass> _byBaseInterface;
 
-    /// <exception cref="NotSupportedException">Some cannot work. The message has a line for each problem.</exception>
+    /// <exception cref="NotSupportedException">
+    /// A class is not a valid replicated grain. The message has a line for each problem.
+    /// </exception>
     public GrainClasses(IEnumerable<Type> types, IServiceProvider services)
     {
         var (classes, problems) = GrainClassCheck.Run(types, services.GetService<IServiceProviderIsKeyedService>());
         if (problems.Count > 0)
-            throw new NotSupportedException(string.Join('\n', problems.Select(static one => one.Problem)));
-        _all = [.. classes.OrderBy(static one => one.Name, StringComparer.Ordinal)];
+            throw new NotSupportedException(string.Join('\n', problems.Select(static found => found.Problem)));
+        _all = [.. classes.OrderBy(static grain => grain.Name, StringComparer.Ordinal)];
         Services = services;
-        Fed = [.. _all.Where(static one => one.IsFed).Select(static one => one.Name)];
-        Contracts = Array.ConvertAll(_all, static one => one.Contract);
-        _byName = _all.ToFrozenDictionary(static one => one.Name, StringComparer.Ordinal);
-        _byBaseInterface = _all.SelectMany(static one =>
+        Fed = [.. _all.Where(static grain => grain.IsFed).Select(static grain => grain.Name)];
+        Contracts = Array.ConvertAll(_all, static grain => grain.Contract);
+        _byName = _all.ToFrozenDictionary(static grain => grain.Name, StringComparer.Ordinal);
+        _byBaseInterface = _all.SelectMany(static grain =>
                 GrainInterface
-                    .AllOf(one.Type)
+                    .AllOf(grain.Type)
                     .Where(static contract => contract.IsAssignableTo(typeof(IReplicatedGrain)))
-                    .Select(contract => (GrainInterface.Of(contract).Name, Class: one))
+                    .Select(contract => (GrainInterface.Of(contract).Name, Class: grain))
             )
-            .ToLookup(static one => one.Name, static one => one.Class, StringComparer.Ordinal);
+            .ToLookup(static entry => entry.Name, static entry => entry.Class, StringComparer.Ordinal);
     }
 
     /// <summary>The container of the services that grains inject.</summary>
@@ -36,26 +38,28 @@ internal sealed class GrainClasses
 
     public GrainContract[] Contracts { get; }
 
-    /// <summary>In the order of their names.</summary>
+    /// <summary>All classes, sorted by grain type name.</summary>
     public IReadOnlyList<GrainClass> All => _all;
 
-    /// <summary>The names of those whose changes are in the <see cref="ChangeFeed"/>.</summary>
+    /// <summary>The names of the grain types whose changes the <see cref="ChangeFeed"/> records.</summary>
     public string[] Fed { get; }
 
-    /// <summary>The grains of which <see cref="GrainClass.IsCounted"/> is false.</summary>
-    public string[] Uncounted => [.. _all.Where(static one => !one.IsCounted).Select(static one => one.Name)];
+    /// <summary>The names of the grain types whose code is not metered, because their assembly was not woven.</summary>
+    public string[] Uncounted => [.. _all.Where(static grain => !grain.IsCounted).Select(static grain => grain.Name)];
 
     /// <summary>Finds a class by the name of its interface, or of a base interface that no other class has.</summary>
     public GrainClass? Find(string name) =>
         _byName.GetValueOrDefault(name) ?? (_byBaseInterface[name].ToArray() is [var only] ? only : null);
 
     /// <inheritdoc cref="Find"/>
-    /// <exception cref="OperationRejectedException">There is none.</exception>
+    /// <exception cref="OperationRejectedException">
+    /// No class has this name, or several classes share the base interface.
+    /// </exception>
     public GrainClass Get(string name) =>
         Find(name)
         ?? throw new OperationRejectedException(
             _byBaseInterface.Contains(name)
-                ? $"Several grains are a {name}. Use the interface of one of them: {string.Join(", ", _byBaseInterface[name].Select(static one => one.Interface.Type.Name))}."
+                ? $"Several grains are a {name}. Use the interface of one of them: {string.Join(", ", _byBaseInterface[name].Select(static grain => grain.Interface.Type.Name))}."
                 : $"There is no grain {name}."
         );
 

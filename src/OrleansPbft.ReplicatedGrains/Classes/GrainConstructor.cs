@@ -5,7 +5,7 @@ using Microsoft.Extensions.Logging.Abstractions;
 
 namespace OrleansPbft.ReplicatedGrains;
 
-/// <summary>Makes the objects of a grain class, with what its constructor asks for.</summary>
+/// <summary>Resolves the constructor arguments of a grain class, and creates its instances.</summary>
 internal sealed class GrainConstructor
 {
     private static readonly Type[] Infrastructure =
@@ -24,36 +24,46 @@ internal sealed class GrainConstructor
     {
         var constructor = type.GetConstructors().Single();
         _invoker = ConstructorInvoker.Create(constructor);
-        _parameters = Array.ConvertAll(constructor.GetParameters(), one =>
-            (one, GrainFacet.Of(one, codecs), one.GetCustomAttribute<FromKeyedServicesAttribute>()?.Key)
+        _parameters = Array.ConvertAll(constructor.GetParameters(), parameter =>
+            (
+                parameter,
+                GrainFacet.Of(parameter, codecs),
+                parameter.GetCustomAttribute<FromKeyedServicesAttribute>()?.Key
+            )
         );
     }
 
-    /// <summary>The states and collections that it asks for.</summary>
-    public IEnumerable<GrainFacet> Facets => _parameters.Select(static one => one.Facet).OfType<GrainFacet>();
+    /// <summary>The states and collections among the constructor's parameters.</summary>
+    public IEnumerable<GrainFacet> Facets =>
+        _parameters.Select(static dependency => dependency.Facet).OfType<GrainFacet>();
 
-    /// <summary>True for a type whose objects are never state, wherever they come from.</summary>
+    /// <summary>
+    /// True for a type such as a logger or the grain factory. A field of such a type is never stored, whether or not it
+    /// was injected.
+    /// </summary>
     public static bool IsInfrastructure(Type type) => Infrastructure.Any(type.IsAssignableTo);
 
     /// <summary>True if a field of this type counts as injected, and so is not stored.</summary>
     public bool IsInjected(Type field) =>
-        !field.IsValueType && field != typeof(string) && _parameters.Any(one => one.Parameter.ParameterType == field);
+        !field.IsValueType
+        && field != typeof(string)
+        && _parameters.Any(dependency => dependency.Parameter.ParameterType == field);
 
-    /// <summary>Lists the parameters for which the container has nothing.</summary>
+    /// <summary>Lists the required parameters for which no service is registered.</summary>
     public IEnumerable<ParameterInfo> FindMissing(IServiceProviderIsKeyedService container) =>
         _parameters
-            .Where(one =>
-                one is { Facet: null, Parameter.HasDefaultValue: false }
-                && !IsInfrastructure(one.Parameter.ParameterType)
+            .Where(dependency =>
+                dependency is { Facet: null, Parameter.HasDefaultValue: false }
+                && !IsInfrastructure(dependency.Parameter.ParameterType)
             )
-            .Where(one =>
+            .Where(dependency =>
                 !(
-                    one.Key is null
-                        ? container.IsService(one.Parameter.ParameterType)
-                        : container.IsKeyedService(one.Parameter.ParameterType, one.Key)
+                    dependency.Key is null
+                        ? container.IsService(dependency.Parameter.ParameterType)
+                        : container.IsKeyedService(dependency.Parameter.ParameterType, dependency.Key)
                 )
             )
-            .Select(static one => one.Parameter);
+            .Select(static dependency => dependency.Parameter);
 
     public object?[] Resolve(GrainActivation activation)
     {

@@ -15,28 +15,37 @@ internal sealed record GrainFacet(string Name, Codec Codec, Func<GrainActivation
     /// <summary>The name of the events of a <see cref="ReplicatedJournaledGrain{TState, TEvent}"/>.</summary>
     public const string Journal = "$events";
 
-    /// <summary>True for a collection, of which the record has only the <see cref="CollectionHeader"/>.</summary>
+    /// <summary>
+    /// True for a durable collection. The grain's record then holds only a <see cref="CollectionHeader"/>, and the
+    /// entries are stored separately.
+    /// </summary>
     public bool IsCollection { get; private init; }
 
-    /// <summary>Its name in the grain's record.</summary>
+    /// <summary>The name of this state or collection in the grain's stored record.</summary>
     public string Member => field ??= IsCollection ? CollectionHeader.MemberOf(Name) : Name;
 
-    /// <summary>For a dictionary or a set, encodes the key of an entry. The others have their entries under indexes.</summary>
+    /// <summary>
+    /// Encodes the key of an entry of a dictionary or a set. Null for other collections, which store their entries by
+    /// index.
+    /// </summary>
     public Func<object, string>? KeyOfEntry { get; private init; }
 
-    /// <summary>True if its first index need not be 0.</summary>
+    /// <summary>True for a queue, the only collection whose first index need not be 0.</summary>
     public bool IsQueue { get; private init; }
 
-    /// <summary>Why it cannot be kept; null if it can.</summary>
+    /// <summary>The reason why this state or collection cannot be stored; null if it can.</summary>
     public string? Problem { get; private init; }
 
     public static GrainFacet OfState(string name, Type state, Codecs codecs) =>
         new(name, codecs.Of(state), CreatorOf(typeof(PersistentState<>), state));
 
-    /// <summary>Events of the type <see cref="object"/> are those for which the state has an <c>Apply</c>.</summary>
+    /// <summary>
+    /// Describes the event journal of a journaled grain. If the event type is <see cref="object"/>, the allowed events
+    /// are the parameter types of the state's <c>Apply</c> methods.
+    /// </summary>
     public static GrainFacet OfJournal(Type state, Type @event, Codecs codecs)
     {
-        var applied = ApplyMethods.EventTypesOf(state).Where(static one => !TypeNames.IsOfPlatform(one)).ToArray();
+        var applied = ApplyMethods.EventTypesOf(state).Where(static type => !TypeNames.IsOfPlatform(type)).ToArray();
         var codec = @event == typeof(object) ? new ObjectCodec(@event, codecs, applied) : codecs.Of(@event);
         return new(Journal, codec, CreatorOf(typeof(EventJournal<>), @event))
         {
@@ -48,7 +57,10 @@ internal sealed record GrainFacet(string Name, Codec Codec, Func<GrainActivation
         };
     }
 
-    /// <summary>Gets what a constructor's parameter asks for; null if that is a service.</summary>
+    /// <summary>
+    /// Describes the state or collection that a constructor parameter injects; null if the parameter is an ordinary
+    /// service.
+    /// </summary>
     public static GrainFacet? Of(ParameterInfo parameter, Codecs codecs)
     {
         var type = parameter.ParameterType;
@@ -84,7 +96,7 @@ internal sealed record GrainFacet(string Name, Codec Codec, Func<GrainActivation
         GrainFacet Keyed(GrainFacet collection, Func<object, object?> keyOf) =>
             collection with
             {
-                KeyOfEntry = one => OrderedKey.Encode(keyOf(one)),
+                KeyOfEntry = item => OrderedKey.Encode(keyOf(item)),
                 Problem = collection.Problem
                     ?? (
                         OrderedKey.Supports(arguments[0])

@@ -28,11 +28,11 @@ internal sealed class GrainInterface
     {
         Type = type;
         Name = TypeNames.AliasOf(type) ?? (type.Name is ['I', >= 'A' and <= 'Z', ..] ? type.Name[1..] : type.Name);
-        var keys = Array.FindAll(KeyTypes, one => type.IsAssignableTo(one.Marker));
+        var keys = Array.FindAll(KeyTypes, kind => type.IsAssignableTo(kind.Marker));
         KeyType = keys is [var first, ..] ? first.Name : nameof(String);
         Problem =
             keys.Length > 1
-                ? $"{type.Name} has {keys.Length} kinds of keys. Let it extend only one of {string.Join(" and ", keys.Select(static one => one.Marker.Name))}."
+                ? $"{type.Name} has {keys.Length} kinds of keys. Let it extend only one of {string.Join(" and ", keys.Select(static kind => kind.Marker.Name))}."
             : Name.Length == 0 || Name.AsSpan().ContainsAny("/~")
                 ? $"The grain '{Name}' must have a name without / and ~. Give {type.Name} another [Alias]."
             : type.IsGenericType
@@ -42,18 +42,20 @@ internal sealed class GrainInterface
 
     public Type Type { get; }
 
-    /// <summary>Its alias, or its name without the I.</summary>
+    /// <summary>
+    /// The name of the grain type: the interface's <c>[Alias]</c>, or else its name without the leading I.
+    /// </summary>
     public string Name { get; }
 
-    /// <summary>String, Int64 or Guid, and <c>+String</c> after it for a compound key.</summary>
+    /// <summary><c>String</c>, <c>Int64</c> or <c>Guid</c>, followed by <c>+String</c> for a compound key.</summary>
     public string KeyType { get; }
 
-    /// <summary>Why it cannot be the interface of a class; null if it can.</summary>
+    /// <summary>The reason why a grain class cannot use this interface; null if the interface is valid.</summary>
     public string? Problem { get; }
 
     private bool IsInteger => KeyType.StartsWith(nameof(Int64), StringComparison.Ordinal);
 
-    /// <exception cref="OperationRejectedException">It is not the interface of a replicated grain.</exception>
+    /// <exception cref="OperationRejectedException">The type is not the interface of a replicated grain.</exception>
     public static GrainInterface Of(Type type) =>
         Known.GetValue(type, static type =>
             type.IsInterface && type.IsAssignableTo(typeof(IReplicatedGrain))
@@ -63,29 +65,42 @@ internal sealed class GrainInterface
                 )
         );
 
-    /// <summary>The interface of a reference of Orleans; null if it is not one of a replicated grain.</summary>
+    /// <summary>
+    /// Finds the replicated grain interface of an Orleans grain reference type; null unless there is exactly one.
+    /// </summary>
     public static GrainInterface? OfReference(Type type) =>
         OfReferences.GetValue(type, static type => Array.ConvertAll(LeavesOf(type), Of)) is [var only] ? only : null;
 
-    /// <summary>The interface that names a class: of several, the one with the class's own name, or else the first.</summary>
+    /// <summary>
+    /// Finds the interface that names a grain class. Among several, <c>IFoo</c> is chosen for the class <c>Foo</c>, or
+    /// else the first interface.
+    /// </summary>
     public static GrainInterface OfClass(Type type)
     {
         var leaves = Array.ConvertAll(LeavesOf(type), Of);
-        return Array.Find(leaves, one => one.Type.Name == $"I{type.Name}") ?? leaves[0];
+        return Array.Find(leaves, leaf => leaf.Type.Name == $"I{type.Name}") ?? leaves[0];
     }
 
-    /// <summary>The interfaces of a class that extend <see cref="IReplicatedGrain"/>, and the ordinary ones that those extend.</summary>
+    /// <summary>
+    /// Lists the interfaces of a class that extend <see cref="IReplicatedGrain"/>, and their base interfaces outside of
+    /// .NET and Orleans.
+    /// </summary>
     public static Type[] AllOf(Type type)
     {
-        var replicated = Array.FindAll(type.GetInterfaces(), static one =>
-            one.IsAssignableTo(typeof(IReplicatedGrain))
+        var replicated = Array.FindAll(type.GetInterfaces(), static contract =>
+            contract.IsAssignableTo(typeof(IReplicatedGrain))
         );
-        return Array.FindAll(type.GetInterfaces(), one =>
-            one != typeof(IReplicatedGrain) && !TypeNames.IsOfPlatform(one) && replicated.Any(one.IsAssignableFrom)
+        return Array.FindAll(type.GetInterfaces(), contract =>
+            contract != typeof(IReplicatedGrain)
+            && !TypeNames.IsOfPlatform(contract)
+            && replicated.Any(contract.IsAssignableFrom)
         );
     }
 
-    /// <summary>Gets or makes an interface that extends all of a class, because a proxy implements only one.</summary>
+    /// <summary>
+    /// Finds or emits an interface that extends all grain interfaces of a class, because a proxy can implement only one
+    /// interface.
+    /// </summary>
     public static Type UnionOf(Type type)
     {
         var leaves = LeavesOf(type);
@@ -100,14 +115,14 @@ internal sealed class GrainInterface
         return union.CreateType();
     }
 
-    /// <summary>Those of <see cref="AllOf"/> that no other one extends.</summary>
+    /// <summary>Lists the most derived interfaces in <see cref="AllOf"/>.</summary>
     public static Type[] LeavesOf(Type type)
     {
         var all = AllOf(type);
-        return Array.FindAll(all, one => !all.Any(other => other != one && one.IsAssignableFrom(other)));
+        return Array.FindAll(all, contract => !all.Any(other => other != contract && contract.IsAssignableFrom(other)));
     }
 
-    /// <summary>Joins the parts of a key. As in Orleans, a blank extension is none.</summary>
+    /// <summary>Joins the parts of a key. As in Orleans, a blank extension is ignored.</summary>
     public static string FormatKey(object key, string? extension = null) =>
         string.Create(
             CultureInfo.InvariantCulture,
@@ -115,7 +130,7 @@ internal sealed class GrainInterface
         );
 
     /// <summary>Returns the canonical form of a key, so that all callers reach the same grain.</summary>
-    /// <exception cref="OperationRejectedException">It is not a valid key of this grain.</exception>
+    /// <exception cref="OperationRejectedException">The key is not valid for this grain type.</exception>
     public string Normalize(string key)
     {
         if (key.Length > MaxKeyChars)
@@ -139,7 +154,7 @@ internal sealed class GrainInterface
                 var (guid, extension) => GrainIdKeyExtensions.CreateGuidKey((Guid)guid, extension),
             };
 
-    /// <summary>The grain with a key in Orleans' format.</summary>
+    /// <summary>Converts a key in Orleans' format to the path of the grain.</summary>
     public GrainPath PathOf(IdSpan key)
     {
         if (KeyType == nameof(String))

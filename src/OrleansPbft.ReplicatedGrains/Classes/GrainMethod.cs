@@ -15,7 +15,7 @@ internal sealed class GrainMethod
     private static readonly byte[] NoResult = [.. "null"u8];
 
     private readonly MethodInvoker _invoker;
-    private readonly ParameterInfo[] _parameters; // a cancellation token stays with the caller
+    private readonly ParameterInfo[] _parameters; // without the cancellation token, which is not sent
     private readonly Codec[] _arguments;
     private readonly Codec? _result;
     private readonly bool[] _isNeverNull;
@@ -26,23 +26,23 @@ internal sealed class GrainMethod
     {
         var (parameters, owner) = (method.GetParameters(), method.DeclaringType!);
         Info = method;
-        var codecs = Codecs.For(owner.Assembly); // callers have the interface's assembly too
+        var codecs = Codecs.For(owner.Assembly); // the interface's assembly is the one that callers also have
         ReturnType = GrainReturnType.Of(method.ReturnType == typeof(void) ? typeof(Task) : method.ReturnType)!;
         _invoker = MethodInvoker.Create(method);
         _takesToken = parameters is [.., var last] && last.ParameterType == typeof(CancellationToken);
         _parameters = _takesToken ? parameters[..^1] : parameters;
-        _arguments = Array.ConvertAll(_parameters, one => codecs.Of(one.ParameterType));
+        _arguments = Array.ConvertAll(_parameters, parameter => codecs.Of(parameter.ParameterType));
         _result = ReturnType.Result is { } result ? codecs.Of(result) : null;
-        _isNeverNull = Array.ConvertAll(_parameters, static one =>
-            new NullabilityInfoContext().Create(one).WriteState == NullabilityState.NotNull
+        _isNeverNull = Array.ConvertAll(_parameters, static parameter =>
+            new NullabilityInfoContext().Create(parameter).WriteState == NullabilityState.NotNull
         );
         Signature =
-            $"{method.Name}({string.Join(',', _parameters.Select(static one => TypeNames.Describe(one.ParameterType)))})";
+            $"{method.Name}({string.Join(',', _parameters.Select(static parameter => TypeNames.Describe(parameter.ParameterType)))})";
         var overloads = owner
             .GetInterfaces()
             .Append(owner)
-            .SelectMany(static one => one.GetMethods())
-            .Count(one => one.Name == method.Name);
+            .SelectMany(static contract => contract.GetMethods())
+            .Count(other => other.Name == method.Name);
         Name = TypeNames.AliasOf(method) ?? (overloads > 1 ? Signature : method.Name);
         IsReadOnly = method.IsDefined(typeof(ReadOnlyAttribute));
         IsOneWay = method.IsDefined(typeof(OneWayAttribute));
@@ -52,20 +52,25 @@ internal sealed class GrainMethod
 
     public MethodInfo Info { get; }
 
-    /// <summary>Its name in calls: its alias, its name, or for an overload its <see cref="Signature"/>.</summary>
+    /// <summary>
+    /// The method's name in calls: its <c>[Alias]</c> if it has one, else its <see cref="Signature"/> if it is
+    /// overloaded, else its plain name.
+    /// </summary>
     public string Name { get; }
 
-    /// <summary>Its name with the types of its parameters, such as <c>Enter(PlayerInfo)</c>.</summary>
+    /// <summary>The method's name with its parameter types, such as <c>Enter(PlayerInfo)</c>.</summary>
     public string Signature { get; }
 
     public GrainReturnType ReturnType { get; }
 
     public bool IsReadOnly { get; }
 
-    /// <summary>True if another grain's call runs later, in a transaction of its own.</summary>
+    /// <summary>True for <c>[OneWay]</c>: a call from another grain runs later, in a transaction of its own.</summary>
     public bool IsOneWay { get; }
 
-    /// <summary>True if it may run while another call of the same grain waits.</summary>
+    /// <summary>
+    /// True for <c>[AlwaysInterleave]</c>: the method may run while another call of the same grain waits.
+    /// </summary>
     public bool Interleaves { get; }
 
     public TransactionOption Transaction { get; }
@@ -73,30 +78,30 @@ internal sealed class GrainMethod
     /// <summary>True if an argument can hold an observer.</summary>
     public bool TakesObservers =>
         _takesObservers ??= _arguments
-            .SelectMany(static one => Codecs.Walk("", one))
-            .Any(static one => one.Codec is ObserverCodec);
+            .SelectMany(static codec => Codecs.Walk("", codec))
+            .Any(static part => part.Codec is ObserverCodec);
 
     /// <summary>Its parameters, without a cancellation token.</summary>
     public IEnumerable<(ParameterInfo Parameter, Codec Codec)> Parameters => _parameters.Zip(_arguments);
 
-    /// <summary>Null if it has no result.</summary>
+    /// <summary>The codec of the result; null if the method has no result.</summary>
     public Codec? Result => _result;
 
     public MethodContract Contract =>
         new(
             Name,
             [
-                .. _parameters.Select(static one => new ParameterContract(
-                    one.Name!,
-                    TypeNames.Describe(one.ParameterType),
-                    one.HasDefaultValue
+                .. _parameters.Select(static parameter => new ParameterContract(
+                    parameter.Name!,
+                    TypeNames.Describe(parameter.ParameterType),
+                    parameter.HasDefaultValue
                 )),
             ],
             _result is null ? "" : TypeNames.Describe(_result.Type),
             IsReadOnly
         );
 
-    /// <exception cref="NotSupportedException">It has a <see cref="FindProblem">problem</see>.</exception>
+    /// <exception cref="NotSupportedException"><see cref="FindProblem"/> rejects the method.</exception>
     public static GrainMethod Of(MethodInfo method) =>
         Known.GetOrAdd(method, static method =>
             FindProblem(method) is { } problem ? throw new NotSupportedException(problem) : new(method)
@@ -131,11 +136,11 @@ internal sealed class GrainMethod
     /// <summary>The codecs of its arguments and its result, each with its path for error messages.</summary>
     public IEnumerable<(string Path, Codec Codec)> ValuesIn(string grain) =>
         _parameters
-            .Select(one => $"{grain}.{Info.Name}({one.Name})")
+            .Select(parameter => $"{grain}.{Info.Name}({parameter.Name})")
             .Zip(_arguments)
             .Concat(_result is null ? [] : [($"The result of {grain}.{Info.Name}", _result)]);
 
-    /// <exception cref="OperationRejectedException">The key, the id or an argument cannot be kept.</exception>
+    /// <exception cref="OperationRejectedException">The key, the id or an argument cannot be serialized.</exception>
     public GrainCall CreateCall(GrainPath grain, ReadOnlySpan<object?> arguments, string? id)
     {
         ServiceState.RequireUnicode(grain.Key, "The key of a grain");
@@ -146,11 +151,11 @@ internal sealed class GrainMethod
         return new(grain.Name, grain.Key, Name, written, id);
     }
 
-    /// <summary>Reads the arguments of a call. Optional ones may be left out.</summary>
-    /// <exception cref="OperationRejectedException">They are not those of this method.</exception>
+    /// <summary>Deserializes the arguments of a call. Trailing optional arguments may be omitted.</summary>
+    /// <exception cref="OperationRejectedException">The arguments do not match the method's parameters.</exception>
     public object?[] ReadArguments(JsonElement[] arguments, ValueReader reader)
     {
-        var required = Array.FindLastIndex(_parameters, static one => !one.HasDefaultValue) + 1;
+        var required = Array.FindLastIndex(_parameters, static parameter => !parameter.HasDefaultValue) + 1;
         if (arguments.Length < required || arguments.Length > _parameters.Length)
         {
             var expected = required == _parameters.Length ? $"{required}" : $"{required} to {_parameters.Length}";
@@ -182,25 +187,30 @@ internal sealed class GrainMethod
         return values;
     }
 
-    /// <summary>Puts arguments that have names in their order, with the defaults of those that are left out.</summary>
-    /// <exception cref="OperationRejectedException">One is missing or unknown.</exception>
+    /// <summary>
+    /// Converts named arguments to positional arguments, and fills in the defaults of omitted parameters.
+    /// </summary>
+    /// <exception cref="OperationRejectedException">A required argument is missing, or a name is unknown.</exception>
     public JsonElement[] OrderArguments(IReadOnlyDictionary<string, JsonElement> named) =>
-        named.Keys.FirstOrDefault(name => !Array.Exists(_parameters, one => one.Name == name)) is { } unknown
+        named.Keys.FirstOrDefault(name => !Array.Exists(_parameters, parameter => parameter.Name == name))
+            is { } unknown
             ? throw new OperationRejectedException($"The method is {Contract}, and has no parameter '{unknown}'.")
             :
             [
-                .. Parameters.Select(one =>
-                    named.TryGetValue(one.Parameter.Name!, out var given) ? given
-                    : one.Parameter.HasDefaultValue
-                        ? ValueWriter.ToElement(one.Codec, DefaultOf(one.Parameter), "A default")
+                .. Parameters.Select(entry =>
+                    named.TryGetValue(entry.Parameter.Name!, out var given) ? given
+                    : entry.Parameter.HasDefaultValue
+                        ? ValueWriter.ToElement(entry.Codec, DefaultOf(entry.Parameter), "A default")
                     : throw new OperationRejectedException(
-                        $"The method is {Contract}, and {one.Parameter.Name} is missing."
+                        $"The method is {Contract}, and {entry.Parameter.Name} is missing."
                     )
                 ),
             ];
 
     /// <summary>Copies the arguments of a call between grains.</summary>
-    /// <exception cref="OperationRejectedException">One cannot be kept, or must not be null.</exception>
+    /// <exception cref="OperationRejectedException">
+    /// An argument cannot be serialized, or is null for a non-nullable parameter.
+    /// </exception>
     public object?[] CopyArguments(object?[] arguments, ValueReader reader)
     {
         var values = new object?[arguments.Length];
@@ -226,7 +236,10 @@ internal sealed class GrainMethod
     public object? ReadResult(JsonElement answer, ValueReader reader) =>
         _result is null ? null : reader.ReadAll(_result, answer, "The result");
 
-    /// <summary>Reflection has null for <c>default</c>, and a number for a nullable enum.</summary>
+    /// <summary>
+    /// Returns a parameter's default value in the parameter's type. Reflection reports null for the <c>default</c> of a
+    /// struct, and a plain number for a nullable enum.
+    /// </summary>
     private static object? DefaultOf(ParameterInfo parameter) =>
         Nullable.GetUnderlyingType(parameter.ParameterType) is { } inner
             ? (

@@ -8,11 +8,12 @@ namespace OrleansPbft.ReplicatedGrains;
 internal readonly record struct GrainPath(string Name, string Key)
 {
     /// <summary>
-    /// The prefix of the grain's other entries. It has the length, because a key may contain slashes.
+    /// The key prefix for the grain's data outside its record, such as collection entries and reminders. The prefix
+    /// includes the length of the grain's key, because that key may contain slashes.
     /// </summary>
     public string Prefix => FormattableString.Invariant($"{Name}/{Key.Length}/{Key}/");
 
-    /// <summary>The path of a grain, or of a reference of ours or of Orleans.</summary>
+    /// <summary>Gets the path of a grain instance, a <see cref="GrainProxy"/>, or an Orleans grain reference.</summary>
     public static GrainPath Of(IAddressable grain)
     {
         if (grain is CallIdProxy named)
@@ -26,7 +27,7 @@ internal readonly record struct GrainPath(string Name, string Key)
             : throw new CodecException("is not a reference to a replicated grain. Get one from GetGrain.");
     }
 
-    /// <summary>Reads what <see cref="ToString"/> wrote; null if it is something else.</summary>
+    /// <summary>Parses the format of <see cref="ToString"/>. Returns null if the text has no slash.</summary>
     public static GrainPath? Parse(string text) =>
         text.IndexOf('/') is >= 0 and var slash ? new(text[..slash], text[(slash + 1)..]) : null;
 

@@ -17,7 +17,7 @@ internal sealed class RefusingGrainActivator(GrainClassMap classes, IServiceProv
             shared.SetComponent<IGrainActivator>(this);
     }
 
-    // After an OrleansException, a client from CreatePbftClientAsync tries another gateway.
+    // The exception type matters: after an OrleansException, a client from CreatePbftClientAsync tries another gateway.
     public object CreateInstance(IGrainContext context) =>
         throw new OrleansException(
             $"The call of {context.GrainId} was not executed, because the silo {context.Address.SiloAddress} has no PBFT replica. "

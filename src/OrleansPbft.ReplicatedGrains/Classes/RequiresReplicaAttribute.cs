@@ -3,20 +3,25 @@ using Orleans.Metadata;
 
 namespace OrleansPbft.ReplicatedGrains;
 
-/// <summary>Marks a grain class that works only beside a replica, and stops the start of a silo that has forgotten it.</summary>
+/// <summary>
+/// Marks a grain class that works only on a silo with a replica, and fails the start of a silo that has no replica
+/// configured.
+/// </summary>
 /// <remarks>
-/// Orleans hosts every grain class that a program refers to, also if no line of our set-up has run. It asks the classes'
-/// attributes when it builds the silo's manifest, before the silo joins its cluster. So an attribute can notice the
-/// missing line.
+/// Orleans hosts every grain class that a program refers to, even if no <c>AddPbft...</c> method was called. Orleans
+/// invokes this attribute when it builds the silo's manifest, before the silo joins its cluster. So the attribute can
+/// detect the missing call.
 /// </remarks>
 [AttributeUsage(AttributeTargets.Class)]
 internal sealed class RequiresReplicaAttribute : Attribute, IGrainPropertiesProviderAttribute
 {
-    /// <summary>Names the lines that give a silo its replica.</summary>
+    /// <summary>The sentence in error messages that explains how to add a replica.</summary>
     public const string Advice =
         "In UseOrleans, add silo.AddPbftReplica(folder), silo.AddPbftFederationMember(folder) or silo.AddPbftLocalCluster(), from the package OrleansPbft.Server.";
 
-    /// <summary>Returns whether one of those lines has run. Each of them registers the <see cref="GrainClasses"/>.</summary>
+    /// <summary>
+    /// True if a replica was added to the silo. Every method that adds replicas registers <see cref="GrainClasses"/>.
+    /// </summary>
     public static bool HasReplica(IServiceProvider silo) =>
         silo.GetRequiredService<IServiceProviderIsService>().IsService(typeof(GrainClasses));
 

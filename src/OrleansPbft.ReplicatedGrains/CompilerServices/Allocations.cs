@@ -3,7 +3,10 @@ using System.Diagnostics.CodeAnalysis;
 
 namespace OrleansPbft.ReplicatedGrains.CompilerServices;
 
-/// <summary>Charges for the arrays and objects that woven code makes, or gets from code that is not woven.</summary>
+/// <summary>
+/// Charges a grain call's memory budget for new arrays and objects. The weaver inserts the calls of these methods
+/// during the build.
+/// </summary>
 [EditorBrowsable(EditorBrowsableState.Never)]
 [Experimental("PBFT903")]
 public static class Allocations
@@ -42,7 +45,10 @@ public static class Allocations
             GrainMeter.Allocate(SizeOf<T[]>.Object + (Math.Max(count, 0) * SizeOf<T>.Value));
     }
 
-    /// <summary>Multiplies the lengths of an array. 0 counts as 1, because .NET still checks the others.</summary>
+    /// <summary>
+    /// Multiplies in the length of one dimension of an array. A length of 0 counts as 1, because .NET still checks the
+    /// size of the other dimensions.
+    /// </summary>
     public static double TimesLength(double product, int length) => product * Math.Max(length, 1);
 
     /// <summary>Charges for cloning an array or another object.</summary>

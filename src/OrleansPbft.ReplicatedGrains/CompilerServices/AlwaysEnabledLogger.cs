@@ -4,8 +4,9 @@ using Microsoft.Extensions.Logging;
 namespace OrleansPbft.ReplicatedGrains.CompilerServices;
 
 /// <summary>
-/// Formats every message exactly once, inside the call. The real logger gets only finished text and plain values, so
-/// its level and its sinks cannot run a grain's code.
+/// Formats every log message exactly once, inside the grain call. The real logger receives only finished text and plain
+/// values. Otherwise each replica's log level and sinks would decide how often a grain's <c>ToString</c> runs, and the
+/// replicas could diverge.
 /// </summary>
 internal sealed class AlwaysEnabledLogger(ILogger inner) : ILogger
 {
@@ -41,7 +42,8 @@ internal sealed class AlwaysEnabledLogger(ILogger inner) : ILogger
             )
             .ToArray();
 
-        // The length of the message would not do: an exception among the values has paths of the machine.
+        // Charge for the string values. The length of the whole message can differ between replicas, because a logged
+        // exception contains file paths of the machine.
         Costs.Scan(values.Sum(static pair => Sizes.Of(pair.Value as string)));
         return values;
     }
@@ -55,7 +57,8 @@ internal sealed class AlwaysEnabledLogger(ILogger inner) : ILogger
         }
         catch (Exception problem) when (problem is not OutOfMemoryException)
         {
-            // A sink that fails at one replica must not change the result there. The logger cannot report itself.
+            // A sink that fails at one replica must not change the result there. The failure goes to Trace, because the
+            // logger is broken.
             Trace.TraceError($"A logger failed in a replicated call: {problem}");
         }
         finally

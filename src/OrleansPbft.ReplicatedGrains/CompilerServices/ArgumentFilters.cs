@@ -7,8 +7,9 @@ using Microsoft.Extensions.Logging;
 namespace OrleansPbft.ReplicatedGrains.CompilerServices;
 
 /// <summary>
-/// Changes or refuses an argument that would make a call of .NET depend on the machine. Outside of a replicated call,
-/// nothing changes. See <see cref="Costs"/>.
+/// Changes or refuses arguments that would make a .NET method depend on the machine. The weaver inserts these filters
+/// before the calls in grain code, as it does for <see cref="Costs"/>. Outside of a replicated call, the filters change
+/// nothing.
 /// </summary>
 [EditorBrowsable(EditorBrowsableState.Never)]
 [Experimental("PBFT903")]
@@ -44,7 +45,7 @@ public static class ArgumentFilters
     public static DateTime Utc(DateTime time) =>
         GrainMeter.IsReplicated ? DateTime.SpecifyKind(time, DateTimeKind.Utc) : time;
 
-    /// <summary>Makes UTC the local zone.</summary>
+    /// <summary>Replaces <see cref="DateTimeKind.Local"/> with <see cref="DateTimeKind.Utc"/>.</summary>
     public static DateTimeKind Utc(DateTimeKind kind) =>
         GrainMeter.IsReplicated && kind == DateTimeKind.Local ? DateTimeKind.Utc : kind;
 
@@ -70,7 +71,8 @@ public static class ArgumentFilters
             return date;
         for (var at = 0; at < date.Length; at++)
         {
-            // The calendar repeats every 400 years, and the clock cannot be in two of them.
+            // Test whether this number is the year by substituting it twice. The calendar repeats every 400 years, so
+            // the date stays valid. A year taken from the clock cannot match both substitutes.
             if (IsNumberAt(date, at) && IsYear(date, at, 2000) && IsYear(date, at, 2400))
                 return date;
         }
@@ -97,7 +99,10 @@ public static class ArgumentFilters
         }
     }
 
-    /// <summary>Makes the URI of a file invalid. Only some systems take a path for one, and they read it differently.</summary>
+    /// <summary>
+    /// Replaces a file URI or a file path with an invalid URI, because operating systems parse them differently.
+    /// Refuses a host name that is not ASCII.
+    /// </summary>
     public static string? Portable(string? uri, UriKind kind)
     {
         if (uri is null || !GrainMeter.IsReplicated)
@@ -120,10 +125,10 @@ public static class ArgumentFilters
             : uri;
     }
 
-    /// <summary>The same for a URI that must be absolute.</summary>
+    /// <summary>Applies <see cref="Portable"/> to a URI that must be absolute.</summary>
     public static string? Absolute(string? uri) => Portable(uri, UriKind.Absolute);
 
-    /// <summary>The same for a URI that may be relative to another.</summary>
+    /// <summary>Applies <see cref="Portable"/> to a URI that may be relative.</summary>
     public static string? Relative(string? uri) => Portable(uri, UriKind.RelativeOrAbsolute);
 
     /// <summary>Ends the call if an assertion fails. .NET would end the process, at every replica.</summary>
@@ -133,10 +138,12 @@ public static class ArgumentFilters
             Fails(message);
     }
 
-    /// <summary>The same for an assertion whose message is not a string yet.</summary>
+    /// <summary>
+    /// Ends the call if an assertion fails, for an assertion whose message is not available as a string.
+    /// </summary>
     public static void Holds(bool condition) => Holds(condition, null);
 
-    /// <summary>The same for <see cref="System.Diagnostics.Debug.Fail(string)"/>.</summary>
+    /// <summary>Ends the call before <see cref="System.Diagnostics.Debug.Fail(string)"/> can end the process.</summary>
     public static void Fails(string? message) =>
         GrainMeter.Refuse(GrainFailure.Shorten($"An assertion has failed. {message}".TrimEnd()));
 
@@ -162,11 +169,15 @@ public static class ArgumentFilters
             GrainMeter.Refuse("The call asked for the result of a task that has not completed. Use await.");
     }
 
-    /// <summary>Keeps the code after an await in the call. Otherwise it could run on the thread pool.</summary>
+    /// <summary>
+    /// Overrides <c>ConfigureAwait(false)</c>, which could move the rest of a grain call to the thread pool.
+    /// </summary>
     public static bool KeepContext(bool continueOnCapturedContext) =>
         continueOnCapturedContext || GrainMeter.IsReplicated;
 
-    /// <summary>Keeps the log level of a replica from changing results and steps.</summary>
+    /// <summary>
+    /// Wraps a logger so that a replica's log level cannot change a call's result or its metered cost.
+    /// </summary>
     public static ILogger? AlwaysEnabled(ILogger? logger) =>
         logger is null or AlwaysEnabledLogger || !GrainMeter.IsReplicated ? logger : new AlwaysEnabledLogger(logger);
 }

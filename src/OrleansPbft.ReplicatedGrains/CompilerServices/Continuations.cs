@@ -11,7 +11,7 @@ namespace OrleansPbft.ReplicatedGrains.CompilerServices;
 [Experimental("PBFT903")]
 public static class Continuations
 {
-    // The continuation gets the task, and with it the exception.
+    // The await must not throw, because the continuation also runs for a failed task.
     private const ConfigureAwaitOptions AnyOutcome =
         ConfigureAwaitOptions.ContinueOnCapturedContext | ConfigureAwaitOptions.SuppressThrowing;
 

@@ -6,19 +6,21 @@ using System.Numerics;
 namespace OrleansPbft.ReplicatedGrains.CompilerServices;
 
 /// <summary>
-/// Charges for a call of .NET before it is made. AllowList.txt names these methods, and the build adds the calls.
+/// Charges a grain call's budget of steps and memory for a .NET method, before that method runs. AllowList.txt assigns
+/// these costs to .NET methods, and the weaver inserts the calls during the build.
 /// </summary>
 /// <remarks>
-/// The build takes the first overload that fits. A <see langword="long"/> receives the size of an argument
-/// (<see cref="Sizes"/>). A result replaces the first argument. A last parameter <c>elementBytes</c> receives the bytes
-/// of all type arguments of the call, or those of a character if it has none.
+/// The weaver chooses the first overload that fits. A <see langword="long"/> parameter receives the size of an argument
+/// (<see cref="Sizes"/>). A return value replaces the argument that was passed first. A last parameter
+/// <c>elementBytes</c> receives the total size of the call's type arguments, or the size of a character if there are no
+/// type arguments.
 /// </remarks>
 [EditorBrowsable(EditorBrowsableState.Never)]
 [Experimental("PBFT903")]
 public static class Costs
 {
-    private const int BytesPerChar = 4; // with the copy that a builder has, or as UTF-8
-    private const int BytesPerSplitChar = 24; // every second one may become a string
+    private const int BytesPerChar = 4; // allows for a StringBuilder's copy, or for UTF-8
+    private const int BytesPerSplitChar = 24; // every second character may become a string of its own
     private const int ElementsPerStep = 4;
     private const int PairsPerStep = 256;
     private const int StepsPerNestedQuery = 1000;
@@ -29,7 +31,10 @@ public static class Costs
             collection?.GetType().Namespace == "System.Collections.ObjectModel" ? GrainMeter.MaxSteps / 200 : 0
         );
 
-    /// <summary>Reads a sequence. If its size is unknown, each element is a step.</summary>
+    /// <summary>
+    /// Charges for reading a sequence. If its size is unknown, returns a wrapper that charges one step for each
+    /// element.
+    /// </summary>
     public static IEnumerable<T>? Scan<T>(IEnumerable<T>? source)
     {
         var size = Sizes.Of(source);
@@ -37,45 +42,52 @@ public static class Costs
         return size > 0 ? source : Sequences.Walk(source);
     }
 
-    /// <summary>Reads or moves elements.</summary>
+    /// <summary>Charges for reading or moving elements.</summary>
     public static void Scan(long size) => GrainMeter.Charge(size / ElementsPerStep);
 
-    /// <summary>Copies a sequence into an array. If its size is unknown, each element is a step.</summary>
+    /// <summary>
+    /// Charges for copying a sequence into an array. If its size is unknown, returns a wrapper that charges for each
+    /// element.
+    /// </summary>
     public static IEnumerable<T>? Copy<T>(IEnumerable<T>? source, long elementBytes) =>
         Keep(source, elementBytes, MemorySize.InList(elementBytes));
 
-    /// <summary>Copies elements into an array or a string.</summary>
+    /// <summary>Charges for copying elements into an array or a string.</summary>
     public static void Copy(long size, long elementBytes) => GrainMeter.Allocate((double)size * elementBytes);
 
-    /// <summary>Adds a sequence to a list, a queue or a stack.</summary>
+    /// <summary>Charges for adding a sequence to a list, a queue or a stack.</summary>
     public static IEnumerable<T>? Append<T>(IEnumerable<T>? source, long elementBytes) =>
         Keep(source, MemorySize.InList(elementBytes), MemorySize.InList(elementBytes));
 
-    /// <summary>Adds elements to a list, a queue or a stack, or makes room for them.</summary>
+    /// <summary>Charges for adding elements to a list, a queue or a stack, or for reserving capacity.</summary>
     public static void Append(long size, long elementBytes) => Copy(size, MemorySize.InList(elementBytes));
 
-    /// <summary>Adds one element to a list, a queue or a stack.</summary>
+    /// <summary>Charges for adding one element to a list, a queue or a stack.</summary>
     public static void Append(long elementBytes) => Append(1, elementBytes);
 
-    /// <summary>Adds a sequence to a collection of any other kind.</summary>
+    /// <summary>Charges for adding a sequence to a hash table, a tree or a linked list.</summary>
     public static IEnumerable<T>? Insert<T>(IEnumerable<T>? source, long elementBytes) =>
         Keep(source, MemorySize.InNode(elementBytes), MemorySize.InNode(elementBytes));
 
-    /// <summary>Adds elements to a collection of any other kind, or makes room for them.</summary>
+    /// <summary>
+    /// Charges for adding elements to a hash table, a tree or a linked list, or for reserving capacity.
+    /// </summary>
     public static void Insert(long size, long elementBytes) => Copy(size, MemorySize.InNode(elementBytes));
 
-    /// <summary>Adds one element to a collection of any other kind.</summary>
+    /// <summary>Charges for adding one element to a hash table, a tree or a linked list.</summary>
     public static void Insert(long elementBytes) => Insert(1, elementBytes);
 
-    /// <summary>Changes an immutable tree, which copies the path to its root.</summary>
+    /// <summary>Charges for changing an immutable tree, which copies the path to its root.</summary>
     public static void CopyPath(long size, long elementBytes) =>
         Insert(1 + BitOperations.Log2((ulong)size), elementBytes);
 
-    /// <summary>Makes a query that keeps the elements that it reads, each time that it runs.</summary>
+    /// <summary>
+    /// Wraps the source of a LINQ operator that buffers its input, so that every enumeration is charged for the buffer.
+    /// </summary>
     public static IEnumerable<T>? Buffer<T>(IEnumerable<T>? source, long elementBytes) =>
         Sequences.Count(source, MemorySize.InNode(elementBytes));
 
-    /// <summary>Makes a query that keeps a key for each element.</summary>
+    /// <summary>Wraps the key selector of a LINQ operator that buffers keys, so that each key is charged.</summary>
     public static Func<TSource, TKey>? BufferKeys<TSource, TKey>(Func<TSource, TKey>? selector) =>
         selector is null || GrainMeter.Current is null
             ? selector
@@ -85,29 +97,35 @@ public static class Costs
                 return selector(element);
             };
 
-    /// <summary>Takes memory for characters, or for the bytes of a number.</summary>
+    /// <summary>Charges for the memory of characters, or of the bytes of a big integer.</summary>
     public static void Text(long size) => Copy(size, BytesPerChar);
 
-    /// <summary>Splits a string.</summary>
+    /// <summary>Charges for splitting a string.</summary>
     public static void Split(long size) => Copy(size, BytesPerSplitChar);
 
-    /// <summary>Takes memory for a width or a shift, whose sign is only a direction.</summary>
+    /// <summary>
+    /// Charges for the memory of a padding width or a bit shift. The sign is only a direction, and is ignored.
+    /// </summary>
     public static void Pad(long width) => Text(Math.Abs(width));
 
-    /// <summary>Takes memory for several copies of a text.</summary>
+    /// <summary>Charges for the memory of several copies of a text.</summary>
     public static void Repeat(long size, long times) => Text(size * times);
 
-    /// <summary>Copies a part of an array.</summary>
+    /// <summary>Charges for copying a part of an array.</summary>
     public static void Slice(long size, Range range, long elementBytes) =>
         Copy((long)range.End.GetOffset((int)size) - range.Start.GetOffset((int)size), elementBytes);
 
-    /// <summary>Sorts elements.</summary>
+    /// <summary>Charges for sorting elements.</summary>
     public static void Sort(long size) => Scan(size * BitOperations.Log2((ulong)size));
 
-    /// <summary>Combines each element with each of another value, as a product or a search for a string does.</summary>
+    /// <summary>
+    /// Charges for work that grows with the product of two sizes, such as a big multiplication or a substring search.
+    /// </summary>
     public static void Pairs(long size, long otherSize) => GrainMeter.Charge(size * otherSize / PairsPerStep);
 
-    /// <summary>Looks for an element in a collection of any kind. Sets and dictionaries find it at once.</summary>
+    /// <summary>
+    /// Charges for a linear search in a collection. Look-ups in sets and dictionaries are not charged.
+    /// </summary>
     public static void Search(object? collection)
     {
         if (GrainMeter.Current is null || collection is null or IDictionary)
@@ -116,7 +134,9 @@ public static class Costs
             Scan(Sizes.Of(collection));
     }
 
-    /// <summary>An operand of generic math. For a big integer it charges as much as a product with itself.</summary>
+    /// <summary>
+    /// Charges for an operand of generic math. A big integer costs as much as squaring it, and other types are free.
+    /// </summary>
     public static void Operand<T>(T value)
     {
         if (value is not BigInteger number)
@@ -125,10 +145,10 @@ public static class Costs
         Pairs(Sizes.Of(number), Sizes.Of(number));
     }
 
-    /// <summary>Does something that takes a few microseconds, whatever its arguments.</summary>
+    /// <summary>Charges for a method that takes a few microseconds, whatever its arguments.</summary>
     public static void Slow() => GrainMeter.Charge(StepsPerNestedQuery);
 
-    /// <summary>Raises a number to a power.</summary>
+    /// <summary>Charges for raising a big integer to a power.</summary>
     public static void Power(BigInteger value, long exponent)
     {
         if (GrainMeter.Current is null || BigInteger.Abs(value) <= 1)
@@ -138,17 +158,19 @@ public static class Costs
         Pairs(size, size);
     }
 
-    /// <summary>Raises a number to a power, modulo another: one product for each bit of the exponent.</summary>
+    /// <summary>Charges for modular exponentiation: one multiplication for each bit of the exponent.</summary>
     public static void ModularPower(long modulusSize, long exponentSize) =>
         GrainMeter.Charge(8.0 * exponentSize * (1 + ((double)modulusSize * modulusSize / PairsPerStep)));
 
     /// <summary>
-    /// Makes a query that calls another one without <see cref="Sequences"/> in between. The charge keeps a loop from
-    /// nesting more of them than the stack can hold.
+    /// Charges for a LINQ operator that wraps another query without the depth check of <see cref="Sequences"/>. The
+    /// charge keeps a loop from nesting enough such queries to overflow the stack.
     /// </summary>
     public static void Nest() => GrainMeter.Charge(StepsPerNestedQuery);
 
-    /// <summary>Charges each element of a collection now, and each element of a query when .NET takes it.</summary>
+    /// <summary>
+    /// Charges for all elements at once if their number is known, and otherwise for each element as it is enumerated.
+    /// </summary>
     private static IEnumerable<T>? Keep<T>(IEnumerable<T>? source, long bytesInCollection, long bytesInQuery)
     {
         var size = Sizes.Of(source);

@@ -8,12 +8,15 @@ using System.Text.Json.Serialization.Metadata;
 
 namespace OrleansPbft.ReplicatedGrains.CompilerServices;
 
-/// <summary>Replaces the methods of System.Text.Json, with settings that no machine changes, and charges for them.</summary>
+/// <summary>
+/// Replaces the methods of System.Text.Json in grain code with versions that are metered, and behave the same on every
+/// machine.
+/// </summary>
 [EditorBrowsable(EditorBrowsableState.Never)]
 [Experimental("PBFT903")]
 public static class JsonReplacements
 {
-    private const int BytesPerParsedChar = 32; // "{}," makes an object
+    private const int BytesPerParsedChar = 32; // the three characters "{}," allocate a whole object
 
     private static readonly ConditionalWeakTable<JsonSerializerOptions, JsonSerializerOptions> Portable = [];
     private static readonly IJsonTypeInfoResolver Resolver = new DefaultJsonTypeInfoResolver { Modifiers = { Check } };
@@ -36,7 +39,7 @@ public static class JsonReplacements
     {
         if (!GrainMeter.IsReplicated)
             return JsonSerializer.SerializeToUtf8Bytes(value, options);
-        using var output = new ChargedStream(); // a small value can hold the same list many times
+        using var output = new ChargedStream(); // charged as it grows, since shared objects can make it huge
         JsonSerializer.Serialize(output, value, ContractOf<TValue>(options));
         return output.ToArray();
     }
@@ -78,7 +81,10 @@ public static class JsonReplacements
             ? new(time, TimeSpan.Zero)
             : json.GetDateTimeOffset();
 
-    /// <summary>Only the first use in a process makes it, so that is not charged.</summary>
+    /// <summary>
+    /// Gets the serialization metadata of a type. Building it is not charged, because only the first use in a process
+    /// does that work.
+    /// </summary>
     private static JsonTypeInfo<T> ContractOf<T>(JsonSerializerOptions? options) =>
         GrainMeter.Paused(() =>
             (JsonTypeInfo<T>)Portable.GetValue(options ?? JsonSerializerOptions.Default, Derive).GetTypeInfo(typeof(T))
@@ -86,7 +92,7 @@ public static class JsonReplacements
 
     private static JsonSerializerOptions Derive(JsonSerializerOptions options)
     {
-        options.MakeReadOnly(populateMissingResolver: true); // as its first use would
+        options.MakeReadOnly(populateMissingResolver: true); // as the first use of the options would
         var portable = new JsonSerializerOptions(options) { NewLine = "\n", TypeInfoResolver = Resolver };
         Array.ForEach(Converters, portable.Converters.Add);
         portable.MakeReadOnly();
@@ -117,15 +123,17 @@ public static class JsonReplacements
         if (
             !type.IsAssignableTo(typeof(ITuple))
             && type.Name != typeof(KeyValuePair<,>).Name
-            && contract.Properties.Any(static one => TypeNames.IsOfPlatform(one.DeclaringType))
+            && contract.Properties.Any(static property => TypeNames.IsOfPlatform(property.DeclaringType))
         )
             throw new OperationRejectedException(
                 $"A {TypeNames.Describe(type)} cannot be JSON here, because its properties may differ between replicas. Is an await missing?"
             );
-        var converters = contract.Properties.Select(static one => one.CustomConverter).Append(contract.Converter);
+        var converters = contract
+            .Properties.Select(static property => property.CustomConverter)
+            .Append(contract.Converter);
         if (
-            converters.FirstOrDefault(static one =>
-                one is not null && !Converters.Contains(one) && !TypeNames.IsOfPlatform(one.GetType())
+            converters.FirstOrDefault(static converter =>
+                converter is not null && !Converters.Contains(converter) && !TypeNames.IsOfPlatform(converter.GetType())
             ) is
             { } own
         )

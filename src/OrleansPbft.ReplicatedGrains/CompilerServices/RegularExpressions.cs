@@ -12,9 +12,10 @@ public static class RegularExpressions
 {
     private const int StepsPerSearch = 50;
     private const int StepsPerChar = 2;
-    private const int BytesPerMatch = 128; // each character may become one
+    private const int BytesPerMatch = 128; // each character of the input may be a match
 
-    // The build allows only constant patterns, so they are few.
+    // Caches the non-backtracking version of each expression. The build allows only constant patterns, so the cache
+    // stays small.
     private static readonly ConcurrentDictionary<(string Pattern, RegexOptions Options), Regex?> Twins = new();
 
     /// <summary>Gets the same expression without backtracking and without a time-out.</summary>
@@ -40,10 +41,12 @@ public static class RegularExpressions
     public static TimeSpan NoTimeout(TimeSpan timeout) =>
         GrainMeter.IsReplicated ? Regex.InfiniteMatchTimeout : timeout;
 
-    /// <summary>Looks for one match.</summary>
+    /// <summary>Charges for finding one match in an input of this length.</summary>
     public static void MatchOnce(long size) => GrainMeter.Charge(StepsPerSearch + (StepsPerChar * size));
 
-    /// <summary>Finds all matches. Each search may read to the end.</summary>
+    /// <summary>
+    /// Charges for finding all matches. The cost is quadratic, because each search may read to the end of the input.
+    /// </summary>
     public static void MatchAll(long size)
     {
         MatchOnce(size);
@@ -51,7 +54,10 @@ public static class RegularExpressions
         Costs.Copy(size, BytesPerMatch);
     }
 
-    /// <summary>Replaces all matches. Three substitutions stand for text outside of the match.</summary>
+    /// <summary>
+    /// Charges for replacing all matches. The substitutions for the text before the match, the text after the match and
+    /// the whole input can each copy the entire input.
+    /// </summary>
     public static void Substitute(long size, string? replacement)
     {
         var copiesInput = replacement is not null && ((string[])["$`", "$'", "$_"]).Any(replacement.Contains);

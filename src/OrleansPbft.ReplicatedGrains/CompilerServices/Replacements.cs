@@ -80,15 +80,22 @@ public static partial class Replacements
             ? OrdinalComparer<object>.Instance.Compare(left, right)
             : left.CompareTo(right);
 
-    /// <summary>Replaces the overload of Enumerable.Min that has a selector, and none with a comparer.</summary>
+    /// <summary>
+    /// Replaces Enumerable.Min with a selector, which has no overload that accepts an ordinal comparer.
+    /// </summary>
     public static TResult? Min<TSource, TResult>(IEnumerable<TSource> source, Func<TSource, TResult> selector) =>
         source.Select(selector).Min(ArgumentFilters.Ordinal<TResult>(null));
 
-    /// <summary>Replaces the overload of Enumerable.Max that has a selector, and none with a comparer.</summary>
+    /// <summary>
+    /// Replaces Enumerable.Max with a selector, which has no overload that accepts an ordinal comparer.
+    /// </summary>
     public static TResult? Max<TSource, TResult>(IEnumerable<TSource> source, Func<TSource, TResult> selector) =>
         source.Select(selector).Max(ArgumentFilters.Ordinal<TResult>(null));
 
-    /// <summary>Replaces <see cref="IOptions{T}.Value"/>, which is computed once in a process.</summary>
+    /// <summary>
+    /// Replaces <see cref="IOptions{T}.Value"/>. Only the first use in a process computes the value, so the call is not
+    /// charged for that work.
+    /// </summary>
     public static T Value<T>(IOptions<T> options)
         where T : class => GrainMeter.Paused(() => options.Value);
 

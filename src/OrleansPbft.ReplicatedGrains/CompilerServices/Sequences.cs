@@ -4,10 +4,13 @@ using System.Diagnostics.CodeAnalysis;
 
 namespace OrleansPbft.ReplicatedGrains.CompilerServices;
 
-/// <summary>Makes each element that .NET takes from a sequence a step.</summary>
+/// <summary>
+/// Wraps the sequences that grain code passes to .NET, so that each enumerated element costs one step of the call's
+/// budget.
+/// </summary>
 /// <remarks>
-/// This also hides arrays and lists from LINQ. It would sum them with vector instructions, and whether such a sum
-/// overflows depends on the processor.
+/// The wrapper also hides arrays and lists from LINQ. LINQ would sum them with vector instructions, and whether such a
+/// sum overflows depends on the processor.
 /// </remarks>
 [EditorBrowsable(EditorBrowsableState.Never)]
 [Experimental("PBFT903")]
@@ -15,22 +18,24 @@ public static class Sequences
 {
     internal const int MaxQueryDepth = 1000;
 
-    /// <summary>Counts the elements.</summary>
+    /// <summary>Wraps a sequence so that each element costs one step.</summary>
     public static IEnumerable<T>? Walk<T>(IEnumerable<T>? source) => Count(source, bytes: 0);
 
-    /// <summary>Counts the elements.</summary>
+    /// <summary>Wraps an untyped sequence so that each element costs one step, plus the memory for boxing.</summary>
     public static IEnumerable? Walk(IEnumerable? source) =>
         source is null || GrainMeter.Current is null ? source : Count(source.Cast<object?>().Select(ChargeBox), 0);
 
-    /// <summary>Counts the elements, unless .NET can go straight to an index.</summary>
+    /// <summary>Meters a sequence unless it is a list, which .NET indexes without enumerating.</summary>
     public static IEnumerable<T>? WalkUnlessList<T>(IEnumerable<T>? source) =>
         source is IList<T> ? source : Walk(source);
 
-    /// <summary>Counts the elements, unless .NET can ask the collection instead.</summary>
+    /// <summary>
+    /// Meters a sequence unless it is a collection, whose own members .NET calls without enumerating.
+    /// </summary>
     public static IEnumerable<T>? WalkUnlessCollection<T>(IEnumerable<T>? source) =>
         source is ICollection<T> ? source : Walk(source);
 
-    /// <summary>Counts the elements, and this much memory for each.</summary>
+    /// <summary>Wraps a sequence so that each element costs one step and <paramref name="bytes"/> of memory.</summary>
     internal static IEnumerable<T>? Count<T>(IEnumerable<T>? source, long bytes) =>
         source is null || GrainMeter.Current is null ? source : new CountedSequence<T>(source, bytes);
 

@@ -25,7 +25,10 @@ public static class Signatures
     private static ReadOnlySpan<byte> RsaExponent => [2, 3, 1, 0, 1];
 
     /// <summary>Refuses a SubjectPublicKeyInfo that some machines would take, and others not.</summary>
-    /// <exception cref="CryptographicException">It is not one of the usual forms.</exception>
+    /// <exception cref="CryptographicException">
+    /// The key is not a P-256, P-384 or P-521 key, or an RSA key of 2,048, 3,072 or 4,096 bits with the exponent
+    /// 65,537.
+    /// </exception>
     public static void PublicKey(ReadOnlySpan<byte> key)
     {
         GrainMeter.Charge(StepsPerKey);
@@ -44,7 +47,7 @@ public static class Signatures
             )!;
     }
 
-    /// <summary>The same for PEM, which must have exactly one PUBLIC KEY.</summary>
+    /// <summary>Applies <see cref="PublicKey"/> to the first block of a PEM text, which must be a PUBLIC KEY.</summary>
     /// <inheritdoc cref="PublicKey"/>
     public static void PublicKeyPem(ReadOnlySpan<char> pem)
     {

@@ -9,7 +9,9 @@ using System.Text;
 
 namespace OrleansPbft.ReplicatedGrains.CompilerServices;
 
-/// <summary>Measures the arguments of a call of .NET, for a cost that takes a size.</summary>
+/// <summary>
+/// Measures the arguments of a .NET method, for the methods of <see cref="Costs"/> that charge by size.
+/// </summary>
 [EditorBrowsable(EditorBrowsableState.Never)]
 [Experimental("PBFT903")]
 public static class Sizes
@@ -28,7 +30,9 @@ public static class Sizes
     /// <summary>The number of bytes.</summary>
     public static long Of(BigInteger number) => number.GetByteCount();
 
-    /// <summary>The number of characters or elements; 0 for a query, and for a collection that counts itself.</summary>
+    /// <summary>
+    /// The number of characters or elements; 0 for a lazy query, and for a custom collection whose own code is metered.
+    /// </summary>
     public static long Of(object? value) =>
         value switch
         {
@@ -39,7 +43,7 @@ public static class Sizes
             _ => CountProperties.GetOrAdd(value.GetType(), FindCount)?.GetValue(value) as int? ?? 0,
         };
 
-    // A HashSet has a Count only in generic interfaces.
+    // HashSet does not implement the non-generic ICollection, so its Count is found by reflection.
     private static PropertyInfo? FindCount(Type? type) =>
         type is null ? null
         : type.Namespace?.StartsWith("System.Collections", StringComparison.Ordinal) == true

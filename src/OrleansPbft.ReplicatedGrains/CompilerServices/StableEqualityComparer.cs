@@ -3,14 +3,17 @@ using System.Runtime.CompilerServices;
 namespace OrleansPbft.ReplicatedGrains.CompilerServices;
 
 /// <summary>
-/// The default equality of a type, with <see cref="StableHashes"/>. .NET hashes tuples and structs with a seed of the
-/// process, and compares them by the <c>Equals</c> of their members, which counts steps if the grain's author wrote it.
+/// The default equality of a type, with hash codes from <see cref="StableHashes"/>. .NET seeds the hash codes of tuples
+/// and structs differently in each process. Different keys would then collide at each replica, and the application's
+/// metered <c>Equals</c> would run a different number of times.
 /// </summary>
 internal sealed class StableEqualityComparer<T> : IEqualityComparer<T>
 {
     private StableEqualityComparer() { }
 
-    /// <summary>Null if the default comparer takes the same steps in every process.</summary>
+    /// <summary>
+    /// The comparer; null if the default comparer already has the same metered cost in every process.
+    /// </summary>
     public static StableEqualityComparer<T>? IfNeeded { get; } = IsNeededFor(typeof(T)) ? new() : null;
 
     public bool Equals(T? x, T? y)
@@ -24,7 +27,7 @@ internal sealed class StableEqualityComparer<T> : IEqualityComparer<T>
     private static bool IsNeededFor(Type type) =>
         type == typeof(object)
         || (type.IsInterface && !type.IsAssignableTo(typeof(IAddressable)))
-        || (IsHashedByFields(type) && StableHashes.FieldsOf(type).Any(static one => MayCount(one.FieldType)));
+        || (IsHashedByFields(type) && StableHashes.FieldsOf(type).Any(static member => MayCount(member.FieldType)));
 
     private static bool IsHashedByFields(Type type) =>
         type.IsAssignableTo(typeof(ITuple))

@@ -8,9 +8,9 @@ using System.Runtime.CompilerServices;
 namespace OrleansPbft.ReplicatedGrains.CompilerServices;
 
 /// <summary>
-/// Hash codes that are the same in every process. With those of .NET, other keys would collide at each replica, and
-/// their <c>Equals</c> would take other steps there. They are used outside of replicated calls too, because a
-/// dictionary may be filled there.
+/// Hash codes that are the same in every process. With .NET's randomized hash codes, different keys would collide at
+/// each replica, so the metered cost of their <c>Equals</c> calls would differ. Stable hash codes are used outside of
+/// replicated calls too, because a dictionary that a grain reads may be filled there.
 /// </summary>
 [EditorBrowsable(EditorBrowsableState.Never)]
 [Experimental("PBFT903")]
@@ -116,7 +116,7 @@ public static class StableHashes
 
     private static int OfFields(object value)
     {
-        var depth = GrainMeter.Enter(); // records can form long chains
+        var depth = GrainMeter.Enter(); // limits the recursion, because records can form long chains
         var hash = Combine([.. FieldsOf(value.GetType()).Select(member => Of(member.GetValue(value)))]);
         GrainMeter.Leave(depth);
         return hash;
@@ -145,15 +145,22 @@ public static class StableHashes
 /// <summary>Where the stable hash code of a type comes from.</summary>
 internal enum HashSource
 {
-    /// <summary>Nowhere: it has an equality that the build has not checked, so all its values collide.</summary>
+    /// <summary>The type has a custom equality that the build has not checked, so all its values hash to 0.</summary>
     None,
 
-    /// <summary>Its <c>GetHashCode</c>, which is that of a number or was checked by the build.</summary>
+    /// <summary>
+    /// The type's own <c>GetHashCode</c>, because the type is primitive or the build has checked the method.
+    /// </summary>
     Own,
 
-    /// <summary>Its fields, by which it is compared: a struct, or a record of a library that is not woven.</summary>
+    /// <summary>
+    /// The fields by which the type is compared. This applies to structs, and to records of a library that is not
+    /// woven.
+    /// </summary>
     Fields,
 
-    /// <summary>The order in which a call first hashes its objects, which are compared by reference.</summary>
+    /// <summary>
+    /// The type is compared by reference. Its objects are numbered in the order in which a call first hashes them.
+    /// </summary>
     Identity,
 }

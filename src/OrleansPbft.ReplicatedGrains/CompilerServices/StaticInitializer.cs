@@ -5,8 +5,9 @@ using System.Globalization;
 namespace OrleansPbft.ReplicatedGrains.CompilerServices;
 
 /// <summary>
-/// Surrounds a static constructor whose fields grains use. It runs once in a process, in a call or in the host. Either
-/// way it gets the same limits and the same culture, and costs the call nothing.
+/// Wraps a static constructor whose fields grains use. The constructor runs once in a process, and either a grain call
+/// or the host may trigger it. In both cases the constructor gets the same limits and culture, and no call is charged
+/// for it.
 /// </summary>
 [EditorBrowsable(EditorBrowsableState.Never)]
 [Experimental("PBFT903")]

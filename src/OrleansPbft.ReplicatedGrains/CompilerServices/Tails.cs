@@ -3,7 +3,10 @@ using System.Diagnostics.CodeAnalysis;
 
 namespace OrleansPbft.ReplicatedGrains.CompilerServices;
 
-/// <summary>Replaces the methods of LINQ that want the end of a sequence. They read a durable collection backwards.</summary>
+/// <summary>
+/// Replaces the LINQ methods that need the end of a sequence, so that they read a durable collection backwards and do
+/// not load all of it.
+/// </summary>
 [EditorBrowsable(EditorBrowsableState.Never)]
 [Experimental("PBFT903")]
 public static class Tails

@@ -14,16 +14,19 @@ namespace OrleansPbft.ReplicatedGrains.CompilerServices;
 [Experimental("PBFT903")]
 public static class TextCosts
 {
-    private const int CharsPerNumber = 16; // or of a date, a Guid or a name
+    private const int CharsPerNumber = 16; // also the estimate for a date, a Guid or a name
     private const int MaxCharsPerDouble = 320;
 
-    /// <summary>Writes characters.</summary>
+    /// <summary>Charges for appending characters to a string.</summary>
     public static void Print<T>(ReadOnlySpan<T> value) => Costs.Text(value.Length);
 
-    /// <summary>Writes characters.</summary>
+    /// <summary>Charges for appending characters to a string.</summary>
     public static void Print<T>(Span<T> value) => Costs.Text(value.Length);
 
-    /// <summary>Writes a value. The ToString of a user's type counts itself.</summary>
+    /// <summary>
+    /// Charges for converting a value to text. The ToString of an application's type is metered separately, like its
+    /// other code.
+    /// </summary>
     public static void Print<T>(T value)
     {
         if (GrainMeter.Current is null)
@@ -95,14 +98,16 @@ public static class TextCosts
         return text;
     }
 
-    /// <summary>Applies a format such as "D8". Each number in it may be a width.</summary>
+    /// <summary>
+    /// Charges for applying a format such as "D8". Each number in the format is assumed to be a width.
+    /// </summary>
     public static void Format<T>(string? format, T value)
     {
         if (GrainMeter.Current is not null)
             ChargeFormat(format, value);
     }
 
-    /// <summary>Fills the holes of a format such as "{0,8:N2}".</summary>
+    /// <summary>Charges for a composite format such as "{0,8:N2}".</summary>
     public static void Composite(string? format, ReadOnlySpan<object?> values)
     {
         if (format is null || GrainMeter.Current is null)
@@ -117,22 +122,22 @@ public static class TextCosts
         }
     }
 
-    /// <summary>Fills the holes of a format with one value, or with an array of values.</summary>
+    /// <summary>Charges for a composite format with one value, or with an array of values.</summary>
     public static void Composite(string? format, object? values) =>
         Composite(format, values is object?[] array ? new ReadOnlySpan<object?>(array) : [values]);
 
-    /// <summary>Fills the holes of a format with two values.</summary>
+    /// <summary>Charges for a composite format with two values.</summary>
     public static void Composite(string? format, object? first, object? second) => Composite(format, [first, second]);
 
-    /// <summary>Fills the holes of a format with three values.</summary>
+    /// <summary>Charges for a composite format with three values.</summary>
     public static void Composite(string? format, object? first, object? second, object? third) =>
         Composite(format, [first, second, third]);
 
-    /// <summary>Joins the values of a sequence. Each is charged when .NET takes it.</summary>
+    /// <summary>Wraps a sequence that is to be joined, so that each value is charged as it is enumerated.</summary>
     public static IEnumerable<T>? Join<T>(IEnumerable<T>? values, long separatorSize) =>
         values is null || GrainMeter.Current is null ? values : ChargeEach(Sequences.Walk(values)!, separatorSize);
 
-    /// <summary>Joins values.</summary>
+    /// <summary>Charges for joining values.</summary>
     public static void Join<T>(ReadOnlySpan<T> values, long separatorSize)
     {
         if (GrainMeter.Current is null)
@@ -142,11 +147,14 @@ public static class TextCosts
             Print(value);
     }
 
-    /// <summary>Joins the values of an array.</summary>
+    /// <summary>Charges for joining the values of an array.</summary>
     public static void Join(object? values, long separatorSize) =>
         Join(new ReadOnlySpan<object?>(values as object?[]), separatorSize);
 
-    /// <summary>Replaces parts of a string or a builder. Two short strings can make a very long one.</summary>
+    /// <summary>
+    /// Charges for a replacement in a string or a builder. The matches are counted, because short inputs can produce a
+    /// very long result.
+    /// </summary>
     public static void Replace(object? text, string? oldValue, long newSize)
     {
         if (text is null || string.IsNullOrEmpty(oldValue) || GrainMeter.Current is null)

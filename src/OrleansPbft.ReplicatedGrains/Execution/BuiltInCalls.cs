@@ -7,19 +7,24 @@ using OrleansPbft.Services;
 namespace OrleansPbft.ReplicatedGrains;
 
 /// <summary>Answers the calls of <see cref="GrainCall"/> that name no grain: keys, states, events and roles.</summary>
-/// <param name="transaction">Without a caller, it is this replica's operator, who may read everything.</param>
-/// <param name="authority">The clients that may give names and roles.</param>
+/// <param name="transaction">
+/// The running transaction. If it has no caller, it acts for this replica's operator, who may read everything.
+/// </param>
+/// <param name="authority">The clients that may assign names and roles.</param>
 internal sealed class BuiltInCalls(GrainTransaction transaction, ImmutableArray<ClientId> authority)
 {
     private readonly ClientDirectory _clients = new(transaction.State);
 
-    /// <summary>The topics for which the answer waits; null if it does not.</summary>
+    /// <summary>
+    /// The topics of a long poll: the reply is held back until one of them changes. Null if the reply can be sent at
+    /// once.
+    /// </summary>
     public string[]? Awaited { get; private set; }
 
     private ChangeFeed Feed => new(transaction.State, transaction.Classes);
 
     /// <exception cref="OperationRejectedException">There is no such call, or its arguments are wrong.</exception>
-    /// <exception cref="UnauthorizedAccessException">The caller may not make it.</exception>
+    /// <exception cref="UnauthorizedAccessException">The caller is not allowed to make this call.</exception>
     public byte[] Run(GrainCall call, bool isOrdered) =>
         call.Call switch
         {
@@ -78,7 +83,7 @@ internal sealed class BuiltInCalls(GrainTransaction transaction, ImmutableArray<
         }
         catch (Exception problem) when (problem is JsonException or InvalidOperationException)
         {
-            throw Malformed(call, index); // its message may differ between runtimes
+            throw Malformed(call, index); // the original message may differ between .NET versions
         }
     }
 
@@ -108,17 +113,17 @@ internal sealed class BuiltInCalls(GrainTransaction transaction, ImmutableArray<
         {
             var (name, member) = GrainPath.Parse(source ?? "") ?? throw Malformed(call, 0);
             var grain = RequireReadable(transaction.Classes.Get(name), GrainData.Changes, key: null);
-            GrainMeter.Charge(sources.Length * 1000); // each is compared with each location
+            GrainMeter.Charge(sources.Length * 1000); // each source is compared with each stored key in the page
             if (
                 grain.Name != name
                 || (
                     member == GrainRecord.Fields
                         ? grain.Fields.Members.Members is []
-                        : !grain.Facets.Any(one => one.Member == member)
+                        : !grain.Facets.Any(facet => facet.Member == member)
                 )
             )
                 throw new OperationRejectedException(
-                    $"{name} has no {(member.EndsWith('/') ? "collection" : "state")} '{member.TrimEnd('/')}'. {grain.Name} has: {string.Join(", ", grain.Facets.Select(static one => one.Name).Concat(grain.Fields.Members.Members is [] ? [] : ["fields"]))}."
+                    $"{name} has no {(member.EndsWith('/') ? "collection" : "state")} '{member.TrimEnd('/')}'. {grain.Name} has: {string.Join(", ", grain.Facets.Select(static facet => facet.Name).Concat(grain.Fields.Members.Members is [] ? [] : ["fields"]))}."
                 );
         }
 
@@ -162,8 +167,11 @@ internal sealed class BuiltInCalls(GrainTransaction transaction, ImmutableArray<
         return Write(clients.Find(client));
     }
 
-    /// <summary>Finds a log, and the key in it that the caller may read.</summary>
-    /// <param name="isForPosition">True if the caller learns only how far the log is.</param>
+    /// <summary>
+    /// Resolves the name of an event log, checks the caller's access, and returns the key by which to filter the
+    /// events.
+    /// </summary>
+    /// <param name="isForPosition">True if the caller learns only the log's position, and none of its events.</param>
     private (EventLog Log, string? Key) LogOf(string name, string? key, bool isForPosition)
     {
         if (name == EventLog.Observers)
@@ -190,13 +198,14 @@ internal sealed class BuiltInCalls(GrainTransaction transaction, ImmutableArray<
     {
         var (log, key) = LogOf(Required<string>(call, 0), Argument<string?>(call, 1), isForPosition: false);
         var page = log.Read(key, Argument<EventPosition?>(call, 2));
-        // To leave an item out would be a silent gap.
+        // Stop at the first stream item that the caller may not read. Skipping the item would leave an unnoticed gap.
         var readable = page
-            .Events.TakeWhile(one =>
-                one.Publisher is null
+            .Events.TakeWhile(published =>
+                published.Publisher is null
                 || transaction.Caller is null
-                || transaction.Classes.Find(one.Publisher)?.AllowsRead(GrainData.Events, transaction.CallerInfo, key)
-                    == true
+                || transaction
+                    .Classes.Find(published.Publisher)
+                    ?.AllowsRead(GrainData.Events, transaction.CallerInfo, key) == true
             )
             .ToArray();
         if (readable.Length == page.Events.Count)
@@ -217,7 +226,10 @@ internal sealed class BuiltInCalls(GrainTransaction transaction, ImmutableArray<
         return Write<object?>(null);
     }
 
-    /// <summary>The grain's record with names for ids and counts for collections; null if it has none.</summary>
+    /// <summary>
+    /// Returns a grain's record as JSON, with member names in place of numeric ids, and only the count of each
+    /// collection. Returns a JSON null if the grain does not exist.
+    /// </summary>
     private byte[] GetState(GrainCall call, GrainClass grain)
     {
         if (transaction.State.FindJson(PathIn(call, grain).ToString()) is not { } stored)
@@ -230,7 +242,7 @@ internal sealed class BuiltInCalls(GrainTransaction transaction, ImmutableArray<
 
     private ReadOnlyMemory<byte> WithNames(GrainClass grain, string name, ReadOnlyMemory<byte> json)
     {
-        var facet = Array.Find(grain.Facets, one => one.Member == name);
+        var facet = Array.Find(grain.Facets, candidate => candidate.Member == name);
         if (facet?.IsCollection == true)
             return JsonSerializer.SerializeToUtf8Bytes(
                 new { CollectionHeader.Parse(json.Span).Count },

@@ -15,15 +15,15 @@ internal sealed class CallStack(GrainTransaction transaction, CallBudget budget,
     private const int StepsPerFailure = 1000;
 
     private readonly List<Invocation> _running = [];
-    private readonly List<GrainActivation> _reentered = []; // by calls that may have changed them
+    private readonly List<GrainActivation> _reentered = []; // grains that a reentrant call may have changed in memory
 
     /// <summary>The grain whose code runs; null if none does.</summary>
     public GrainPath? Running => _running is [.., var last] ? last.Path : null;
 
-    /// <summary>Its activation.</summary>
+    /// <summary>The activation of the running grain.</summary>
     public GrainActivation? Activation => _running is [.., var last] ? last.Grain : null;
 
-    /// <summary>The grain that called it.</summary>
+    /// <summary>The grain that called the running grain; null if no grain did.</summary>
     public GrainPath? Sender => _running is [.., var last] ? last.Sender : null;
 
     /// <summary>The outermost running read-only method, under which nothing may write; null if none runs.</summary>
@@ -39,7 +39,9 @@ internal sealed class CallStack(GrainTransaction transaction, CallBudget budget,
         var trace = operation?.Trace(call.Path, call.Name, _running.Count);
         var savepoint = transaction.State.Save();
         var (reentries, outerReadOnly) = (_reentered.Count, ReadOnlyMethod);
-        var (steps, depth, context) = (budget.Steps, budget.Depth, SynchronizationContext.Current);
+        var steps = budget.Steps;
+        var depth = budget.Depth;
+        var context = SynchronizationContext.Current;
         var defaults = transaction.EnvironmentDefaults;
         var outer = FindOutermost(call.Path);
         var isReentry = outer is not null;
@@ -58,7 +60,7 @@ internal sealed class CallStack(GrainTransaction transaction, CallBudget budget,
                     $"{call} cannot go on after the failure of a call that had entered {call.Path} again. Let the exception pass."
                 );
             if (call.IsReadOnly && transaction.EnvironmentDefaults == defaults)
-                RollBack(); // the writes of its activation, which the next call will repeat
+                RollBack(); // discards the writes of OnActivateAsync, which the next call will run again
             else
                 grain.Save();
         }
@@ -100,7 +102,10 @@ internal sealed class CallStack(GrainTransaction transaction, CallBudget budget,
     }
 
     /// <summary>Ends the whole transaction with an exception that no grain can catch.</summary>
-    /// <remarks>It never throws, because .NET would end the process for that.</remarks>
+    /// <remarks>
+    /// This method never throws, because it handles failures of async void methods, where an exception would end the
+    /// process.
+    /// </remarks>
     public void Abort(Exception problem)
     {
         try
@@ -141,10 +146,13 @@ internal sealed class CallStack(GrainTransaction transaction, CallBudget budget,
         return grain;
     }
 
-    /// <summary>Stops a cycle of calls on which Orleans would deadlock.</summary>
+    /// <summary>
+    /// Reuses the activation of a grain that is already on the call stack. Aborts the transaction if Orleans would
+    /// deadlock on this cycle of calls.
+    /// </summary>
     private GrainActivation Reenter(Invocation call, Invocation outermost)
     {
-        var waiting = _running.FindAll(one => one != call && one.Path == call.Path);
+        var waiting = _running.FindAll(other => other != call && other.Path == call.Path);
         if (outermost.Grain is not { } grain)
             throw new OperationRejectedException(
                 $"{call} was called while the grain's constructor ran. Call other grains in OnActivateAsync."
@@ -152,7 +160,7 @@ internal sealed class CallStack(GrainTransaction transaction, CallBudget budget,
         if (
             !call.Class.IsReentrant
             && !call.Interleaves
-            && !waiting.TrueForAll(one => one.Interleaves || (one.IsReadOnly && call.IsReadOnly))
+            && !waiting.TrueForAll(other => other.Interleaves || (other.IsReadOnly && call.IsReadOnly))
         )
         {
             throw budget.Abort(
@@ -189,18 +197,21 @@ internal sealed class CallStack(GrainTransaction transaction, CallBudget budget,
             throw budget.Abort(
                 $"{call} waits for something outside. A replicated grain may only wait for other replicated grains."
             );
-        // One that was never thrown comes from the grain's own Task.FromException.
+        // The grain's own exceptions are deterministic. An exception that was never thrown comes from the grain's
+        // Task.FromException.
         if (task.Exception?.InnerException is { } failure && (failure == budget.Thrown || !HasBeenThrown(failure)))
             Deterministic.Add(failure);
-        task.GetAwaiter().GetResult(); // does not wait: it is complete, and this throws its exception
-        return budget.Failure is null ? task : throw budget.Failure; // the grain may have caught it
+        task.GetAwaiter().GetResult(); // the task is complete, so this only rethrows its exception
+        return budget.Failure is null ? task : throw budget.Failure; // the grain may have caught the abort
     }
 
     private static bool HasBeenThrown(Exception failure) => failure.TargetSite is not null;
 
     /// <summary>
-    /// Keeps only the type of most exceptions of .NET, whose messages may show the machine. Those about arguments and
-    /// operations are what libraries throw for the caller to read.
+    /// Returns an exception whose message is equal at all replicas. Most exceptions that .NET throws keep only their
+    /// type, because their messages may depend on the machine. <see cref="ArgumentException"/> and
+    /// <see cref="InvalidOperationException"/> keep their messages, because libraries use them to tell the caller what
+    /// was wrong.
     /// </summary>
     private Exception ToDeterministic(string what, Exception problem)
     {

@@ -1,8 +1,8 @@
 namespace OrleansPbft.ReplicatedGrains;
 
 /// <summary>
-/// One grain while a call of it runs. It is loaded from the replicated state when the call begins, and saved when it
-/// ends, so no result can depend on what a replica has in memory.
+/// A grain in memory for the duration of one call. The grain is loaded from the replicated state when the call begins,
+/// and saved when the call ends, so no result can depend on what a replica has cached.
 /// </summary>
 internal sealed class GrainActivation
 {
@@ -20,7 +20,9 @@ internal sealed class GrainActivation
     /// <summary>Loads a grain: runs its constructor, and gives its fields their stored values.</summary>
     public GrainActivation(GrainTransaction transaction, GrainClass grain, GrainPath path)
     {
-        (Transaction, Class, Path) = (transaction, grain, path);
+        Transaction = transaction;
+        Class = grain;
+        Path = path;
         _recordKey = path.ToString();
         Record = new(transaction.State.FindJson(_recordKey));
         Exists = Record.Members.Count > 0;
@@ -46,14 +48,15 @@ internal sealed class GrainActivation
 
     public ReplicatedGrain Instance { get; }
 
-    /// <summary>True if it had a record when it was loaded.</summary>
+    /// <summary>True if the grain had a stored record when it was loaded.</summary>
     public bool Exists { get; }
 
-    /// <summary>True if its <c>OnActivateAsync</c> must run first.</summary>
+    /// <summary>True if the grain's <c>OnActivateAsync</c> must run before the call.</summary>
     public bool NeedsActivation { get; }
 
     /// <summary>
-    /// True if a reentrant call failed. Its changes in memory remain, so the outer call must fail too.
+    /// True if a reentrant call of this grain was rolled back. That call's changes to the objects in memory cannot be
+    /// undone, so the outer call must fail too.
     /// </summary>
     public bool IsDoomed { get; set; }
 
@@ -105,12 +108,12 @@ internal sealed class GrainActivation
     }
 
     /// <summary>Runs a read-only method.</summary>
-    /// <returns>False if it has changed an object of the grain.</returns>
+    /// <returns>False if the method has changed a field, a state or a collection entry of the grain.</returns>
     public bool TryRead(Action read)
     {
         if (_isReading)
         {
-            read(); // the outer one checks
+            read(); // the enclosing TryRead checks for changes
             return true;
         }
 
@@ -133,7 +136,9 @@ internal sealed class GrainActivation
     }
 
     /// <summary>Writes the grain to the replicated state.</summary>
-    /// <exception cref="OperationRejectedException">Something is too large, or would be lost.</exception>
+    /// <exception cref="OperationRejectedException">
+    /// The grain's data is too large, or cannot be serialized without loss.
+    /// </exception>
     public void Save()
     {
         foreach (var member in Class.ServiceFields)

@@ -13,25 +13,34 @@ internal sealed class GrainOperation(OperationContext context, HashSet<string> t
 
     public OperationContext Context => context;
 
-    /// <summary>Shared by all grains of the operation.</summary>
+    /// <summary>The deterministic random numbers, which all grains in the operation share.</summary>
     public Random Random => field ??= new OperationRandom(context);
 
-    /// <summary>True if it has changed a reminder, or made a one-way call.</summary>
+    /// <summary>
+    /// True if the operation may have changed the scheduled work, such as reminders and one-way calls.
+    /// </summary>
     public bool HasScheduled { get; set; }
 
-    /// <summary>True if it has changed the outbox.</summary>
+    /// <summary>True if the operation has changed the outbox.</summary>
     public bool HasChangedOutbox { get; set; }
 
-    /// <summary>The topics of the logs that it has appended to. Some may have been rolled back.</summary>
+    /// <summary>
+    /// The topics of the event logs that were appended to, used to wake waiting readers. Some of the events may have
+    /// been rolled back.
+    /// </summary>
     public HashSet<string> Topics => topics;
 
-    /// <summary>How many reminders and one-way calls it ran; null if it is an ordinary call.</summary>
+    /// <summary>
+    /// How many scheduled work items the operation ran; null if the operation is not a poll for scheduled work.
+    /// </summary>
     public int? ScheduledRuns { get; set; }
 
-    /// <summary>The first calls, in the order in which they began. Only operators see them.</summary>
+    /// <summary>
+    /// Traces of the first 100 calls, in the order in which they began. Only operators see the traces.
+    /// </summary>
     public List<GrainCallTrace> Calls { get; } = [];
 
-    /// <summary>The first call between grains that failed. Its caller may have ignored that.</summary>
+    /// <summary>The first failure of a call between grains, which the calling grain may have ignored.</summary>
     public (string Call, Exception Failure)? NestedFailure { get; set; }
 
     /// <summary>Returns the position for the next event or one-way call.</summary>

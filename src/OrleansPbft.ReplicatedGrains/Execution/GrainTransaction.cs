@@ -9,8 +9,8 @@ namespace OrleansPbft.ReplicatedGrains;
 
 /// <summary>One transaction at one replica: a call from outside, and all its nested calls (ADR 0029).</summary>
 /// <remarks>
-/// Everything runs on one thread, and a call has ended when its proxy returns. <see cref="CallStack"/> gives each call
-/// a savepoint, so one that throws has changed nothing.
+/// Everything runs on one thread, and a nested call has already ended when its proxy returns. <see cref="CallStack"/>
+/// gives each call a savepoint, so a call that throws has changed nothing.
 /// </remarks>
 internal sealed class GrainTransaction : GrainFactoryBase, IDisposable
 {
@@ -18,7 +18,7 @@ internal sealed class GrainTransaction : GrainFactoryBase, IDisposable
     public const int StepsPerEntry = 100;
 
     private const int BytesPerReference = 256;
-    private const int StepsPerCall = 200; // it takes some microseconds
+    private const int StepsPerCall = 200; // dispatching a nested call takes a few microseconds
     private const int StepsPerRecord = 1000; // a reminder, an event or a one-way call changes several entries
 
     [ThreadStatic]
@@ -45,7 +45,11 @@ internal sealed class GrainTransaction : GrainFactoryBase, IDisposable
         MemberKeys? members = null
     )
     {
-        (Classes, State, _operation, Caller, _budget) = (classes, state, operation, caller, budget ?? new());
+        Classes = classes;
+        State = state;
+        _operation = operation;
+        Caller = caller;
+        _budget = budget ?? new();
         Members = members ?? MemberKeys.None;
         _calls = new(this, _budget, operation);
         _outer = (_current, GrainMeter.Use(budget), SynchronizationContext.Current);
@@ -60,10 +64,13 @@ internal sealed class GrainTransaction : GrainFactoryBase, IDisposable
 
     public ServiceState State { get; }
 
-    /// <summary>Null if nobody signed the call.</summary>
+    /// <summary>The client that signed the call; null if there is none, as in a reminder.</summary>
     public ClientId? Caller { get; private set; }
 
-    /// <summary>The user for whom the caller calls, with the roles that count; null if it calls for itself.</summary>
+    /// <summary>
+    /// The user on whose behalf the client calls, with only the roles that the client may grant; null if the client
+    /// calls for itself.
+    /// </summary>
     public ClientInfo? User { get; private set; }
 
     /// <summary>The name and roles of the caller's key; null if it has none.</summary>
@@ -82,7 +89,9 @@ internal sealed class GrainTransaction : GrainFactoryBase, IDisposable
     public MemberKeys Members { get; }
 
     /// <summary>The grain whose code runs.</summary>
-    /// <exception cref="OperationRejectedException">None does, or its constructor does.</exception>
+    /// <exception cref="OperationRejectedException">
+    /// No grain is running, or the grain is still in its constructor.
+    /// </exception>
     public static GrainActivation Running =>
         Current?._calls.Activation
         ?? throw new OperationRejectedException(
@@ -99,7 +108,7 @@ internal sealed class GrainTransaction : GrainFactoryBase, IDisposable
 
     public Random Random => Ordered.Random;
 
-    /// <summary>What grains inject. Each transaction has a scope of its own.</summary>
+    /// <summary>The services that grains inject. Each transaction has its own service scope.</summary>
     public UncountedServices Services => field ??= new((_scope = Classes.Services.CreateScope()).ServiceProvider);
 
     /// <summary>False for code that was left running after the call, or runs on another thread.</summary>
@@ -108,10 +117,11 @@ internal sealed class GrainTransaction : GrainFactoryBase, IDisposable
     /// <summary>How often the transaction has read the agreed time or random values.</summary>
     public int EnvironmentReads { get; private set; }
 
-    /// <summary>How many loaded grains and values have a default that depends on such a read.</summary>
+    /// <summary>How many loaded grains and values were initialized from the agreed time or random values.</summary>
     public int EnvironmentDefaults { get; private set; }
 
-    // In an unordered read this stops the call, and the client then resubmits it as an ordered request.
+    // The ordered operation, which supplies the agreed time and random values. An unordered read has none, so the
+    // getter stops the call, and the client resubmits the call as an ordered request.
     public GrainOperation Ordered
     {
         get
@@ -125,13 +135,18 @@ internal sealed class GrainTransaction : GrainFactoryBase, IDisposable
     public static OperationRejectedException CallEnded() =>
         new("The call is over. A replicated grain must not go on in the background.");
 
-    /// <summary>Has the transaction run for a user of its caller, if there is one.</summary>
+    /// <summary>
+    /// Makes the transaction run on behalf of a user of the calling client. Null means the client itself.
+    /// </summary>
     /// <inheritdoc cref="ClientDirectory.Admit"/>
     public void SignIn(GrainUser? user) =>
         User = user is null ? null : new ClientDirectory(State).Admit(Caller!.Value, user);
 
-    /// <param name="sender">The grain that made it; null for a client.</param>
-    /// <exception cref="Exception">It failed, and was rolled back. The message is equal at all replicas.</exception>
+    /// <summary>Runs the top-level call of the transaction, and returns its result as JSON.</summary>
+    /// <param name="sender">The grain that sent a one-way call; null for a call from a client.</param>
+    /// <exception cref="Exception">
+    /// The call failed and was rolled back. The message is equal at all replicas.
+    /// </exception>
     public ReadOnlyMemory<byte> Run(GrainCall call, GrainPath? sender = null)
     {
         var (grain, path) = Classes.Resolve(new(call.Grain, call.Key));
@@ -140,7 +155,7 @@ internal sealed class GrainTransaction : GrainFactoryBase, IDisposable
         return invocation.Result;
     }
 
-    /// <summary>Runs what was scheduled.</summary>
+    /// <summary>Runs a reminder, a one-way call, a stream delivery or an outbox callback.</summary>
     /// <inheritdoc cref="Run(GrainCall, GrainPath?)"/>
     public ReadOnlyMemory<byte> Run(ScheduledWork work)
     {
@@ -193,7 +208,9 @@ internal sealed class GrainTransaction : GrainFactoryBase, IDisposable
         return default;
     }
 
-    /// <summary>A reference has the grain's whole interface, whichever one is asked for.</summary>
+    /// <summary>
+    /// Creates a reference that implements all grain interfaces of the class, and not only <paramref name="contract"/>.
+    /// </summary>
     public override object CreateReference(Type contract, GrainPath grain)
     {
         GrainMeter.Allocate(BytesPerReference);
@@ -201,7 +218,7 @@ internal sealed class GrainTransaction : GrainFactoryBase, IDisposable
         return GrainProxy.Create(this, found.Interface, path, found.WholeInterface);
     }
 
-    /// <summary>Calls another grain. Arguments and result are copied, unless nothing can change them.</summary>
+    /// <summary>Calls another grain. The arguments and the result are copied unless they are immutable.</summary>
     public override Task<object?> InvokeAsync(GrainPath grain, GrainMethod method, object?[] arguments, string? callId)
     {
         if (!IsOpen || _calls.Running is not { } sender)
@@ -223,14 +240,15 @@ internal sealed class GrainTransaction : GrainFactoryBase, IDisposable
             _calls.Run(call);
             return Task.FromResult(call.Result);
         }
-        catch (Exception problem) // the calling grain gets it when it awaits
+        catch (Exception problem) // the calling grain sees the exception when it awaits the task
         {
             return Task.FromException<object?>(problem);
         }
     }
 
     /// <summary>
-    /// Notes a load. Returns true if its default used the time or random values, so it must be stored.
+    /// Records that a grain or a value was loaded. Returns true if its initialization used the time or random values.
+    /// Such a value must be stored, because the next load would produce a different value.
     /// </summary>
     public bool OnLoaded(int readsBefore)
     {
@@ -249,7 +267,10 @@ internal sealed class GrainTransaction : GrainFactoryBase, IDisposable
             );
     }
 
-    /// <summary>Charges for a change of a reminder whose key and name have this many characters.</summary>
+    /// <summary>
+    /// Checks that the call may write, charges for one change of scheduled work with this many characters, and returns
+    /// the schedule.
+    /// </summary>
     public Reminders ChangeReminders(int chars)
     {
         RequireWriter("change a reminder, a subscription or the outbox");
@@ -319,8 +340,13 @@ internal sealed class GrainTransaction : GrainFactoryBase, IDisposable
         );
     }
 
-    /// <summary>Says why an explicit subscriber may not get an item; null if it may.</summary>
-    /// <remarks>A client can choose the stream, so the grain must not read more than that client could.</remarks>
+    /// <summary>
+    /// Returns the reason why an explicitly subscribed grain may not receive a stream item; null if it may.
+    /// </summary>
+    /// <remarks>
+    /// The client that made the grain subscribe may have chosen the stream. So the grain must not read more than that
+    /// client could.
+    /// </remarks>
     private string? FindRefusal(
         string publisherName,
         StreamPath stream,
@@ -342,7 +368,7 @@ internal sealed class GrainTransaction : GrainFactoryBase, IDisposable
 
     private Task<object?> Schedule(NestedInvocation call, JsonElement[] arguments)
     {
-        Authorize(call); // a call that would certainly fail later fails now, when its sender can still see that
+        Authorize(call); // fail now, while the sender can still see the error
         var (grain, key) = call.Path;
         var scheduled = ChangeReminders(key.Length);
         scheduled.Add(
@@ -361,8 +387,8 @@ internal sealed class GrainTransaction : GrainFactoryBase, IDisposable
     }
 
     /// <summary>
-    /// Runs continuations inline while the transaction is open, and drops later ones. So an exception in an async void
-    /// method ends the transaction, and not the process.
+    /// Runs continuations inline while the transaction is open, and drops them afterwards. So an exception in an async
+    /// void method ends the transaction, and not the process.
     /// </summary>
     private sealed class InlineContext(GrainTransaction transaction) : SynchronizationContext
     {

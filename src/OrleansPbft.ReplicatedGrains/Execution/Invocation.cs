@@ -2,8 +2,8 @@ using OrleansPbft.Client;
 
 namespace OrleansPbft.ReplicatedGrains;
 
-/// <summary>A call of a method, or a reminder.</summary>
-/// <param name="sender">The grain that makes it; null if none does.</param>
+/// <summary>A call of a grain's interface method or callback.</summary>
+/// <param name="sender">The calling grain; null if the call does not come from a grain.</param>
 internal abstract class Invocation(GrainClass grain, GrainPath path, string name, GrainPath? sender)
 {
     public GrainClass Class => grain;
@@ -16,10 +16,10 @@ internal abstract class Invocation(GrainClass grain, GrainPath path, string name
 
     public virtual bool IsReadOnly => false;
 
-    /// <summary>True if it may run while another call of the grain waits.</summary>
+    /// <summary>True if this call may run while another call of the grain waits.</summary>
     public virtual bool Interleaves => false;
 
-    /// <summary>Null until the grain's constructor has returned.</summary>
+    /// <summary>The called grain's activation; null until the grain's constructor has returned.</summary>
     public GrainActivation? Grain { get; set; }
 
     /// <summary>Checks the call before the grain is loaded.</summary>
@@ -27,7 +27,7 @@ internal abstract class Invocation(GrainClass grain, GrainPath path, string name
 
     public abstract Task Invoke(ReplicatedGrain instance);
 
-    /// <summary>Takes the result of the call, before the grain can change it.</summary>
+    /// <summary>Copies or serializes the result of the call, before the grain can modify the returned object.</summary>
     public virtual void Complete(Task done) { }
 
     public override string ToString() => $"{Path.Name}.{Name}";

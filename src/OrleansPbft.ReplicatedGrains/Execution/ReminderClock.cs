@@ -1,6 +1,8 @@
 namespace OrleansPbft.ReplicatedGrains;
 
-/// <summary>Tracks when this process should poll the cluster for reminders. Its replicas share it.</summary>
+/// <summary>
+/// Tracks when this process should poll the cluster to run due reminders. All replicas in the process share one clock.
+/// </summary>
 internal sealed class ReminderClock
 {
     private readonly Lock _gate = new();
@@ -18,7 +20,8 @@ internal sealed class ReminderClock
     }
 
     /// <summary>
-    /// Notes when a replica's first work is due. It only moves the time earlier, because that replica may lag behind others.
+    /// Records when a replica's earliest scheduled work is due. The due time only moves earlier, because the reporting
+    /// replica may lag behind the others.
     /// </summary>
     public void OnScheduled(long? microseconds)
     {
@@ -32,7 +35,9 @@ internal sealed class ReminderClock
     }
 
     /// <summary>Notes when the next work is due, after a replica has executed a poll.</summary>
-    /// <param name="hasRun">False if nothing was due by the agreed time. An unchanged time then wakes nobody.</param>
+    /// <param name="hasRun">
+    /// False if the poll found nothing due at the agreed time. Waiters are then woken only if the due time has changed.
+    /// </param>
     public void OnPolled(long? microseconds, bool hasRun)
     {
         var due = microseconds is { } next ? new Instant(next) : Instant.Never;
@@ -45,7 +50,7 @@ internal sealed class ReminderClock
 
     private void SetDue(Instant due)
     {
-        _due = due; // perhaps the same as before, if several are due at once
+        _due = due; // may be unchanged, if several work items are due at the same time
         _changed.SetResult();
         _changed = new(TaskCreationOptions.RunContinuationsAsynchronously);
     }

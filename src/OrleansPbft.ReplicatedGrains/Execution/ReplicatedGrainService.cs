@@ -8,7 +8,9 @@ using OrleansPbft.Services;
 
 namespace OrleansPbft.ReplicatedGrains;
 
-/// <summary>Observes the grains of a replica, outside of their calls. It must not throw.</summary>
+/// <summary>
+/// Receives notifications about the grains of a replica. The methods run outside of grain calls, and must not throw.
+/// </summary>
 internal interface IGrainServiceObserver
 {
     /// <summary>An ordered operation that called grains has ended.</summary>
@@ -25,7 +27,7 @@ internal interface IGrainServiceObserver
 }
 
 /// <summary>The service that runs replicated grains. Each call from outside is one transaction.</summary>
-/// <param name="clock">Null if nobody polls for reminders.</param>
+/// <param name="clock">Is told when scheduled work is due; null if nobody polls for reminders.</param>
 internal sealed class ReplicatedGrainService(GrainClasses classes, ReminderClock? clock = null)
     : IStateMachine,
         ICountedService,
@@ -51,7 +53,7 @@ internal sealed class ReplicatedGrainService(GrainClasses classes, ReminderClock
     private bool _hasPurgedInBatch;
     private bool _hasAllChanged;
     private string[]? _awaited;
-    private bool _hasFollowedClasses; // it only saves a look-up
+    private bool _hasFollowedClasses; // caches that ChangeFeed.FollowClasses has run, and affects no result
     private volatile ImmutableSortedDictionary<string, int> _waiting = ImmutableSortedDictionary<string, int>.Empty;
 
     public string Name => TableName;
@@ -66,14 +68,17 @@ internal sealed class ReplicatedGrainService(GrainClasses classes, ReminderClock
     /// <summary>The clients that may use the cluster; null if all may.</summary>
     public IClientList? ListedClients { get; set; }
 
-    /// <summary>Whom grains can ask through the outbox.</summary>
+    /// <summary>The members to which grains can send outbox requests.</summary>
     public MemberKeys Members { get; set; } = MemberKeys.None;
 
     public IReadOnlyDictionary<string, int> Waiting => _waiting;
 
     public IGrainServiceObserver? Observer { get; init; }
 
-    /// <summary>When a poll has something to do next; null for never.</summary>
+    /// <summary>
+    /// When the next poll for scheduled work is needed, in microseconds of agreed time; null if nothing is scheduled. A
+    /// poll is due at once if outbox requests wait for a former member.
+    /// </summary>
     private long? NextDue => _waiting.Keys.Except(Members.Names).Any() ? 0 : new Reminders(Values).FirstDue;
 
     private RequestMeter Meter => field ??= new(Values);
@@ -81,15 +86,19 @@ internal sealed class ReplicatedGrainService(GrainClasses classes, ReminderClock
     public int Steps => Meter.Steps;
 
     /// <summary>
-    /// The quota applies to calls and reminders. One-way calls were accepted earlier, and always run.
+    /// This service enforces the state quota itself, for calls and reminders. One-way calls were accepted earlier, so
+    /// they always run.
     /// </summary>
     bool IStateMachine.ChecksQuota => true;
 
-    /// <summary>True if the last operation changed more than the stored results of calls with ids.</summary>
+    /// <summary>
+    /// True if the last operation changed the state, apart from storing the result of a call with an idempotency key.
+    /// </summary>
     public bool WasLastPrivileged { get; private set; }
 
     /// <remarks>
-    /// Keys of records are grain paths. All other keys, those of collections too, begin with a tilde.
+    /// The key of a grain's record is the grain's path. All other keys, including the keys of collection entries, begin
+    /// with a tilde.
     /// </remarks>
     IEnumerable<ReadOnlyMemory<byte>> IHistorySource.LastChanged =>
         Values
@@ -121,13 +130,13 @@ internal sealed class ReplicatedGrainService(GrainClasses classes, ReminderClock
     }
 
     public IEnumerable<GrainCallTrace> CallsIn(long sequence) =>
-        _recorded.Where(one => one.Sequence == sequence).SelectMany(static one => one.Calls);
+        _recorded.Where(recorded => recorded.Sequence == sequence).SelectMany(static recorded => recorded.Calls);
 
     public void BeginRequest() => Meter.BeginRequest();
 
     bool IStateMachine.IsPoll(ReadOnlySpan<byte> operation) => operation.SequenceEqual(EncodedRemind);
 
-    /// <summary>Asks for polls while entries of cleared collections are left.</summary>
+    /// <summary>Requests another poll while the entries of cleared collections still have to be purged.</summary>
     void IStateMachine.EndBatch()
     {
         _hasPurgedInBatch = false;
@@ -139,7 +148,8 @@ internal sealed class ReplicatedGrainService(GrainClasses classes, ReminderClock
     {
         Meter.BeginOperation(operation.Length);
         var call = GrainCall.Decode(operation);
-        // Any client may poll, and the ledger keeps every poll that runs something.
+        // Any client may poll for scheduled work, and the ledger keeps every poll that runs something. So a padded poll
+        // is refused, because it would let that client fill the ledger.
         if (call is { Grain: "", Call: nameof(GrainCall.Remind) } && operation.Length > EncodedRemind.Length)
             throw new OperationRejectedException("Send Remind without a key, arguments, an id, a user or white space.");
         if (_changed.Count > MaxChangedTopics)
@@ -167,7 +177,8 @@ internal sealed class ReplicatedGrainService(GrainClasses classes, ReminderClock
         _store.Commit();
         _hasFollowedClasses = true;
 
-        // Only polls purge, because they keep to a share of the time. Otherwise one cleared collection slows every batch.
+        // Only polls purge the entries of cleared collections, because polls are limited to a share of the time.
+        // Otherwise one large cleared collection would slow every batch.
         if (ordered.ScheduledRuns is not null && !_hasPurgedInBatch)
         {
             _store.Purge();
@@ -204,7 +215,7 @@ internal sealed class ReplicatedGrainService(GrainClasses classes, ReminderClock
         }
         finally
         {
-            _store.Rollback(); // an activation may have written
+            _store.Rollback(); // OnActivateAsync may have written, even in a read
         }
     }
 
@@ -232,7 +243,10 @@ internal sealed class ReplicatedGrainService(GrainClasses classes, ReminderClock
             : throw new OperationRejectedException(grain.DescribeRefusal(GrainData.History, client));
     }
 
-    /// <remarks>The class that was called decides, because a grain that it has changed may be less private.</remarks>
+    /// <remarks>
+    /// The rules of the called grain's class decide, because another grain that the call has changed may allow more
+    /// readers.
+    /// </remarks>
     bool IHistorySource.MayRead(ClientId reader, ReadOnlySpan<byte> operation)
     {
         try
@@ -246,7 +260,7 @@ internal sealed class ReplicatedGrainService(GrainClasses classes, ReminderClock
         }
         catch (OperationRejectedException)
         {
-            return false; // it is not a call, so no class allows it
+            return false; // the operation is not a valid call, so no class allows reading it
         }
     }
 
@@ -285,7 +299,11 @@ internal sealed class ReplicatedGrainService(GrainClasses classes, ReminderClock
             && ReplicatedState.IsOfThisMachine(failure)
             && failure.GetBaseException() is not DamagedStateException
         )
-            Observer?.OnHalting(operation.Calls.FindLast(static one => one.Depth == 0)!.ToString(), context, failure);
+            Observer?.OnHalting(
+                operation.Calls.FindLast(static trace => trace.Depth == 0)!.ToString(),
+                context,
+                failure
+            );
         if (failure is not null)
             first.Error ??=
                 failure is ResultTooLargeException
@@ -309,7 +327,8 @@ internal sealed class ReplicatedGrainService(GrainClasses classes, ReminderClock
     {
         if (call is { Grain: "", Call: nameof(GrainCall.Remind) })
             return TrackChanges(() => ServiceJson.Encode(RunScheduled(operation)));
-        // An ordered result becomes part of the state, and this one differs between silos during an upgrade.
+        // The result of an ordered operation becomes part of the replicated state. The result of Describe differs
+        // between silos during an upgrade, so Describe must never be ordered.
         if (call is { Grain: "", Call: nameof(GrainCall.Describe) })
             throw new OperationRejectedException(
                 "The replicas did not agree in time on which grains there are. Try again."
@@ -322,12 +341,13 @@ internal sealed class ReplicatedGrainService(GrainClasses classes, ReminderClock
                 ? TrackChanges(() => Execute(call, operation, context.Client))
                 : Run(operation, context.Client, transaction =>
                 {
-                    transaction.SignIn(call.User); // also before a stored result is returned
+                    transaction.SignIn(call.User); // the user is checked even if a stored result is returned
                     return new IdempotencyStore(Values, context).GetOrRun(call, () =>
                         TrackChanges(() => transaction.Run(call))
                     );
                 });
-        if (call is not { Grain: "", Call: nameof(GrainCall.Answer) }) // its request was accepted earlier
+        // An outbox answer is exempt from the quota, because its request was accepted earlier.
+        if (call is not { Grain: "", Call: nameof(GrainCall.Answer) })
             StateQuota.Require(context, size, Values.Size);
         return result;
     }
@@ -362,9 +382,9 @@ internal sealed class ReplicatedGrainService(GrainClasses classes, ReminderClock
         });
     }
 
-    /// <summary>Runs one transaction, with what the request has left of its steps.</summary>
+    /// <summary>Runs one transaction within the remaining step budget of the request.</summary>
     /// <exception cref="OperationRejectedException">
-    /// It failed. The message ends with the exception's details.
+    /// The transaction failed. The message ends with the serialized details of the exception.
     /// </exception>
     private ReadOnlyMemory<byte> Run(
         GrainOperation? operation,
@@ -428,7 +448,8 @@ internal sealed class ReplicatedGrainService(GrainClasses classes, ReminderClock
             {
                 RunScheduled(operation, scheduled, scheduled.All.First());
             }
-            // It stays due, and is the first in the next operation, where it has all steps.
+            // The request has run out of steps. The work stays due, and runs first in the next poll, with a full
+            // budget.
             catch (ResultTooLargeException) when (done > 0)
             {
                 Values.RollbackTo(savepoint);
@@ -448,10 +469,14 @@ internal sealed class ReplicatedGrainService(GrainClasses classes, ReminderClock
         }
     }
 
-    /// <summary>Only the observer learns of a failure, because any client may ask for reminders.</summary>
+    /// <summary>
+    /// Runs one scheduled work item. A failure is reported only to the observer, because any client may poll and must
+    /// not see the error.
+    /// </summary>
     private void RunScheduled(GrainOperation operation, Reminders scheduled, ScheduledWork work)
     {
-        // Even if the callback fails, no answer is taken from now on.
+        // A request that still exists has reached its deadline. Remove it before the savepoint, so that no late answer
+        // is accepted even if the callback fails.
         if (work is OutboxCallback callback && new OutboxStore(Values).Find(callback.Id) is { } expired)
         {
             new OutboxStore(Values).Remove(expired);

@@ -3,7 +3,10 @@ using OrleansPbft.Services;
 
 namespace OrleansPbft.ReplicatedGrains;
 
-/// <summary>Counts the <see cref="Work"/> of one request or read: the steps of its calls, and all that is done around them.</summary>
+/// <summary>
+/// Counts the <see cref="Work"/> of one request or read: the metered steps of its grain calls, plus the overhead of
+/// decoding and storage access.
+/// </summary>
 /// <remarks>
 /// The rows and records are counted where they are accessed, so a built-in call or a piece of housekeeping cannot forget
 /// to charge. That overhead never fails a call. It only keeps further calls of the request from starting.
@@ -25,13 +28,15 @@ internal sealed class RequestMeter(ServiceState state)
     public void BeginRequest() => (CallSteps, _overhead) = (0, 0);
 
     /// <summary>Charges for decoding an operation of this many bytes.</summary>
-    /// <exception cref="ResultTooLargeException">The request is spent. Clients send the operation again.</exception>
+    /// <exception cref="ResultTooLargeException">
+    /// The request has used up its steps. The client then sends the operation in a new request.
+    /// </exception>
     public void BeginOperation(int bytes)
     {
         if (IsSpent)
             throw new ResultTooLargeException();
         _overhead += StepsPerOperation + bytes;
-        _costCounted = state.Cost; // between operations, replicas read different rows
+        _costCounted = state.Cost; // excludes reads between operations, which differ between replicas
     }
 
     /// <summary>Charges for the operation's accesses so far. Every replica must have made the same accesses.</summary>
@@ -41,6 +46,8 @@ internal sealed class RequestMeter(ServiceState state)
         _costCounted = state.Cost;
     }
 
-    /// <summary>Charges for a failure that is not the result of its operation.</summary>
+    /// <summary>
+    /// Charges for a failure inside an operation that itself succeeds, such as a failed reminder in a poll.
+    /// </summary>
     public void ChargeFailure() => _overhead += Work.OfFailure;
 }

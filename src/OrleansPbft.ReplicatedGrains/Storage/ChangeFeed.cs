@@ -3,9 +3,13 @@ using OrleansPbft.Services;
 
 namespace OrleansPbft.ReplicatedGrains;
 
-/// <summary>Which records and entries each transaction has changed, for the classes that allow <see cref="GrainData.Changes"/>.</summary>
+/// <summary>
+/// Logs which grain records and collection entries each transaction has changed, for the classes that allow
+/// <see cref="GrainData.Changes"/>.
+/// </summary>
 /// <remarks>
-/// It has only their keys, so a value of any size costs the same. A reader gets the values as they are when it reads.
+/// The feed stores only the keys, so its cost does not depend on the size of a value. A reader receives the current
+/// values, and not the values at the time of the change.
 /// </remarks>
 internal sealed class ChangeFeed(ServiceState state, GrainClasses classes)
 {
@@ -18,11 +22,16 @@ internal sealed class ChangeFeed(ServiceState state, GrainClasses classes)
 
     private readonly EventLog _log = new(state, EventLog.Changes);
 
-    /// <summary>The grain whose record or entry has this key of the state; null if it is neither.</summary>
+    /// <summary>
+    /// Returns the grain whose record or collection entry is stored under this key; null for any other key.
+    /// </summary>
     public static GrainPath? OwnerOf(string location) =>
         location.StartsWith('~') ? CollectionHeader.OwnerOf(location) : GrainPath.Parse(location);
 
-    /// <summary>Has all readers begin anew if an upgrade has changed the classes, because they may have missed changes.</summary>
+    /// <summary>
+    /// Expires the positions of all readers if an upgrade has changed which classes the feed covers. The readers may
+    /// have missed changes, and must scan again.
+    /// </summary>
     public void FollowClasses(GrainOperation operation)
     {
         if ((state.Get<string[]>(ClassesKey) ?? []).SequenceEqual(classes.Fed))
@@ -32,7 +41,9 @@ internal sealed class ChangeFeed(ServiceState state, GrainClasses classes)
         operation.Topics.Add(EventLog.Changes);
     }
 
-    /// <summary>Charges the running call for what <see cref="Record"/> will do about its changes.</summary>
+    /// <summary>
+    /// Charges the running call for the feed entries that <see cref="Record"/> will later write for its changes.
+    /// </summary>
     public void Charge(Savepoint beforeCall)
     {
         foreach (var location in FedLocations(state.ChangedKeysSince(beforeCall)))
@@ -59,12 +70,15 @@ internal sealed class ChangeFeed(ServiceState state, GrainClasses classes)
     public ChangePage Read(string[] sources, EventPosition after)
     {
         var page = _log.Read(key: null, after);
-        var changed = page.Events.DistinctBy(static one => one.Key).Where(one => IsWanted(sources, one.Key)).ToArray();
-        var values = Page(changed.Select(static one => one.Key));
+        var changed = page
+            .Events.DistinctBy(static change => change.Key)
+            .Where(change => IsWanted(sources, change.Key))
+            .ToArray();
+        var values = Page(changed.Select(static change => change.Key));
         return values.Count < changed.Length
             ? new(
                 values,
-                page.Events.Last(one => one.Position < changed[values.Count].Position).Position,
+                page.Events.Last(change => change.Position < changed[values.Count].Position).Position,
                 HasMore: true,
                 IsExpired: false
             )
@@ -75,12 +89,12 @@ internal sealed class ChangeFeed(ServiceState state, GrainClasses classes)
     public List<StoredValue> Scan(string[] sources, string after)
     {
         var prefixes = sources
-            .SelectMany(static one =>
+            .SelectMany(static source =>
                 (string[])
                     [
-                        one.Split('/')[0] + "/",
-                        .. one.EndsWith('/')
-                            ? [$"{CollectionHeader.Entries}{one.Split('/')[0]}/"]
+                        source.Split('/')[0] + "/",
+                        .. source.EndsWith('/')
+                            ? [$"{CollectionHeader.Entries}{source.Split('/')[0]}/"]
                             : Array.Empty<string>(),
                     ]
             )
@@ -122,9 +136,13 @@ internal sealed class ChangeFeed(ServiceState state, GrainClasses classes)
     private static bool IsWanted(string[] sources, string location) =>
         CollectionHeader.Locate(location) is var (grain, name, _, _)
             ? sources.Contains($"{grain.Name}/{CollectionHeader.MemberOf(name)}")
-            : sources.Any(one => one.AsSpan().StartsWith(location.AsSpan(0, location.IndexOf('/') + 1)));
+            : sources.Any(source => source.AsSpan().StartsWith(location.AsSpan(0, location.IndexOf('/') + 1)));
 
-    /// <param name="isWanted">False for a location that only moves the reader on. Its value is left out.</param>
+    /// <summary>Reads values until a page is full.</summary>
+    /// <param name="isWanted">
+    /// Returns false for a location whose value is omitted. The location is still listed, so that the reader's scan
+    /// advances.
+    /// </param>
     private List<StoredValue> Page(IEnumerable<string> locations, Func<string, bool>? isWanted = null)
     {
         var (values, bytes) = (new List<StoredValue>(), 0);

@@ -3,9 +3,14 @@ using OrleansPbft.Services;
 
 namespace OrleansPbft.ReplicatedGrains;
 
-/// <summary>Who has made a one-way call or a subscription. Only <see cref="ClientDirectory.Readmit"/> turns this into rights.</summary>
+/// <summary>
+/// The caller that made a one-way call or a subscription. The record grants no rights until
+/// <see cref="ClientDirectory.Readmit"/> has checked it again.
+/// </summary>
 /// <param name="Client">The id of the key that signed.</param>
-/// <param name="User">The user for whom the client called, with the roles that counted then; null for none.</param>
+/// <param name="User">
+/// The user on whose behalf the client called, with the user's effective roles at that time; null if there was no user.
+/// </param>
 internal sealed record StoredCaller(string Client, GrainUser? User);
 
 /// <summary>The names and roles that the role authority has given to clients.</summary>
@@ -68,7 +73,10 @@ internal sealed class ClientDirectory(ServiceState state)
         );
     }
 
-    /// <summary>Gets the name of a user for whom a client calls, and those of its roles that the client may give.</summary>
+    /// <summary>
+    /// Checks that a client may call on behalf of a user. Returns the user with only the roles that the client may
+    /// grant.
+    /// </summary>
     /// <exception cref="UnauthorizedAccessException">The client may not call for this user.</exception>
     public ClientInfo Admit(ClientId client, GrainUser user) =>
         TryAdmit(client, user, out var problem)
@@ -113,5 +121,7 @@ internal sealed class ClientDirectory(ServiceState state)
 
     private static bool IsName(string? text) =>
         text?.Length is > 0 and <= MaxChars
-        && text.All(static one => char.IsAsciiLetterOrDigit(one) || one is '-' or '_' or '.' or '@' or ':');
+        && text.All(static character =>
+            char.IsAsciiLetterOrDigit(character) || character is '-' or '_' or '.' or '@' or ':'
+        );
 }

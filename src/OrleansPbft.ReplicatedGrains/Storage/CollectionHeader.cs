@@ -5,17 +5,22 @@ using OrleansPbft.Services;
 
 namespace OrleansPbft.ReplicatedGrains;
 
-/// <summary>What a grain's record has of a collection that is not empty. As JSON it is an array of these numbers.</summary>
+/// <summary>
+/// Describes a non-empty durable collection in the grain's record. The JSON form is <c>[id, count, head]</c>.
+/// </summary>
 /// <param name="Id">
-/// The revision of the state at which it got its first entry. Its keys have that in their prefix, so that it can be
-/// filled again while the entries from before a <c>Clear</c> are still being deleted.
+/// The revision of the state at which the collection got its first entry. The id is part of the entries' key prefix, so
+/// the collection can be refilled while the entries from before a <c>Clear</c> are still being deleted.
 /// </param>
 /// <param name="Head">For a queue, the index of its oldest element.</param>
 internal readonly record struct CollectionHeader(long Id, int Count, long Head)
 {
     public const string Entries = "~entry/";
 
-    /// <summary>Hiding a prefix slows all reads until it is purged, so few entries are deleted at once.</summary>
+    /// <summary>
+    /// Up to this many entries are deleted individually. A larger collection has its key prefix hidden and purged
+    /// later, which slows all reads in the meantime.
+    /// </summary>
     private const int MaxDeletedAtOnce = 32;
 
     public static CollectionHeader Parse(ReadOnlySpan<byte> json)
@@ -27,28 +32,36 @@ internal readonly record struct CollectionHeader(long Id, int Count, long Head)
         static long Next(ref Utf8JsonReader reader) => reader.Read() ? reader.GetInt64() : 0;
     }
 
-    /// <summary>The name of a collection in a record. The name of a state has no slash.</summary>
+    /// <summary>
+    /// Returns a collection's member name in the grain's record. The trailing slash distinguishes a collection from a
+    /// state.
+    /// </summary>
     public static string MemberOf(string collection) => collection + "/";
 
     /// <summary>The grain that owns this key of the replicated state; null if no collection has the key.</summary>
     public static GrainPath? OwnerOf(string key) =>
         key.StartsWith(Entries, StringComparison.Ordinal) ? GrainPath.OfPrefix(key[Entries.Length..]) : null;
 
-    /// <summary>The collection that has this key of the replicated state, and the entry's key in it; null if none has.</summary>
-    /// <exception cref="FormatException">It only begins like such a key.</exception>
+    /// <summary>
+    /// Splits a key of the replicated state into the grain, the collection's name and id, and the entry's key. Returns
+    /// null if the key does not belong to a collection.
+    /// </summary>
+    /// <exception cref="FormatException">The key has the prefix of a collection entry, but is malformed.</exception>
     public static (GrainPath Grain, string Name, long Id, string Key)? Locate(string key) =>
         OwnerOf(key) is not { } grain ? null
         : key[(Entries.Length + grain.Prefix.Length)..].Split('/', 3) is [var name, var id, var entry]
             ? (grain, name, long.Parse(id, CultureInfo.InvariantCulture), entry)
         : throw new FormatException("It is not the key of an entry of a collection.");
 
-    /// <summary>The prefix of its keys in the replicated state.</summary>
+    /// <summary>The key prefix of the collection's entries in the replicated state.</summary>
     public string PrefixIn(GrainPath grain, string collection) =>
         FormattableString.Invariant($"{Entries}{grain.Prefix}{collection}/{Id}/");
 
     public byte[] ToJson() => Encoding.ASCII.GetBytes(FormattableString.Invariant($"[{Id},{Count},{Head}]"));
 
-    /// <summary>Deletes its entries, and charges the same for any count.</summary>
+    /// <summary>
+    /// Deletes the collection's entries, and charges for at most <see cref="MaxDeletedAtOnce"/> of them.
+    /// </summary>
     public void DeleteEntries(ServiceState state, GrainPath grain, string collection)
     {
         GrainMeter.Charge(GrainTransaction.StepsPerEntry * Math.Min(Count, MaxDeletedAtOnce));

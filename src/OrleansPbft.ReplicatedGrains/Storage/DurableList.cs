@@ -20,7 +20,7 @@ internal sealed class DurableList<T>(GrainActivation activation, GrainFacet face
     {
         var key = KeyOf(index, Count + 1);
         var later = Enumerable.Range(index, Count - index).Select(i => this[i]).ToArray();
-        Put(key, item); // first, because it may be refused
+        Put(key, item); // before any element moves, because the item may be refused
         foreach (var element in later)
             Put(OrderedKey.Encode(++index), element);
     }

@@ -4,14 +4,16 @@ using OrleansPbft.Services;
 namespace OrleansPbft.ReplicatedGrains;
 
 /// <summary>
-/// The entries of a durable collection. Each is a value of the replicated state, so its cost does not depend on their
-/// count, which is in the grain's record.
+/// The entries of a durable collection. Each entry is a separate value in the replicated state, so the cost of an
+/// access does not depend on the number of entries. That number is stored in the grain's record.
 /// </summary>
 internal abstract class EntryTable(GrainActivation activation, GrainFacet facet) : IGrainStorage
 {
     private const int MaxKeyChars = 1024;
 
-    /// <summary>What changing an entry costs beside its look-up. Each changed row is sorted, hashed and stored.</summary>
+    /// <summary>
+    /// The cost of changing an entry, in addition to its look-up. Each changed row is sorted, hashed and stored.
+    /// </summary>
     private const int StepsPerChange = 300;
 
     private readonly SortedDictionary<string, TrackedValue> _loaded = new(StringComparer.Ordinal);
@@ -73,7 +75,10 @@ internal abstract class EntryTable(GrainActivation activation, GrainFacet facet)
         Header = default;
     }
 
-    /// <summary>LINQ's <c>Reverse</c> takes a copy, so a list or a queue must not change while it is read backwards instead.</summary>
+    /// <summary>
+    /// Throws if the collection's header changes during the enumeration. LINQ's <c>Reverse</c> works on a copy, but a
+    /// durable list or queue is read backwards in place, so a change would silently give other results.
+    /// </summary>
     protected IEnumerable<T> Unchanged<T>(IEnumerable<T> elements)
     {
         var before = Header;
@@ -111,7 +116,8 @@ internal abstract class EntryTable(GrainActivation activation, GrainFacet facet)
     protected void Put(string key, object? value, bool isTracked = true)
     {
         activation.RequireWriter("change a collection");
-        ServiceState.RequireUnicode(key, "The key of an entry"); // before the count changes, because a grain may catch it
+        // Validate before the count changes, because the grain may catch the exception and continue.
+        ServiceState.RequireUnicode(key, "The key of an entry");
         var entry = new TrackedValue(activation, facet.Codec) { Value = value };
         GrainMeter.Charge(StepsPerChange);
         var json = entry.Write(new());
@@ -134,7 +140,7 @@ internal abstract class EntryTable(GrainActivation activation, GrainFacet facet)
     }
 
     /// <summary>Enumerates keys. It seeks again after each write, so the collection may change meanwhile.</summary>
-    /// <param name="to">The first key beyond them; null for none.</param>
+    /// <param name="to">The exclusive upper bound; null for no bound.</param>
     protected IEnumerable<string> KeysIn(string from, string? to, bool isDescending)
     {
         for (long? revision = null; revision != State.Revision && Count > 0; )
@@ -153,7 +159,9 @@ internal abstract class EntryTable(GrainActivation activation, GrainFacet facet)
         }
     }
 
-    /// <summary>Charges for an access, and returns the entry's key in the replicated state; null if it is empty.</summary>
+    /// <summary>
+    /// Charges for an access, and returns the entry's key in the replicated state; null if the collection is empty.
+    /// </summary>
     private string? Locate(string key)
     {
         if (key.Length > MaxKeyChars)

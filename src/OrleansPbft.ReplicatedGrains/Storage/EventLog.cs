@@ -3,21 +3,24 @@ using OrleansPbft.Services;
 namespace OrleansPbft.ReplicatedGrains;
 
 /// <summary>
-/// The latest events of all grains of one class, of one namespace of streams, of all observers, or of the change feed
-/// (ADR 0048). Replicas do not track subscribers, so a slow one cannot cause backpressure.
+/// A bounded log of the latest events (ADR 0048). There is a log for each grain class, for each stream namespace, for
+/// all observer calls, and for the change feed. Replicas do not track subscribers, so a slow subscriber cannot cause
+/// backpressure.
 /// </summary>
 internal sealed class EventLog(ServiceState state, string log)
 {
     /// <summary>How many bytes of events are kept in each log.</summary>
     public const int MaxBytes = 16 << 20;
 
-    /// <summary>The log of the calls of observers. Their key is the client's id.</summary>
+    /// <summary>
+    /// The name of the log of observer calls. The key of each event is the id of the observer's client.
+    /// </summary>
     public const string Observers = "~observers";
 
     /// <summary>The log of the <see cref="ChangeFeed"/>.</summary>
     public const string Changes = "~changes";
 
-    /// <summary>Begins the name of the log of a namespace of streams.</summary>
+    /// <summary>The prefix of the log name of a stream namespace.</summary>
     public const string Streams = "~stream:";
 
     private const int MaxEventBytes = 16 << 10;
@@ -27,7 +30,7 @@ internal sealed class EventLog(ServiceState state, string log)
     private const string HeaderPrefix = "~events/";
     private const char AfterSlash = (char)('/' + 1);
 
-    private readonly string _prefix = $"~event/{log}/"; // then the position, a slash, and the key
+    private readonly string _prefix = $"~event/{log}/"; // followed by the position, a slash, and the key
     private readonly string _header = HeaderPrefix + log;
 
     /// <summary>The position of the newest event; the default if there was none.</summary>
@@ -35,18 +38,23 @@ internal sealed class EventLog(ServiceState state, string log)
 
     /// <summary>The events that are kept.</summary>
     public IEnumerable<GrainEventDocument> All =>
-        state.Range<GrainEventDocument>(_prefix).Select(static one => one.Value);
+        state.Range<GrainEventDocument>(_prefix).Select(static entry => entry.Value);
 
     /// <summary>The names of the logs that have ever had an event.</summary>
     public static IEnumerable<string> PublishersIn(ServiceState state) => state.Keys(HeaderPrefix);
 
-    /// <summary>The topics on which a reader of a key, or of all, waits.</summary>
-    /// <remarks>A reader of one key must also move on with each quarter of the log, or its position would expire.</remarks>
+    /// <summary>
+    /// Returns the topics whose changes wake a waiting reader of one key, or of all keys if the key is null.
+    /// </summary>
+    /// <remarks>
+    /// A reader of one key is also woken whenever a quarter of the log's capacity has been written. Otherwise the
+    /// events of other keys would make its position expire.
+    /// </remarks>
     public string[] TopicsOf(string? key) => key is null ? [log] : [$"{log}/{key}", _header];
 
     /// <summary>Appends an event, and drops the oldest ones that no longer fit.</summary>
-    /// <param name="topics">Gets the topics that have changed.</param>
-    /// <exception cref="OperationRejectedException">It is too large.</exception>
+    /// <param name="topics">Receives the topics whose readers must be woken.</param>
+    /// <exception cref="OperationRejectedException">The event is too large.</exception>
     public void Append(GrainEventDocument published, ICollection<string> topics)
     {
         var json = ServiceJson.EncodeRecord(published);
@@ -55,11 +63,9 @@ internal sealed class EventLog(ServiceState state, string log)
                 $"The event {published.Name} takes {json.Length} bytes, and the limit is {MaxEventBytes}. Publish what has changed, and let subscribers read the rest."
             );
         var (header, position) = (Load(), published.Position.ToSortable());
-        var (bytes, dropped, total) = (
-            header.Bytes + json.Length + OverheadBytes,
-            header.Dropped,
-            header.Total + json.Length + OverheadBytes
-        );
+        var bytes = header.Bytes + json.Length + OverheadBytes;
+        var dropped = header.Dropped;
+        var total = header.Total + json.Length + OverheadBytes;
         state.PutJson($"{_prefix}{position}/{published.Key}", json);
         if (log != Changes)
         {
@@ -88,8 +94,8 @@ internal sealed class EventLog(ServiceState state, string log)
     public void Expire(EventPosition position) =>
         state.Put(_header, Load() with { Dropped = position, Latest = position });
 
-    /// <summary>Reads the next events, of one key or of all.</summary>
-    /// <param name="key">Null for all.</param>
+    /// <summary>Reads the next page of events.</summary>
+    /// <param name="key">The key whose events are read; null for all keys.</param>
     /// <param name="after">The subscriber's position; null for the oldest event that is kept.</param>
     /// <param name="limit">How many events at most.</param>
     /// <exception cref="OperationRejectedException">The position is beyond the newest event of every log.</exception>
@@ -103,11 +109,13 @@ internal sealed class EventLog(ServiceState state, string log)
             throw new OperationRejectedException(
                 $"The cluster's events have not reached {position}, so that position is mistyped, of another cluster, or from before a recovery. The newest event of {log} is at {header.Latest}."
             );
-        var (events, bytes, from) = (new List<GrainEventDocument>(), 0, position.ToSortable() + AfterSlash);
+        var events = new List<GrainEventDocument>();
+        var bytes = 0;
+        var from = position.ToSortable() + AfterSlash;
         foreach (
             var entry in key is null
                 ? state.Keys(_prefix, from)
-                : state.Keys(IndexOf(key), from).Select(one => $"{one}/{key}")
+                : state.Keys(IndexOf(key), from).Select(indexed => $"{indexed}/{key}")
         )
         {
             if (bytes > MaxPageBytes || events.Count == limit)
@@ -128,7 +136,7 @@ internal sealed class EventLog(ServiceState state, string log)
 
     private bool HasReached(string other, EventPosition position)
     {
-        GrainMeter.Charge(4 * GrainTransaction.StepsPerEntry); // it finds, loads and decodes a header
+        GrainMeter.Charge(4 * GrainTransaction.StepsPerEntry); // for finding, loading and decoding a header
         return new EventLog(state, other).Latest >= position;
     }
 
@@ -137,6 +145,6 @@ internal sealed class EventLog(ServiceState state, string log)
     private Header Load() => state.Get<Header>(_header) ?? new(0, default, default, 0);
 
     /// <param name="Dropped">The position of the newest event that is no longer kept.</param>
-    /// <param name="Total">The bytes of all events that it has ever had.</param>
+    /// <param name="Total">The bytes of all events ever appended, including the dropped events.</param>
     private sealed record Header(int Bytes, EventPosition Dropped, EventPosition Latest, long Total);
 }

@@ -6,8 +6,11 @@ using OrleansPbft.Services;
 
 namespace OrleansPbft.ReplicatedGrains;
 
-/// <summary>Makes the first state of the grains from the lines of an export, which may be in any order.</summary>
-/// <remarks>It promises that these classes can read all that it has taken. Indexes are made anew, and history is left out.</remarks>
+/// <summary>Builds the initial state of the grains from the lines of an export, which may be in any order.</summary>
+/// <remarks>
+/// The import checks that the grain classes can read everything that it accepts. Indexes are rebuilt. Events and the
+/// stored results of idempotent calls are left out.
+/// </remarks>
 internal sealed class GrainImport(GrainClasses classes, OrderedStore store)
 {
     private static readonly string[] Derived =
@@ -33,16 +36,16 @@ internal sealed class GrainImport(GrainClasses classes, OrderedStore store)
 
     public long Grains { get; private set; }
 
-    /// <summary>How many clients have got a name.</summary>
+    /// <summary>How many named clients were imported.</summary>
     public long Clients { get; private set; }
 
     /// <summary>The first pass: writes a line.</summary>
-    /// <exception cref="InvalidDataException">It cannot be imported.</exception>
+    /// <exception cref="InvalidDataException">The line cannot be imported.</exception>
     public void Write(Row entry)
     {
         var text = Encoding.UTF8.GetString(entry.KeySpan);
         if (Derived.Any(prefix => text.StartsWith(prefix, StringComparison.Ordinal)))
-            return; // other lines make it anew
+            return; // derived data is rebuilt from the other lines
         if (entry.KeySpan is [OrderedStore.HiddenMark, _, ..])
             _hidden.Add(entry.KeySpan[1..].ToArray());
         else if (store.Find(entry.KeySpan) is not null)
@@ -58,10 +61,12 @@ internal sealed class GrainImport(GrainClasses classes, OrderedStore store)
             WriteReserved(key, entry.Value.Span);
     }
 
-    /// <summary>Hides what the export had not deleted yet of cleared collections.</summary>
+    /// <summary>
+    /// Deletes the entries of cleared collections that had not yet been purged when the export was made.
+    /// </summary>
     public void EndWriting() => _hidden.ForEach(prefix => store.DeletePrefix(prefix));
 
-    /// <summary>The second pass: reads what a line has written.</summary>
+    /// <summary>The second pass: checks that the grain classes can read the data of a line.</summary>
     /// <inheritdoc cref="Write" path="/exception"/>
     public void Check(Row entry)
     {
@@ -139,7 +144,7 @@ internal sealed class GrainImport(GrainClasses classes, OrderedStore store)
             return "its json must be an object with the grain's $fields, or its states by name.";
         Grains++;
         var record = new GrainRecord(json);
-        foreach (var (member, value) in record.Members.Where(static one => one.Name.EndsWith('/')))
+        foreach (var (member, value) in record.Members.Where(static stored => stored.Name.EndsWith('/')))
         {
             var header = CollectionHeader.Parse(value.Span);
             if (

@@ -97,7 +97,7 @@ internal sealed class GrainRecord
     }
 
     /// <summary>Writes what has changed. An empty record is deleted.</summary>
-    /// <exception cref="OperationRejectedException">It is too large.</exception>
+    /// <exception cref="OperationRejectedException">The record is too large.</exception>
     public void Save(ServiceState state, string path)
     {
         if (!_hasChanged)
@@ -116,7 +116,9 @@ internal sealed class GrainRecord
         state.PutJson(path, json);
     }
 
-    /// <summary>The index of a member, or the complement of where it belongs.</summary>
+    /// <summary>
+    /// Returns the index of a member. If the member is missing, returns the bitwise complement of its insertion index.
+    /// </summary>
     private int IndexOf(string name)
     {
         for (var i = 0; i < _members.Count; i++)

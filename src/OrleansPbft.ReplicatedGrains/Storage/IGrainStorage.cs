@@ -4,7 +4,9 @@ namespace OrleansPbft.ReplicatedGrains;
 internal interface IGrainStorage
 {
     /// <summary>Writes the objects that the grain has loaded, which it may have changed in place.</summary>
-    /// <param name="owners">The objects of the grain that were written before.</param>
+    /// <param name="owners">
+    /// Tracks the grain's objects that were already serialized, to detect an object that two values share.
+    /// </param>
     void Flush(ObjectOwners owners);
 
     /// <summary>The objects that the grain has loaded.</summary>

@@ -6,7 +6,10 @@ using OrleansPbft.Services;
 
 namespace OrleansPbft.ReplicatedGrains;
 
-/// <summary>Stores the results of calls that have an id for a day, so that a client can retry them safely.</summary>
+/// <summary>
+/// Stores the result of each call that has an id (an idempotency key) for one day, so that a client can retry the call
+/// safely.
+/// </summary>
 internal sealed class IdempotencyStore(ServiceState state, OperationContext context)
 {
     private const string ByTime = "~old/";
@@ -91,7 +94,7 @@ internal sealed class IdempotencyStore(ServiceState state, OperationContext cont
     /// <param name="Result">The result, as JSON.</param>
     private sealed record StoredResult(string Call, string Result);
 
-    /// <param name="At">When it was executed, in microseconds.</param>
-    /// <param name="UsageKey">The entry that counts the bytes of its client on that day.</param>
+    /// <param name="At">When the call was executed, in microseconds of agreed time.</param>
+    /// <param name="UsageKey">The key of the counter of the bytes that the client stored on that day.</param>
     private sealed record Expiry(long At, string Key, [property: JsonPropertyName("room")] string UsageKey, int Bytes);
 }

@@ -36,7 +36,9 @@ internal static class OrderedKey
 
     public static bool Supports(Type type) => Supports(type, depth: 0);
 
-    /// <summary>One encoding for all integers, so that a new version can widen the type.</summary>
+    /// <summary>
+    /// Encodes an integer. All integer types share this encoding, so that an upgrade can widen the type of a key.
+    /// </summary>
     public static string Encode(Int128 number) =>
         (number - long.MinValue).ToString("x17", CultureInfo.InvariantCulture);
 
@@ -71,32 +73,43 @@ internal static class OrderedKey
         || (
             type.IsGenericType
             && type.IsAssignableTo(typeof(ITuple))
-            && type.GenericTypeArguments.All(one => Supports(one, depth))
+            && type.GenericTypeArguments.All(argument => Supports(argument, depth))
         )
         || (
-            depth < MaxDepth && IsComparedByFields(type) && PartsOf(type).All(one => Supports(one.FieldType, depth + 1))
+            depth < MaxDepth
+            && IsComparedByFields(type)
+            && PartsOf(type).All(part => Supports(part.FieldType, depth + 1))
         );
 
-    /// <summary>True for a record that cannot change, has no derived ones, and has the compiler's equality.</summary>
+    /// <summary>
+    /// True for a record struct or a sealed immutable record that has compiler-generated equality, and whose fields are
+    /// all stored.
+    /// </summary>
     private static bool IsComparedByFields(Type type) =>
         type.IsSealed
         && type.GetMethod(nameof(Equals), [type])?.IsDefined(typeof(CompilerGeneratedAttribute)) == true
         && Member
             .Of(type, static owner => owner == typeof(object))
-            .All(one => !one.IsIgnored && (type.IsValueType || one.Field.IsInitOnly));
+            .All(member => !member.IsIgnored && (type.IsValueType || member.Field.IsInitOnly));
 
     private static FieldInfo[] PartsOf(Type record) =>
         Parts.GetValue(record, static type =>
-            [.. Member.Of(type, static owner => owner == typeof(object)).Select(static one => one.Field)]
+            [.. Member.Of(type, static owner => owner == typeof(object)).Select(static member => member.Field)]
         );
 
-    /// <summary>The terminator sorts before every character, so a shorter part comes first.</summary>
+    /// <summary>
+    /// Encodes the parts of a composite key. Each part ends with a terminator that sorts before every character, so a
+    /// prefix sorts before a longer part.
+    /// </summary>
     private static string Join(IEnumerable<object?> parts) =>
         string.Concat(
             parts.Select(static part => Encode(part).Replace("\0", "\0\u0001", StringComparison.Ordinal) + "\0\0")
         );
 
-    /// <summary>Times 10^28 it is an integer of less than 190 bits, whatever its scale.</summary>
+    /// <summary>
+    /// Encodes a decimal. Any decimal times 10^28 is an integer below 2^190 in magnitude, so adding 2^190 gives a
+    /// positive number in the same order.
+    /// </summary>
     private static string EncodeDecimal(decimal number)
     {
         var bits = decimal.GetBits(number);

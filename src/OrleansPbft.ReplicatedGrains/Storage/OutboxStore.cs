@@ -8,8 +8,10 @@ using OrleansPbft.Services;
 
 namespace OrleansPbft.ReplicatedGrains;
 
-/// <summary>The members of an epoch.</summary>
-/// <param name="Keys">Their voting keys. Empty in a tester, which takes any answer.</param>
+/// <summary>The members of the cluster in one epoch of its configuration.</summary>
+/// <param name="Keys">
+/// The members' voting keys. Empty in a tester, which does not check the signatures of answers.
+/// </param>
 internal sealed record MemberKeys(ImmutableArray<string> Names, ImmutableArray<PublicKey> Keys)
 {
     public static MemberKeys None { get; } = new([], []);
@@ -17,7 +19,7 @@ internal sealed record MemberKeys(ImmutableArray<string> Names, ImmutableArray<P
     /// <summary>The name of a replica's member in a local cluster.</summary>
     public static string LocalName(int replica) => FormattableString.Invariant($"replica-{replica}");
 
-    /// <summary>What a member signs with an answer.</summary>
+    /// <summary>The bytes that a member signs to authenticate its answer.</summary>
     public static SigningInput InputOf(Guid request, MemberAnswer answer) =>
         SigningInput.OutboxAnswer(request, ServiceJson.Encode(answer));
 
@@ -27,10 +29,10 @@ internal sealed record MemberKeys(ImmutableArray<string> Names, ImmutableArray<P
 }
 
 /// <summary>A request of the outbox that waits for answers.</summary>
-/// <param name="Callback">The name of the method that gets its outcome.</param>
-/// <param name="Name">The name of its class.</param>
+/// <param name="Callback">The name of the grain method that receives the outcome.</param>
+/// <param name="Name">The name of the request's class.</param>
 /// <param name="Waiting">The members that have not answered.</param>
-/// <param name="Needed">How many equal answers decide it.</param>
+/// <param name="Needed">How many equal answers decide the request: 1, or f + 1 if all members were asked.</param>
 /// <param name="Deadline">In microseconds of agreed time; null for none.</param>
 internal sealed record OutboxRequest(
     Guid Id,
@@ -50,7 +52,10 @@ internal sealed record OutboxRequest(
         new(Grain, Key, Callback, due, Position, Id, status, answers);
 }
 
-/// <summary>The requests that wait for members. It promises that each ends in exactly one <see cref="OutboxCallback"/>.</summary>
+/// <summary>
+/// Stores the outbox requests that wait for the members' answers. Each request ends in exactly one
+/// <see cref="OutboxCallback"/>.
+/// </summary>
 internal sealed class OutboxStore(ServiceState state)
 {
     public const string ById = "~outbox/";
@@ -61,15 +66,15 @@ internal sealed class OutboxStore(ServiceState state)
     private const string Counts = "~outbox-count/";
     private const int StepsPerSignature = 50_000;
 
-    public IEnumerable<OutboxRequest> All => state.Range<OutboxRequest>(ById).Select(static one => one.Value);
+    public IEnumerable<OutboxRequest> All => state.Range<OutboxRequest>(ById).Select(static entry => entry.Value);
 
     /// <summary>How many requests wait for each member that has any.</summary>
     public ImmutableSortedDictionary<string, int> Waiting =>
         state
             .Range<int>(Counts)
             .ToImmutableSortedDictionary(
-                static one => one.Key[Counts.Length..],
-                static one => one.Value,
+                static entry => entry.Key[Counts.Length..],
+                static entry => entry.Value,
                 StringComparer.Ordinal
             );
 
@@ -99,12 +104,15 @@ internal sealed class OutboxStore(ServiceState state)
             ? (For(gone, default).First(), gone)
             : null;
 
-    /// <exception cref="OperationRejectedException">It is too large, or too many wait. Nothing has changed.</exception>
+    /// <exception cref="OperationRejectedException">
+    /// The request is too large, or too many requests are waiting. Nothing has changed.
+    /// </exception>
     public void Add(OutboxRequest request)
     {
         if (JsonMarshal.GetRawUtf8Value(request.Data).Length > MaxJsonBytes)
             throw new OperationRejectedException($"The request {request.Name} takes more than {MaxJsonBytes} bytes.");
-        // A member that is down must not stop what the others can decide.
+        // Skip members whose backlog is full, so that a member that is down does not block requests to all members. At
+        // least 2f + 1 must remain, so that f + 1 correct members can answer.
         var members = Array.FindAll(request.Waiting, member => state.Get<int>(Counts + member) < MaxWaiting);
         if (members.Length < Math.Min(request.Waiting.Length, (2 * request.Needed) - 1))
             throw new OperationRejectedException(
@@ -121,8 +129,10 @@ internal sealed class OutboxStore(ServiceState state)
             new Reminders(state).Add(request.End(deadline, OutboxStatus.Expired, []));
     }
 
-    /// <summary>Takes a member's answer. Returns false if the request does not wait for it.</summary>
-    /// <exception cref="OperationRejectedException">The member has not signed it, or the grain cannot read it.</exception>
+    /// <summary>Records a member's answer. Returns false if the request is not waiting for that member.</summary>
+    /// <exception cref="OperationRejectedException">
+    /// The signature is invalid, or the answer is malformed or cannot be deserialized.
+    /// </exception>
     public bool Answer(GrainTransaction transaction, Guid id, MemberAnswer answer, byte[] signature)
     {
         if (Find(id) is not { } request || !request.Waiting.Contains(answer.Member))
@@ -141,14 +151,17 @@ internal sealed class OutboxStore(ServiceState state)
         return true;
     }
 
-    /// <summary>Stops waiting for a member, and ends the request if that decides it.</summary>
+    /// <summary>
+    /// Stops waiting for a member. Schedules the callback if enough answers agree, or if agreement has become
+    /// impossible.
+    /// </summary>
     public void StopWaiting(OutboxRequest request, string member, Instant now)
     {
         RemoveIndex(member, request);
-        request = request with { Waiting = Array.FindAll(request.Waiting, one => one != member) };
+        request = request with { Waiting = Array.FindAll(request.Waiting, name => name != member) };
         MemberAnswer[] most =
         [
-            .. request.Answers.GroupBy(static one => (one.Json, one.Error)).MaxBy(static same => same.Count())
+            .. request.Answers.GroupBy(static answer => (answer.Json, answer.Error)).MaxBy(static same => same.Count())
                 ?? Enumerable.Empty<MemberAnswer>(),
         ];
         if (most.Length < request.Needed && most.Length + request.Waiting.Length >= request.Needed)
@@ -179,7 +192,10 @@ internal sealed class OutboxStore(ServiceState state)
             RemoveIndex(member, request);
     }
 
-    /// <summary>Equal values must have equal texts, and the grain must be able to read what it gets.</summary>
+    /// <summary>
+    /// Deserializes and serializes an answer again. This gives equal values equal JSON, and proves that the grain can
+    /// read the answer.
+    /// </summary>
     private static string Normalize(GrainTransaction transaction, OutboxRequest request, string json)
     {
         var codec = CallbackOf(transaction.Classes.Get(request.Grain), request.Callback).Answer;

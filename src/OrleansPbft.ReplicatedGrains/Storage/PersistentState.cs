@@ -24,7 +24,8 @@ internal class PersistentState<TState>(GrainActivation activation, GrainFacet fa
 
     public IEnumerable<TrackedValue> Loaded => _loaded is null ? [] : [_loaded];
 
-    // After the call, Load throws.
+    // Once the grain call has ended, this goes to Load, which throws. So code that was left running cannot reach the
+    // state.
     private TrackedValue Tracked => _loaded is not null && activation.IsOpen ? _loaded : _loaded = Load();
 
     public Task ReadStateAsync()
@@ -76,7 +77,10 @@ internal class PersistentState<TState>(GrainActivation activation, GrainFacet fa
     }
 }
 
-/// <summary>A state that a grain uses through functions. Every replicated call is a transaction already.</summary>
+/// <summary>
+/// Implements Orleans' transactional state as an ordinary state, because every replicated call is already a
+/// transaction.
+/// </summary>
 internal sealed class TransactionalState<TState>(GrainActivation activation, GrainFacet facet)
     : PersistentState<TState>(activation, facet),
         ITransactionalState<TState>

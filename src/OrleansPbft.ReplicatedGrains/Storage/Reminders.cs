@@ -18,10 +18,10 @@ internal abstract record ScheduledWork(string Grain, string Key, string Name, lo
     [JsonIgnore]
     public GrainPath Path => new(Grain, Key);
 
-    /// <summary>What it is, for messages.</summary>
+    /// <summary>Names the kind of work, for error messages.</summary>
     public abstract string Describe();
 
-    /// <summary>What is scheduled in its place after it has failed; null for nothing.</summary>
+    /// <summary>Returns the work to schedule after this work has failed, such as a retry; null to give up.</summary>
     public virtual ScheduledWork? AfterFailure(Instant now, string error) => null;
 
     /// <summary>When to try again, with exponential backoff from 1 s to 1 h.</summary>
@@ -29,9 +29,10 @@ internal abstract record ScheduledWork(string Grain, string Key, string Name, lo
         now.Plus(TimeSpan.FromSeconds(Math.Min(1L << Math.Min(failures, 30), 3600))).Microseconds;
 }
 
-/// <param name="First">When it was first due, in microseconds of agreed time.</param>
-/// <param name="Period">After how many microseconds it is due again; 0 if it is not.</param>
-/// <param name="Failures">How often it has failed since it last succeeded.</param>
+/// <summary>A grain's reminder.</summary>
+/// <param name="First">When the first tick was due, in microseconds of agreed time.</param>
+/// <param name="Period">The microseconds between ticks; 0 for a single tick.</param>
+/// <param name="Failures">How often the reminder has failed since it last succeeded.</param>
 internal sealed record Reminder(
     string Grain,
     string Key,
@@ -104,7 +105,7 @@ internal sealed record Reminder(
 }
 
 /// <summary>Work that runs once.</summary>
-/// <param name="Position">What is due at the same time runs in this order.</param>
+/// <param name="Position">Orders the work items that are due at the same time.</param>
 /// <param name="Sender">The path of the grain that has caused the work; null for the outbox.</param>
 internal abstract record QueuedWork(
     string Grain,
@@ -138,7 +139,10 @@ internal sealed record OneWayCall(
 /// <param name="Name">The <see cref="StreamPath"/>.</param>
 /// <param name="Published">The item's position in its stream.</param>
 /// <param name="Type">The name of the stream's type argument.</param>
-/// <param name="Error">Why the subscriber has failed on it, which it is told next; null at first.</param>
+/// <param name="Error">
+/// Null for the first delivery. If that delivery fails, the item is scheduled again with the error, for the
+/// subscriber's error handler.
+/// </param>
 internal sealed record StreamItem(
     string Grain,
     string Key,
@@ -158,9 +162,13 @@ internal sealed record StreamItem(
         Error is null ? this with { Error = error } : null;
 }
 
-/// <summary>The outcome of a request of the outbox, on its way to the grain. It is retried until the grain takes it.</summary>
+/// <summary>
+/// The outcome of an outbox request, on its way to the grain. The callback is retried until it succeeds.
+/// </summary>
 /// <param name="Name">The name of the grain's method.</param>
-/// <param name="Answers">Those that have decided it.</param>
+/// <param name="Answers">
+/// The equal answers that decided the request; empty if it expired or the members disagreed.
+/// </param>
 internal sealed record OutboxCallback(
     string Grain,
     string Key,
@@ -183,7 +191,7 @@ internal sealed record OutboxCallback(
         };
 }
 
-/// <summary>All that is scheduled for the grains, which is part of the replicated state.</summary>
+/// <summary>Stores all <see cref="ScheduledWork"/> of the grains in the replicated state.</summary>
 internal sealed class Reminders(ServiceState state)
 {
     public const string ByTime = "~due/";
@@ -195,10 +203,10 @@ internal sealed class Reminders(ServiceState state)
             ? long.Parse(key.AsSpan(0, key.IndexOf('/')), CultureInfo.InvariantCulture)
             : null;
 
-    /// <summary>Everything, in the order in which it is due.</summary>
-    public IEnumerable<ScheduledWork> All => state.Range<ScheduledWork>(ByTime).Select(static one => one.Value);
+    /// <summary>All scheduled work, sorted by due time.</summary>
+    public IEnumerable<ScheduledWork> All => state.Range<ScheduledWork>(ByTime).Select(static entry => entry.Value);
 
-    /// <summary>Sets a reminder, in place of one with the same name.</summary>
+    /// <summary>Stores a reminder, replacing the grain's reminder of the same name.</summary>
     public void Set(Reminder reminder)
     {
         var id = IdOf(reminder.Path, reminder.Name);

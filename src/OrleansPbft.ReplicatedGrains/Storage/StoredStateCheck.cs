@@ -4,7 +4,9 @@ using OrleansPbft.Core;
 
 namespace OrleansPbft.ReplicatedGrains;
 
-/// <summary>Compares what another version of the grains has stored with the classes of this one (ADR 0039).</summary>
+/// <summary>
+/// Checks that the current grain classes can read, without loss, the data that another version has stored (ADR 0039).
+/// </summary>
 internal sealed class StoredStateCheck(GrainTransaction transaction, string remedy = StoredStateCheck.Remedy)
 {
     public const string Remedy =
@@ -15,7 +17,7 @@ internal sealed class StoredStateCheck(GrainTransaction transaction, string reme
     private readonly ValueReader _reader = new(transaction, IsExact: true);
 
     /// <summary>Reads everything that is stored with these classes, without changing it.</summary>
-    /// <returns>For each grain type that would lose something, a sentence about its first such grain.</returns>
+    /// <returns>One message for each grain type that would lose data, describing the first loss found.</returns>
     public static IReadOnlyList<string> FindLosses(GrainClasses classes, StateTable saved)
     {
         var service = new ReplicatedGrainService(classes);
@@ -25,8 +27,8 @@ internal sealed class StoredStateCheck(GrainTransaction transaction, string reme
         using var scan = new GrainTransaction(classes, service.Values, operation: null, caller: null, budget: null);
         var check = new StoredStateCheck(scan);
         var losses = new SortedDictionary<string, string>(StringComparer.Ordinal);
-        // Keys with a tilde are not records.
-        foreach (var (key, json) in service.Values.RangeJson("").Where(static one => !one.Key.StartsWith('~')))
+        // Keys that begin with a tilde hold other data than grain records.
+        foreach (var (key, json) in service.Values.RangeJson("").Where(static entry => !entry.Key.StartsWith('~')))
         {
             var path = GrainPath.Parse(key)!.Value;
             if (!losses.ContainsKey(path.Name) && check.FindLoss(path, new(json), readsEntries: true) is { } loss)
@@ -71,19 +73,23 @@ internal sealed class StoredStateCheck(GrainTransaction transaction, string reme
         return [.. losses.Values];
     }
 
-    /// <summary>Says what these classes would lose of a record; null for nothing.</summary>
+    /// <summary>
+    /// Describes the data of a grain's record that the current classes would lose; null if they would lose nothing.
+    /// </summary>
     public string? FindLoss(GrainPath path, GrainRecord record, bool readsEntries) =>
         FindLoss(path, grain => FindLoss(grain, path, record, readsEntries));
 
-    /// <summary>The same for what is scheduled.</summary>
+    /// <summary>Describes why the current classes cannot run scheduled work; null if they can.</summary>
     public string? FindLoss(ScheduledWork work) => FindLoss(work.Path, grain => FindLoss(grain, work));
 
-    /// <summary>The same for a subscription.</summary>
+    /// <summary>Describes why the current classes cannot serve a stream subscription; null if they can.</summary>
     public string? FindLoss(GrainPath path, Subscription subscription) => FindLoss(path, grain => (
                 subscription.OnNext is not null ? Passes(grain.Callbacks.Get(subscription.OnNext, parameters: 2))
                 : grain
                     .Type.GetInterfaces()
-                    .Any(static one => one.Namespace?.StartsWith("Orleans.Streams", StringComparison.Ordinal) == true)
+                    .Any(static contract =>
+                        contract.Namespace?.StartsWith("Orleans.Streams", StringComparison.Ordinal) == true
+                    )
                     ? null
                 : "its class is no longer an IAsyncObserver."
             )
@@ -91,7 +97,7 @@ internal sealed class StoredStateCheck(GrainTransaction transaction, string reme
                 subscription.OnError is null ? null : Passes(grain.Callbacks.Get(subscription.OnError, parameters: 1))
             ));
 
-    /// <summary>The same for one entry of a collection.</summary>
+    /// <summary>Describes why the current classes cannot read or find a collection entry; null if they can.</summary>
     public string? FindLoss(
         GrainPath path,
         string collection,
@@ -100,8 +106,11 @@ internal sealed class StoredStateCheck(GrainTransaction transaction, string reme
         ReadOnlyMemory<byte> json
     ) => FindLoss(path, grain =>
         {
-            if (Array.Find(grain.Facets, one => one.IsCollection && one.Name == collection) is not { } facet)
-                return null; // its record is refused, unless the collection is retired
+            if (
+                Array.Find(grain.Facets, candidate => candidate.IsCollection && candidate.Name == collection)
+                is not { } facet
+            )
+                return null; // the check of the grain's record reports a missing collection, unless it is retired
             var (value, prefix) = (Read(facet.Codec, json, collection), header.PrefixIn(path, collection));
             var (first, last) = (
                 OrderedKey.Encode(facet.IsQueue ? header.Head : 0),
@@ -119,7 +128,9 @@ internal sealed class StoredStateCheck(GrainTransaction transaction, string reme
                 : $"its key must be {prefix}{facet.KeyOfEntry?.Invoke(value!) ?? $"{first} to {last}"}.";
         });
 
-    /// <summary>Ends a check that would have thrown.</summary>
+    /// <summary>
+    /// Returns null, meaning no loss. The check is the evaluation of the argument, which throws on failure.
+    /// </summary>
     private static string? Passes<T>(T _) => null;
 
     private string? FindLoss(GrainPath path, Func<GrainClass, string?> find)
@@ -132,7 +143,7 @@ internal sealed class StoredStateCheck(GrainTransaction transaction, string reme
                 ? find(grain)
                 : $"its key would have another form, {grain.Interface.Normalize(path.Key)}.{(remedy is "" ? "" : " Keep the type of the key.")}";
         }
-        // Constructors may throw anything.
+        // Deserialization runs the application's constructors, which may throw any exception.
         catch (Exception failure) when (!ReplicatedState.IsOfThisMachine(failure))
         {
             return $"{failure.Message.TrimEnd('.')}. {remedy}".TrimEnd();
@@ -162,7 +173,10 @@ internal sealed class StoredStateCheck(GrainTransaction transaction, string reme
     {
         foreach (var (member, json) in record.Members)
         {
-            var (name, facet) = (member.TrimEnd('/'), Array.Find(grain.Facets, one => one.Member == member));
+            var (name, facet) = (
+                member.TrimEnd('/'),
+                Array.Find(grain.Facets, candidate => candidate.Member == member)
+            );
             if (grain.RetiredStates.Contains(name))
                 continue;
             if (member != GrainRecord.Fields && facet is null)
@@ -193,17 +207,19 @@ internal sealed class StoredStateCheck(GrainTransaction transaction, string reme
         Dictionary<(string?, string), Type?> types = [];
         var retired = grain
             .Type.GetCustomAttributes<RetiredEventAttribute>(inherit: true)
-            .Select(static one => one.Name)
+            .Select(static attribute => attribute.Name)
             .ToArray();
-        foreach (var published in events.All.Where(one => !retired.Contains(one.Name)))
+        foreach (var published in events.All.Where(stored => !retired.Contains(stored.Name)))
         {
             var (key, retire) = (
                 (published.Namespace, published.Name),
                 $"[RetiredEvent(\"{published.Name}\")] on {grain.Type.Name}"
             );
             if (!types.TryGetValue(key, out var type))
-                type = types[key] = TypesKnownTo(grain).FirstOrDefault(one => GrainEvent.IsOf(one, published));
-            // Values of .NET, generic and anonymous types have no declaration that could be found.
+                type = types[key] = TypesKnownTo(grain)
+                    .FirstOrDefault(candidate => GrainEvent.IsOf(candidate, published));
+            // Skip .NET types, generic types and anonymous types, which cannot be found in the application's assemblies
+            // by name.
             if (
                 type is null
                 && (
@@ -234,12 +250,12 @@ internal sealed class StoredStateCheck(GrainTransaction transaction, string reme
     private static IEnumerable<Type> TypesKnownTo(GrainClass grain) =>
         GrainClass
             .AncestorsOf(grain.Type)
-            .Select(static one => one.Assembly)
-            .Where(static one => !TypeNames.IsOfPlatform(one) && one != typeof(ReplicatedGrain).Assembly)
-            .SelectMany(static one => one.GetReferencedAssemblies().Select(Assembly.Load).Prepend(one))
+            .Select(static ancestor => ancestor.Assembly)
+            .Where(static assembly => !TypeNames.IsOfPlatform(assembly) && assembly != typeof(ReplicatedGrain).Assembly)
+            .SelectMany(static assembly => assembly.GetReferencedAssemblies().Select(Assembly.Load).Prepend(assembly))
             .Distinct()
-            .Where(static one => !TypeNames.IsOfPlatform(one))
-            .SelectMany(static one => one.GetTypes());
+            .Where(static assembly => !TypeNames.IsOfPlatform(assembly))
+            .SelectMany(static assembly => assembly.GetTypes());
 
     private object? Read(Codec codec, ReadOnlyMemory<byte> json, string name) =>
         _reader.ReadAll(codec, json.Span, $"its {name.TrimStart('$')}");

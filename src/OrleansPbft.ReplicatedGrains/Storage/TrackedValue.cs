@@ -19,7 +19,10 @@ internal sealed class TrackedValue(GrainActivation activation, Codec codec)
         return this;
     }
 
-    /// <summary>Sets a default. It counts as unchanged, unless it has used the time or random values.</summary>
+    /// <summary>
+    /// Initializes a value that has never been stored. The value counts as unchanged, unless creating it used the time
+    /// or random values.
+    /// </summary>
     public TrackedValue LoadDefault(Func<object?> create)
     {
         var reads = activation.Transaction.EnvironmentReads;
@@ -44,11 +47,15 @@ internal sealed class TrackedValue(GrainActivation activation, Codec codec)
     /// <summary>Takes a snapshot before a read-only method runs.</summary>
     public void Mark() => _marked = Snapshot(Value);
 
-    /// <summary>True if the value differs from the snapshot, or without one from what was loaded.</summary>
+    /// <summary>
+    /// True if the value differs from the snapshot of <see cref="Mark"/> or, if there is no snapshot, from the bytes
+    /// last loaded or written.
+    /// </summary>
     public bool HasChanged()
     {
         var now = Snapshot(Value).Span;
-        // An older version's bytes may differ although the value is unchanged, so they are rewritten first.
+        // An older version may have serialized the same value differently. So the stored bytes are deserialized and
+        // serialized again before a difference counts.
         return !now.SequenceEqual((_marked ?? _clean).Span)
             && (_marked is not null || !now.SequenceEqual(Snapshot(Read(_clean)).Span));
     }

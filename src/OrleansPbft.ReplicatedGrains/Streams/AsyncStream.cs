@@ -3,7 +3,7 @@ using Orleans.Streams;
 
 namespace OrleansPbft.ReplicatedGrains;
 
-/// <summary>What the streams inside and outside of replicated grains have in common.</summary>
+/// <summary>The base class of a stream, both as a replicated grain sees it and as a client sees it.</summary>
 internal abstract class AsyncStream<T>(StreamPath path) : IAsyncStream<T>
 {
     public StreamPath Path => path;
@@ -66,7 +66,9 @@ internal abstract class AsyncStream<T>(StreamPath path) : IAsyncStream<T>
     private static OperationRejectedException NoEnd() => new("A stream does not end. Publish an item that says so.");
 }
 
-/// <summary>Looks into the observer that Orleans' <c>SubscribeAsync</c> and <c>ResumeAsync</c> make of delegates.</summary>
+/// <summary>
+/// Extracts the delegates from the observer in which Orleans' <c>SubscribeAsync</c> and <c>ResumeAsync</c> wrap them.
+/// </summary>
 internal static class StreamObservers
 {
     /// <summary>Gets the application's delegates; null if the observer is an object of the application.</summary>
@@ -76,14 +78,14 @@ internal static class StreamObservers
         if (!TypeNames.IsOfPlatform(type.Assembly))
             return null;
         var given = type.GetFields(BindingFlags.Instance | BindingFlags.NonPublic)
-            .Select(one => one.GetValue(observer))
+            .Select(member => member.GetValue(observer))
             .OfType<Delegate>()
             .ToArray();
         return (
             given.OfType<Func<T, StreamSequenceToken, Task>>().Single(),
             given
                 .OfType<Func<Exception, Task>>()
-                .SingleOrDefault(static one => !TypeNames.IsOfPlatform(one.Method.Module.Assembly))
+                .SingleOrDefault(static handler => !TypeNames.IsOfPlatform(handler.Method.Module.Assembly))
         );
     }
 

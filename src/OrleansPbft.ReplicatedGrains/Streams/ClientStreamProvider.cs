@@ -9,7 +9,7 @@ namespace OrleansPbft.ReplicatedGrains;
 
 /// <summary>The streams of replicated grains, for clients and ordinary grains.</summary>
 /// <param name="connect">Gets the client that signs the reads.</param>
-/// <param name="services">Those of a silo or an Orleans client; null for a plain client.</param>
+/// <param name="services">The services of a silo or an Orleans client; null for a client without Orleans.</param>
 internal sealed partial class ClientStreamProvider(Func<Task<IPbftClient>> connect, IServiceProvider? services)
     : IStreamProvider
 {
@@ -64,7 +64,7 @@ internal sealed partial class ClientStreamProvider(Func<Task<IPbftClient>> conne
         _subscriptions[subscription] = (stream, grain);
         subscription.Ended = Task.Run(async () =>
         {
-            var handled = previous is null ? default : await previous; // its observer may still have an item
+            var handled = previous is null ? default : await previous; // waits for the old observer's last item
             return await subscription.RunAsync(grains, reader, after ?? handled);
         });
         return subscription;
@@ -87,14 +87,17 @@ internal sealed partial class ClientStreamProvider(Func<Task<IPbftClient>> conne
             var grain = provider.Grain;
             return Task.FromResult<IList<StreamSubscriptionHandle<T>>>([
                 .. provider
-                    ._subscriptions.Where(one => one.Value == (Path, grain))
-                    .Select(static one => one.Key)
+                    ._subscriptions.Where(entry => entry.Value == (Path, grain))
+                    .Select(static entry => entry.Key)
                     .OfType<StreamSubscriptionHandle<T>>(),
             ]);
         }
     }
 
-    /// <summary>It ends with its first failure, so it never skips an item.</summary>
+    /// <summary>
+    /// A subscription of a client or an ordinary grain. The subscription ends at its first failure, so it never skips
+    /// an item.
+    /// </summary>
     [SuppressMessage("Design", "CA1001", Justification = "The token source has no timer.")]
     private sealed class ClientSubscription<T>(
         ClientStreamProvider provider,
@@ -107,7 +110,10 @@ internal sealed partial class ClientStreamProvider(Func<Task<IPbftClient>> conne
         private readonly CancellationTokenSource _ended = new();
         private readonly TaskScheduler _scheduler = TaskScheduler.Current;
 
-        /// <summary>Gives the position of the last item that the observer has handled. It never fails.</summary>
+        /// <summary>
+        /// Completes when the subscription ends, with the position up to which the observer has handled all items. The
+        /// task never faults.
+        /// </summary>
         public Task<EventPosition>? Ended { get; set; }
 
         public override StreamId StreamId => stream.Id;
@@ -161,7 +167,9 @@ internal sealed partial class ClientStreamProvider(Func<Task<IPbftClient>> conne
             return _ended.CancelAsync();
         }
 
-        /// <summary>Without a token, it goes on after the last item that was handled.</summary>
+        /// <summary>
+        /// Subscribes again with a new observer. Without a token, delivery continues after the last handled item.
+        /// </summary>
         public override async Task<StreamSubscriptionHandle<T>> ResumeAsync(
             IAsyncObserver<T> observer,
             StreamSequenceToken? token = null
@@ -183,7 +191,10 @@ internal sealed partial class ClientStreamProvider(Func<Task<IPbftClient>> conne
 
         public override bool Equals(StreamSubscriptionHandle<T>? other) => ReferenceEquals(this, other);
 
-        /// <summary>A grain gets it as a turn of its own, through a timer, so that it does not interleave with the grain's calls.</summary>
+        /// <summary>
+        /// Calls the observer. For a subscribing grain, the call runs in a grain timer, so that it does not interleave
+        /// with the grain's other calls.
+        /// </summary>
         private async Task CallAsync(Func<Task> call)
         {
             _ended.Token.ThrowIfCancellationRequested();

@@ -7,7 +7,10 @@ using OrleansPbft.Client;
 namespace OrleansPbft.ReplicatedGrains;
 
 /// <summary>Calls the observers of one client, one call at a time and in order. Thread-safe.</summary>
-/// <param name="orleans">In a silo, what finds the observers that callers have made with Orleans, and reads their arguments.</param>
+/// <param name="orleans">
+/// In a silo, the factory that resolves observer references created with Orleans, and the reader for their arguments;
+/// otherwise null.
+/// </param>
 internal sealed partial class ObserverDispatcher(
     IPbftClient client,
     ILogger? log,
@@ -22,12 +25,13 @@ internal sealed partial class ObserverDispatcher(
     );
     private readonly GrainClient _grains = new(client);
     private readonly Lock _gate = new();
-    private Task? _started; // gate
+    private Task? _started; // guarded by _gate
     private Exception? _unreported;
 
+    /// <summary>Registers an observer, and returns the reference to pass to grains.</summary>
     /// <param name="reader">
-    /// Reads the observer's arguments. All users of a server share this host, and the grain references that a user's
-    /// observer receives must call as that user.
+    /// Deserializes the observer's arguments. All users of a server share this dispatcher, and the grain references
+    /// that a user's observer receives must call as that user.
     /// </param>
     public TObserver Add<TObserver>(IGrainObserver observer, ValueReader reader)
     {
@@ -54,8 +58,13 @@ internal sealed partial class ObserverDispatcher(
             out _
         );
 
-    /// <summary>Ends once no later call of an observer can be missed. Await it before a reference is sent.</summary>
-    /// <exception cref="PbftException">The cluster does not answer, or observers have missed calls and there is no log.</exception>
+    /// <summary>
+    /// Starts listening, and completes once no later call of an observer can be missed. Await the task before sending
+    /// an observer reference to a grain.
+    /// </summary>
+    /// <exception cref="PbftException">
+    /// The cluster does not answer, or observers have missed calls and there is no logger to report that.
+    /// </exception>
     public Task ListenAsync()
     {
         if (Interlocked.Exchange(ref _unreported, null) is { } failure)
@@ -112,7 +121,7 @@ internal sealed partial class ObserverDispatcher(
             }
             catch (PbftException)
             {
-                // The cluster is down, and keeps the calls meanwhile.
+                // The cluster is unreachable. The calls stay in its event log, so retry from the same position.
             }
             catch (ObjectDisposedException)
             {
@@ -136,9 +145,13 @@ internal sealed partial class ObserverDispatcher(
             var call = published.Data.Deserialize<ObserverCall>(GrainClient.Json)!;
             if (Find(call) is not var (observer, contract, reader))
                 return;
-            var method = contract.GetMethods().Select(GrainMethod.Of).First(one => one.Name == published.Name);
+            var method = contract
+                .GetMethods()
+                .Select(GrainMethod.Of)
+                .First(candidate => candidate.Name == published.Name);
             var done = method.Invoke(observer, method.ReadArguments(call.Args, reader));
-            // An observer of Orleans may be gone, which takes 30 s to notice. It must not hold up the others.
+            // Do not await an Orleans observer. If it is gone, its call takes 30 s to time out, which would delay the
+            // other observers.
             if (observer is GrainReference)
                 _ = done.ContinueWith(
                     task => OnFailed(task.Exception!),
@@ -149,7 +162,7 @@ internal sealed partial class ObserverDispatcher(
             else
                 await done;
         }
-        catch (Exception failure) // the application's
+        catch (Exception failure) // the application's observer may throw anything
         {
             OnFailed(failure);
         }
@@ -163,7 +176,10 @@ internal sealed partial class ObserverDispatcher(
         }
     }
 
-    /// <summary>Returns null if the observer is gone, or is one of another process with the same key.</summary>
+    /// <summary>
+    /// Finds the target of a call. Returns null if the observer is gone, or belongs to another process with the same
+    /// client key.
+    /// </summary>
     private (object Observer, Type Contract, ValueReader Reader)? Find(ObserverCall call)
     {
         if (

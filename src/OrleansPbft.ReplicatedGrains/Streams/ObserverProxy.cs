@@ -10,15 +10,18 @@ namespace OrleansPbft.ReplicatedGrains;
 /// <param name="Interface">The full name of the interface that has the method, a comma, and the name of its assembly.</param>
 internal sealed record ObserverCall(string Observer, string Interface, JsonElement[] Args);
 
-/// <summary>A reference to an object of a client. A grain's call of it becomes an event for that client.</summary>
+/// <summary>
+/// A reference to a client's grain observer. When a grain calls the reference, the call is stored as an event that the
+/// client reads.
+/// </summary>
 internal partial class ObserverProxy : DispatchProxy
 {
-    private const int MaxDepth = 28; // of the data of any event
+    private const int MaxDepth = 28; // the limit on JSON nesting in the data of any event
 
-    /// <summary>The client; null in that client itself.</summary>
+    /// <summary>The client that hosts the observer; null in the reference that this client created itself.</summary>
     public ClientId? Owner { get; private set; }
 
-    /// <summary>Unique among those of its client.</summary>
+    /// <summary>Identifies the observer among the observers of its client.</summary>
     public string Id { get; private set; } = "";
 
     public static object Create(Type contract, ClientId? owner, string id)
@@ -38,7 +41,8 @@ internal partial class ObserverProxy : DispatchProxy
     {
         var (method, type) = (GrainMethod.Of(targetMethod!), targetMethod!.DeclaringType!);
         var arguments = method.CreateCall(new("", ""), args, id: null).Args;
-        // The program's digest does not cover the versions of assemblies, so they may differ between replicas.
+        // Strip the assembly versions from the type name. They may differ between replicas, because the program digest
+        // that replicas agree on does not cover them.
         var call = ServiceJson.EncodeRecord(
             new ObserverCall(Id, Versions().Replace(type.AssemblyQualifiedName!, ""), arguments)
         );
@@ -63,10 +67,16 @@ internal partial class ObserverProxy : DispatchProxy
     private static partial Regex Versions();
 }
 
-/// <summary>A reference to an observer: its client, a slash, and its id. A client leaves itself out.</summary>
+/// <summary>
+/// Serializes an observer reference as <c>client/id</c>. The owning client leaves the first part empty, and the
+/// replicas fill in the signer of the call.
+/// </summary>
 internal sealed class ObserverCodec(Type type) : TextCodec(type)
 {
-    /// <summary>Begins the id of a reference that Orleans has made. Its <see cref="GrainId"/> follows.</summary>
+    /// <summary>
+    /// The prefix of the id of an observer reference that Orleans has created. The reference's <see cref="GrainId"/>
+    /// follows.
+    /// </summary>
     public const string OfOrleans = "orleans:";
 
     private const int MaxIdChars = 200;
@@ -77,7 +87,7 @@ internal sealed class ObserverCodec(Type type) : TextCodec(type)
             : null;
 
     private IEnumerable<MethodInfo> Methods =>
-        Type.GetInterfaces().Append(Type).SelectMany(static one => one.GetMethods());
+        Type.GetInterfaces().Append(Type).SelectMany(static contract => contract.GetMethods());
 
     protected override string Format(object value) =>
         value switch

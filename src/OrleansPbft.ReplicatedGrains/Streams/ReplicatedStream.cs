@@ -4,7 +4,7 @@ using Orleans.Streams;
 
 namespace OrleansPbft.ReplicatedGrains;
 
-/// <summary>The provider that a replicated grain gets under any name. It has no state.</summary>
+/// <summary>The stateless stream provider that a replicated grain gets, whichever provider name it asks for.</summary>
 internal sealed class ReplicatedStreamProvider : IStreamProvider, IKeyedServiceProvider
 {
     public static ReplicatedStreamProvider Services { get; } = new();
@@ -25,18 +25,23 @@ internal sealed class ReplicatedStreamProvider : IStreamProvider, IKeyedServiceP
         ?? throw new NotSupportedException("A replicated grain gets its services through its constructor.");
 }
 
-/// <summary>A stream inside of replicated grains. It acts for the grain whose code runs.</summary>
+/// <summary>
+/// A stream as replicated grains see it. Its methods publish or subscribe on behalf of the currently running grain.
+/// </summary>
 internal sealed class ReplicatedStream<T>(StreamPath path) : AsyncStream<T>(path)
 {
     public override bool IsRewindable => false;
 
-    /// <summary>Appends an item for the subscribers outside, and schedules it for each replicated one.</summary>
+    /// <summary>
+    /// Appends an item to the event log that clients read, and schedules a delivery to each subscribed replicated
+    /// grain.
+    /// </summary>
     public override Task OnNextAsync(T item, StreamSequenceToken? token = null)
     {
         var grain = GrainTransaction.Running;
         var (transaction, type) = (grain.Transaction, TypeNames.Describe(typeof(T)));
         var json = ValueWriter.ToElement(grain.Class.Codecs.Of(typeof(T)), item, "The item");
-        // Nothing is written before what can fail, because the grain may catch that.
+        // Steps that can fail come before the first write, because the grain may catch the exception and continue.
         var subscribers = new Subscriptions(transaction.State).SubscribersOf(Path, transaction.Classes);
         var published = transaction.Append(
             Path.Log,
@@ -63,7 +68,7 @@ internal sealed class ReplicatedStream<T>(StreamPath path) : AsyncStream<T>(path
         return Task.CompletedTask;
     }
 
-    /// <summary>A grain has one subscription to a stream, so this replaces an earlier one.</summary>
+    /// <summary>Subscribes the running grain, replacing its earlier subscription to this stream.</summary>
     public override Task<StreamSubscriptionHandle<T>> SubscribeAsync(
         IAsyncObserver<T> observer,
         StreamSequenceToken? token
@@ -105,7 +110,10 @@ internal sealed class ReplicatedStream<T>(StreamPath path) : AsyncStream<T>(path
 }
 
 /// <summary>The subscription of the running grain to a stream.</summary>
-/// <param name="onResumed">In <c>OnSubscribed</c>, it takes the observer for one item, and nothing is stored.</param>
+/// <param name="onResumed">
+/// Set for the handle that <c>OnSubscribed</c> gets. Resuming then passes the observer to this callback for the current
+/// item, and stores no subscription.
+/// </param>
 internal sealed class ReplicatedSubscription<T>(StreamPath path, Action<IAsyncObserver<T>>? onResumed = null)
     : StreamSubscriptionHandle<T>
 {
@@ -153,7 +161,7 @@ internal sealed class ReplicatedSubscription<T>(StreamPath path, Action<IAsyncOb
     public override string ToString() => path.ToString();
 }
 
-/// <summary>A stream or a subscription in a grain's state, as its <see cref="StreamPath"/>.</summary>
+/// <summary>Serializes a stream or a subscription handle as its <see cref="StreamPath"/>.</summary>
 internal sealed class StreamCodec<T>(Type type) : TextCodec(type)
 {
     protected override string Format(object value) =>

@@ -4,7 +4,10 @@ using Orleans.Streams.Core;
 
 namespace OrleansPbft.ReplicatedGrains;
 
-/// <summary>Hands one item of a stream to a replicated grain, or the error with which the grain has failed on it.</summary>
+/// <summary>
+/// Delivers one stream item to a replicated grain. If the item's delivery has already failed, delivers the error
+/// instead.
+/// </summary>
 internal sealed class StreamDelivery(ReplicatedGrain instance, StreamItem item) : IStreamSubscriptionHandleFactory
 {
     private readonly StreamPath _stream = StreamPath.Parse(item.Name);
@@ -59,13 +62,13 @@ internal sealed class StreamDelivery(ReplicatedGrain instance, StreamItem item) 
 
     private Task DeliverToGrain()
     {
-        var observed = Array.FindAll(_grain.Class.Type.GetInterfaces(), static one =>
-            one.IsGenericType && one.GetGenericTypeDefinition() == typeof(IAsyncObserver<>)
+        var observed = Array.FindAll(_grain.Class.Type.GetInterfaces(), static contract =>
+            contract.IsGenericType && contract.GetGenericTypeDefinition() == typeof(IAsyncObserver<>)
         );
         var chosen = (
             observed is [var only]
                 ? only
-                : Array.Find(observed, one => TypeNames.Describe(one.GenericTypeArguments[0]) == item.Type)
+                : Array.Find(observed, contract => TypeNames.Describe(contract.GenericTypeArguments[0]) == item.Type)
         )
             ?? throw new OperationRejectedException(
                 $"{_grain.Path} has no observer for the stream {_stream}. Let its class implement IAsyncObserver<{item.Type}> or IStreamSubscriptionObserver."

@@ -10,23 +10,27 @@ internal readonly record struct StreamPath(string Namespace, string Key)
 
     private const int MaxNamespaceChars = 200;
     private const int MaxKeyChars = 1024;
-    private const int OperationBits = 24; // a batch has fewer operations
+    private const int OperationBits = 24; // enough for the index of any operation in a batch
 
     /// <summary>The name of the <see cref="EventLog"/> of its namespace.</summary>
     public string Log => EventLog.Streams + Uri.EscapeDataString(Namespace);
 
     public StreamId Id => StreamId.Create(Namespace, Key);
 
-    /// <exception cref="OperationRejectedException">It is too long.</exception>
+    /// <exception cref="OperationRejectedException">
+    /// The namespace or the key is too long, or the key is empty.
+    /// </exception>
     public static StreamPath Of(StreamId id) =>
         Create(id.GetNamespace() ?? "", id == default ? "" : id.GetKeyAsString());
 
-    /// <summary>Reads what <see cref="ToString"/> wrote.</summary>
-    /// <exception cref="OperationRejectedException">It is something else.</exception>
+    /// <summary>Parses the format of <see cref="ToString"/>.</summary>
+    /// <exception cref="OperationRejectedException">The text is not a valid stream path.</exception>
     public static StreamPath Parse(string text) =>
         text.Split('/', 2) is [var space, var key] ? Create(Uri.UnescapeDataString(space), key) : Create("", "");
 
-    /// <summary>Orleans' own type of token, because every silo and storage can serialize that.</summary>
+    /// <summary>
+    /// Converts a position to Orleans' own token type, which every silo and storage provider can serialize.
+    /// </summary>
     public static StreamSequenceToken TokenOf(EventPosition position) =>
         new EventSequenceTokenV2((position.Sequence << OperationBits) + position.Operation, position.Index);
 

@@ -4,8 +4,13 @@ using OrleansPbft.Services;
 
 namespace OrleansPbft.ReplicatedGrains;
 
-/// <summary>The names of the methods that get a stream's items. Without <paramref name="OnNext"/>, the grain is the observer.</summary>
-/// <param name="Caller">Who made the subscription, and must be allowed to read each item; null for nobody.</param>
+/// <summary>
+/// A grain's subscription, as the names of its callback methods. If <paramref name="OnNext"/> is null, the grain itself
+/// is the observer.
+/// </summary>
+/// <param name="Caller">
+/// The caller that made the subscription, whose right to read is checked for each item; null if there was no caller.
+/// </param>
 internal sealed record Subscription(string? OnNext, string? OnError, StoredCaller? Caller = null);
 
 /// <summary>Which replicated grains subscribe to which streams.</summary>
@@ -14,13 +19,16 @@ internal sealed class Subscriptions(ServiceState state)
     public const string ByGrain = "~subscription/";
     public const string ByStream = "~subscriber/";
 
-    /// <summary>So many can get the largest item within the steps of one call.</summary>
+    /// <summary>
+    /// The limit on the explicit subscribers of a stream. One call's step budget suffices to publish the largest item
+    /// to this many grains.
+    /// </summary>
     public const int MaxSubscribers = 500;
 
     public IEnumerable<(GrainPath Grain, StreamPath Stream, Subscription Subscription)> All =>
         state
             .Range<Subscription>(ByGrain)
-            .Select(static one => (Parse(one.Key).Grain, Parse(one.Key).Stream, one.Value));
+            .Select(static entry => (Parse(entry.Key).Grain, Parse(entry.Key).Stream, entry.Value));
 
     /// <summary>Reads a key that begins with <see cref="ByGrain"/>.</summary>
     public static (GrainPath Grain, StreamPath Stream) Parse(string key)
@@ -45,7 +53,9 @@ internal sealed class Subscriptions(ServiceState state)
     }
 
     /// <summary>Lists the explicit and the implicit subscribers, each once.</summary>
-    /// <exception cref="OperationRejectedException">The stream's key is no key of an implicit subscriber.</exception>
+    /// <exception cref="OperationRejectedException">
+    /// The stream's key is not a valid grain key for a class that subscribes implicitly.
+    /// </exception>
     public GrainPath[] SubscribersOf(StreamPath stream, GrainClasses classes) =>
         [
             .. ExplicitSubscribersOf(stream)
@@ -78,9 +88,13 @@ internal sealed class Subscriptions(ServiceState state)
         }
     }
 
-    /// <summary>As in Orleans, the grain has the stream's key, and a compound key has the namespace too.</summary>
+    /// <summary>
+    /// Finds the grain of a class that implicitly subscribes to a stream, if any. As in Orleans, the grain's key is the
+    /// stream's key, and the extension of a compound key is the namespace.
+    /// </summary>
     private static GrainPath? FindImplicit(GrainClass grain, StreamPath stream) =>
-        stream.Namespace.Length > 0 && grain.ImplicitSubscriptions.Any(one => one.Predicate.IsMatch(stream.Namespace))
+        stream.Namespace.Length > 0
+        && grain.ImplicitSubscriptions.Any(attribute => attribute.Predicate.IsMatch(stream.Namespace))
             ? new(
                 grain.Name,
                 grain.Interface.Normalize(

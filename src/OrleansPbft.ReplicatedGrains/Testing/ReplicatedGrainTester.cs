@@ -7,12 +7,21 @@ using OrleansPbft.ReplicatedGrains;
 namespace OrleansPbft.Testing;
 
 /// <summary>
-/// Runs replicated grains in a unit test, without a cluster. It is a client, with the limits and exceptions of a
-/// cluster that has the default options. Two replicas execute each call.
+/// Runs replicated grains in a unit test, without a cluster. The tester acts as a client, with the limits and
+/// exceptions of a cluster that has the default options.
 /// </summary>
 /// <remarks>
-/// If they differ in result, state or steps, the call throws <see cref="ReplicasDisagreeException"/>. Thread-safe.
+/// Two replicas execute each call. If they differ in their result, their state or their count of metered steps, the
+/// call throws <see cref="ReplicasDisagreeException"/>. The tester is thread-safe.
 /// </remarks>
+/// <example>
+/// <code>
+/// var tester = new ReplicatedGrainTester(typeof(Account));
+/// var account = tester.GetGrain&lt;IAccount&gt;("alice");
+/// await account.Deposit(100);
+/// Assert.Equal(100, await account.GetBalance());
+/// </code>
+/// </example>
 public sealed class ReplicatedGrainTester : IPbftClient, IFailureSource
 {
     private readonly Lock _gate = new();
@@ -23,28 +32,41 @@ public sealed class ReplicatedGrainTester : IPbftClient, IFailureSource
     private long _sequence;
     private TaskCompletionSource _ordered = new(TaskCreationOptions.RunContinuationsAsynchronously);
 
-    /// <summary>Runs grains whose constructors ask for services.</summary>
-    /// <param name="services">What the grains inject, except states, loggers, the time and the grain factory.</param>
+    /// <summary>Creates a tester for grains that inject services.</summary>
+    /// <param name="services">
+    /// The services that the grains inject. The tester itself supplies states, collections, loggers, the time and the
+    /// grain factory.
+    /// </param>
     /// <param name="grains">The classes of the grains.</param>
     /// <exception cref="NotSupportedException">A class is invalid. The message lists all problems.</exception>
     public ReplicatedGrainTester(IServiceProvider? services, params Type[] grains)
     {
         var classes = _classes = new GrainClasses(grains, services ?? new ServiceCollection().BuildServiceProvider());
-        (_grains, _first, _second) = (grains, new(classes), new TestReplica(classes).Run);
+        _grains = grains;
+        _first = new(classes);
+        _second = new TestReplica(classes).Run;
     }
 
-    /// <summary>Runs grains whose constructors ask for no services of the application.</summary>
+    /// <summary>Creates a tester for grains that inject no services of the application.</summary>
     /// <inheritdoc cref="ReplicatedGrainTester(IServiceProvider, Type[])"/>
     public ReplicatedGrainTester(params Type[] grains)
         : this(null, grains) { }
 
-    /// <summary>The agreed time of the next call. It changes only when the test sets it.</summary>
+    /// <summary>
+    /// The agreed time of the next call. The time starts at noon UTC on 1 January 2026, and changes only when the test
+    /// sets it.
+    /// </summary>
     public DateTimeOffset Time { get; set; } = new(2026, 1, 1, 12, 0, 0, TimeSpan.Zero);
 
-    /// <summary>Who signs the next call. At first it is a client without a name.</summary>
+    /// <summary>
+    /// The client that the grains see as the caller. The default is a client without a name or roles.
+    /// </summary>
     public ClientId Client { get; set; } = new(1);
 
-    /// <summary>The names of the members that grains can ask. At first they are those of a local cluster of four.</summary>
+    /// <summary>
+    /// The names of the members to which grains can send outbox requests. The default is <c>replica-0</c> to
+    /// <c>replica-3</c>.
+    /// </summary>
     public IReadOnlyList<string> Members { get; set; } = [.. Enumerable.Range(0, 4).Select(MemberKeys.LocalName)];
 
     /// <summary>What the grain threw in the last call, with its stack trace; null if it threw nothing.</summary>
@@ -53,7 +75,11 @@ public sealed class ReplicatedGrainTester : IPbftClient, IFailureSource
     private long Microseconds => (Time - DateTimeOffset.UnixEpoch).Ticks / TimeSpan.TicksPerMicrosecond;
 
     /// <summary>Makes the client of this name sign the next calls, and gives it exactly these roles.</summary>
-    /// <returns>Its id, which depends only on the name.</returns>
+    /// <returns>The client's id, which depends only on the name.</returns>
+    /// <exception cref="PbftOperationException">
+    /// There are more than 32 roles, or the name or a role is not 1 to 64 ASCII letters, digits and the signs <c>- _ .
+    /// @ :</c>.
+    /// </exception>
     public ClientId SignInAs(string name, params string[] roles)
     {
         var client = ClientId.Of(Encoding.UTF8.GetBytes(name));
@@ -62,14 +88,28 @@ public sealed class ReplicatedGrainTester : IPbftClient, IFailureSource
         return Client = client;
     }
 
-    /// <summary>Lets the client of the last <see cref="SignInAs"/> call for users. Null takes that away.</summary>
+    /// <summary>Lets the current <see cref="Client"/> make calls on behalf of users. Null revokes the grant.</summary>
+    /// <exception cref="PbftOperationException">
+    /// The client has no name (call <see cref="SignInAs"/> first), or the grant is malformed.
+    /// </exception>
     public void AllowUsers(UserGrant? users) =>
         PbftOperationException.ThrowUnlessDone(
             Run(GrainCall.AllowUsers($"{Client}", users).Encode(), TestReplica.Authority, isOrdered: true)
         );
 
-    /// <summary>Runs the reminders, one-way calls and items of streams due at <see cref="Time"/>, and those that they cause.</summary>
-    /// <exception cref="PbftOperationException">One of them failed. The others have run.</exception>
+    /// <summary>
+    /// Runs the reminders, one-way calls, stream deliveries and outbox callbacks that are due at <see cref="Time"/>,
+    /// including the work that they make due in turn.
+    /// </summary>
+    /// <exception cref="PbftOperationException">
+    /// Some of the work failed, in which case the rest has still run. Or work was still due after 1,000 rounds.
+    /// </exception>
+    /// <example>
+    /// <code>
+    /// tester.Time += TimeSpan.FromDays(1);
+    /// tester.RunReminders();
+    /// </code>
+    /// </example>
     public void RunReminders()
     {
         const int MaxRounds = 1000;
@@ -89,10 +129,24 @@ public sealed class ReplicatedGrainTester : IPbftClient, IFailureSource
             throw new PbftOperationException(OperationStatus.Rejected, problem);
     }
 
-    /// <summary>Plays the members: answers the waiting requests of a type, and then calls <see cref="RunReminders"/>.</summary>
+    /// <summary>
+    /// Answers the waiting outbox requests of one type in place of the members, and then calls
+    /// <see cref="RunReminders"/>.
+    /// </summary>
     /// <param name="handler">Gets a request and the member's name. It may throw an <see cref="OutboxRefusedException"/>.</param>
-    /// <param name="members">Those that answer; all if there are none.</param>
+    /// <param name="members">The names of the members that answer. An empty list means all members.</param>
     /// <returns>How often the handler was called.</returns>
+    /// <exception cref="PbftOperationException">
+    /// An answer was refused, or a callback or other due work failed.
+    /// </exception>
+    /// <exception cref="InvalidOperationException">An answer exceeds 16 KiB as JSON.</exception>
+    /// <exception cref="ArgumentNullException">An argument is null.</exception>
+    /// <example>
+    /// <code>
+    /// await tester.GetGrain&lt;IInvoice&gt;("17").Pay("bob", 100);
+    /// tester.AnswerOutbox&lt;Payment, string&gt;((payment, member) =&gt; "receipt-1");
+    /// </code>
+    /// </example>
     public int AnswerOutbox<TRequest, TAnswer>(Func<TRequest, string, TAnswer> handler, params string[] members)
         where TRequest : IOutboxRequest<TAnswer>
     {
@@ -108,7 +162,7 @@ public sealed class ReplicatedGrainTester : IPbftClient, IFailureSource
         {
             OutboxRequest[] waiting;
             lock (_gate)
-                waiting = [.. _first.Outbox.For(member, default).Where(one => one.Name == typed.Name)];
+                waiting = [.. _first.Outbox.For(member, default).Where(request => request.Name == typed.Name)];
             foreach (var request in waiting)
             {
                 var answer = typed.RunAsync(
@@ -125,8 +179,9 @@ public sealed class ReplicatedGrainTester : IPbftClient, IFailureSource
         return calls;
     }
 
-    /// <summary>Writes all that the grains have stored, as the JSON Lines of <c>pbft backup export</c>.</summary>
-    /// <remarks>Keep that in a file, so that the tests of the next version can <see cref="Import"/> it.</remarks>
+    /// <summary>Exports everything that the grains have stored.</summary>
+    /// <remarks>Save the text in a file, so that the tests of the next version can <see cref="Import"/> it.</remarks>
+    /// <returns>JSON Lines, in the format of <c>pbft backup export</c>.</returns>
     public string Export()
     {
         lock (_gate)
@@ -134,11 +189,12 @@ public sealed class ReplicatedGrainTester : IPbftClient, IFailureSource
     }
 
     /// <summary>
-    /// Replaces the state by one that another version of the grains has stored, with the checks of an upgrade. That
-    /// includes the reminders, the events, and the clients' names and roles.
+    /// Replaces the state with an export from another version of the grains, after the same checks as in an upgrade.
+    /// The state includes the reminders, the events, and the clients' names and roles.
     /// </summary>
     /// <param name="lines">The text of an <see cref="Export"/>, or of <c>pbft backup export</c>.</param>
     /// <exception cref="InvalidDataException">A line is malformed, or these classes would lose a value. Nothing has changed.</exception>
+    /// <exception cref="ArgumentNullException"><paramref name="lines"/> is null.</exception>
     public void Import(string lines)
     {
         ArgumentNullException.ThrowIfNull(lines);
@@ -154,14 +210,18 @@ public sealed class ReplicatedGrainTester : IPbftClient, IFailureSource
     }
 
     /// <summary>
-    /// Moves the second replica to a process of its own, with another time zone, culture, log level and set of CPU
-    /// instructions, and without this one's static fields. Call it before the first call.
+    /// Moves the second replica to a child process, to reveal more kinds of nondeterminism. The child has another time
+    /// zone, culture, log level and set of CPU instructions, and its own static fields. Use this method before the
+    /// first grain call.
     /// </summary>
     /// <param name="addServices">
     /// Registers what the grains inject in that process. It must be a static method, or a lambda that captures nothing.
     /// </param>
     /// <returns>A handle that kills the process when it is disposed.</returns>
     /// <exception cref="InvalidOperationException">A call was made already, or the process cannot start.</exception>
+    /// <exception cref="ArgumentException">
+    /// <paramref name="addServices"/> captures variables or an object with fields.
+    /// </exception>
     public IDisposable UseSecondProcess(Action<IServiceCollection>? addServices = null)
     {
         lock (_gate)
@@ -206,8 +266,8 @@ public sealed class ReplicatedGrainTester : IPbftClient, IFailureSource
     private Task<BundleOutcome> Answer(IReadOnlyList<ReadOnlyMemory<byte>> operations, bool isOrdered)
     {
         OperationResult[] results = [.. operations.Select(operation => Run(operation.ToArray(), Client, isOrdered))];
-        // Like a real client, it orders a read that the replicas refuse.
-        return !isOrdered && results.Any(static one => one.Status == OperationStatus.Rejected)
+        // Like a real client, the tester resubmits a refused read as an ordered request.
+        return !isOrdered && results.Any(static result => result.Status == OperationStatus.Rejected)
             ? Answer(operations, isOrdered: true)
             : Task.FromResult(
                 new BundleOutcome([.. results], default, new(_sequence), new(0b11))
@@ -247,7 +307,7 @@ public sealed class ReplicatedGrainTester : IPbftClient, IFailureSource
                 );
             if (isOrdered)
                 Interlocked.Exchange(ref _ordered, new(TaskCreationOptions.RunContinuationsAsynchronously)).SetResult();
-            if (isOrdered || GrainCall.Decode(call).Grain.Length > 0) // subscribers read in the background
+            if (isOrdered || GrainCall.Decode(call).Grain.Length > 0) // ignores subscribers' background reads
                 LastFailure = _first.Failure?.InnerException ?? _first.Failure;
             return first.Read();
         }

@@ -9,8 +9,9 @@ using Microsoft.Extensions.Logging;
 namespace OrleansPbft.ReplicatedGrains;
 
 /// <summary>
-/// A <see cref="TestReplica"/> in a child process that differs from this one wherever machines do. The child is the
-/// test's own program, which a startup hook takes over. Each line of its input and output is one JSON value.
+/// A <see cref="TestReplica"/> in a child process with another time zone, culture, log level and set of CPU
+/// instructions. The child runs the test's own program, which a startup hook takes over. Each line of the child's input
+/// and output is one JSON value.
 /// </summary>
 internal sealed class TestProcess : IDisposable
 {
@@ -30,7 +31,7 @@ internal sealed class TestProcess : IDisposable
         var program = OperatingSystem.IsWindows() ? "dotnet.exe" : "dotnet";
         var host = Path.Combine(RuntimeEnvironment.GetRuntimeDirectory(), "..", "..", "..", program);
         var setup = new Setup(
-            Array.ConvertAll(grains, static one => one.AssemblyQualifiedName!),
+            Array.ConvertAll(grains, static grain => grain.AssemblyQualifiedName!),
             addServices?.Method.DeclaringType!.AssemblyQualifiedName,
             addServices?.Method.Name
         );
@@ -60,7 +61,7 @@ internal sealed class TestProcess : IDisposable
         var setup = JsonSerializer.Deserialize<Setup>(text)!;
         var output = Console.Out;
         Console.SetOut(TextWriter.Null);
-        // Made by hand, because a machine may have no cultures installed.
+        // The culture is built by hand, because a machine may have no cultures installed.
         var culture = (CultureInfo)CultureInfo.InvariantCulture.Clone();
         culture.NumberFormat.NumberDecimalSeparator = ",";
         culture.NumberFormat.NumberGroupSeparator = ".";

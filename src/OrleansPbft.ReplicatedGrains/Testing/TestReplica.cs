@@ -21,8 +21,8 @@ internal sealed record TestOperation(
 );
 
 /// <summary>Everything about an operation that replicas must agree on.</summary>
-/// <param name="Work">What it cost, mostly in steps.</param>
-/// <param name="State">The digest of the state after it.</param>
+/// <param name="Work">The metered cost of the operation, mostly the steps of grain code.</param>
+/// <param name="State">The digest of the state after the operation.</param>
 internal sealed record TestOutcome(byte[] Results, long Work, string State)
 {
     public OperationResult Read() =>
@@ -49,7 +49,9 @@ internal sealed class TestReplica : IGrainServiceObserver
     /// <summary>The role authority of every tester.</summary>
     public static ClientId Authority { get; } = new(UInt128.MaxValue);
 
-    /// <summary>The last exception of the last operation, also of a call inside it; null if it had none.</summary>
+    /// <summary>
+    /// The last exception in the latest operation, including its nested and scheduled calls; null if there was none.
+    /// </summary>
     public Exception? Failure { get; private set; }
 
     public ProtocolOptions Options => _state.Options;
@@ -73,7 +75,7 @@ internal sealed class TestReplica : IGrainServiceObserver
             var (index, line) in lines
                 .Split('\n', StringSplitOptions.TrimEntries)
                 .Index()
-                .Where(static one => one.Item.Length > 0)
+                .Where(static numbered => numbered.Item.Length > 0)
         )
         {
             try
@@ -121,7 +123,8 @@ internal sealed class TestReplica : IGrainServiceObserver
 
     public void OnEnded(GrainOperationTrace operation) { }
 
-    public void OnHalting(string call, in OperationContext context, Exception failure) { } // the test gets it
+    // Nothing to report: the exception propagates to the test.
+    public void OnHalting(string call, in OperationContext context, Exception failure) { }
 
     /// <summary>True if the answer to a read would wait for a change.</summary>
     public bool IsAwaited(ReadOnlySpan<byte> read, ClientId client)

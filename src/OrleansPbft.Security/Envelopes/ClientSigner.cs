@@ -67,8 +67,8 @@ internal sealed class ClientSigner
 
     /// <summary>
     /// Prepares a request to be sent again. Replicas answer under the session key that the request's MACs name. If that
-    /// key was replaced meanwhile, the client could not read the answer, so the MACs are made anew. The signature
-    /// stays.
+    /// key was replaced meanwhile, the client might be unable to verify the answer, so the MACs are recomputed. The
+    /// signature stays.
     /// </summary>
     public Request Renew(Request request)
     {

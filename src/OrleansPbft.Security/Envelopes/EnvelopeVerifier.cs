@@ -11,7 +11,7 @@ namespace OrleansPbft.Security;
 /// refer to the received bytes, which must not change afterwards.
 /// </remarks>
 /// <param name="membership">The cluster whose replicas are trusted.</param>
-/// <param name="options">Has the limits.</param>
+/// <param name="options">The options from which the size limits are taken.</param>
 /// <param name="signatures">Shared by all verifiers of a process.</param>
 /// <param name="access">The clients that are allowed; by default all.</param>
 /// <param name="sessions">
@@ -30,23 +30,27 @@ internal sealed class EnvelopeVerifier(
 
     private readonly ClientAccess _access = access ?? ClientAccess.Open;
 
-    // Saves half the hashing for a known request.
+    // Caches the ids of known clients. Computing an id from its key would be half of the hashing for a request.
     private readonly GenerationalMap<PublicKey, ClientId> _clients = new(MaxClients);
 
     /// <summary>What has to prove that a request comes from its client.</summary>
     private enum Proof : byte
     {
-        /// <summary>The signature. A request that comes by itself needs it, because the primary could not propose
-        /// the request with only a MAC.</summary>
+        /// <summary>
+        /// The signature is required. This applies to a request outside a batch. A faulty client could make only the
+        /// primary's MAC valid, and the backups would then refuse a correct primary's proposal.
+        /// </summary>
         Signature = 0,
 
         /// <summary>
-        /// This replica's MAC, or else the signature. For reads, and for requests that a primary proposes.
+        /// This replica's MAC is enough, and otherwise the signature. This applies to reads, which are never relayed,
+        /// and to the requests in a proposal, which each backup checks for itself.
         /// </summary>
         MacOrSignature,
 
         /// <summary>
-        /// Nothing. For a batch that this replica asked for: f + 1 replicas named it, so a correct one has checked it.
+        /// No proof is required. This applies to a fetched batch. The replica uses such a batch only if f + 1 replicas
+        /// have named its digest, so a correct replica has checked its requests.
         /// </summary>
         None,
     }
@@ -54,7 +58,10 @@ internal sealed class EnvelopeVerifier(
     /// <summary>How large anything on the wire may be.</summary>
     public WireLimits Limits { get; } = new(options);
 
-    /// <summary>True if other threads help with the signatures of a batch. They may then send session keys.</summary>
+    /// <summary>
+    /// True if other threads help to verify the signatures of a batch. Those threads may then send SESSION-KEY
+    /// messages, so the sink must be thread-safe.
+    /// </summary>
     public bool VerifiesInParallel { get; init; }
 
     /// <summary>True if the client may use the cluster.</summary>
@@ -98,8 +105,8 @@ internal sealed class EnvelopeVerifier(
     }
 
     /// <summary>
-    /// Verifies an envelope for a port that passes it on. It must be a valid REQUEST, READ or SESSION-KEY of a proven
-    /// client.
+    /// Verifies an envelope at the client port, before it is passed to a replica. Only an authentic REQUEST, READ or
+    /// SESSION-KEY of an allowed client is accepted.
     /// </summary>
     /// <param name="envelope">The envelope. It must not change afterwards, because the message refers to it.</param>
     /// <param name="message">
@@ -191,7 +198,7 @@ internal sealed class EnvelopeVerifier(
             return RejectReason.Malformed;
         if (count > EnvelopeEncoding.MaxPackMessages)
             return RejectReason.TooLarge;
-        // Checked before allocating.
+        // Check the count before allocating, so that a short message cannot cause a large allocation.
         if (count > reader.Remaining / MinPackEntryBytes)
             return RejectReason.Malformed;
         var verified = new Input[count];
@@ -255,6 +262,8 @@ internal sealed class EnvelopeVerifier(
 
     private RejectReason VerifyReplica(in EnvelopeFrame frame)
     {
+        // The authenticated bytes include the epoch's id. Views restart in each epoch, so without this check a vote
+        // could be replayed in another epoch, or in another cluster that uses the same key.
         if (frame.Cluster != membership.Id)
             return RejectReason.WrongCluster;
         if (frame.IsFromClient)
@@ -335,8 +344,8 @@ internal sealed class EnvelopeVerifier(
         if (proof == Proof.None)
             return RejectReason.None;
 
-        // The MAC is checked in any case. A good one shows that the client has a session with this replica, so the
-        // reply can have a MAC, too.
+        // Check the MAC even if the signature is required. A valid MAC shows that the client shares a session key with
+        // this replica, so the reply can have a MAC instead of a signature.
         var macs = hasMacs && sessions is { Self.IsClient: false } ? sessions : null;
         var hash = SigningHash.OfEnvelope(frame.Signed.Span);
         var isMacGood = macs is not null && macs.VerifyAuthenticator(frame, hash, client);
@@ -347,7 +356,7 @@ internal sealed class EnvelopeVerifier(
         var reason = signatures.Verify(hash, key, frame.Signature.Span);
         if (reason != RejectReason.None)
             return reason;
-        // Only keys with a good signature, so that invented ones displace nobody.
+        // Cache a key only after a valid signature, so that forged envelopes cannot evict real clients from the cache.
         if (!isKnown)
             _clients.Set(key, client);
         if (!isMacGood)
@@ -379,8 +388,9 @@ internal sealed class EnvelopeVerifier(
         if (reason != RejectReason.None)
             return reason;
 
-        // That replica may have been convinced by MACs that only it can check. Nothing here could prove the
-        // requests then. The digest has to do, which the machine compares with what it asked for.
+        // The replicas that accepted this batch may have relied on MACs that only they can check. If we required a
+        // proof, a faulty client could keep us from ever fetching a committed batch. The digest is enough, because the
+        // state machine takes the batch only if f + 1 replicas have named that digest.
         reason = TryVerifyBatch(frame, digest, Proof.None, out var batch, out _);
         if (reason == RejectReason.None)
             input = Input.Of(new FetchedBatch(sequence, batch!, frame.Replica));
@@ -388,8 +398,8 @@ internal sealed class EnvelopeVerifier(
     }
 
     /// <summary>
-    /// Verifies a batch, whoever its clients are. The replicated list may have changed since this replica last
-    /// executed, so it decides at the execution.
+    /// Verifies a batch's digest and requests, without consulting the access list. Earlier batches that this replica
+    /// has not executed yet may change the list. So access is checked at execution, where all replicas decide alike.
     /// </summary>
     private RejectReason TryVerifyBatch(
         in EnvelopeFrame frame,
@@ -411,7 +421,8 @@ internal sealed class EnvelopeVerifier(
         var parallelFrom = SignatureVerifier.DoneByThisThread + SignatureVerifier.MinParallel;
         for (var i = 0; i < requests.Length; i++)
         {
-            // MACs usually suffice. Where they do not, all cores verify the other signatures, and this finds them cached.
+            // MACs usually suffice. Once several requests have needed their signature, verify the remaining requests on
+            // all cores. The rest of this loop then finds the valid signatures in the cache.
             if (VerifiesInParallel && SignatureVerifier.DoneByThisThread >= parallelFrom && !isUnauthenticated)
             {
                 parallelFrom = long.MaxValue;
@@ -426,8 +437,8 @@ internal sealed class EnvelopeVerifier(
             reason = TryVerifyRequest(nested, ClientAccess.Open, proof, out var request);
             if (reason == RejectReason.BadSignature)
             {
-                // Its MACs may still convince other replicas. So the batch is kept, without a vote, in case q of them
-                // commit it.
+                // The request's MACs may still be valid for other replicas. So keep the batch, without voting for it,
+                // in case a quorum commits it.
                 isUnauthenticated = true;
                 reason = TryVerifyRequest(nested, ClientAccess.Open, Proof.None, out request);
             }
@@ -448,6 +459,7 @@ internal sealed class EnvelopeVerifier(
                 VerifyClient(frame, ClientAccess.Open, proof, out _, out _);
         });
 
+    // A nested message must be signed. It serves as proof for every replica, and a MAC would convince only one.
     private bool IsSignedByReplica(in EnvelopeFrame nested) =>
         nested.TagType == TagType.Signature && VerifyReplica(nested) == RejectReason.None;
 }

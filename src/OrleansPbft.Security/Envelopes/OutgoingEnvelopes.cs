@@ -25,7 +25,7 @@ internal sealed class OutgoingEnvelopes(
 
     private readonly OutgoingPack?[] _packs = new OutgoingPack?[cluster.Replicas];
 
-    // One for each program: several may share a client's key, but not its session key.
+    // One pack for each client process. Several processes may share a client's key, but each has its own session key.
     private readonly Dictionary<(ClientId Client, long Generation), OutgoingPack> _toClients = [];
 
     // The keys of _toClients, in the order of their first reply.
@@ -36,7 +36,7 @@ internal sealed class OutgoingEnvelopes(
     private byte[] _scratch = new byte[256];
 
     /// <summary>Sends the vote or message of an effect to each of <paramref name="to"/>.</summary>
-    /// <exception cref="ArgumentException">It is from another replica.</exception>
+    /// <exception cref="ArgumentException">The message's sender is another replica.</exception>
     public void Send(ReplicaSet to, in Effect effect, string? traceParent = null)
     {
         if (effect.IsVote)
@@ -46,7 +46,7 @@ internal sealed class OutgoingEnvelopes(
     }
 
     /// <summary>Sends a PREPARE or a COMMIT to each of <paramref name="to"/>.</summary>
-    /// <exception cref="ArgumentException">It is from another replica.</exception>
+    /// <exception cref="ArgumentException">The vote's sender is another replica.</exception>
     public void Send(ReplicaSet to, in Vote vote)
     {
         var withoutSession = to;
@@ -63,7 +63,7 @@ internal sealed class OutgoingEnvelopes(
     }
 
     /// <summary>Sends a message to each of <paramref name="to"/>.</summary>
-    /// <exception cref="ArgumentException">It is from another replica.</exception>
+    /// <exception cref="ArgumentException">The message's sender is another replica.</exception>
     public void Send(ReplicaSet to, IPeerMessage message, string? traceParent = null)
     {
         var withoutSession = to;
@@ -149,7 +149,8 @@ internal sealed class OutgoingEnvelopes(
     }
 
     /// <summary>
-    /// Sends the messages that wait for their MAC. Call this when no more are at hand that could share it.
+    /// Sends the buffered messages, in one envelope for each peer. Call this when no further messages are ready that
+    /// could share the envelope.
     /// </summary>
     public void Flush()
     {
@@ -217,14 +218,20 @@ internal sealed class OutgoingEnvelopes(
         pack.Clear();
     }
 
-    /// <summary>Signs each message, because the session ended after they were added.</summary>
+    /// <summary>
+    /// Signs and sends each message of a pack separately. This is the fallback if the session key was dropped after the
+    /// messages were packed.
+    /// </summary>
     private void SignEach(OutgoingPack pack, in SessionParty to)
     {
         foreach (var (kind, body) in pack.Messages)
             Send(to, signer.Sign(kind, body.Span));
     }
 
-    /// <summary>Adds a message to what waits for each receiver. Returns the receivers without a session.</summary>
+    /// <summary>
+    /// Adds a message to each receiver's pack. Returns the receivers whose session key is unknown, which need a signed
+    /// message.
+    /// </summary>
     private ReplicaSet Gather(ReplicaSet to, MessageKind kind, ReadOnlySpan<byte> body)
     {
         var withoutSession = ReplicaSet.Empty;

@@ -12,7 +12,7 @@ internal sealed class OutgoingPack
     // A buffer that grew beyond this is not reused.
     private const int MaxKeptBytes = 64 << 10;
 
-    // Before the body of the first message.
+    // The offset of the first message's body in the buffer.
     private const int EntryBytes = EnvelopeEncoding.PackHeaderBytes + EnvelopeEncoding.PackEntryHeaderBytes;
 
     private byte[] _body = new byte[512];

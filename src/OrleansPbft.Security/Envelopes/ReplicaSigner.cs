@@ -2,9 +2,11 @@ using OrleansPbft.Core;
 
 namespace OrleansPbft.Security;
 
-/// <summary>Signs the messages of one replica, and throws for those of another. Thread-safe.</summary>
+/// <summary>Signs the messages of one replica, and throws if a message names another sender. Thread-safe.</summary>
 /// <param name="keyPair">The replica's keys. The signer does not dispose them.</param>
-/// <param name="signatures">The process's cache of signatures, so that it need not verify its own.</param>
+/// <param name="signatures">
+/// The process's cache of valid signatures. New signatures are added, so that the process need not verify them.
+/// </param>
 internal sealed class ReplicaSigner(
     ClusterId cluster,
     ReplicaId replica,
@@ -161,8 +163,8 @@ internal sealed class ReplicaSigner(
 
     internal void RequireOwn(ReplicaId sender)
     {
-        // A correct replica authenticates only its own messages. Others would not accept the tag of another's message,
-        // but here the mistake is noticed.
+        // A body does not contain its sender. So another replica's message would silently become our own statement if
+        // we authenticated it. Fail here instead.
         if (sender != replica)
             throw new ArgumentException($"{replica} cannot authenticate a message of {sender}.", nameof(sender));
     }

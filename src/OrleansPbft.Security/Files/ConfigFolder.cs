@@ -9,25 +9,35 @@ internal static class ConfigFolder
     /// <summary>A member's name, address and first public keys. Public.</summary>
     public const string Member = "member.json";
 
-    /// <summary>The private key with which a member approves proposals. The silo does not need it.</summary>
+    /// <summary>
+    /// The private key with which a member approves changes of the configuration. The silo does not need it.
+    /// </summary>
     public const string AdminKey = "admin.pem";
 
-    /// <summary>The private key with which a member's silo proves itself.</summary>
+    /// <summary>The private key with which a member's silo authenticates itself in TLS.</summary>
     public const string IdentityKey = "identity.pem";
 
-    /// <summary>A replica's voting key. It is in the journal's directory, and is lost with it.</summary>
+    /// <summary>
+    /// A replica's voting key. It is kept in the journal's directory, so that a replica that loses its journal also
+    /// loses the key, and cannot contradict its forgotten votes.
+    /// </summary>
     public const string VotingKey = "voting.pem";
 
     /// <summary>A client's private key. In a member's folder it is the key of the HTTP API.</summary>
     public const string ClientKey = "client.pem";
 
-    /// <summary>The token of the silo's HTTP API, unless a setting has one. Optional.</summary>
+    /// <summary>
+    /// The optional file with the token of the silo's HTTP API. It is used if no setting gives a token.
+    /// </summary>
     public const string Token = "token";
 
     /// <summary>Describes the build that a member has checked and installed for the next upgrade.</summary>
     public const string NextProgram = "program.next.json";
 
-    /// <summary>The first state of a recovered cluster. It is beside the journal, until the journal has it.</summary>
+    /// <summary>
+    /// The first state of a cluster that was founded from a backup or from journals. The file lies beside the journal
+    /// until the state is imported.
+    /// </summary>
     public const string RecoveredState = "recovered.pbft";
 
     /// <summary>Settings of one silo. They override those of the program.</summary>
@@ -36,7 +46,10 @@ internal static class ConfigFolder
     /// <summary>The directory of the journals, unless the settings name another one.</summary>
     public const string Journals = "journal";
 
-    /// <summary>Gets the name of the file whose key is to replace that in <paramref name="keyFile"/>.</summary>
+    /// <summary>
+    /// Returns the path of the file that holds the successor of the key in <paramref name="keyFile"/> during a key
+    /// rotation.
+    /// </summary>
     public static string NextOf(string keyFile) => Path.ChangeExtension(keyFile, ".next.pem");
 
     /// <summary>Gets the directory of one replica's journal in a local cluster.</summary>

@@ -7,7 +7,7 @@ internal static class FileLock
     private const int WouldBlockMac = 35; // EWOULDBLOCK on macOS
     private const int SharingViolationWindows = unchecked((int)0x80070020);
 
-    // It has no exception type of its own.
+    // .NET reports a locked file as a plain IOException, so only this HResult identifies that case.
     private static readonly int SharingViolation =
         OperatingSystem.IsWindows() ? SharingViolationWindows
         : OperatingSystem.IsLinux() ? WouldBlock
@@ -18,7 +18,10 @@ internal static class FileLock
     public static IDisposable? TryAcquire(string path, FileAccess access = FileAccess.ReadWrite) =>
         TryOpen(path, access, FileShare.None);
 
-    /// <summary>True if somebody has the lock. Callers that ask at the same time do not see each other.</summary>
+    /// <summary>
+    /// Returns true if somebody holds the lock. The test takes a shared lock, so concurrent tests do not mistake each
+    /// other for a holder.
+    /// </summary>
     public static bool IsHeld(string path)
     {
         if (!File.Exists(path))

@@ -12,7 +12,9 @@ internal static partial class FileSync
 {
     private const int FullSync = 51; // F_FULLFSYNC: on macOS, fsync leaves the data in the drive's cache
 
-    /// <summary>Writes a public file and makes it durable. A crash leaves either the old file or the new one.</summary>
+    /// <summary>
+    /// Writes a file that is not secret, and makes it durable. A crash leaves either the old file or the new file.
+    /// </summary>
     public static void Replace(string path, Action<Stream> write)
     {
         var unfinished = $"{path}.{Guid.NewGuid():N}.new";
@@ -36,7 +38,7 @@ internal static partial class FileSync
     }
 
     /// <summary>Makes a file's bytes and its length durable.</summary>
-    /// <exception cref="IOException">It failed. What was written may be lost.</exception>
+    /// <exception cref="IOException">The flush failed. The written data may be lost.</exception>
     public static void Flush(SafeFileHandle file, string path)
     {
         // fdatasync includes the length, and leaves out the file's times. That is several times faster than fsync.
@@ -46,7 +48,7 @@ internal static partial class FileSync
             throw Failure(path, "flush");
     }
 
-    /// <summary>Makes the names in a directory durable. The base library opens no directories.</summary>
+    /// <summary>Makes a directory's entries durable. This calls libc, because .NET cannot open a directory.</summary>
     /// <remarks>
     /// Windows has no such call. There, NTFS writes changes of names to its own log in order, and a journal needs no
     /// more than that order.
@@ -65,11 +67,13 @@ internal static partial class FileSync
         }
         finally
         {
-            _ = Close(descriptor); // nothing was written through it
+            _ = Close(descriptor); // the descriptor is read-only, so a failed close loses nothing
         }
     }
 
-    /// <summary>Gives a file a second name, unless that name exists. Concurrent calls never replace a file.</summary>
+    /// <summary>
+    /// Creates a hard link to a file, unless the new name exists. Concurrent calls never replace a file.
+    /// </summary>
     /// <returns>False if the name exists, or if the system or the file system has no such call.</returns>
     public static bool TryLink(string path, string newPath) => !OperatingSystem.IsWindows() && Link(path, newPath) == 0;
 

@@ -49,7 +49,9 @@ internal static partial class SecretFile
             _ => false,
         };
 
-    /// <summary>The base library does not tell who owns a file.</summary>
+    /// <summary>
+    /// Returns true if root owns the file. This calls libc, because .NET has no API for a file's owner on Linux.
+    /// </summary>
     private static bool IsOwnedByRoot(SafeFileHandle file) =>
         OperatingSystem.IsLinux()
         && GetStatus(file, "", EmptyPath, UserField, out var status) == 0

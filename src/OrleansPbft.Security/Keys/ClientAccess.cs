@@ -4,8 +4,8 @@ using OrleansPbft.Core;
 namespace OrleansPbft.Security;
 
 /// <summary>
-/// The clients that may send something to this replica. The replicated list decides what is executed. This one rejects
-/// other clients on arrival, and may lag behind it for a moment.
+/// The clients whose messages this replica accepts on arrival. This filter may briefly lag behind the replicated access
+/// list. That is safe, because only the replicated list decides which requests are executed.
 /// </summary>
 internal sealed class ClientAccess
 {
@@ -27,7 +27,10 @@ internal sealed class ClientAccess
         _isListed = list.Allows;
     }
 
-    /// <summary>True if there is a list and the client is on it. So its key was not invented just now.</summary>
+    /// <summary>
+    /// Returns true if the cluster has an access list and the client is on it. An attacker can generate any number of
+    /// keys, but not listed keys.
+    /// </summary>
     public bool Lists(ClientId client) => _isListed?.Invoke(client) ?? false;
 
     /// <summary>True if the client may use the cluster.</summary>

@@ -5,8 +5,8 @@ using OrleansPbft.Core;
 namespace OrleansPbft.Security;
 
 /// <summary>
-/// Reads clients as people pass them on: one on each line, with the public key in 128 hexadecimal digits, a space, and
-/// a name. Empty lines and lines that start with # are ignored.
+/// Parses a text file of clients. Each line has a public key in 128 hexadecimal digits, a space, and a name. Empty
+/// lines and lines that start with # are ignored.
 /// </summary>
 internal static class ClientList
 {

@@ -9,27 +9,35 @@ namespace OrleansPbft;
 /// On Linux, a file that root owns may also be readable by its group, as a mounted secret is. On Windows a file has the
 /// rights of its directory, and this class does not check them.
 /// </remarks>
+/// <example>
+/// <code>
+/// using var key = KeyFile.LoadOrCreate("client.pem");
+/// Console.WriteLine(key.ClientId);
+/// </code>
+/// </example>
 public static class KeyFile
 {
     private const UnixFileMode OwnerOnly = UnixFileMode.UserRead | UnixFileMode.UserWrite;
 
-    /// <summary>
-    /// Writes a new file with mode 0600, and returns once it is on disk: without its key, a replica cannot use its
-    /// journal.
-    /// </summary>
+    /// <summary>Writes a key pair to a new file with mode 0600, and flushes the file's contents to the disk.</summary>
+    /// <param name="path">The file to create. Its directory must exist.</param>
+    /// <param name="keyPair">The key pair, whose private key is written without encryption.</param>
     /// <exception cref="IOException">
-    /// The file exists, because a key is never overwritten, or it cannot be written.
+    /// The file cannot be written, or it exists already. A key is never overwritten.
     /// </exception>
+    /// <exception cref="UnauthorizedAccessException">This user may not create the file.</exception>
+    /// <exception cref="ArgumentException"><paramref name="path"/> is null or empty.</exception>
     public static void Save(string path, KeyPair keyPair)
     {
         var options = new FileStreamOptions { Mode = FileMode.CreateNew, Access = FileAccess.Write };
-        // From the start, not only once the secret is in it.
+        // Set the mode at creation. If it were set afterwards, another user could open the file in between.
         if (!OperatingSystem.IsWindows())
             options.UnixCreateMode = OwnerOnly;
         using var file = new FileStream(path, options);
         file.Write(Encoding.ASCII.GetBytes(keyPair.ToPem()));
         file.Flush();
         FileSync.Flush(file.SafeFileHandle, path);
+        FileSync.FlushDirectory(Path.GetDirectoryName(Path.GetFullPath(path))!);
     }
 
     /// <summary>Reads a key file. If it is missing, first creates it with a new key and mode 0600.</summary>
@@ -37,8 +45,12 @@ public static class KeyFile
     /// The file appears complete or not at all. Processes that create it at the same time all get the same key. On
     /// Linux and macOS, that needs a file system with hard links.
     /// </remarks>
+    /// <param name="path">The key file. Missing directories are created.</param>
+    /// <returns>The key pair in the file. The caller must dispose it.</returns>
+    /// <exception cref="ArgumentException"><paramref name="path"/> is null, empty or white space.</exception>
     /// <exception cref="CryptographicException">
-    /// Others than the owner can read or change the file, or it is not a P-256 private key. It is left as it is.
+    /// Users other than the owner can read or change the file, or the file is not a P-256 private key. The file is left
+    /// unchanged.
     /// </exception>
     /// <exception cref="IOException">The file cannot be read or created.</exception>
     /// <exception cref="UnauthorizedAccessException">This user may not read or create the file.</exception>
@@ -51,11 +63,15 @@ public static class KeyFile
     }
 
     /// <summary>Reads a key file.</summary>
+    /// <param name="path">A PEM file of at most 16 KiB.</param>
+    /// <returns>The key pair in the file. The caller must dispose it.</returns>
     /// <exception cref="CryptographicException">
-    /// Others than the owner can read or change the file, or it is not a P-256 private key. The message says which, and
-    /// what to do.
+    /// Users other than the owner can read or change the file, or the file is not a P-256 private key. The message says
+    /// which.
     /// </exception>
-    /// <exception cref="IOException">The file cannot be read.</exception>
+    /// <exception cref="IOException">The file does not exist, or cannot be read.</exception>
+    /// <exception cref="UnauthorizedAccessException">This user may not read the file.</exception>
+    /// <exception cref="ArgumentException"><paramref name="path"/> is null or empty.</exception>
     public static KeyPair Load(string path)
     {
         var pem = SecretFile.ReadText(path);
@@ -70,10 +86,10 @@ public static class KeyFile
     }
 
     /// <summary>
-    /// Loads a key that may have been rotated. If the configuration names the next key, that one replaces the file, and
-    /// so erases the retired key.
+    /// Loads a key, and first completes a pending rotation: if the <c>.next.pem</c> file has the
+    /// <paramref name="wanted"/> key, that file replaces the key file, which erases the retired key.
     /// </summary>
-    /// <returns>The key in the file, which need not be the wanted one.</returns>
+    /// <returns>The key that is now at <paramref name="path"/>. It may differ from the wanted key.</returns>
     internal static KeyPair LoadCurrent(string path, PublicKey? wanted)
     {
         var next = ConfigFolder.NextOf(path);

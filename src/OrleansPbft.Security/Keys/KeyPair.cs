@@ -6,6 +6,13 @@ namespace OrleansPbft;
 
 /// <summary>A P-256 key pair, the identity of a replica or a client. Thread-safe.
 /// The secret is never logged or shown.</summary>
+/// <remarks>To keep the same identity across restarts, use <see cref="KeyFile.LoadOrCreate"/>.</remarks>
+/// <example>
+/// <code>
+/// using var key = KeyPair.Create();
+/// Console.WriteLine(key.PublicKey.Fingerprint);
+/// </code>
+/// </example>
 public sealed class KeyPair : IDisposable
 {
     /// <summary>The length of a secret in bytes.</summary>
@@ -28,7 +35,8 @@ public sealed class KeyPair : IDisposable
     /// <summary>The id of the client that has this key.</summary>
     public ClientId ClientId => PublicKey.ClientId;
 
-    /// <summary>Makes a new key pair.</summary>
+    /// <summary>Generates a random key pair.</summary>
+    /// <returns>The new key pair. The caller must dispose it.</returns>
     public static KeyPair Create() => new(ECDsa.Create(ECCurve.NamedCurves.nistP256));
 
     /// <summary>
@@ -43,7 +51,10 @@ public sealed class KeyPair : IDisposable
     }
 
     /// <summary>Reads a P-256 key pair from unencrypted PEM, in the format PKCS #8 or SEC 1.</summary>
-    /// <exception cref="CryptographicException">The text is not such a key.</exception>
+    /// <returns>The key pair. The caller must dispose it.</returns>
+    /// <exception cref="CryptographicException">
+    /// The text does not contain exactly one unencrypted P-256 private key.
+    /// </exception>
     public static KeyPair FromPem(ReadOnlySpan<char> pem)
     {
         var key = ECDsa.Create();
@@ -67,7 +78,8 @@ public sealed class KeyPair : IDisposable
         }
     }
 
-    /// <summary>Writes the key pair, including the secret, as PKCS #8 PEM.</summary>
+    /// <summary>Exports the key pair, including the private key.</summary>
+    /// <returns>Unencrypted PKCS #8 PEM, ending with a line feed. Keep the text secret.</returns>
     public string ToPem()
     {
         var key = _keys.Take();
@@ -104,13 +116,14 @@ public sealed class KeyPair : IDisposable
     /// <summary>The key in the form that .NET needs for TLS and certificates.</summary>
     internal ECDsa ToECDsa() => ECDsa.Create(_parameters);
 
-    /// <inheritdoc/>
+    /// <summary>Overwrites the private key in memory. Do not use the key pair afterwards.</summary>
     public void Dispose()
     {
         _keys.Dispose();
         CryptographicOperations.ZeroMemory(_parameters.D);
     }
 
-    /// <summary>The public key only.</summary>
+    /// <summary>Formats the public key. The private key is never included.</summary>
+    /// <returns>128 lowercase hexadecimal digits.</returns>
     public override string ToString() => PublicKey.ToString();
 }

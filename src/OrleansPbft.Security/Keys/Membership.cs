@@ -36,7 +36,7 @@ internal sealed class Membership
     /// <summary>The replicas' TLS keys; by default their voting keys.</summary>
     public ImmutableArray<PublicKey> Identities { get; init; }
 
-    /// <summary>n and its thresholds.</summary>
+    /// <summary>The number of replicas, and the quorum sizes that follow from it.</summary>
     public ClusterSize Cluster { get; }
 
     /// <summary>The replicas' voting keys, in the order of their ids.</summary>
@@ -75,7 +75,7 @@ internal sealed class Membership
 
         for (var i = 0; i < replicas.Length; i++)
         {
-            // Otherwise one holder would have two votes.
+            // Keys must be distinct. Otherwise one faulty key holder would have two votes.
             if (replicas[..i].Contains(replicas[i]))
                 return $"Replica {i} has the same key as another: each must hold its own.";
             if (!replicas[i].IsValid())

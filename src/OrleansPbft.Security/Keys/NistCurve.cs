@@ -4,9 +4,10 @@ namespace OrleansPbft.Security;
 
 /// <summary>Checks that a public key is a point of its curve, y² = x³ - 3x + b modulo p (NIST SP 800-186, 3.2.1).</summary>
 /// <remarks>
-/// Every foreign key passes this check before it is imported. The systems' libraries check too, but each throws another
-/// exception, and replicas on all systems must reach the same verdict. These curves have the cofactor 1, so the equation
-/// is a full validation. Public keys are no secret, so the arithmetic need not take constant time.
+/// Every received key passes this check before it is imported. The operating systems' libraries check too, but each
+/// throws a different exception, and replicas on all systems must reach the same verdict. These curves have the
+/// cofactor 1, so the equation is a full validation. Public keys are not secret, so the arithmetic need not take
+/// constant time.
 /// </remarks>
 internal sealed class NistCurve
 {

@@ -42,7 +42,13 @@ public readonly struct PublicKey : IEquatable<PublicKey>
     /// hexadecimal. For a client's key it is the client's id.</summary>
     public string Fingerprint => ClientId.ToString();
 
-    /// <summary>Reads the hexadecimal digits that <see cref="ToString"/> writes.</summary>
+    /// <summary>
+    /// Reads the hexadecimal digits that <see cref="ToString"/> writes. It does not check that the key is a point of
+    /// the curve.
+    /// </summary>
+    /// <param name="text">The digits, in upper or lower case.</param>
+    /// <param name="key">The key, or the default value if the method returns false.</param>
+    /// <returns>True if the text is exactly 128 hexadecimal digits.</returns>
     public static bool TryParse([NotNullWhen(true)] string? text, out PublicKey key)
     {
         Span<byte> bytes = stackalloc byte[Bytes];
@@ -59,8 +65,9 @@ public readonly struct PublicKey : IEquatable<PublicKey>
     /// </exception>
     internal void CopyTo(Span<byte> destination) => _coordinates.CopyTo(destination);
 
-    /// <summary>True if this is a point of the curve in its only valid encoding, so that it can
-    /// have signatures.</summary>
+    /// <summary>
+    /// Returns true if the key is a canonically encoded point of the curve. Only such a key can verify signatures.
+    /// </summary>
     internal bool IsValid()
     {
         Span<byte> bytes = stackalloc byte[Bytes];
@@ -77,13 +84,16 @@ public readonly struct PublicKey : IEquatable<PublicKey>
     /// <inheritdoc/>
     public override int GetHashCode() => _coordinates.GetHashCode();
 
-    /// <summary>True if all 64 bytes are equal.</summary>
+    /// <summary>Compares two keys.</summary>
+    /// <returns>True if all 64 bytes are equal.</returns>
     public static bool operator ==(PublicKey left, PublicKey right) => left.Equals(right);
 
-    /// <summary>True if any byte differs.</summary>
+    /// <summary>Compares two keys.</summary>
+    /// <returns>True if any byte differs.</returns>
     public static bool operator !=(PublicKey left, PublicKey right) => !left.Equals(right);
 
-    /// <summary>The 64 bytes as 128 hexadecimal digits.</summary>
+    /// <summary>Formats the key so that <see cref="TryParse"/> can read it.</summary>
+    /// <returns>128 lowercase hexadecimal digits.</returns>
     public override string ToString()
     {
         Span<byte> bytes = stackalloc byte[Bytes];

@@ -57,9 +57,10 @@ internal static class TlsCertificate
 
     /// <summary>Says why a certificate does not prove the key <paramref name="pin"/>; null if it does.</summary>
     /// <param name="certificate">
-    /// What the other side showed; null if nothing. TLS has checked that it holds the key.
+    /// The certificate that the other side presented, or null. The TLS handshake has proved that the other side holds
+    /// its private key.
     /// </param>
-    /// <param name="holder">Who should have it, for example <c>replica 2</c>.</param>
+    /// <param name="holder">The expected owner of the key, for the message. An example is <c>replica 2</c>.</param>
     public static string? FindProblem(X509Certificate2? certificate, in PublicKey pin, string holder)
     {
         if (certificate is null)

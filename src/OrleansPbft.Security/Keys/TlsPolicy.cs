@@ -13,10 +13,15 @@ namespace OrleansPbft.Security;
 /// </remarks>
 internal static class TlsPolicy
 {
-    /// <summary>What TLS 1.3 signs can never be one of our messages, so one key can serve both (ADR 0012).</summary>
+    /// <summary>
+    /// Only TLS 1.3 is allowed. The bytes that its handshake signs can never be a protocol message, so one key can
+    /// safely sign both (ADR 0012).
+    /// </summary>
     private const SslProtocols PinnedProtocols = SslProtocols.Tls13;
 
-    /// <summary>Prepares an own certificate for handshakes. That takes a millisecond, so keep the result.</summary>
+    /// <summary>
+    /// Prepares this side's certificate for handshakes. That takes a millisecond, so cache the result.
+    /// </summary>
     public static SslStreamCertificateContext CreateContext(X509Certificate2 own) =>
         SslStreamCertificateContext.Create(own, additionalCertificates: null, offline: true);
 
@@ -41,7 +46,7 @@ internal static class TlsPolicy
     /// <summary>Makes the options of a connection to a replica's port.</summary>
     /// <param name="host">The server name to send, for proxies that route by it.</param>
     /// <param name="own">The certificate to show; null for none.</param>
-    /// <param name="accepts">Alone decides whether the server's certificate is the right one.</param>
+    /// <param name="accepts">Decides whether to accept the server's certificate. No other validation applies.</param>
     public static SslClientAuthenticationOptions CreateClientOptions(
         string? host,
         SslStreamCertificateContext? own,
@@ -58,7 +63,9 @@ internal static class TlsPolicy
         return options;
     }
 
-    /// <summary>Applies the rules for connections on which a pinned key decides, and no certificate authority.</summary>
+    /// <summary>
+    /// Configures a connection whose peer is authenticated by a pinned key instead of a certificate authority.
+    /// </summary>
     public static void ApplyPinned(SslServerAuthenticationOptions options)
     {
         options.EnabledSslProtocols = PinnedProtocols;

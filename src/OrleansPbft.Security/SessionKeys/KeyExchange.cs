@@ -6,10 +6,12 @@ namespace OrleansPbft.Security;
 /// Announces this party's session key in signed SESSION-KEY messages, and accepts those of others. Not thread-safe.
 /// </summary>
 /// <remarks>
-/// Two parties find each other without help. A party that lacks the other's key, or gets a MAC under an unknown one,
-/// announces its own key and asks for the other's, but not too often. Only a key of a higher generation replaces a
-/// sender's older one. A party whose clock went back announces a lower generation. It is shown the highest one that it
-/// has signed, and goes on from there.
+/// <para>The exchange repairs itself. A party that lacks a peer's key, or gets a MAC under an unknown key, announces
+/// its own key and asks for the peer's key. Such announcements are rate-limited.</para>
+/// <para>Each key has a generation, which is taken from the wall clock. Only a higher generation replaces a sender's
+/// key, so replaying an old announcement cannot displace the current key. A party that restarts with an earlier clock
+/// announces too low a generation. The peer then sends back the party's newest signed announcement, and the party makes
+/// a key with a higher generation.</para>
 /// </remarks>
 internal sealed class KeyExchange(
     ClusterId cluster,
@@ -20,7 +22,8 @@ internal sealed class KeyExchange(
     long timestampFrequency
 )
 {
-    // 200 ms. Everything that is sent to a party that is down is lost, so announcing more often gains nothing.
+    // 200 ms between two announcements to one party. A party that has not answered by then is probably down, so
+    // announcing more often gains nothing.
     private readonly long _repeatInterval = timestampFrequency / 5;
     private readonly EnvelopeSigner _signer = new(keyPair, signatures: null);
     private readonly TokenBucket _clientKeys = new(
@@ -34,7 +37,7 @@ internal sealed class KeyExchange(
     /// <summary>Where announcements go. Until it is set, none are made.</summary>
     public IEnvelopeSink? Sink { get; set; }
 
-    /// <summary>Accepts the announcements that wait to be sent; null if there are none.</summary>
+    /// <summary>Removes and returns the announcements that wait to be sent; null if there are none.</summary>
     public List<(SessionParty To, byte[] Envelope)>? TakeOutgoing()
     {
         (var taken, _outgoing) = (_outgoing, null);
@@ -73,28 +76,33 @@ internal sealed class KeyExchange(
         return RejectReason.None;
     }
 
-    /// <summary>Replaces and announces the own key if its lifetime is over.</summary>
+    /// <summary>Replaces and announces our session key if its lifetime is over.</summary>
     public void RotateIfDue(long now)
     {
         if (keys.Expire(now))
             Rotate(above: 0, now);
     }
 
-    /// <summary>Announces the own key and asks for the peer's, unless that was just done.</summary>
+    /// <summary>
+    /// Announces our session key and asks for the peer's key, unless an announcement was sent to that peer recently.
+    /// </summary>
     public void RequestKey(SessionPeer peer, long now)
     {
         if (!IsRecent(peer.AnnouncedAt, now))
             Announce(peer, asks: true, now);
     }
 
-    /// <summary>Announces the own key. If it <paramref name="asks"/>, the peer answers with its own.</summary>
+    /// <summary>
+    /// Announces our session key. If <paramref name="asks"/> is true, the peer answers with its own key.
+    /// </summary>
     public void Announce(SessionPeer peer, bool asks, long now)
     {
         if (Sink is null)
             return;
         peer.AnnouncedAt = now;
 
-        // All replicas get the same envelope. Each client gets one with its own id, by which it is delivered.
+        // All replicas get the same cached envelope. An envelope for a client contains the client's id, by which it is
+        // routed.
         var envelope =
             peer.Party.IsClient ? Sign(peer.Party.Client, asks)
             : asks ? keys.Current.AnnouncementWithRequest ??= Sign(default, asks)
@@ -102,11 +110,14 @@ internal sealed class KeyExchange(
         (_outgoing ??= []).Add((peer.Party, envelope));
     }
 
-    /// <summary>Screens an announcement in our own name: from before a restart, or of another program.</summary>
+    /// <summary>
+    /// Checks an announcement in our own name. It was made before a restart, or by another process with the same
+    /// identity, and may force us to rotate to a higher generation.
+    /// </summary>
     /// <remarks>
-    /// If two programs share a key, a Byzantine replica can show each of them the other's announcements. Each would
-    /// then go beyond the other for ever. So such rotations are rate-limited. Meanwhile, a replica that does not accept
-    /// the key answers with signatures.
+    /// If two processes share an identity, a Byzantine replica can show each of them the other's announcements, and
+    /// both would rotate for ever. So forced rotations are rate-limited. Meanwhile, a replica that does not accept our
+    /// key signs its answers.
     /// </remarks>
     private RejectReason ScreenOwn(in KeyAnnouncement announced, long now, out bool isNew)
     {
@@ -126,7 +137,8 @@ internal sealed class KeyExchange(
         if (known?.Newest is { } newest)
         {
             var same = known.FindEvenIfExpired(announced.Generation);
-            // A replica is only sent MACs under its newest key. If it asks with another, it cannot check them.
+            // We send a replica MACs only under its newest key. A replica that announces an older key and asks for ours
+            // has lost the newest key, and could not verify those MACs.
             var lacksNewest = announced.Asks && !from.IsClient && same != newest;
             if (same?.PublicKey == announced.Key && same.EndsAt > now && !lacksNewest)
             {
@@ -137,8 +149,9 @@ internal sealed class KeyExchange(
 
             if (same is not null || !known.Accepts(announced.Generation))
             {
-                // It was replayed, or the sender's clock has gone back, or two programs have its key.
-                // Show the sender its newest announcement.
+                // The announcement is outdated: it was replayed, the sender's clock has gone back, or two processes
+                // share the sender's identity. Send back the newest announcement, so that the sender can choose a
+                // higher generation.
                 if (!IsRecent(known.EchoedAt, now))
                 {
                     known.EchoedAt = now;

@@ -10,8 +10,8 @@ internal sealed class OwnSessionKey : IDisposable
     private readonly ECDiffieHellman _secret;
     private readonly Dictionary<(SessionParty Party, long Generation), PairKeys> _pairs = [];
 
-    /// <summary>Takes over a key.</summary>
-    /// <param name="secret">The key, on P-256. It is disposed with this.</param>
+    /// <summary>Takes ownership of a Diffie-Hellman key.</summary>
+    /// <param name="secret">The key, on P-256. It is disposed with this object.</param>
     /// <param name="createdAt">The current time, by the monotonic clock.</param>
     public OwnSessionKey(long generation, ECDiffieHellman secret, long createdAt)
     {
@@ -28,7 +28,9 @@ internal sealed class OwnSessionKey : IDisposable
 
     public long CreatedAt { get; }
 
-    /// <summary>When the key ends, by the monotonic clock: a while after a newer one was made.</summary>
+    /// <summary>
+    /// When the key expires, by the monotonic clock. The time is set when a newer key replaces this key.
+    /// </summary>
     public long EndsAt { get; set; } = long.MaxValue;
 
     /// <summary>The SESSION-KEY that announces this key to replicas. It is signed when it is first sent.
@@ -40,13 +42,16 @@ internal sealed class OwnSessionKey : IDisposable
     /// <summary>How many pairs of keys were derived.</summary>
     public int Pairs => _pairs.Count;
 
-    /// <summary>Finds the pair of keys with another party's key, if it was derived already.</summary>
+    /// <summary>
+    /// Finds the MAC keys that were derived from this key and a party's session key. Returns false if they were not
+    /// derived yet.
+    /// </summary>
     public bool TryFind(in SessionParty party, long generation, out PairKeys? keys) =>
         _pairs.TryGetValue((party, generation), out keys);
 
     public void Add(in SessionParty party, long generation, PairKeys keys) => _pairs.Add((party, generation), keys);
 
-    /// <summary>Zeroes and drops the pair of keys with another party's key.</summary>
+    /// <summary>Zeroes and drops the MAC keys that were derived from this key and a party's session key.</summary>
     public void Remove(in SessionParty party, long generation)
     {
         if (_pairs.Remove((party, generation), out var keys))

@@ -36,6 +36,7 @@ internal sealed class PairKeys
         var keys = GC.AllocateUninitializedArray<byte>(2 * KeyBytes, pinned: true);
         HKDF.DeriveKey(HashAlgorithmName.SHA256, secret, keys, salt: [], info);
         CryptographicOperations.ZeroMemory(secret);
+        // Each direction has its own key, so a message cannot be reflected to its sender as if the peer had sent it.
         var ofFirst = new SessionMacKey(keys.AsMemory(0, KeyBytes));
         var ofSecond = new SessionMacKey(keys.AsMemory(KeyBytes));
         (Sending, Receiving) = selfIsFirst ? (ofFirst, ofSecond) : (ofSecond, ofFirst);

@@ -2,7 +2,8 @@ namespace OrleansPbft.Security;
 
 /// <summary>A session key that another party has announced.</summary>
 /// <param name="envelope">
-/// The announcement as it came. It is shown to its sender if the sender has forgotten it.
+/// The signed announcement as received. If the sender later announces a lower generation, this envelope is sent back to
+/// it as proof of the higher generation.
 /// </param>
 internal sealed class PeerSessionKey(long generation, PublicKey publicKey, byte[] envelope)
 {
@@ -12,9 +13,14 @@ internal sealed class PeerSessionKey(long generation, PublicKey publicKey, byte[
 
     public byte[] Envelope { get; } = envelope;
 
-    /// <summary>When the key ends, by the monotonic clock: a while after a newer one was accepted.</summary>
+    /// <summary>
+    /// When the key expires, by the monotonic clock. The time is set when a newer key of the same party is accepted.
+    /// </summary>
     public long EndsAt { get; set; } = long.MaxValue;
 
-    /// <summary>The key of ours that its holder last proved to know, by a MAC; null if none.</summary>
+    /// <summary>
+    /// Our session key under which this key's holder last sent a valid MAC, and which the holder therefore knows. Null
+    /// if no MAC has arrived yet.
+    /// </summary>
     public OwnSessionKey? Confirmed { get; set; }
 }

@@ -14,9 +14,9 @@ internal sealed record SessionKeyOptions
     public TimeSpan Overlap { get; init; } = TimeSpan.FromMinutes(1);
 
     /// <summary>
-    /// How many clients' session keys a replica keeps. One more replaces one that was not used for a long time.
+    /// For how many clients a replica keeps session keys. Beyond that, the least recently used clients are evicted.
     /// </summary>
-    /// <value>8192 by default; some 600 bytes each.</value>
+    /// <value>8,192 by default. Each client takes about 600 bytes.</value>
     public int MaxClients { get; init; } = 8192;
 
     /// <summary>

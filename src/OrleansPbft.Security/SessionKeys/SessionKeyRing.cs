@@ -31,7 +31,9 @@ internal sealed class SessionKeyRing : IDisposable
         OwnSessionKey? first
     )
     {
-        (_cluster, _self, _time) = (cluster, self, time);
+        _cluster = cluster;
+        _self = self;
+        _time = time;
         _lifetime = (long)(options.Lifetime.TotalSeconds * time.TimestampFrequency);
         _overlap = Math.Min(_lifetime, (long)(options.Overlap.TotalSeconds * time.TimestampFrequency));
         _replicas =
@@ -81,7 +83,10 @@ internal sealed class SessionKeyRing : IDisposable
             Forget(peer.Party, removed);
     }
 
-    /// <summary>Keeps a client's key valid for another overlap. One of its programs still uses it.</summary>
+    /// <summary>
+    /// Keeps a client's session key valid for another overlap period, because a process of that client still uses the
+    /// key.
+    /// </summary>
     public void Extend(PeerSessionKey key, long now) => key.EndsAt = Math.Max(key.EndsAt, now + _overlap);
 
     public bool IsOwn(OwnSessionKey? key) => key is not null && (key == Current || key == Previous);
@@ -91,7 +96,10 @@ internal sealed class SessionKeyRing : IDisposable
         : generation == Previous?.Generation ? Previous
         : null;
 
-    /// <summary>The MAC keys for one of our keys and one of a party's. They are derived at the first use.</summary>
+    /// <summary>
+    /// Returns the MAC keys for one of our session keys and one of a party's session keys. They are derived at the
+    /// first use.
+    /// </summary>
     public PairKeys PairOf(OwnSessionKey own, in SessionParty party, PeerSessionKey theirs)
     {
         if (own.TryFind(party, theirs.Generation, out var known))
@@ -116,7 +124,8 @@ internal sealed class SessionKeyRing : IDisposable
     }
 
     /// <summary>
-    /// Replaces the current key by one of a generation beyond it, and beyond <paramref name="above"/>.
+    /// Replaces the current key. The new key's generation is higher than both the old generation and
+    /// <paramref name="above"/>.
     /// </summary>
     public void Rotate(long above, long now)
     {
@@ -133,7 +142,10 @@ internal sealed class SessionKeyRing : IDisposable
         Previous = null;
     }
 
-    /// <summary>Makes a key whose generation is the time in microseconds, but at least one above the given.</summary>
+    /// <summary>
+    /// Makes a key whose generation is the wall-clock time in microseconds, but higher than <paramref name="above"/>.
+    /// Using the time lets generations grow across restarts without being stored.
+    /// </summary>
     private OwnSessionKey Generate(long above)
     {
         var microseconds = (_time.GetUtcNow() - DateTimeOffset.UnixEpoch).Ticks / TimeSpan.TicksPerMicrosecond;

@@ -33,12 +33,14 @@ internal sealed class SessionKeys : IDisposable
         options ??= new();
         if (options.Problems() is [var problem, ..])
             throw new ArgumentException(problem, nameof(options));
-        (_self, _replicas, _time) = (self, replicas, time ?? TimeProvider.System);
+        _self = self;
+        _replicas = replicas;
+        _time = time ?? TimeProvider.System;
         _keys = new(cluster, replicas, self, options, _time, secret is null ? null : new(generation, secret, Now));
         _exchange = new(cluster, self, keyPair, _keys, options, _time.TimestampFrequency);
     }
 
-    /// <summary>The owner of the sessions.</summary>
+    /// <summary>The replica or client that owns these keys.</summary>
     internal SessionParty Self => _self;
 
     /// <summary>How often keys were derived, which is the expensive part.</summary>
@@ -108,10 +110,14 @@ internal sealed class SessionKeys : IDisposable
             _exchange.Sink = sink;
     }
 
-    /// <summary>Announces the key in use to all replicas, and asks for theirs. For the start of a replica.</summary>
+    /// <summary>
+    /// Announces the current key to all replicas, and asks for their keys. Call it when a replica starts.
+    /// </summary>
     public void Announce() => Announce(ReplicaSet.FirstN(_replicas));
 
-    /// <summary>Announces the key in use to some replicas, and asks for theirs. For a new connection to them.</summary>
+    /// <summary>
+    /// Announces the current key to some replicas, and asks for their keys. Call it after connecting to them.
+    /// </summary>
     public void Announce(ReplicaSet to)
     {
         using var scope = new Scope(this);
@@ -122,8 +128,13 @@ internal sealed class SessionKeys : IDisposable
         }
     }
 
-    /// <summary>Checks a SESSION-KEY before its signature is verified, because most need no verification.</summary>
-    /// <remarks>If it is new, verify its signature, and then call <see cref="Accept"/>.</remarks>
+    /// <summary>
+    /// Checks a SESSION-KEY before its signature is verified. Most announcements repeat a known key, and need no costly
+    /// verification.
+    /// </summary>
+    /// <remarks>
+    /// If <paramref name="isNew"/> is true, verify the signature, and then call <see cref="Accept"/>.
+    /// </remarks>
     internal RejectReason Screen(in SessionParty from, in KeyAnnouncement announced, out bool isNew)
     {
         isNew = false;
@@ -142,7 +153,9 @@ internal sealed class SessionKeys : IDisposable
         return _isDisposed ? RejectReason.UnknownSessionKey : _exchange.Accept(from, announced, envelope, Now);
     }
 
-    /// <summary>Tells somebody our key and asks for theirs, because a message had no good MAC for us.</summary>
+    /// <summary>
+    /// Announces our key to a party and asks for its key, because its message had no valid MAC under our current key.
+    /// </summary>
     internal void RequestKey(in SessionParty party)
     {
         using var scope = new Scope(this);
@@ -161,8 +174,8 @@ internal sealed class SessionKeys : IDisposable
     }
 
     /// <summary>
-    /// True if the client's program with the session key of this generation can be answered under MACs. It must have
-    /// shown, by a MAC, that it knows one of our keys.
+    /// Returns true if replies can have MACs for the client process whose session key has this generation. That process
+    /// must have shown, by a valid MAC, that it knows one of our keys.
     /// </summary>
     internal bool Knows(ClientId client, long generation)
     {
@@ -269,7 +282,7 @@ internal sealed class SessionKeys : IDisposable
 
         if (!IsMac(key, theirs.Generation, own.Generation, frame.Signed.Span, frame.Macs.Span))
         {
-            RequestKey(from); // after a restart it may have another key of the same generation
+            RequestKey(from); // a restarted sender may have a different key with the same generation
             return RejectReason.BadMac;
         }
 
@@ -323,7 +336,7 @@ internal sealed class SessionKeys : IDisposable
         }
 
         if (own != current)
-            RequestKey(from); // it does not know our new key yet
+            RequestKey(from); // the client does not know our new key yet
         return true;
     }
 
@@ -356,7 +369,8 @@ internal sealed class SessionKeys : IDisposable
     }
 
     /// <summary>
-    /// Holds the lock. Announcements are sent after its release, because sinks have locks of their own.
+    /// Holds the lock until it is disposed, and then sends the queued announcements. Sending under the lock could
+    /// deadlock, because sinks have locks of their own.
     /// </summary>
     private readonly ref struct Scope
     {

@@ -18,7 +18,7 @@ internal sealed class SessionMacKey : IDisposable
     public SessionMacKey(Memory<byte> key)
     {
         _key = key;
-        // Only one, because there are as many keys as parties.
+        // Pool only one HMAC object for each key, because a replica has keys for thousands of clients.
         _prepared = new(() => IncrementalHash.CreateHMAC(HashAlgorithmName.SHA256, _key.Span), kept: 1);
     }
 
@@ -28,8 +28,9 @@ internal sealed class SessionMacKey : IDisposable
     private static ReadOnlySpan<byte> Tag => "OrleansPbft/1 mac\0"u8;
 
     /// <summary>
-    /// Computes the MAC of an envelope's signed part, which names cluster, kind and sender. The MAC has a tag of its
-    /// own (docs/reference/wire-format.md).
+    /// Computes the MAC of an envelope's signed part, which names cluster, kind and sender. The MAC also covers a
+    /// domain-separation prefix, the receiver and both key generations, so it is valid in no other context
+    /// (docs/reference/wire-format.md).
     /// </summary>
     /// <param name="signed">The signed part; from a client, its signing hash.</param>
     /// <returns>False if the key was disposed meanwhile. Then nothing is written.</returns>
@@ -46,7 +47,7 @@ internal sealed class SessionMacKey : IDisposable
         Interlocked.MemoryBarrier();
         if (_isZeroed)
         {
-            hmac.Dispose(); // its key may be all zeroes, which everybody knows
+            hmac.Dispose(); // it may have been made from the zeroed key, under which anybody could forge a MAC
             return false;
         }
 

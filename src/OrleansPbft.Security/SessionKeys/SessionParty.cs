@@ -19,7 +19,10 @@ internal readonly record struct SessionParty(bool IsClient, UInt128 Id)
 
     public static SessionParty Of(ClientId client) => new(true, client.Value);
 
-    /// <summary>The order in which two parties are named: replicas before clients, then by number or id.</summary>
+    /// <summary>
+    /// Orders two parties, so that both derive their keys from the same input: replicas before clients, then by number
+    /// or id.
+    /// </summary>
     public bool IsBefore(in SessionParty other) => IsClient == other.IsClient ? Id < other.Id : !IsClient;
 
     /// <summary>Writes role (u8) ‖ number or id (16 bytes, big-endian).</summary>

@@ -16,10 +16,12 @@ internal sealed class SessionPeer(SessionParty party, int maxKeys, TokenBucket b
     /// <summary>When this side last sent the party's newest announcement back to it.</summary>
     public long EchoedAt { get; set; } = long.MinValue;
 
-    /// <summary>The newest of its keys; null if none is known.</summary>
+    /// <summary>The party's newest session key; null if none is known.</summary>
     public PeerSessionKey? Newest => _keys.Count == 0 ? null : _keys[^1];
 
-    /// <summary>Finds one of its keys that is still valid.</summary>
+    /// <summary>
+    /// Returns the party's session key of this generation; null if the key is unknown or has expired.
+    /// </summary>
     public PeerSessionKey? Find(long generation, long now)
     {
         foreach (var key in _keys)
@@ -43,7 +45,7 @@ internal sealed class SessionPeer(SessionParty party, int maxKeys, TokenBucket b
         || generation > _keys[^1].Generation
         || (party.IsClient && (_keys.Count < maxKeys || generation > _keys[0].Generation));
 
-    /// <summary>Adds a key. All older ones end soon.</summary>
+    /// <summary>Adds a key. All keys but the newest expire at <paramref name="olderEndAt"/> at the latest.</summary>
     /// <returns>The key that was removed to make room; null if none was.</returns>
     public PeerSessionKey? Add(PeerSessionKey key, long olderEndAt)
     {

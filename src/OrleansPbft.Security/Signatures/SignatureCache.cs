@@ -5,8 +5,8 @@ namespace OrleansPbft.Security;
 /// <summary>Remembers valid signatures, so that a process verifies each only once, whichever
 /// of its replicas asks. Thread-safe, and bounded.</summary>
 /// <remarks>
-/// This is safe because verification depends only on the hash, the key and the signature, and all three are compared in
-/// full. Invalid signatures are not remembered, so strangers cannot displace valid ones with invented ones.
+/// Caching is safe because verification depends only on the hash, the key and the signature, and all three are compared
+/// in full. Invalid signatures are not cached, so forged messages cannot evict valid entries.
 /// </remarks>
 internal sealed class SignatureCache
 {

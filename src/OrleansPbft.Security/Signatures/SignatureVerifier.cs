@@ -34,7 +34,8 @@ internal sealed class SignatureVerifier(SignatureCache signatures, int maxKeys =
     public int KeyCount => _keys.Count;
 
     /// <summary>
-    /// Runs verifications on all cores if they are many, and waits for them.
+    /// Calls <paramref name="verify"/> for each index below <paramref name="count"/>, and waits for all calls. From
+    /// <see cref="MinParallel"/> calls on, they run on all cores.
     /// </summary>
     public static void ForEach(int count, Action<int> verify)
     {
@@ -88,10 +89,11 @@ internal sealed class SignatureVerifier(SignatureCache signatures, int maxKeys =
         return RejectReason.None;
     }
 
-    /// <summary>Items that any thread claims one by one.</summary>
+    /// <summary>A list of verifications that the calling thread and any helper threads claim one by one.</summary>
     /// <remarks>
-    /// <see cref="Parallel"/> would also wait until the thread pool has started its helpers. A busy pool would then stop
-    /// the replica, and its threads may be waiting for the replica's lock.
+    /// <see cref="Parallel"/> would also wait until the thread pool has started its helpers. A busy pool would then
+    /// block the replica, or deadlock if the pool's threads wait for the replica. Here the caller waits only for
+    /// verifications that have begun.
     /// </remarks>
     private sealed class SharedWork(int count, Action<int> verify) : IThreadPoolWorkItem
     {

@@ -4,7 +4,8 @@ using OrleansPbft.Core;
 namespace OrleansPbft.Security;
 
 /// <summary>
-/// Computes the hashes behind signatures. Each kind has a tag of its own (docs/reference/wire-format.md).
+/// Computes the hashes that are signed. Each kind of hash has its own domain-separation prefix, so that no kind can be
+/// passed off as another, such as a Merkle node as a leaf (docs/reference/wire-format.md).
 /// </summary>
 internal static class SigningHash
 {
@@ -24,7 +25,7 @@ internal static class SigningHash
     /// <summary>The leaf for the signed part of one envelope under a batch signature.</summary>
     public static Digest OfLeaf(ReadOnlySpan<byte> signed) => OfTagged(LeafTag, signed);
 
-    /// <summary>The node above two others.</summary>
+    /// <summary>The hash of an inner node of the Merkle tree, from its two children.</summary>
     public static Digest OfNode(in Digest left, in Digest right)
     {
         Span<byte> input = stackalloc byte[NodeTag.Length + (2 * Digest.Bytes)];
@@ -50,8 +51,8 @@ internal static class SigningHash
 
     private static Digest OfTagged(ReadOnlySpan<byte> tag, ReadOnlySpan<byte> signed)
     {
-        // One buffer and the one-shot hash. An incremental hash needs a native context, which costs several times as
-        // much as the hash of a vote.
+        // Copy both parts into one buffer for Digest.Of, which reuses its thread's hasher. Creating a hasher for each
+        // call would be costly for an input as short as a vote.
         var length = tag.Length + signed.Length;
         var rented = length > MaxStackBytes ? ArrayPool<byte>.Shared.Rent(length) : null;
         var input = (rented ?? stackalloc byte[MaxStackBytes])[..length];

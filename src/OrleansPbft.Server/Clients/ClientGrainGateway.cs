@@ -47,18 +47,20 @@ internal sealed class RelayLimits(HostClock clock)
 /// <remarks>The first authenticated request activates the grain, so a stranger's connection costs no activation.</remarks>
 internal sealed class RelayedConnection(ClientGrainGateway gateway, IReplyReceiver socket) : IClientLink, IReplySink
 {
-    /// <summary>About what a waiting grain call takes, besides its envelope.</summary>
+    /// <summary>The approximate memory that a queued grain call takes, excluding its envelope.</summary>
     private const int CallBytes = 1024;
 
     private IClientGrain? _grain;
     private volatile ChannelWriter<ArrivedReply>? _mailbox;
-    private int _uses = 1; // the open connection, and each call that waits
+    private int _uses = 1; // a reference count: 1 for the open connection, plus 1 for each pending call
     private bool _hasFailed;
 
     /// <summary>The replicas of the epoch in which the connection began.</summary>
     public ReplicaRouter Replicas { get; } = gateway.Routes.Of(gateway.Epoch);
 
-    /// <summary>Sends the replies to the connection's clients into an activation's mailbox from now on.</summary>
+    /// <summary>
+    /// From now on, writes the replies for this connection's clients into the given activation's mailbox.
+    /// </summary>
     public void CollectRepliesIn(ChannelWriter<ArrivedReply> mailbox) => _mailbox = mailbox;
 
     /// <summary>Begins the span of relaying a request; null if the request is not traced.</summary>
@@ -108,7 +110,10 @@ internal sealed class RelayedConnection(ClientGrainGateway gateway, IReplyReceiv
         Release();
     }
 
-    /// <summary>Closes the grain after its last call. Calls can overtake each other, and a late call would activate it again.</summary>
+    /// <summary>
+    /// Releases one reference, and closes the grain when none remains. Closing earlier would not work, because calls
+    /// can overtake each other, and a late call would reactivate the grain.
+    /// </summary>
     private void Release()
     {
         if (Interlocked.Decrement(ref _uses) == 0 && !gateway.Nodes.Stopped.IsCancellationRequested)

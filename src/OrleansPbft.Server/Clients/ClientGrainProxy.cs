@@ -4,7 +4,7 @@ using OrleansPbft.Services;
 namespace OrleansPbft.Server;
 
 /// <summary>An <see cref="IPbftClient"/> whose methods are calls of a <see cref="ClientGrain"/>.</summary>
-/// <param name="siloKey">The key that signs the requests; null for a key of the activation.</param>
+/// <param name="siloKey">The key that signs the requests; null to use the grain activation's own key.</param>
 /// <param name="stopped">Once this is cancelled, calls fail at once, because a stopping silo activates no grains.</param>
 internal sealed class ClientGrainProxy(
     IClientGrain grain,
@@ -38,7 +38,7 @@ internal sealed class ClientGrainProxy(
                 }
                 catch (TimeoutException)
                 {
-                    return false; // a wait may end at any time, and Orleans' time-out can be shorter than ours
+                    return false; // a wait may end early, so Orleans' shorter time-out is no error
                 }
             },
             MakeCall([operation], cancellationToken)
@@ -60,7 +60,7 @@ internal sealed class ClientGrainProxy(
         };
     }
 
-    /// <summary>Makes a call, and reports the failures of Orleans as those of any other transport.</summary>
+    /// <summary>Calls the grain, and translates Orleans' exceptions into the exceptions of the PBFT client.</summary>
     private async Task<T> CallAsync<T>(Func<IClientGrain, ClientCall, Task<T>> send, ClientCall call)
     {
         if (stopped.IsCancellationRequested)

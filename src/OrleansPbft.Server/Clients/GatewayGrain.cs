@@ -5,7 +5,8 @@ using OrleansPbft.ReplicatedGrains;
 namespace OrleansPbft.Server;
 
 /// <summary>
-/// Has no state of its own: what has arrived is kept in the <see cref="GatewayMailboxes"/> of its silo.
+/// Relays requests and replies for clients that connect through an Orleans client. The grain has no state: the replies
+/// wait in its silo's <see cref="GatewayMailboxes"/>.
 /// </summary>
 [StatelessWorker]
 [Reentrant]
@@ -86,10 +87,10 @@ internal sealed class GatewayMailboxes(ReplyRouter replies, TimeProvider time)
 
     internal sealed class Mailbox(ClientId client, Guid listener, TimeProvider time) : IReplySink
     {
-        /// <summary>How long to wait for a reply before the answer is that there is none.</summary>
+        /// <summary>How long a poll waits for a reply before it returns an empty result.</summary>
         public static readonly TimeSpan MaxWait = TimeSpan.FromMilliseconds(100);
 
-        // If more wait, the oldest are dropped, and the client asks again.
+        // Beyond these limits the oldest replies are dropped, and the client retransmits its requests.
         private const int MaxReplies = 1024;
         private const long MaxBytes = 4 << 20;
 
@@ -102,7 +103,7 @@ internal sealed class GatewayMailboxes(ReplyRouter replies, TimeProvider time)
 
         public Guid Listener => listener;
 
-        /// <summary>When it was last polled; guarded by its owner.</summary>
+        /// <summary>The timestamp of the last poll. Guarded by the lock of <see cref="GatewayMailboxes"/>.</summary>
         public long PolledAt { get; set; }
 
         public void Send(ReplicaId from, in Envelope envelope)

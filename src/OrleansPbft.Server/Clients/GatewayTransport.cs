@@ -5,7 +5,7 @@ namespace OrleansPbft.Server;
 
 /// <summary>
 /// Reaches the replicas through any silo of an Orleans cluster, for a program with an Orleans client. If a silo does
-/// not answer at once, the next call goes elsewhere, and whatever waits is sent again.
+/// not answer promptly, the transport switches to another gateway grain, and the client resends its pending requests.
 /// </summary>
 internal sealed class GatewayTransport(
     IGrainFactory grains,
@@ -14,8 +14,8 @@ internal sealed class GatewayTransport(
     EpochFollower? follower = null
 ) : IClientTransport
 {
-    // A silo answers a poll within 100 ms, also if it has no replies. One that is far away or busy is
-    // given more time.
+    // A silo answers a poll within 100 ms, even if it has no replies. The time-out grows, up to the maximum, for a silo
+    // that is distant or busy.
     private static readonly TimeSpan MinPollTimeout = 2.2 * GatewayMailboxes.Mailbox.MaxWait;
     private static readonly TimeSpan MaxPollTimeout = TimeSpan.FromSeconds(8);
 
@@ -34,7 +34,7 @@ internal sealed class GatewayTransport(
     {
         try
         {
-            Gateway.Send(to.Bits, envelope, traceParent).Ignore(); // if it is lost, the next poll fails too
+            Gateway.Send(to.Bits, envelope, traceParent).Ignore(); // the next poll detects a failed gateway
             return true;
         }
         catch (Exception) // the program's Orleans client has stopped
@@ -79,7 +79,7 @@ internal sealed class GatewayTransport(
             {
                 return;
             }
-            catch (Exception failure) // whatever it is, another silo may answer
+            catch (Exception failure) // after any failure, another silo may still answer
             {
                 Interlocked.CompareExchange(ref _gateway, gateway + 1, gateway);
                 if (failure is TimeoutException)

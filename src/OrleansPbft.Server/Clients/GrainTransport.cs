@@ -27,13 +27,13 @@ internal sealed class GrainTransport(
     public bool Send(ReplicaSet to, ReadOnlyMemory<byte> envelope, string? traceParent)
     {
         if (_receiver is not null)
-            replies.Register(_client, this); // again, because the router may have forgotten it
+            replies.Register(_client, this); // the router may have evicted the earlier registration
         foreach (var replica in to)
             replicas.Deliver(replica, new(envelope, Envelope.FromClients, traceParent));
         return true;
     }
 
-    /// <summary>Takes the one client that this transport has.</summary>
+    /// <summary>Attaches the transport's only client.</summary>
     public IDisposable Attach(ClientId client, IEnvelopeReceiver receiver)
     {
         _client = client;

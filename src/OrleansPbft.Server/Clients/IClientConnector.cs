@@ -3,7 +3,10 @@ using System.Threading.Channels;
 namespace OrleansPbft.Server;
 
 /// <summary>Connects the clients inside a silo with the replicas: by grain calls, or over TLS in a federation.</summary>
-/// <remarks>A federation lists its clients, so there all clients of a silo sign with the key in the silo's folder.</remarks>
+/// <remarks>
+/// A federation admits only listed client keys, so all clients inside a federation's silo sign with the key in the
+/// silo's folder.
+/// </remarks>
 internal interface IClientConnector
 {
     /// <summary>Makes the client of a <see cref="ClientGrain"/>. The grain disposes of the result.</summary>
@@ -12,16 +15,16 @@ internal interface IClientConnector
     ConnectedClient Connect(KeyPair? key, ChannelWriter<ArrivedReply> mailbox);
 
     /// <summary>Opens a session for the silo's own use. It lasts as long as the silo.</summary>
-    /// <param name="name">Differs for each session of the silo.</param>
+    /// <param name="name">A name that is unique among the silo's sessions.</param>
     /// <param name="key">Signs the requests; null if any key will do.</param>
     IPbftClient OpenSession(string name, KeyPair? key = null);
 }
 
 /// <summary>A reply in the mailbox of a client grain. Nobody has verified it yet.</summary>
-/// <param name="Receiver">The session or connection that it is for.</param>
+/// <param name="Receiver">The session or connection that the reply is for.</param>
 internal readonly record struct ArrivedReply(IReplyReceiver Receiver, ReplicaId From, ReadOnlyMemory<byte> Envelope);
 
-/// <summary>A client, and what must be released after it.</summary>
+/// <summary>A client, with a clean-up action that runs after the client has been disposed of.</summary>
 internal sealed class ConnectedClient(PbftClient client, Action? release = null) : IAsyncDisposable
 {
     public PbftClient Client => client;

@@ -3,14 +3,14 @@ using System.Collections.Immutable;
 namespace OrleansPbft.Server;
 
 /// <summary>
-/// Carries authenticated messages between replicas and the clients of a program outside the silos. It is on whichever
-/// silo the program reaches, so any grain key will do.
+/// Carries authenticated messages between replicas and the clients of a program outside the silos. The grain is
+/// activated on whichever silo receives the call, so any grain key will do.
 /// </summary>
 [Alias("OrleansPbft.IGatewayGrain")]
 internal interface IGatewayGrain : IGrainWithIntegerKey
 {
     /// <summary>
-    /// Describes the cluster, as <c>GET /v1/cluster</c> does. Who trusts this answer trusts this silo.
+    /// Describes the cluster, as <c>GET /v1/cluster</c> does. A caller that relies on the answer trusts this one silo.
     /// </summary>
     [Alias("Describe")]
     Task<string> Describe();
@@ -20,15 +20,17 @@ internal interface IGatewayGrain : IGrainWithIntegerKey
     Task<byte[]> GetEpochs(long from);
 
     /// <summary>Sends an authenticated request or read.</summary>
-    /// <param name="to">The replicas that get it, as <see cref="ReplicaSet.Bits"/>.</param>
-    /// <param name="traceParent">The W3C trace context that it belongs to; null for none.</param>
+    /// <param name="to">The receiving replicas, as <see cref="ReplicaSet.Bits"/>.</param>
+    /// <param name="traceParent">The envelope's W3C trace context, if any.</param>
     [Alias("Send")]
     Task Send(ulong to, ReadOnlyMemory<byte> envelope, string? traceParent);
 
     /// <summary>
     /// Gets the replies to a client that have arrived at this silo, and waits a moment if there are none.
     /// </summary>
-    /// <param name="listener">Chosen by who asks. Each listener gets all replies.</param>
+    /// <param name="listener">
+    /// An id that the caller chooses for its mailbox. Each listener gets all replies to the client.
+    /// </param>
     [Alias("Receive")]
     Task<ImmutableArray<ReadOnlyMemory<byte>>> Receive(UInt128 client, Guid listener);
 }

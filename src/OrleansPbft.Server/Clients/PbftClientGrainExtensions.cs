@@ -2,12 +2,28 @@ using OrleansPbft.Server;
 
 namespace OrleansPbft;
 
-/// <summary>Makes clients inside a silo.</summary>
+/// <summary>Provides PBFT clients to grains and other code inside a silo.</summary>
 public static class PbftClientGrainExtensions
 {
-    /// <summary>Gets the client of a session, which runs in a grain.</summary>
-    /// <param name="grains">The silo's grains.</param>
-    /// <param name="session">The session's name. Callers that give the same name share the session.</param>
+    /// <summary>
+    /// Gets a client whose requests are signed and sent by a client grain, which also collects the replies.
+    /// </summary>
+    /// <remarks>
+    /// In a local cluster or an Orleans cluster, each activation of the client grain signs with a new key, so the
+    /// client has no lasting identity. In a federation, it signs with the client key in the silo's folder.
+    /// </remarks>
+    /// <param name="grains">The silo's grain factory.</param>
+    /// <param name="session">
+    /// The session's name. Callers on the same silo that give the same name share the session.
+    /// </param>
+    /// <returns>A client that needs no disposal. Nothing is sent until its first call.</returns>
+    /// <exception cref="ArgumentNullException"><paramref name="grains"/> is null.</exception>
+    /// <example>
+    /// <code>
+    /// var store = new KeyValueClient(GrainFactory.GetPbftClient("orders"));
+    /// await store.PutAsync("greeting", "hello"u8.ToArray());
+    /// </code>
+    /// </example>
     public static IPbftClient GetPbftClient(this IGrainFactory grains, string session)
     {
         ArgumentNullException.ThrowIfNull(grains);

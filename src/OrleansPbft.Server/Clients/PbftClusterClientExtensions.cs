@@ -5,26 +5,41 @@ using OrleansPbft.Services;
 
 namespace OrleansPbft;
 
-/// <summary>Makes clients in programs outside the silos.</summary>
+/// <summary>Provides PBFT clients to programs that connect to the silos with an Orleans client.</summary>
 public static class PbftClusterClientExtensions
 {
-    // Orleans may choose a silo that has just died, and takes half a minute to notice. Another grain is probably on
-    // another silo.
+    // Orleans may route a call to a silo that has just died, and takes half a minute to notice. So a failed call is
+    // retried this often with other grain keys, which probably reach other silos.
     private const int GatewaysAsked = 16;
 
     private static readonly TimeSpan DescribeTimeout = TimeSpan.FromSeconds(2);
 
-    /// <summary>
-    /// Makes a client that reaches the replicas through the silos of an Orleans cluster. It counts the equal answers
-    /// itself, so no silo can make one up. When a silo dies, it goes on through another one within about a second, and
-    /// no request is executed twice.
-    /// </summary>
-    /// <param name="orleans">The program's Orleans client, which is connected.</param>
-    /// <param name="keyPair">The key of the client. Not disposed with it.</param>
-    /// <param name="cluster">
-    /// The cluster, from a source that you trust. By default a silo is asked, and trusted with that.
+    /// <summary>Creates a client that reaches the replicas through the silos of an Orleans cluster.</summary>
+    /// <remarks>
+    /// The client verifies and counts the replies itself, so no silo can invent a result. When a silo dies, the client
+    /// continues through another silo within about a second, and no request is executed twice.
+    /// </remarks>
+    /// <param name="orleans">The program's Orleans client, which must be connected.</param>
+    /// <param name="keyPair">
+    /// The key that signs the requests. Disposing of the client does not dispose of the key.
     /// </param>
-    /// <param name="options">How the client behaves.</param>
+    /// <param name="cluster">
+    /// The cluster's description, from a source that you trust. If null, the description is fetched from one silo,
+    /// which is then trusted to name the right replicas.
+    /// </param>
+    /// <param name="options">The client's options; null for the defaults.</param>
+    /// <returns>The client, which the caller must dispose of.</returns>
+    /// <exception cref="ArgumentNullException"><paramref name="orleans"/> is null.</exception>
+    /// <exception cref="PbftConnectionException">
+    /// <paramref name="cluster"/> is null, and no silo has returned a valid description of the cluster.
+    /// </exception>
+    /// <example>
+    /// <code>
+    /// using var key = KeyPair.Create();
+    /// await using var client = await orleans.CreatePbftClientAsync(key);
+    /// await new KeyValueClient(client).PutAsync("greeting", "hello"u8.ToArray());
+    /// </code>
+    /// </example>
     public static async Task<PbftClient> CreatePbftClientAsync(
         this IClusterClient orleans,
         KeyPair keyPair,

@@ -62,7 +62,7 @@ internal sealed class MessageLogCopier : ShallowCopier<MessageLogDocument>;
 [RegisterCopier]
 internal sealed class FaultCopier : ShallowCopier<FaultDocument>;
 
-/// <summary>Carries what f + 1 replicas agreed on.</summary>
+/// <summary>Carries the outcome of a request or read to another process.</summary>
 [GenerateSerializer]
 [Alias("OrleansPbft.BundleOutcome")]
 internal struct OutcomeSurrogate

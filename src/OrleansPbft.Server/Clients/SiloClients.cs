@@ -2,7 +2,10 @@ using OrleansPbft.Client;
 
 namespace OrleansPbft.Server;
 
-/// <summary>The sessions in which a silo itself asks the cluster. Each is opened on first use. Thread-safe.</summary>
+/// <summary>
+/// The client sessions that a silo uses for its own requests to the cluster. Each session is opened on first use.
+/// Thread-safe.
+/// </summary>
 internal sealed class SiloClients(IClientConnector cluster, CallerKey callerKey, CurrentEpoch epochs)
 {
     private const int HttpSessions = 8;
@@ -19,7 +22,7 @@ internal sealed class SiloClients(IClientConnector cluster, CallerKey callerKey,
     /// <summary>Calls replicated grains with the silo's lasting key. Only for a cluster that has such grains.</summary>
     public GrainClient Grains => _grains.Value;
 
-    /// <summary>Calls the configuration service. Only for a member.</summary>
+    /// <summary>Calls the configuration service. Not available in a local cluster.</summary>
     public ConfigurationClient Configuration => _configuration.Value;
 
     /// <summary>Gets a session for a caller of the HTTP API. The sessions take turns, so that signing uses all cores.</summary>

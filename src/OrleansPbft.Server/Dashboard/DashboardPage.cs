@@ -7,7 +7,7 @@ namespace OrleansPbft.Server;
 internal static class DashboardPage
 {
     /// <summary>
-    /// Allows the page only scripts, styles and answers of this silo, and allows no other page to show it in a frame.
+    /// Lets the page load scripts, styles and data only from this silo, and forbids other pages to embed it in a frame.
     /// </summary>
     public const string ContentSecurityPolicy =
         "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self' data:; connect-src 'self'; base-uri 'none'; form-action 'none'; frame-ancestors 'none'";
@@ -16,8 +16,8 @@ internal static class DashboardPage
     private const string IndexName = "index.html";
 
     /// <summary>
-    /// Adds headers to every answer that say what browsers may do with it. The API's answers need them too, so that no
-    /// other site's page can read them as a script.
+    /// Adds browser security headers to every response. The API's responses need them too, so that no page of another
+    /// site can load a response as a script.
     /// </summary>
     public static void UseBrowserHeaders(this WebApplication app) =>
         app.Use(
@@ -55,7 +55,7 @@ internal static class DashboardPage
                     [HttpMethods.Get, HttpMethods.Head],
                     (HttpContext context) =>
                     {
-                        // Browsers must ask each time, because another version of the silo has another page.
+                        // Browsers must revalidate the file each time, because it changes when the silo is upgraded.
                         context.Response.Headers.CacheControl = "no-cache";
                         return TypedResults.Bytes(content, type, entityTag: tag);
                     }

@@ -1,4 +1,3 @@
-using OrleansPbft.Client;
 using OrleansPbft.Core;
 using OrleansPbft.Node;
 using OrleansPbft.Services;
@@ -6,11 +5,11 @@ using OrleansPbft.Storage;
 
 namespace OrleansPbft.Server;
 
-/// <summary>A certified state, which stays until its lease is disposed of.</summary>
-/// <param name="Pieces">The bytes of the file.</param>
+/// <summary>A backup of a certified state. The state stays readable until the lease is disposed of.</summary>
+/// <param name="Pieces">The bytes of the backup file.</param>
 /// <param name="Missing">
-/// How many batches it lacks that the cluster had executed when the backup was asked for; null if the cluster did not
-/// answer.
+/// How many batches the backup lags behind what the cluster had executed when the backup was requested; null if the
+/// cluster did not answer.
 /// </param>
 internal sealed record Backup(
     IEnumerable<ReadOnlyMemory<byte>> Pieces,
@@ -20,7 +19,8 @@ internal sealed record Backup(
 );
 
 /// <summary>
-/// Makes backups of the state of a member's replica, and measures them against the cluster (ADR 0050).
+/// Makes backups of the state of a member's replica, and determines how far each backup lags behind the cluster (ADR
+/// 0050).
 /// </summary>
 internal sealed class BackupSource(
     CurrentEpoch epochs,
@@ -34,7 +34,8 @@ internal sealed class BackupSource(
     private static readonly TimeSpan PollInterval = TimeSpan.FromMilliseconds(50);
 
     /// <summary>
-    /// How long nothing may move before a backup stops waiting. A view change or the leader's pause fits into it.
+    /// How long a backup waits for a replica that makes no progress. This is long enough for a view change, or for the
+    /// leader's pause between requested checkpoints.
     /// </summary>
     private TimeSpan StallTimeout => 2.5 * epochs.Cluster.Options.CheckpointRequestPause;
 
@@ -44,7 +45,7 @@ internal sealed class BackupSource(
     /// <summary>
     /// Has the cluster reach a checkpoint if it can, and leases the newest state that this replica has certified.
     /// </summary>
-    /// <returns>Null if the replica has none.</returns>
+    /// <returns>The backup; null if this silo has no replica with a stable state.</returns>
     public async Task<Backup?> TakeAsync(CancellationToken cancellationToken)
     {
         var wanted = await RequestCheckpointAsync(cancellationToken);
@@ -69,7 +70,9 @@ internal sealed class BackupSource(
         );
     }
 
-    /// <summary>Writes the bytes of a backup. If it finds damage, it has the replica repair that.</summary>
+    /// <summary>
+    /// Writes the bytes of a backup. If the state turns out to be damaged, asks the replica to repair it.
+    /// </summary>
     /// <returns>False if the state is damaged. What was written is then incomplete.</returns>
     public async Task<bool> TryWriteAsync(Backup backup, Stream destination, CancellationToken cancellationToken)
     {
@@ -81,7 +84,7 @@ internal sealed class BackupSource(
         }
         catch (DamagedStateException damaged)
         {
-            if (nodes.Own == backup.Replica) // otherwise its epoch has ended, and so has the lease
+            if (nodes.Own == backup.Replica) // otherwise the backup's epoch has ended, and so has the lease
                 backup.Lease.ReportDamage();
             log.BackupAborted(damaged.Message);
             return false;
@@ -107,7 +110,8 @@ internal sealed class BackupSource(
         if (await WaitUntilStableAsync(wanted, cancellationToken) || Position.Executed < wanted.Value)
             return;
 
-        // A faulty primary may ignore the request. But it is replaced unless it orders each of these.
+        // A faulty primary may ignore the request for a checkpoint. But a primary that does not order requests is
+        // replaced, so repeating the request uses up the sequence numbers until the next regular checkpoint.
         var checkpoint = wanted.RoundUp(epochs.Cluster.Options.CheckpointInterval);
         if (Position.Executed >= checkpoint.Value)
             return;
@@ -117,7 +121,8 @@ internal sealed class BackupSource(
     }
 
     /// <summary>
-    /// Waits for as long as the replica advances, because distant members need longer for the same batches.
+    /// Waits until a stable checkpoint covers the sequence number, and returns false if the replica stalls. There is no
+    /// fixed time-out, because distant members need longer for the same batches.
     /// </summary>
     private async Task<bool> WaitUntilStableAsync(SequenceNumber wanted, CancellationToken cancellationToken)
     {

@@ -6,7 +6,7 @@ using OrleansPbft.Node;
 
 namespace OrleansPbft.Server;
 
-/// <summary>What a silo makes anew for each epoch.</summary>
+/// <summary>The objects that a silo creates anew for each epoch.</summary>
 [SuppressMessage(
     "Design",
     "CA1001:Types that own disposable fields should be disposable",
@@ -34,16 +34,19 @@ internal sealed class SiloEpoch(EpochContext cluster, ClusterKind kind, PbftOpti
     /// <summary>A member's replica in this epoch; null if the member runs none, and in a local cluster.</summary>
     public ReplicaHost? Replica { get; set; }
 
-    /// <summary>Is cancelled when another one has replaced it.</summary>
+    /// <summary>Cancelled when another epoch has replaced this epoch.</summary>
     public CancellationToken Ended => _ended.Token;
 
-    /// <summary>Its callbacks close all connections of clients, which is no work for the node's thread.</summary>
+    /// <summary>
+    /// Cancels <see cref="Ended"/> asynchronously. The token's callbacks close all client connections, which must not
+    /// delay the node's thread.
+    /// </summary>
     public void End() => _ended.CancelAsync().Ignore();
 }
 
 /// <summary>
-/// Has the epoch that this silo is in. Epochs change while the silo runs, so whatever lives longer than a request
-/// keeps this object, and not its values. Thread-safe.
+/// Holds the epoch that this silo is in. Epochs change while the silo runs, so code that outlives a request must keep
+/// this object, and must not cache its values. Thread-safe.
 /// </summary>
 internal sealed class CurrentEpoch(
     EpochContext first,
@@ -54,7 +57,7 @@ internal sealed class CurrentEpoch(
 {
     private volatile SiloEpoch _value = new(first, kind, options.Value, time);
 
-    /// <summary>Is raised when another epoch has become the current one.</summary>
+    /// <summary>Raised after the current epoch has changed.</summary>
     public event Action? Changed;
 
     public SiloEpoch Value => _value;
@@ -62,7 +65,7 @@ internal sealed class CurrentEpoch(
     public EpochContext Cluster => _value.Cluster;
 
     /// <summary>Moves a client of this silo into each new epoch.</summary>
-    /// <returns>The action that unsubscribes it.</returns>
+    /// <returns>The action that ends the subscription.</returns>
     public Action Subscribe(EpochFollower follower)
     {
         Changed += Enter;
@@ -72,7 +75,7 @@ internal sealed class CurrentEpoch(
         void Enter() => follower.Enter(Cluster.Info);
     }
 
-    /// <summary>Makes an epoch that may become the current one.</summary>
+    /// <summary>Creates an epoch that can later be passed to <see cref="Set"/>.</summary>
     public SiloEpoch Prepare(EpochContext cluster) => new(cluster, kind, options.Value, time);
 
     /// <summary>Replaces the epoch. One caller at a time.</summary>

@@ -7,7 +7,10 @@ using OrleansPbft.Services;
 namespace OrleansPbft.Server;
 
 /// <summary>How a member's silo reaches the other members. An Orleans cluster and a federation each have a subclass.</summary>
-/// <remarks>Each call leaves the node's thread at once, because handshakes and signatures take milliseconds.</remarks>
+/// <remarks>
+/// The asynchronous methods run on the thread pool, because handshakes and signatures would block the node's thread for
+/// milliseconds.
+/// </remarks>
 internal abstract class MemberNetwork(SiloClients clients, IHostApplicationLifetime lifetime) : IMemberNetwork
 {
     private readonly CancellationToken _stopping = lifetime.ApplicationStopping;
@@ -41,7 +44,10 @@ internal abstract class MemberNetwork(SiloClients clients, IHostApplicationLifet
 
     public Task<Proposal[]> ReadProposalsAsync() => Task.Run(() => clients.Configuration.ReadProposalsAsync(_stopping));
 
-    /// <summary>Builds the connections of a proposed epoch, and opens none. By default Orleans has all connections.</summary>
+    /// <summary>
+    /// Builds the connections of a proposed epoch as a trial, without opening them. Does nothing by default, because
+    /// Orleans owns the connections of an Orleans cluster.
+    /// </summary>
     public virtual void TryConnections(EpochContext cluster, ReplicaHost replica, X509Certificate2 certificate) { }
 
     /// <summary>Connects the replica of a new epoch with its peers, or disconnects a member that runs no replica.</summary>

@@ -7,8 +7,8 @@ using OrleansPbft.Storage;
 namespace OrleansPbft.Server;
 
 /// <summary>
-/// If the console has started this program for an <see cref="OfflineTask"/>, does that and ends the process. It runs
-/// before anything listens, and before the member's own journal is opened.
+/// Runs the <see cref="OfflineTask"/> for which the console has started this program, if any, and then ends the
+/// process. The task runs before any port or the member's own journal is opened.
 /// </summary>
 internal sealed class OfflineTaskRunner(AddedServices services, IServiceProvider provider) : LifecycleService
 {
@@ -17,7 +17,7 @@ internal sealed class OfflineTaskRunner(AddedServices services, IServiceProvider
         if (Environment.GetEnvironmentVariable(OfflineTask.Variable) is not { Length: > 0 } directory)
             return Task.CompletedTask;
         Run(OfflineTask.Load(directory), directory).Save(directory);
-        Environment.Exit(0); // the host has no other way not to start
+        Environment.Exit(0); // the only way to end successfully without letting the host start
         return Task.CompletedTask;
     }
 

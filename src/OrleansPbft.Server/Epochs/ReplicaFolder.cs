@@ -13,10 +13,11 @@ using OrleansPbft.Services;
 namespace OrleansPbft.Server;
 
 /// <summary>
-/// The folder of one member, after a check: its keys, and the cluster file. <c>pbft keys member</c> makes one.
+/// A member's validated folder, with its keys and the cluster file. <c>pbft keys member</c> creates such a folder.
 /// </summary>
 /// <remarks>
-/// The folder may be read-only, such as a mounted secret. Its cluster file then falls behind that of the journal.
+/// The folder may be read-only, such as a mounted secret. Its cluster file then becomes older than the copy in the
+/// journal directory.
 /// </remarks>
 internal sealed class ReplicaFolder : IMemberFolder
 {
@@ -35,7 +36,11 @@ internal sealed class ReplicaFolder : IMemberFolder
         string? token
     )
     {
-        (Path, File, Member, ClientKeys, _token) = (path, file, first.Name, clientKeys, token);
+        Path = path;
+        File = file;
+        Member = first.Name;
+        ClientKeys = clientKeys;
+        _token = token;
         Address = (file.Current.Find(Member) ?? first).Address;
         _credentials = identity;
     }
@@ -46,21 +51,21 @@ internal sealed class ReplicaFolder : IMemberFolder
 
     public string Member { get; }
 
-    /// <summary>The member's address as it was at the start.</summary>
+    /// <summary>The member's address as it was when the process started.</summary>
     public ReplicaAddress Address { get; }
 
     public KeyPair Identity => _credentials.Key;
 
     public string? RetiredIdentityProblem => _credentials.NotErased;
 
-    /// <summary>The key that signs operations of the HTTP API.</summary>
+    /// <summary>The member's client key, with which the silo signs its own requests.</summary>
     public KeyPair ClientKeys { get; }
 
     /// <summary>The certificate of <see cref="Identity"/>, with its private key.</summary>
     public X509Certificate2 Certificate => _credentials.Certificate;
 
     /// <summary>
-    /// Where the folder's settings put the HTTP API; null if they do not say. <see cref="Configure"/> reads it.
+    /// The URLs of the HTTP API from the folder's settings; null if they have none. Set by <see cref="Configure"/>.
     /// </summary>
     public string? Urls { get; private set; }
 
@@ -122,14 +127,16 @@ internal sealed class ReplicaFolder : IMemberFolder
     {
         if (configuration.Find(Member)?.IdentityKey is not { } wanted || wanted == Identity.PublicKey)
             return;
-        // The old ones are not disposed of, because connections under way may still use them.
+        // The old key and certificate are not disposed of, because open connections may still use them.
         _credentials = Credentials.Load(PathOf(ConfigFolder.IdentityKey), wanted);
     }
 
     public KeyPair? LoadIdentityOf(ClusterConfiguration configuration)
     {
         var (path, wanted) = (PathOf(ConfigFolder.IdentityKey), configuration.Find(Member)?.IdentityKey);
-        return Array.Find([ConfigFolder.NextOf(path), path], one => KeyFile.PublicKeyIn(one) == wanted) is { } found
+        return
+            Array.Find([ConfigFolder.NextOf(path), path], candidate => KeyFile.PublicKeyIn(candidate) == wanted)
+                is { } found
             ? KeyFile.Load(found)
             : null;
     }
@@ -142,12 +149,16 @@ internal sealed class ReplicaFolder : IMemberFolder
     public string PathOf(string path) => System.IO.Path.GetFullPath(path, System.IO.Path.GetFullPath(Path));
 
     /// <summary>
-    /// Adds the defaults of a member and the folder's settings above those of the program's file, and the settings
-    /// in the cluster file above everything.
+    /// Adds the member's settings to the configuration. The member's defaults and the folder's settings override the
+    /// program's JSON files, and the cluster file's agreed settings override all other sources.
     /// </summary>
-    /// <param name="configuration">The program's file, the environment and the command line.</param>
+    /// <param name="configuration">
+    /// The configuration from the program's JSON files, the environment and the command line.
+    /// </param>
     /// <param name="problems">Receives a sentence for each setting that contradicts the cluster file.</param>
-    /// <param name="withUrls">False for an application, whose own endpoints must stay at their addresses.</param>
+    /// <param name="withUrls">
+    /// False to ignore the folder's <c>Urls</c> setting, so that an application's own endpoints keep their addresses.
+    /// </param>
     public void Configure(ConfigurationManager configuration, List<string> problems, bool withUrls = true)
     {
         var sources = ((IConfigurationBuilder)configuration).Sources;
@@ -158,7 +169,7 @@ internal sealed class ReplicaFolder : IMemberFolder
             InitialData =
             [
                 .. own.AsEnumerable()
-                    .Where(one => withUrls || !one.Key.Equals(UrlsKey, StringComparison.OrdinalIgnoreCase)),
+                    .Where(setting => withUrls || !setting.Key.Equals(UrlsKey, StringComparison.OrdinalIgnoreCase)),
             ],
         };
         var defaults = new MemoryConfigurationSource
@@ -210,7 +221,8 @@ internal sealed class ReplicaFolder : IMemberFolder
     }
 
     /// <summary>
-    /// An empty file is refused, because it would leave the HTTP API without the token that was meant.
+    /// Reads the HTTP API's token; null if the file does not exist. An empty file is an error, because it would
+    /// silently leave the API without a token.
     /// </summary>
     private static string? LoadToken(string path) =>
         !System.IO.File.Exists(path) ? null
@@ -221,11 +233,15 @@ internal sealed class ReplicaFolder : IMemberFolder
     {
         public X509Certificate2 Certificate { get; } = TlsCertificate.Create(Key);
 
-        /// <summary>Loads the identity key. In a read-only folder, a new key is used where it is.</summary>
+        /// <summary>
+        /// Loads the identity key. If a read-only folder prevents renaming the next key's file, that key is loaded
+        /// under its present name.
+        /// </summary>
         public static Credentials Load(string path, PublicKey? wanted)
         {
             var next = ConfigFolder.NextOf(path);
-            // After the key was lost, the silo runs with the next one, to confirm the proposal that installs it.
+            // If the current key is lost, the silo runs with the next key, so that it can confirm the proposal that
+            // installs that key.
             if (!System.IO.File.Exists(path) && KeyFile.PublicKeyIn(next) is { } waiting && waiting != wanted)
                 return new(KeyFile.Load(next), NotErased: null);
             try

@@ -3,22 +3,25 @@ using OrleansPbft.Services;
 
 namespace OrleansPbft.Server;
 
-/// <summary>
-/// A cluster file that the silos of an Orleans cluster with TLS share. Only members can connect to those silos, so one
-/// that has missed a change of members or identity keys cannot ask them for it. The file proves itself, like any other
-/// copy.
-/// </summary>
+/// <summary>A cluster file that the silos of an Orleans cluster with TLS share.</summary>
+/// <remarks>
+/// Those silos accept connections only from members. So a silo that has missed a change of members or identity keys
+/// cannot ask the other silos, and reads the change from this file. The file need not be trusted, because its
+/// signatures are verified like those of any cluster file.
+/// </remarks>
 internal sealed class SharedClusterFile(string path, TimeProvider time, ILogger<SharedClusterFile> log)
     : PeriodicService(TimeSpan.FromMilliseconds(250), time)
 {
     private (DateTime Written, long Epoch) _seen;
     private string? _problem;
 
-    /// <summary>The member that is kept in step with the file. Its host sets this before the silo starts.</summary>
+    /// <summary>
+    /// The epoch manager that is kept in sync with the file. The host sets this before the silo starts.
+    /// </summary>
     public EpochManager? Epochs { get; set; }
 
     /// <summary>
-    /// Returns whichever knows more, the shared file or this one. It brings the shared one up to date.
+    /// Returns the newer of the shared file and <paramref name="own"/>, and updates the shared file if it is older.
     /// </summary>
     public ClusterFile Exchange(ClusterFile own)
     {
@@ -27,7 +30,8 @@ internal sealed class SharedClusterFile(string path, TimeProvider time, ILogger<
             var written = File.GetLastWriteTimeUtc(path);
             if ((written, own.Current.Epoch) == _seen)
                 return own;
-            // If two silos write at once, the older file may win. The silo that knows more sees that, and writes again.
+            // If two silos write at once, the older content may win. The silo with the newer content then notices the
+            // changed write time, and writes again.
             var newest = own.Exchange(path);
             _seen = (written, newest.Current.Epoch);
             return newest;
@@ -40,7 +44,7 @@ internal sealed class SharedClusterFile(string path, TimeProvider time, ILogger<
         }
     }
 
-    // Not on the node's thread, because a shared file system may hang.
+    // The file is polled here and not on the node's thread, because a shared file system may hang.
     protected override ValueTask OnTickAsync(CancellationToken stop)
     {
         try

@@ -12,8 +12,8 @@ namespace OrleansPbft.Server;
 internal sealed class SiloEnvironment : LifecycleService, INodeEnvironment, INodeProvider, IDisposable
 {
     /// <summary>
-    /// How long a primary goes on after it has resigned. It helps to begin the next view, and passes on the requests of
-    /// clients that have yet to hear of it.
+    /// How long a stopping primary keeps running after it has resigned. In this time it votes in the view change, and
+    /// forwards the requests of clients that do not know the new primary yet.
     /// </summary>
     private static readonly TimeSpan HandoverDelay = TimeSpan.FromMilliseconds(500);
 
@@ -27,7 +27,7 @@ internal sealed class SiloEnvironment : LifecycleService, INodeEnvironment, INod
     private readonly MemberNetwork _network;
     private readonly Func<string, IJournalStorage> _openStorage;
     private readonly SharedClusterFile? _shared;
-    private SiloEpoch? _prepared; // of the replica that was made last
+    private SiloEpoch? _prepared; // the epoch of the most recently created replica
 
     public SiloEnvironment(
         ReplicaFolder folder,
@@ -101,7 +101,7 @@ internal sealed class SiloEnvironment : LifecycleService, INodeEnvironment, INod
             );
         }
 
-        // The other silos would refuse its key, and Orleans would abort the process.
+        // The other silos would refuse the key of a silo that is not a member yet, and Orleans would abort the process.
         if (
             _shared is not null
             && Epochs.Standing == MemberStanding.Joining
@@ -120,7 +120,9 @@ internal sealed class SiloEnvironment : LifecycleService, INodeEnvironment, INod
         return Task.CompletedTask;
     }
 
-    /// <summary>Has a primary resign, so that its peers need not find out that it is gone.</summary>
+    /// <summary>
+    /// Makes a primary resign before it stops, so that its peers need not wait to detect its absence.
+    /// </summary>
     public override async Task StoppingAsync(CancellationToken cancellationToken)
     {
         if (Node.Replica is { } replica && replica.Monitor.Primary == replica.Id)
@@ -185,11 +187,11 @@ internal sealed class SiloEnvironment : LifecycleService, INodeEnvironment, INod
     }
 
     /// <remarks>
-    /// It reports values that were stored after the members had checked the program. Refusing the program now would
-    /// halt the cluster.
+    /// Values that were stored after the members checked the new program may be unreadable for that program. Such
+    /// values are only logged, because refusing the program now would halt the cluster.
     /// </remarks>
     public void CheckUpgrade(long epoch, StateLease lease) =>
-        _ = Task.Run(() => // it reads the whole state
+        _ = Task.Run(() => // in the background, because the check reads the whole state
         {
             using var held = lease;
             try
@@ -197,7 +199,7 @@ internal sealed class SiloEnvironment : LifecycleService, INodeEnvironment, INod
                 foreach (var loss in Application.FindLosses(lease.State))
                     Log.UpgradeCannotRead(epoch, loss);
             }
-            catch (Exception failure) // its lease ends when the epoch ends, or the silo stops
+            catch (Exception failure) // for example, the lease has ended with the epoch or the silo
             {
                 Log.UpgradeNotChecked(failure.Message);
             }
@@ -207,7 +209,8 @@ internal sealed class SiloEnvironment : LifecycleService, INodeEnvironment, INod
 
     public void OnSafeToStop()
     {
-        // The others refuse its key now, and no silo can join an Orleans cluster without reaching all that are in it.
+        // The other silos now refuse this silo's key. This silo must leave, because no silo can join an Orleans cluster
+        // unless it can reach all active silos.
         if (_shared is not null)
             Stop(SiloExitCode.Done);
     }
@@ -215,12 +218,15 @@ internal sealed class SiloEnvironment : LifecycleService, INodeEnvironment, INod
     public void OnFailed(Exception failure)
     {
         if (_lifetime.ApplicationStopping.IsCancellationRequested)
-            return; // its calls end with the silo
+            return; // the node's calls are expected to fail during shutdown
         Log.MemberFailed(failure);
         Stop(SiloExitCode.Failure);
     }
 
-    /// <summary>Not on the node's thread, which the callbacks of the host may wait for.</summary>
+    /// <summary>
+    /// Stops the application from the thread pool, because the host's shutdown callbacks may wait for the node's
+    /// thread.
+    /// </summary>
     private void Stop(int exitCode)
     {
         Environment.ExitCode = exitCode;

@@ -7,8 +7,11 @@ using OrleansPbft.Services;
 
 namespace OrleansPbft.Server;
 
-/// <summary>Makes the first state of a cluster from JSON Lines. The same file and cluster give the same digest on any machine.</summary>
-/// <param name="empty">The state of the new cluster without them. Only a few thousand lines are in memory at a time.</param>
+/// <summary>
+/// Builds the initial state of a cluster from a JSON Lines file. The same file and cluster give the same digest on any
+/// machine. Only a few thousand lines are in memory at a time.
+/// </summary>
+/// <param name="empty">The new cluster's state before the import.</param>
 /// <param name="onProgress">Gets the share of the work that is done, from 0 to 1.</param>
 internal sealed class StateImport(ReplicatedState empty, IServiceProvider services, Action<double> onProgress)
 {
@@ -16,21 +19,21 @@ internal sealed class StateImport(ReplicatedState empty, IServiceProvider servic
     private const int MaxLineChars = 8 * ServiceState.MaxBytes;
 
     private readonly StateBuffer _buffer = new(
-        StateSnapshot.Empty(empty.Initial.Header.Tables.Select(static one => one.Name), empty.Store.Storage)
+        StateSnapshot.Empty(empty.Initial.Header.Tables.Select(static table => table.Name), empty.Store.Storage)
     );
     private readonly Dictionary<string, (int Table, OrderedStore Store)> _stores = [];
     private GrainImport? _grains;
 
-    /// <returns>The state, and sentences about it.</returns>
-    /// <exception cref="InvalidDataException">A line cannot be imported. The message has its number.</exception>
+    /// <returns>The imported state, and the lines of a report for the operator.</returns>
+    /// <exception cref="InvalidDataException">A line cannot be imported, or the state exceeds its quota.</exception>
     public (StateSnapshot State, string[] Report) Run(string path)
     {
         foreach (var (initial, table) in empty.Initial.OpenTables().Zip(_buffer.Tables))
-            initial.CommitTo(table); // such as the first clients
+            initial.CommitTo(table); // keeps initial rows, such as the founding list of clients
         foreach (
             var (index, service) in empty
                 .Services.Index()
-                .Where(static one => one.Item is KeyValueStore or ReplicatedGrainService)
+                .Where(static indexed => indexed.Item is KeyValueStore or ReplicatedGrainService)
         )
         {
             var store = new OrderedStore();
@@ -41,7 +44,9 @@ internal sealed class StateImport(ReplicatedState empty, IServiceProvider servic
         }
 
         using var culture = CommonCulture.Enter();
-        var (lines, skipped, unsaved) = (0L, 0L, 0L);
+        var lines = 0L;
+        var skipped = 0L;
+        var unsaved = 0L;
         Read(path, pass: 0, line =>
         {
             lines++;

@@ -1,14 +1,13 @@
 using System.Collections.Concurrent;
 using System.Threading.Channels;
 using Microsoft.Extensions.Options;
-using OrleansPbft.Client;
 using OrleansPbft.Core;
 
 namespace OrleansPbft.Server;
 
 /// <summary>
-/// Connects the clients of a federation's silo with all replicas. They share the connection and the silo's client key,
-/// and each has a session of its own. The silo's own sessions pass no grain.
+/// Connects the clients inside a federation's silo with all replicas. The clients share one connection and the silo's
+/// client key, and each has its own session. The silo's own sessions do not go through a client grain.
 /// </summary>
 internal sealed class FederationConnector : IClientConnector, IAsyncDisposable
 {

@@ -1,18 +1,18 @@
 using OrleansPbft.Client;
-using OrleansPbft.Core;
 using OrleansPbft.Node;
 
 namespace OrleansPbft.Server;
 
 /// <summary>
-/// Runs the node of a federation's member on one thread, for the activation that holds its lease. The thread waits for
-/// the sockets, reads them, steps the replica and its leader, flushes and sends. So no message is handed over (ADR 0058).
+/// Runs the node of a federation's member on one thread, for the grain activation that holds the node's lease. The
+/// thread waits for the sockets, reads them, steps the replica and its leader, flushes and sends. So no message has to
+/// move between threads (ADR 0058).
 /// </summary>
 internal sealed class NodeThread(HostClock clock) : IDisposable, IThreadPoolWorkItem
 {
     private int _isWakeUpQueued;
 
-    /// <summary>Outlives the activations, because the connections do.</summary>
+    /// <summary>Polls the sockets. The poller outlives the grain's activations, because the connections do.</summary>
     public SocketPoller Poller { get; } = new();
 
     /// <summary>Starts the thread. The task ends with the thread, after the lease was revoked.</summary>

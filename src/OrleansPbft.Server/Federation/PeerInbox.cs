@@ -4,7 +4,9 @@ using OrleansPbft.Node;
 namespace OrleansPbft.Server;
 
 /// <summary>Passes messages from the links of one epoch to this silo's replica in that epoch.</summary>
-/// <remarks>Not through its grain, whose queue a peer could fill.</remarks>
+/// <remarks>
+/// The messages bypass the replica grain, because a faulty peer could fill a grain's unbounded queue.
+/// </remarks>
 internal sealed class PeerInbox(ReplicaHost replica, SocketPoller? poller) : IPeerInbox
 {
     public SocketPoller? Poller => poller;

@@ -28,7 +28,8 @@ internal sealed class ClientGrain(IClientConnector cluster) : Grain, IClientGrai
         new BoundedChannelOptions(MaxWaitingReplies) { SingleReader = true, AllowSynchronousContinuations = true }
     );
 
-    // The sessions, with the pending requests and their replies so far. Callers from other processes get only the first.
+    // The two clients, each with its pending requests and their replies. Callers from other processes cannot pass the
+    // silo's key, so they always use _withOwnKey.
     private ConnectedClient? _withOwnKey;
     private ConnectedClient? _withSiloKey;
 

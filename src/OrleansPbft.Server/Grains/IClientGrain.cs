@@ -14,9 +14,13 @@ namespace OrleansPbft.Server;
 [Alias("OrleansPbft.IClientGrain")]
 internal interface IClientGrain : IGrainWithStringKey
 {
-    /// <summary>Has operations ordered and executed, one after another with nothing in between.</summary>
+    /// <summary>
+    /// Submits operations to be ordered and executed consecutively, with no other operation in between.
+    /// </summary>
     /// <returns>The results on which f + 1 replicas agree.</returns>
-    /// <exception cref="PbftException">There is no such answer; the type says why.</exception>
+    /// <exception cref="PbftException">
+    /// No agreed result was obtained. The exception's subclass gives the reason.
+    /// </exception>
     /// <exception cref="ArgumentException">There are no operations, too many, or they are too long.</exception>
     [Alias("Submit")]
     Task<BundleOutcome> Submit(ClientCall call);
@@ -29,7 +33,10 @@ internal interface IClientGrain : IGrainWithStringKey
     [Alias("Query")]
     Task<BundleOutcome> Query(ClientCall call);
 
-    /// <summary>Waits for the answer to a read that waits for a change, for 10 s at most. The call has one operation.</summary>
+    /// <summary>
+    /// Sends a long-polling read, and completes when the read is answered or after 10 s at most. The call must have
+    /// exactly one operation.
+    /// </summary>
     [Alias("Wait")]
     Task Wait(ClientCall call);
 
@@ -55,7 +62,9 @@ internal interface IClientGrain : IGrainWithStringKey
 /// At most <c>MaxOperationsPerRequest</c> operations, within <c>MaxRequestBytes</c>. Do not change them afterwards.
 /// </param>
 /// <param name="TraceParent">The W3C trace context of the caller's span; null for none.</param>
-/// <param name="SiloKey">The silo's lasting key, if that is to sign the request; null for the activation's own key.</param>
+/// <param name="SiloKey">
+/// The silo's persistent client key, to sign the request with; null to use the activation's own key.
+/// </param>
 [GenerateSerializer]
 [Immutable]
 [Alias("OrleansPbft.ClientCall")]
@@ -66,7 +75,7 @@ internal sealed record ClientCall(
     InProcess<KeyPair>? SiloKey = null
 )
 {
-    /// <summary>Withdraws the call. This works only within one silo.</summary>
+    /// <summary>Cancels the call. The token is not serialized, so it works only for callers in the same silo.</summary>
     [field: NonSerialized]
     public CancellationToken Cancellation { get; init; }
 }

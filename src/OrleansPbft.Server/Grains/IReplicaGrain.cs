@@ -5,7 +5,8 @@ using OrleansPbft.Admin;
 namespace OrleansPbft.Server;
 
 /// <summary>
-/// One replica of the cluster. Its grain key is the replica's id in the first epoch, and stays with its member.
+/// One replica of the cluster. The grain key numbers the members in the order in which they joined. It equals the
+/// replica's id in the first epoch, and does not change when a later epoch renumbers the replicas.
 /// </summary>
 [Alias("OrleansPbft.IReplicaGrain")]
 internal interface IReplicaGrain : IGrainWithIntegerKey
@@ -16,23 +17,28 @@ internal interface IReplicaGrain : IGrainWithIntegerKey
 
     /// <summary>Delivers an envelope of a peer or a client. Never waits, never fails.</summary>
     /// <param name="envelope">
-    /// The replica verifies it. If it does not prove its sender, it is dropped and counted under the reason.
+    /// The envelope, which the replica verifies. An envelope that fails verification is dropped and counted.
     /// </param>
     [OneWay]
     [Alias("Deliver")]
     Task Deliver(Envelope envelope);
 
     /// <summary>
-    /// Delivers several envelopes that another process has for this replica, in order. It sends the next ones when this
-    /// has returned, so it cannot fill the queue of this grain.
+    /// Delivers several envelopes from another silo, in order. The sender awaits each call before it makes the next
+    /// call, so it cannot fill this grain's queue.
     /// </summary>
-    /// <param name="silo">The replica of that process. Replies to the clients among the senders go back there.</param>
-    /// <returns>False if there is no room for more just now.</returns>
+    /// <param name="silo">
+    /// The id of the sending silo's replica. Replies to client requests among the envelopes are routed back to that
+    /// silo.
+    /// </param>
+    /// <returns>False if the replica's inbox is filling up, so that the sender should pause.</returns>
     [Alias("DeliverAll")]
     Task<bool> DeliverAll(int silo, ImmutableArray<Envelope> envelopes);
 
-    /// <summary>Takes replies of another silo's replica to clients that listen at the silo of this one.</summary>
-    /// <returns>The clients that do not listen here any more.</returns>
+    /// <summary>
+    /// Passes replies from another silo's replica to the clients that are connected to this grain's silo.
+    /// </summary>
+    /// <returns>The ids of the clients that are no longer connected to this silo.</returns>
     [Alias("Answer")]
     Task<ImmutableArray<UInt128>> Answer(ImmutableArray<ClientReply> replies);
 
@@ -67,7 +73,7 @@ internal interface IReplicaGrain : IGrainWithIntegerKey
 
     /// <summary>Injects a fault, from the next iteration of the loop on.</summary>
     /// <param name="mode">A fault such as <c>lie</c> or <c>drop:0.3</c>; null ends the fault.</param>
-    /// <returns>The fault that it has now.</returns>
+    /// <returns>The replica's fault after the change.</returns>
     /// <exception cref="ArgumentException">There is no such fault. The message lists all of them.</exception>
     /// <exception cref="InvalidOperationException">Fault injection is disabled.</exception>
     [Alias("SetFault")]

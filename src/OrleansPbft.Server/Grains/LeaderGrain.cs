@@ -11,9 +11,10 @@ namespace OrleansPbft.Server;
 /// as a PRE-PREPARE. <see cref="Leader"/> has the rules for batching.
 /// </summary>
 /// <remarks>
-/// The grain has neither a key nor a journal, and may lose its state at any time. Its replica signs only a proposal
-/// with the next unused sequence number, and refills the queue of a new activation. So a second activation cannot make
-/// the primary equivocate (ADR 0058). A federation activates no leader grain, and orders on the replica's thread.
+/// The grain has neither a signing key nor a journal, and may lose its state at any time. Its replica signs only a
+/// proposal with the next unused sequence number, and refills the queue of a new activation. So a second activation
+/// cannot make the primary equivocate (ADR 0058). A federation activates no leader grain, and orders requests on the
+/// replica's thread.
 /// </remarks>
 [KeepAlive]
 [Immovable]

@@ -13,9 +13,11 @@ namespace OrleansPbft.Server;
 /// committed batches and replies to the clients. <see cref="Core.Agreement"/> has the rules of the three phases.
 /// </summary>
 /// <remarks>
-/// <para><see cref="Deliver"/> puts messages into a bounded inbox, and <see cref="RunAsync"/> works through them.</para>
-/// <para>An activation is no lock, because Orleans can run two at once. So the activation owns its replica through a
-/// <see cref="NodeLease"/>, and the next activation continues with the same log and votes (ADR 0058).</para>
+/// <para><see cref="Deliver"/> puts messages into a bounded inbox, and <see cref="RunAsync"/> works through
+/// them.</para>
+/// <para>An activation does not guarantee exclusive access, because Orleans can run two activations of a grain at once.
+/// So the activation owns its replica through a <see cref="NodeLease"/>, and the next activation continues with the
+/// same log and votes (ADR 0058).</para>
 /// </remarks>
 /// <param name="federationThread">In a federation, runs the iterations and reads the links, without grain calls.</param>
 [Reentrant] // messages must not wait for a query
@@ -33,7 +35,10 @@ internal sealed class ReplicaGrain(
     NodeThread? federationThread = null
 ) : Grain, IReplicaGrain, IDisposable
 {
-    /// <summary>The replica does nothing else while it waits for its leader, so it soon replaces a leader that hangs.</summary>
+    /// <summary>
+    /// How long the replica waits for its leader before replacing it. The time is short, because the replica does
+    /// nothing else meanwhile.
+    /// </summary>
     private static readonly TimeSpan LeaderTimeout = TimeSpan.FromSeconds(1);
 
     private HostedNode _node = null!; // set on activation
@@ -51,7 +56,8 @@ internal sealed class ReplicaGrain(
 
     public override Task OnActivateAsync(CancellationToken cancellationToken)
     {
-        // Callers would remember an activation on the wrong silo, and it would drop all that they send.
+        // Activation must fail on the wrong silo. Otherwise callers would cache this activation's address, and all
+        // their messages would be dropped.
         _node = nodes.Find(Key) ?? throw new InvalidOperationException($"There is no replica {Key} in this process.");
         return Start();
     }
@@ -152,7 +158,8 @@ internal sealed class ReplicaGrain(
     public async Task<ReplicaStatusDocument> GetStatus()
     {
         var cluster = epochs.Cluster;
-        // Off this turn, because the status waits for the end of a step, and messages must keep arriving meanwhile.
+        // Read the status on the thread pool. It waits for the current step, and the grain must keep accepting messages
+        // meanwhile.
         var status = Replica is { } replica
             ? await Task.Run(replica.Monitor.GetStatus)
             : ReplicaStatusDocument.Without(cluster.ReplicaOf(Key)?.Index ?? 0, ReplicaStatusDocument.Inactive) with

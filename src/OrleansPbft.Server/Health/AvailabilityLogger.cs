@@ -1,12 +1,20 @@
 namespace OrleansPbft.Server;
 
-/// <summary>Warns when availability stays worse than it was, or often is, and says when it is better again.</summary>
+/// <summary>
+/// Logs a warning when availability drops for long or repeatedly, and logs again when availability recovers.
+/// </summary>
 internal sealed class AvailabilityLogger(ILogger log)
 {
-    /// <summary>A start, a peer's restart and a new epoch take fewer seconds, so they cause no warning.</summary>
+    /// <summary>
+    /// How many seconds of reduced availability cause a warning. A start, a peer's restart and a change of epoch take
+    /// less time.
+    /// </summary>
     private const int Grace = 20;
 
-    /// <summary>This many good seconds make up for a bad one. A peer that keeps crashing does not have them.</summary>
+    /// <summary>
+    /// How many healthy seconds cancel out one unhealthy second. So a peer that keeps crashing causes a warning, even
+    /// if each outage is short.
+    /// </summary>
     private const int Weight = 4;
 
     private const int Unready = int.MaxValue;
@@ -14,14 +22,14 @@ internal sealed class AvailabilityLogger(ILogger log)
     private int _reported; // how many replicas are unavailable, or Unready
     private int _score;
 
-    /// <summary>Is called once a second.</summary>
+    /// <summary>Records the current availability. Call it once a second.</summary>
     public void Observe(bool isReady, int unavailablePeers, string detail)
     {
         var now = isReady ? unavailablePeers : Unready;
         if (now < _reported)
         {
             log.Ready(detail);
-            _reported = _reported == Unready ? 0 : now; // that a peer is still away has not been reported
+            _reported = _reported == Unready ? 0 : now; // unavailable peers have had no warning of their own yet
         }
 
         _score = now > _reported ? _score + Weight : Math.Max(0, _score - 1);

@@ -4,7 +4,7 @@ using OrleansPbft.Node;
 
 namespace OrleansPbft.Server;
 
-/// <summary>Answers the probes of this silo, and logs what an operator should know before they fail.</summary>
+/// <summary>Answers this silo's health probes, and warns the operator of problems before the probes fail.</summary>
 internal sealed class HealthMonitor(CurrentEpoch epochs, SiloNodes nodes, TimeProvider time, ILogger<HealthMonitor> log)
     : PeriodicService(HealthTracker.Interval, time)
 {
@@ -18,34 +18,38 @@ internal sealed class HealthMonitor(CurrentEpoch epochs, SiloNodes nodes, TimePr
 
     /// <summary>Healthy if a replica of this silo can vote and has a quorum.</summary>
     public HealthCheckResult CheckReadiness() =>
-        nodes.All.Select(static one => one.Health).MaxBy(static one => (one.IsReady, one.FaultTolerance)) is { } best
+        nodes
+            .All.Select(static replica => replica.Health)
+            .MaxBy(static health => (health.IsReady, health.FaultTolerance))
+            is { } best
             ? new(best.IsReady ? HealthStatus.Healthy : HealthStatus.Unhealthy, best.Detail)
             : HealthCheckResult.Unhealthy(
                 $"This silo runs no replica. {epochs.Cluster.Inactive ?? "It is entering the next epoch."}"
             );
 
     /// <summary>
-    /// Unhealthy if only a restart helps: a member's replica has halted, or too many of a local cluster have.
+    /// Reports unhealthy if only a restart can help: a member's replica has halted, or so many replicas of a local
+    /// cluster have halted that no quorum remains.
     /// </summary>
     public HealthCheckResult CheckLiveness()
     {
         var (cluster, all) = (epochs.Cluster, nodes.All);
-        string[] halted = [.. all.Select(static one => one.Halted).OfType<string>()];
+        string[] halted = [.. all.Select(static replica => replica.Halted).OfType<string>()];
         return halted.Length > Math.Max(0, all.Length - cluster.Options.Cluster.Quorum)
             ? HealthCheckResult.Unhealthy($"A replica has halted, and needs a restart. {halted[0]}")
             : HealthCheckResult.Healthy("The process answers.");
     }
 
     /// <summary>
-    /// Gives the replicas of a local cluster a few seconds to hear each other, so that it is ready when it says that it
-    /// serves.
+    /// Waits up to a few seconds until the replicas of a local cluster are ready, so that the silo does not announce
+    /// its start too early.
     /// </summary>
     public async Task WaitForLocalClusterAsync()
     {
         var began = Time.GetTimestamp();
         while (
             nodes.All.Length >= epochs.Cluster.Options.Cluster.Quorum
-            && nodes.All.Any(static one => !one.Health.IsReady)
+            && nodes.All.Any(static replica => !replica.Health.IsReady)
             && Time.GetElapsedTime(began) < HealthTracker.Timeout
         )
             await Task.Delay(TimeSpan.FromMilliseconds(10), Time);
@@ -68,8 +72,8 @@ internal sealed class HealthMonitor(CurrentEpoch epochs, SiloNodes nodes, TimePr
     private void LogReadiness()
     {
         var readiness = CheckReadiness();
-        var unavailable = nodes.All.Min(static one =>
-            (int?)one.Health.Peers.Count(static peer => peer.State != PeerHealthDocument.Available)
+        var unavailable = nodes.All.Min(static replica =>
+            (int?)replica.Health.Peers.Count(static peer => peer.State != PeerHealthDocument.Available)
         );
         _availability.Observe(readiness.Status == HealthStatus.Healthy, unavailable ?? 0, readiness.Description!);
     }

@@ -9,11 +9,15 @@ public static class PbftHealthChecksBuilderExtensions
     internal const string LiveTag = "live";
     internal const string ReadyTag = "ready";
 
-    /// <summary>
-    /// Adds two checks. <c>pbft-live</c>, with the tag <c>live</c>, fails when the replica has halted and the process
-    /// needs a restart. <c>pbft-ready</c>, with the tag <c>ready</c>, fails while it cannot vote or has no quorum.
-    /// </summary>
+    /// <summary>Adds a liveness check and a readiness check for the silo's replicas.</summary>
+    /// <remarks>
+    /// <c>pbft-live</c>, with the tag <c>live</c>, fails when the replica has halted and the process needs a restart.
+    /// <c>pbft-ready</c>, with the tag <c>ready</c>, fails while the replica cannot vote or has no quorum.
+    /// </remarks>
     /// <param name="builder">The health checks of an application whose silo has replicas.</param>
+    /// <returns>The same builder, for chaining.</returns>
+    /// <exception cref="ArgumentNullException"><paramref name="builder"/> is null.</exception>
+    /// <example><code>builder.Services.AddHealthChecks().AddPbft();</code></example>
     public static IHealthChecksBuilder AddPbft(this IHealthChecksBuilder builder)
     {
         ArgumentNullException.ThrowIfNull(builder);

@@ -1,5 +1,4 @@
 using Microsoft.Extensions.Options;
-using OrleansPbft.Client;
 using OrleansPbft.ReplicatedGrains;
 
 namespace OrleansPbft.Server;
@@ -8,8 +7,8 @@ namespace OrleansPbft.Server;
 internal sealed record EndpointUrls(string Value);
 
 /// <summary>
-/// The web server for our endpoints, beside whatever an application serves itself (ADR 0035). It starts and stops with
-/// the application.
+/// The web server for this library's endpoints, separate from any web server of the application (ADR 0035). It starts
+/// and stops with the application.
 /// </summary>
 internal sealed class EndpointServer : IHostedService, IAsyncDisposable
 {
@@ -36,12 +35,12 @@ internal sealed class EndpointServer : IHostedService, IAsyncDisposable
         _server.MapEndpoints(silo);
     }
 
-    /// <summary>Where it listens, once it has started.</summary>
+    /// <summary>The addresses at which the server listens, once it has started.</summary>
     public ICollection<string> Urls => _server.Urls;
 
     public IServiceProvider Services => _server.Services;
 
-    /// <summary>All that it serves.</summary>
+    /// <summary>All endpoints that the server has mapped.</summary>
     public IEnumerable<Endpoint> Endpoints => Services.GetRequiredService<EndpointDataSource>().Endpoints;
 
     public Task StartAsync(CancellationToken cancellationToken) => _server.StartAsync(cancellationToken);

@@ -12,7 +12,10 @@ namespace OrleansPbft.Server;
 /// </summary>
 internal static class FederationSetup
 {
-    /// <summary>Has links carry the messages of peers and clients, on the node's own thread.</summary>
+    /// <summary>
+    /// Registers a federation's transport, in which the node's own thread serves the TLS connections of peers and
+    /// clients.
+    /// </summary>
     public static void AddFederation(this IServiceCollection services)
     {
         services.AddSingleton<IPeers, FederationPeers>();
@@ -23,7 +26,7 @@ internal static class FederationSetup
         {
             var nodes = provider.GetRequiredService<SiloNodes>();
             var thread = new NodeThread(nodes.Clock);
-            nodes.Stopped.Register(thread.Dispose); // so that the connections can still close in good order
+            nodes.Stopped.Register(thread.Dispose); // hands the connections to the thread pool, to close gracefully
             return thread;
         });
         services
@@ -41,8 +44,9 @@ internal static class FederationSetup
         EndpointSettings settings
     )
     {
-        // TLS must be set up by code, and then all addresses must be. A setting with addresses would only cause a
-        // warning. The value here is not empty, because the server would then look for the setting elsewhere.
+        // TLS must be configured in code, and Kestrel then ignores the Urls setting and logs a warning. So override
+        // that setting with a list of no addresses. An empty value would make the server look for the setting
+        // elsewhere.
         builder.Configuration.AddInMemoryCollection([KeyValuePair.Create(WebHostDefaults.ServerUrlsKey, (string?)";")]);
         builder.Services.AddSingleton<PublicRequestLimiter>().AddPbftTlsTransport();
         var listen = settings.Listen ?? folder.Address;
@@ -112,8 +116,8 @@ internal static class FederationSetup
 /// request.
 /// </summary>
 /// <remarks>
-/// Each member, each listed client and each other address has a limit of its own. So nobody can keep the certificate of
-/// an epoch from somebody else. The queues are as long as the number of connections allows.
+/// Each member, each listed client and each other IP address has its own limit, so no caller can prevent another caller
+/// from fetching an epoch's certificate. The queues need no limit, because the number of connections is limited.
 /// </remarks>
 internal sealed class PublicRequestLimiter : IDisposable
 {

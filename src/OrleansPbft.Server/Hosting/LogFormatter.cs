@@ -8,36 +8,27 @@ namespace OrleansPbft.Server;
 /// <remarks>
 /// Log messages quote text from peers, clients and certificates. This formatter escapes it, so that it can neither
 /// control the terminal nor fake a line.
+/// The log has no colours, because the standard output of a silo escapes every control character.
 /// </remarks>
 internal sealed class LogFormatter() : ConsoleFormatter(nameof(LogFormatter))
 {
-    private const int Red = 31;
-    private const int Green = 32;
-    private const int Yellow = 33;
-    private const int Grey = 90;
-
-    private static readonly bool HasColour =
-        !Console.IsOutputRedirected && string.IsNullOrEmpty(Environment.GetEnvironmentVariable("NO_COLOR"));
-
     public override void Write<TState>(
         in LogEntry<TState> logEntry,
         IExternalScopeProvider? scopeProvider,
         TextWriter textWriter
     )
     {
-        var (level, colour) = logEntry.LogLevel switch
+        var level = logEntry.LogLevel switch
         {
-            LogLevel.Trace => ("trce", Grey),
-            LogLevel.Debug => ("dbug", Grey),
-            LogLevel.Information => ("info", Green),
-            LogLevel.Warning => ("warn", Yellow),
-            LogLevel.Error => ("fail", Red),
-            _ => ("crit", Red),
+            LogLevel.Trace => "trce",
+            LogLevel.Debug => "dbug",
+            LogLevel.Information => "info",
+            LogLevel.Warning => "warn",
+            LogLevel.Error => "fail",
+            _ => "crit",
         };
         var text =
             $"{logEntry.Category}[{logEntry.EventId.Id}] {logEntry.Formatter(logEntry.State, logEntry.Exception)} {logEntry.Exception}";
-        textWriter.WriteLine(
-            $"{DateTimeOffset.Now:HH:mm:ss} {(HasColour ? $"\e[{colour}m{level}\e[39m" : level)}: {TerminalWriter.EscapeLine(text.TrimEnd())}"
-        );
+        textWriter.WriteLine($"{DateTimeOffset.Now:HH:mm:ss} {level}: {TerminalWriter.EscapeLine(text.TrimEnd())}");
     }
 }

@@ -13,7 +13,9 @@ namespace OrleansPbft.Server;
 /// </remarks>
 internal sealed class MemoryBudget(ProtocolOptions protocol, HttpOptions http, long stateCacheBytes)
 {
-    /// <summary>A session with its entries in the indexes of <see cref="SessionTable"/>.</summary>
+    /// <summary>
+    /// The memory of one client session, including its entries in the indexes of <see cref="SessionTable"/>.
+    /// </summary>
     public const int SessionBytes = 640;
 
     private const long KiB = 1 << 10;
@@ -23,7 +25,7 @@ internal sealed class MemoryBudget(ProtocolOptions protocol, HttpOptions http, l
     private const int RequestBytes = 128;
     private const int OperationBytes = 16;
 
-    // Sessions, key-value store, grains, ledger, list of clients and configuration.
+    // The tables of the state: sessions, key-value store, grains, ledger, list of clients and configuration.
     private const int Tables = 6;
 
     // Estimates of what .NET, Kestrel and OpenSSL take.
@@ -31,7 +33,8 @@ internal sealed class MemoryBudget(ProtocolOptions protocol, HttpOptions http, l
     private const long TlsConnectionBytes = 64 * KiB;
     private const long RuntimeBytes = 160 * MiB;
 
-    // The collector's youngest generation, Orleans, telemetry, long polls, and the tables of clients' keys and signatures.
+    // The heap needed regardless of the settings: the garbage collector's youngest generation, Orleans, telemetry, long
+    // polls, and the tables of clients' keys and signatures.
     private const long BaseHeapBytes = 192 * MiB;
 
     /// <summary>The parts, each with the most that it can hold.</summary>
@@ -61,10 +64,10 @@ internal sealed class MemoryBudget(ProtocolOptions protocol, HttpOptions http, l
 
     public long NativeBytes => Parts.Sum(static part => part.Native);
 
-    /// <summary>The lowest limit of the process at which all parts fit.</summary>
+    /// <summary>The smallest memory limit for the process at which all parts fit.</summary>
     /// <remarks>
-    /// Under a limit, .NET lets the heap grow to three quarters of it, if only with garbage. So native memory has to fit
-    /// into the last quarter.
+    /// Under a memory limit, .NET lets the heap grow to three quarters of the limit, even if much of the heap is
+    /// garbage. So native memory must fit into the remaining quarter.
     /// </remarks>
     public long LimitBytes => Math.Max(HeapBytes * 4 / 3, NativeBytes * 4);
 
@@ -77,7 +80,8 @@ internal sealed class MemoryBudget(ProtocolOptions protocol, HttpOptions http, l
         get
         {
             var committed = 2L * protocol.LogWindow;
-            // Two limits for this view, one for earlier views, and two for batches that have prepared at other replicas.
+            // MaxUncommittedBatches counts five times: twice for this view, once for earlier views, and twice for
+            // batches that have prepared at other replicas.
             var uncommitted = (5L * Agreement.MaxUncommittedBatches) + (ViewChange.MaxPrePrepared * protocol.Pipeline);
             var inJournalBuffers = 4L * Agreement.MaxUncommittedBatches;
             return (committed + uncommitted + inJournalBuffers)
@@ -93,8 +97,9 @@ internal sealed class MemoryBudget(ProtocolOptions protocol, HttpOptions http, l
         2L * protocol.LogWindow / protocol.CheckpointInterval * protocol.MaxChangedWeightInBatch;
 
     /// <summary>
-    /// A replica that executes has each change as a row and, for a moment, in the history. A replica that fetches instead has
-    /// a change set from each peer, in a buffer that doubles.
+    /// The heap for changed rows. An executing replica holds each change as a row and, briefly, in the history of
+    /// changes. A replica in a state transfer instead holds a change set from each peer, in a buffer that grows by
+    /// doubling.
     /// </summary>
     private long Changes =>
         (2 * protocol.MaxChangedWeightInBatch) + (2 * Math.Max(UnsavedBytes, Peers * protocol.MaxChangedWeightInBatch));
@@ -103,14 +108,20 @@ internal sealed class MemoryBudget(ProtocolOptions protocol, HttpOptions http, l
     private long DecodedBytes =>
         ((long)protocol.MaxPendingBytes / sizeof(uint) * OperationBytes) + (protocol.MaxPendingRequests * RequestBytes);
 
-    /// <summary>The inbox, the client grains' queues, and for each peer the queue of its link and the range that it is fetching.</summary>
+    /// <summary>
+    /// The memory for queued messages: the inbox, the client grains' queues and, for each peer, the link's send queue
+    /// and the range of the state that the peer is fetching.
+    /// </summary>
     private long Messages =>
         Inbox.MaxBytes(protocol)
         + RelayLimits.MaxWaitingBytes
         + DecodedBytes
         + (Peers * (new ReplicaLinkOptions().MaxQueueBytes + (2L * protocol.RangeBytes)));
 
-    /// <summary>A member has a public address and one for its operator. Only one of them has the client port.</summary>
+    /// <summary>
+    /// The heap for connections. A member listens at a public address and at an address for its operator, but only the
+    /// address with the client port buffers messages and replies.
+    /// </summary>
     private long Connections => ConnectionGuard.MaxHeldBytes + (2 * http.MaxConnections * ConnectionHeapBytes);
 
     /// <summary>Logs a warning if the heap may not grow as far as the parts allow.</summary>
@@ -122,6 +133,6 @@ internal sealed class MemoryBudget(ProtocolOptions protocol, HttpOptions http, l
     }
 
     /// <param name="Heap">Bytes of the managed heap.</param>
-    /// <param name="Native">Bytes outside of it.</param>
+    /// <param name="Native">Bytes outside the managed heap.</param>
     internal sealed record Part(string Name, long Heap, long Native = 0);
 }

@@ -2,7 +2,10 @@ using Microsoft.Extensions.Options;
 
 namespace OrleansPbft.Server;
 
-/// <summary>Warns if a member's process has less memory than its limits allow, at the start and in each new epoch.</summary>
+/// <summary>
+/// Warns if a member's process has less memory than its configured limits may require. The check runs at the start and
+/// in each new epoch.
+/// </summary>
 internal sealed class MemoryCheck(
     CurrentEpoch epochs,
     IOptions<PbftOptions> options,

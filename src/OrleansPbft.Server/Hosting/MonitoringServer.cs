@@ -9,8 +9,8 @@ namespace OrleansPbft.Server;
 
 /// <summary>Serves health and metrics to anybody at <c>Pbft:Monitoring:Urls</c>, if that is set.</summary>
 /// <remarks>
-/// It is a web server of its own, so no request can get from here to another endpoint. It also collects its own
-/// metrics, so it neither needs nor changes an export by OTLP, or an application's OpenTelemetry.
+/// This is a separate web server, so that its callers cannot reach any other endpoint. It also collects metrics by
+/// itself, independently of any OTLP export and of the application's OpenTelemetry setup.
 /// </remarks>
 internal sealed class MonitoringServer : IHostedService, IAsyncDisposable, IDisposable
 {
@@ -31,7 +31,7 @@ internal sealed class MonitoringServer : IHostedService, IAsyncDisposable, IDisp
     {
         var urls = options.Value.Monitoring.Urls;
         if (urls.Split(';').All(string.IsNullOrWhiteSpace))
-            return; // without an address, Kestrel would choose one
+            return; // without an address, Kestrel would listen at its default address
         var resource = TelemetryResource.OfSilo($"{epochs.Cluster.Id}", kind.Folder?.Member);
         var builder = servers.CreateBuilder(urls);
         builder.LimitConnections(new() { MaxConnections = MaxConnections }, onAllEndpoints: true);
@@ -48,7 +48,7 @@ internal sealed class MonitoringServer : IHostedService, IAsyncDisposable, IDisp
         _server.MapPrometheusScrapingEndpoint(MetricsPath);
     }
 
-    /// <summary>Where it listens, once it has started.</summary>
+    /// <summary>The addresses at which the server listens, once it has started.</summary>
     public IEnumerable<string> Urls => _server?.Urls ?? [];
 
     /// <summary>Adds the exporter. Every series names its cluster and member, so that alerts need no joins.</summary>
@@ -75,7 +75,7 @@ internal sealed class MonitoringServer : IHostedService, IAsyncDisposable, IDisp
         }
     }
 
-    // Without waiting for requests under way, because then any stranger could use up the host's shutdown time-out.
+    // Does not wait for running requests, because any anonymous caller could then use up the host's shutdown time-out.
     public Task StopAsync(CancellationToken cancellationToken) =>
         _server?.StopAsync(new CancellationToken(canceled: true)) ?? Task.CompletedTask;
 
@@ -83,7 +83,8 @@ internal sealed class MonitoringServer : IHostedService, IAsyncDisposable, IDisp
 
     public void Dispose() => ((IDisposable?)_server)?.Dispose();
 
-    // This server starts before the ports that clients use.
+    // This server starts before the ports that clients use, so readiness must also wait until the whole host has
+    // started.
     private static HealthCheckResult CheckHost(IHostApplicationLifetime lifetime) =>
         lifetime.ApplicationStopping.IsCancellationRequested ? HealthCheckResult.Unhealthy("The silo is stopping.")
         : lifetime.ApplicationStarted.IsCancellationRequested ? HealthCheckResult.Healthy("The silo has started.")

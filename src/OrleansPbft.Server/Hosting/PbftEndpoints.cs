@@ -5,11 +5,11 @@ using OrleansPbft.Server;
 namespace OrleansPbft;
 
 /// <summary>
-/// Serves an application's replicas with the dashboard, the HTTP API and the client port, which the console uses.
+/// Adds the dashboard, the HTTP API and the client port, which the console uses, to an application's silo.
 /// </summary>
 /// <remarks>
-/// They get a web server and addresses of their own. So they change nothing about the application's endpoints, and its
-/// middleware cannot weaken their checks.
+/// These endpoints get their own web server and addresses. So they do not affect the application's endpoints, and the
+/// application's middleware cannot weaken their access checks.
 /// </remarks>
 public static class PbftEndpoints
 {
@@ -17,12 +17,26 @@ public static class PbftEndpoints
 
     private static readonly TimeSpan WarmUpDuration = TimeSpan.FromSeconds(3);
 
-    /// <summary>Serves the replicas of this silo. The settings in <c>Pbft:Http</c> say who may use them.</summary>
-    /// <param name="builder">The silo.</param>
+    /// <summary>
+    /// Serves the dashboard, the HTTP API and the client port for this silo's replicas. The settings in
+    /// <c>Pbft:Http</c> control access.
+    /// </summary>
+    /// <remarks>
+    /// An invalid address or setting makes the host's start fail with an <c>OptionsValidationException</c> that lists
+    /// all problems.
+    /// </remarks>
+    /// <param name="builder">The builder of a silo that has replicas.</param>
     /// <param name="urls">
-    /// Where to listen; several with ';'. By default the address in the replica's folder, or else
-    /// http://127.0.0.1:5080.
+    /// The HTTP addresses to listen at, separated by ';'. The default is the address in the member's folder, if any,
+    /// and otherwise http://127.0.0.1:5080.
     /// </param>
+    /// <returns>The same builder, for chaining.</returns>
+    /// <exception cref="ArgumentNullException"><paramref name="builder"/> is null.</exception>
+    /// <example>
+    /// <code>
+    /// builder.UseOrleans(silo => silo.UseOneProcess().AddPbftLocalCluster().AddPbftEndpoints());
+    /// </code>
+    /// </example>
     public static ISiloBuilder AddPbftEndpoints(this ISiloBuilder builder, string? urls = null)
     {
         ArgumentNullException.ThrowIfNull(builder);
@@ -32,7 +46,7 @@ public static class PbftEndpoints
         return builder;
     }
 
-    /// <summary>Sets up a web server that serves nothing else.</summary>
+    /// <summary>Configures a web server that is dedicated to this library's endpoints.</summary>
     /// <param name="federation">The member's folder in a federation; else null.</param>
     internal static void AddEndpoints(
         this WebApplicationBuilder builder,
@@ -47,7 +61,7 @@ public static class PbftEndpoints
             .AddSingleton(settings.Http)
             .AddSingleton(new OperatorAccess { Token = settings.Http.Token, Hosts = settings.Http.HostNames });
         builder.Services.AddPbftClientPort();
-        if (settings.Problems.Count == 0) // otherwise the silo is about to list them, and must not open its keys
+        if (settings.Problems.Count == 0) // otherwise the start is about to fail, and must not load any keys
             builder.Services.AddOptions<ClientPortOptions>().Configure<SiloServices>(FitLongestRequest);
         builder.AddHttpApi(settings.Http, federation is not null);
     }
@@ -65,7 +79,10 @@ public static class PbftEndpoints
             app.Lifetime.ApplicationStarted.Register(() => WarmUpAsync(app, silo.Cluster).Ignore());
     }
 
-    /// <summary>The memory that all connections may hold follows the size.</summary>
+    /// <summary>
+    /// Raises the client port's limits to fit the cluster's largest request and its request time-out. The memory limit
+    /// of all connections is derived from the message size.
+    /// </summary>
     private static void FitLongestRequest(ClientPortOptions port, SiloServices silo)
     {
         port.MaxMessageBytes = Math.Max(port.MaxMessageBytes, silo.Cluster.Options.MaxRequestBytes);
@@ -73,8 +90,9 @@ public static class PbftEndpoints
     }
 
     /// <summary>
-    /// Connects to its own client port and exchanges session keys, so that routes and port are compiled. Otherwise the
-    /// first client that fails over to this silo would wait half a second for that. Nothing else depends on it.
+    /// Connects to this silo's own client port and exchanges session keys, so that this code is JIT-compiled. Otherwise
+    /// the first client that fails over to this silo would wait half a second for the compilation. A failed warm-up
+    /// does no harm.
     /// </summary>
     private static async Task WarmUpAsync(WebApplication app, EpochContext cluster)
     {

@@ -9,10 +9,20 @@ namespace OrleansPbft;
 /// </summary>
 public static class PbftHost
 {
-    /// <summary>Runs a silo until the process is asked to stop.</summary>
-    /// <param name="args">The command line. <c>--help</c> explains it.</param>
-    /// <param name="configure">Adds what the grains inject, and anything else that the silo needs.</param>
-    /// <returns>The exit code.</returns>
+    /// <summary>Runs a silo, and blocks until the silo has stopped.</summary>
+    /// <remarks>
+    /// Problems with the configuration, the journal or the ports are printed to standard error and reported by the exit
+    /// code. Other exceptions propagate to the caller.
+    /// </remarks>
+    /// <param name="args">The command-line arguments. <c>--help</c> prints the most important settings.</param>
+    /// <param name="configure">
+    /// Configures the silo further, for example to register the services that grains inject.
+    /// </param>
+    /// <returns>
+    /// The process's exit code: 0 if the silo was stopped on request, 1 if it could not run or its replica has halted,
+    /// 2 if the configuration is invalid, and 3 if the cluster has switched to another program.
+    /// </returns>
+    /// <example>A complete Program.cs: <code>return OrleansPbft.PbftHost.Run(args);</code></example>
     public static int Run(string[] args, Action<ISiloBuilder>? configure = null)
     {
         // Some libraries write to the console themselves, with text from peers and clients that must be escaped.

@@ -19,8 +19,8 @@ namespace Orleans.Hosting;
 public static class PbftSiloBuilderExtensions
 {
     /// <summary>
-    /// How many calls may wait at one grain. Orleans has no limit of its own. Peers and clients have lower limits, so
-    /// this one is never reached.
+    /// How many calls may wait at one grain. By default Orleans has no limit. This is a safety net, because peers and
+    /// clients reach their own, lower limits first.
     /// </summary>
     private const int MaxEnqueuedRequests = 65_536;
 
@@ -28,13 +28,23 @@ public static class PbftSiloBuilderExtensions
     /// Runs a local cluster: all replicas in this process, for development and tests. With a
     /// <see cref="PbftOptions.JournalDirectory"/> it keeps its keys and its state from one start to the next.
     /// </summary>
-    /// <param name="builder">The silo. It must be the only one of its Orleans cluster.</param>
-    /// <param name="configure">Applied after the section <c>Pbft</c> of the configuration.</param>
+    /// <param name="builder">The silo's builder. The silo must be the only silo of its Orleans cluster.</param>
+    /// <param name="configure">Sets options, after the configuration section <c>Pbft</c> has been applied.</param>
+    /// <returns>The same builder, for chaining.</returns>
+    /// <exception cref="ArgumentNullException"><paramref name="builder"/> is null.</exception>
     /// <exception cref="InvalidOperationException">The silo has replicas already.</exception>
     /// <remarks>
-    /// Invalid options stop the start with an <see cref="OptionsValidationException"/> that lists all problems. Beside
-    /// another silo, the start ends with a <see cref="CannotJoinException"/>, and a running host stops.
+    /// Invalid options make the host's start fail with an <see cref="OptionsValidationException"/> that lists all
+    /// problems. If the Orleans cluster has another silo, the start fails with a <see cref="CannotJoinException"/>. If
+    /// another silo joins later, the host stops.
     /// </remarks>
+    /// <example>
+    /// <code>
+    /// var builder = Host.CreateApplicationBuilder(args);
+    /// builder.UseOrleans(silo => silo.UseOneProcess().AddPbftLocalCluster(pbft => pbft.JournalDirectory = "data"));
+    /// await builder.Build().RunAsync();
+    /// </code>
+    /// </example>
     public static ISiloBuilder AddPbftLocalCluster(this ISiloBuilder builder, Action<PbftOptions>? configure = null)
     {
         builder.Choose(new(nameof(AddPbftLocalCluster)));
@@ -59,13 +69,36 @@ public static class PbftSiloBuilderExtensions
     /// the same Orleans cluster.
     /// </summary>
     /// <param name="builder">
-    /// The silo. It gets the member's name, as in <c>pbft-alice-1f0c88ab</c>, by which the others find it.
+    /// The silo's builder. The silo is renamed after its member, as in <c>pbft-alice-1f0c88ab</c>, because the other
+    /// silos find the replica by that name.
     /// </param>
-    /// <param name="folder">The member's folder. <c>pbft keys init --access Open</c> makes one for each.</param>
-    /// <param name="configure">Applied after the section <c>Pbft</c>. The cluster file overrides both.</param>
-    /// <exception cref="OptionsValidationException">The folder is invalid. The message lists all problems.</exception>
+    /// <param name="folder">
+    /// The path of the member's folder. <c>pbft keys init --access Open</c> creates a folder for each member.
+    /// </param>
+    /// <param name="configure">
+    /// Sets options, after the configuration section <c>Pbft</c> has been applied. The agreed options in the cluster
+    /// file override both.
+    /// </param>
+    /// <returns>The same builder, for chaining.</returns>
+    /// <exception cref="ArgumentNullException"><paramref name="builder"/> is null.</exception>
+    /// <exception cref="OptionsValidationException">
+    /// The folder is invalid, a setting contradicts the cluster file, or the cluster admits only listed clients. The
+    /// message lists the problems.
+    /// </exception>
     /// <exception cref="InvalidOperationException">The silo has replicas already.</exception>
-    /// <remarks>Whoever reaches the silo's port can end the process, unless you call <c>UseReplicaTls</c>.</remarks>
+    /// <remarks>
+    /// Anybody who can reach the silo's Orleans port can end the process, unless you also call <c>UseReplicaTls</c>. If
+    /// the member's replica already runs on another silo, the host's start fails with a
+    /// <see cref="CannotJoinException"/>.
+    /// </remarks>
+    /// <example>
+    /// <code>
+    /// builder.UseOrleans(silo =>
+    ///     silo.UseMembershipFile("silos.json", "bank", siloPort: 11111, gatewayPort: 30000)
+    ///         .AddPbftReplica("cluster/replica-0")
+    ///         .UseReplicaTls());
+    /// </code>
+    /// </example>
     public static ISiloBuilder AddPbftReplica(
         this ISiloBuilder builder,
         string folder,
@@ -73,14 +106,30 @@ public static class PbftSiloBuilderExtensions
     ) => builder.AddReplica(builder.LoadFolder(folder), configure);
 
     /// <summary>
-    /// Runs one organisation's replica of a federation, with the links to its peers and with the endpoints. To serve
-    /// those at other addresses than the folder's, also call <c>AddPbftEndpoints</c>.
+    /// Runs one organisation's replica of a federation, with TLS links to its peers, the dashboard and the HTTP API. To
+    /// serve the dashboard and the API at other addresses than those in the folder, also call <c>AddPbftEndpoints</c>.
     /// </summary>
-    /// <param name="builder">The silo. It must be alone in its Orleans cluster, as with <c>UseOneProcess</c>.</param>
-    /// <param name="folder">The member's folder. <c>pbft keys init</c> makes one for each organisation.</param>
-    /// <param name="configure">Applied after the section <c>Pbft</c>. The cluster file overrides both.</param>
-    /// <exception cref="OptionsValidationException">The folder is invalid. The message lists all problems.</exception>
+    /// <param name="builder">
+    /// The silo's builder. The silo must be alone in its Orleans cluster, as with <c>UseOneProcess</c>.
+    /// </param>
+    /// <param name="folder">
+    /// The path of the member's folder. <c>pbft keys init</c> creates a folder for each organisation.
+    /// </param>
+    /// <param name="configure">
+    /// Sets options, after the configuration section <c>Pbft</c> has been applied. The agreed options in the cluster
+    /// file override both.
+    /// </param>
+    /// <returns>The same builder, for chaining.</returns>
+    /// <exception cref="ArgumentNullException"><paramref name="builder"/> is null.</exception>
+    /// <exception cref="OptionsValidationException">
+    /// The folder is invalid, or a setting contradicts the cluster file. The message lists all problems.
+    /// </exception>
     /// <exception cref="InvalidOperationException">The silo has replicas already.</exception>
+    /// <example>
+    /// <code>
+    /// builder.UseOrleans(silo => silo.UseOneProcess().AddPbftFederationMember("cluster/replica-0"));
+    /// </code>
+    /// </example>
     public static ISiloBuilder AddPbftFederationMember(
         this ISiloBuilder builder,
         string folder,
@@ -88,9 +137,11 @@ public static class PbftSiloBuilderExtensions
     ) => builder.AddFederationMember(builder.LoadFolder(folder), configure).AddPbftEndpoints();
 
     /// <summary>
-    /// Makes the silos of an Orleans cluster talk over TLS 1.3 with the keys of their replicas, and admit nobody else.
-    /// So every silo needs a replica.
+    /// Secures the connections between the silos of an Orleans cluster with TLS 1.3, using the members' identity keys.
+    /// Only members are admitted, so every silo needs a replica.
     /// </summary>
+    /// <returns>The same builder, for chaining.</returns>
+    /// <exception cref="ArgumentNullException"><paramref name="builder"/> is null.</exception>
     /// <exception cref="InvalidOperationException"><see cref="AddPbftReplica"/> was not called before.</exception>
     public static ISiloBuilder UseReplicaTls(this ISiloBuilder builder) =>
         ChoiceOf(builder) is { Method: nameof(AddPbftReplica), Folder: { } folder }
@@ -100,10 +151,14 @@ public static class PbftSiloBuilderExtensions
             );
 
     /// <summary>
-    /// Makes an Orleans cluster of this process alone. It listens on loopback, at a port that the system chooses, so
-    /// any number can run side by side.
+    /// Configures an Orleans cluster that consists of this process alone. The silo listens on loopback, at a port that
+    /// the operating system chooses, so any number of such processes can run side by side.
     /// </summary>
-    /// <remarks>Orleans always listens, and trusts whoever connects. So each connection is closed unread.</remarks>
+    /// <remarks>
+    /// Orleans always opens a silo port, and trusts whoever connects. So this method has every incoming connection
+    /// closed unread. There is no gateway for Orleans clients.
+    /// </remarks>
+    /// <returns>The same builder, for chaining.</returns>
     public static ISiloBuilder UseOneProcess(this ISiloBuilder builder) =>
         builder
             .FilterOrleansLogs()
@@ -135,17 +190,19 @@ public static class PbftSiloBuilderExtensions
             );
 
     /// <summary>
-    /// Joins the Orleans cluster whose members are listed in a file: several silos on this machine, for development.
-    /// Any of them may end and start again.
+    /// Joins an Orleans cluster whose membership table is a file. Use it in development, for several silos on one
+    /// machine. Any of the silos may stop and restart.
     /// </summary>
-    /// <param name="builder">The silo.</param>
-    /// <param name="path">The file. It is made if it does not exist.</param>
-    /// <param name="clusterId">Silos with another id are refused.</param>
+    /// <param name="builder">The silo's builder.</param>
+    /// <param name="path">The path of the file, which is created if it does not exist.</param>
+    /// <param name="clusterId">The id of the Orleans cluster. A silo does not start if the file has another id.</param>
     /// <param name="siloPort">
-    /// Where the other silos reach this one, on loopback. A silo that starts again needs the same port: then the others
-    /// know at once that the former one is gone.
+    /// The loopback port for connections from other silos. A restarted silo must use the same port, so that the other
+    /// silos know at once that its previous process has ended.
     /// </param>
-    /// <param name="gatewayPort">Where Orleans clients reach it.</param>
+    /// <param name="gatewayPort">The loopback port for Orleans clients; 0 for no gateway.</param>
+    /// <returns>The same builder, for chaining.</returns>
+    /// <exception cref="ArgumentNullException"><paramref name="builder"/> is null.</exception>
     public static ISiloBuilder UseMembershipFile(
         this ISiloBuilder builder,
         string path,
@@ -160,7 +217,7 @@ public static class PbftSiloBuilderExtensions
             .FilterOrleansLogs()
             .Configure<ClusterOptions>(options => options.ClusterId = options.ServiceId = clusterId)
             .Configure<ClusterMembershipOptions>(static membership =>
-                // Silos that crashed together are noticed sooner.
+                // With more frequent heartbeats, silos that crashed together are recognized as dead sooner.
                 membership.IAmAliveTablePublishTimeout = TimeSpan.FromSeconds(5)
             )
             .Configure<EndpointOptions>(endpoint =>
@@ -189,7 +246,8 @@ public static class PbftSiloBuilderExtensions
         builder.Services.PostConfigure<Orleans.Configuration.SiloOptions>(silo =>
             silo.SiloName = ReplicaPlacement.NameOf(folder.Member, folder.File.Id)
         );
-        // Inside TLS, whenever that is added, so that a stranger's connection makes nobody check the primary.
+        // PostConfigure places this middleware inside any TLS middleware, so that an unauthenticated connection cannot
+        // trigger a check of the primary.
         builder.Services.PostConfigure<SiloConnectionOptions>(static connections =>
         {
             connections.ConfigureSiloInboundConnection(PrimaryMonitor.Watch);
@@ -217,7 +275,7 @@ public static class PbftSiloBuilderExtensions
         return builder;
     }
 
-    /// <summary>Records which kind of cluster the silo runs, and refuses a second one.</summary>
+    /// <summary>Records which kind of cluster the silo runs, and throws if a kind was already chosen.</summary>
     private static void Choose(this ISiloBuilder builder, ClusterKind choice)
     {
         if (ChoiceOf(builder) is { } first)
@@ -234,7 +292,9 @@ public static class PbftSiloBuilderExtensions
     private static ClusterKind? ChoiceOf(ISiloBuilder builder)
     {
         ArgumentNullException.ThrowIfNull(builder);
-        var registration = builder.Services.FirstOrDefault(static one => one.ServiceType == typeof(ClusterKind));
+        var registration = builder.Services.FirstOrDefault(static descriptor =>
+            descriptor.ServiceType == typeof(ClusterKind)
+        );
         return (ClusterKind?)registration?.ImplementationInstance;
     }
 
@@ -265,7 +325,8 @@ public static class PbftSiloBuilderExtensions
         var authority = folder.File.Current.RoleAuthority;
         services
             .AddOptions<PbftOptions>()
-            // A member always has a journal, because only that keeps it from voting twice.
+            // A member always has a journal, because only the journal keeps a restarted replica from casting
+            // conflicting votes.
             .PostConfigure(options =>
                 options.JournalDirectory = folder.PathOf(
                     options.HasJournals ? options.JournalDirectory : ConfigFolder.Journals
@@ -318,7 +379,9 @@ public static class PbftSiloBuilderExtensions
         services.AddHostedService<MonitoringServer>();
     }
 
-    /// <summary>Registers the cluster and the history of the epoch that is current when they are resolved.</summary>
+    /// <summary>
+    /// Registers <see cref="CurrentEpoch"/>, which begins with the epoch that <paramref name="create"/> returns.
+    /// </summary>
     private static void AddFirstEpoch(this IServiceCollection services, Func<PbftOptions, EpochContext> create) =>
         services.AddSingleton(provider =>
             ActivatorUtilities.CreateInstance<CurrentEpoch>(
@@ -335,7 +398,7 @@ public static class PbftSiloBuilderExtensions
         services.AddSingleton<IClientConnector, GrainConnector>();
     }
 
-    /// <summary>Lets in only silos that prove to have a replica of the cluster, over TLS 1.3.</summary>
+    /// <summary>Admits only silos that prove over TLS 1.3 that they hold a member's identity key.</summary>
     /// <param name="sharedFile">The path of the <see cref="SharedClusterFile"/>.</param>
     internal static ISiloBuilder UseReplicaTls(this ISiloBuilder builder, ReplicaFolder folder, string sharedFile)
     {
@@ -360,12 +423,14 @@ public static class PbftSiloBuilderExtensions
             );
     }
 
-    /// <summary>Without this, Orleans and Polly log some forty lines at each start, with false warnings.</summary>
+    /// <summary>
+    /// Suppresses some forty lines, including false warnings, that Orleans and Polly log at each start.
+    /// </summary>
     private static ISiloBuilder FilterOrleansLogs(this ISiloBuilder builder) =>
         builder.ConfigureLogging(static logging =>
             logging
                 .AddFilter("Orleans.", LogLevel.Warning) // not "OrleansPbft"
-                // A failed start is reported by whoever started it.
+                // The code that starts the host gets the exception of a failed start, and reports it.
                 .AddFilter("Orleans.Runtime.Silo", LogLevel.Critical)
                 .AddFilter("Orleans.Runtime.SiloLifecycleSubject", LogLevel.Critical)
                 .AddFilter("Orleans.Runtime.Watchdog", LogLevel.Error)
@@ -380,20 +445,35 @@ public static class PbftSiloBuilderExtensions
     /// Replicates a service of your own. Several can run side by side, each with its own part of the state.
     /// </summary>
     /// <typeparam name="TService">
-    /// The service. The constructor gets what it asks for, which must be the same at every replica.
+    /// The service's class. Its constructor's arguments come from dependency injection, and must behave identically at
+    /// every replica.
     /// </typeparam>
-    /// <param name="builder">The silo, which also needs the replicas of a cluster.</param>
-    /// <param name="name">Its name in the cluster; that of its class by default.</param>
+    /// <param name="builder">The builder of a silo that has replicas.</param>
+    /// <param name="name">The service's name in the cluster; by default the name of the class.</param>
+    /// <returns>The same builder, for chaining.</returns>
+    /// <exception cref="ArgumentNullException"><paramref name="builder"/> is null.</exception>
+    /// <exception cref="ArgumentException">
+    /// The name is blank, contains a comma, or is the reserved name "Clients".
+    /// </exception>
+    /// <example><code>silo.AddPbftLocalCluster().AddService&lt;Counter&gt;();</code></example>
     public static ISiloBuilder AddService<TService>(this ISiloBuilder builder, string? name = null)
         where TService : IStateMachine =>
         builder.AddService(name ?? typeof(TService).Name, static provider =>
             ActivatorUtilities.CreateInstance<TService>(provider)
         );
 
-    /// <summary>Replicates a service of your own.</summary>
-    /// <param name="builder">The silo.</param>
-    /// <param name="name">Its name in the cluster, without commas and not "Clients".</param>
-    /// <param name="create">Makes an instance in its initial state. Each replica has its own.</param>
+    /// <summary>Replicates a service of your own, which a factory creates.</summary>
+    /// <param name="builder">The builder of a silo that has replicas.</param>
+    /// <param name="name">The service's name in the cluster.</param>
+    /// <param name="create">
+    /// Creates the service in its initial state. It must return a new instance each time, because replicas must not
+    /// share a service.
+    /// </param>
+    /// <returns>The same builder, for chaining.</returns>
+    /// <exception cref="ArgumentNullException">An argument is null.</exception>
+    /// <exception cref="ArgumentException">
+    /// The name is blank, contains a comma, or is the reserved name "Clients".
+    /// </exception>
     public static ISiloBuilder AddService(
         this ISiloBuilder builder,
         string name,

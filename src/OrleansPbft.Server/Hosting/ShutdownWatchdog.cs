@@ -5,18 +5,21 @@ namespace OrleansPbft.Server;
 
 /// <summary>Ends the process of a dedicated silo if its shutdown takes longer than the host's time-out.</summary>
 /// <remarks>
-/// The host only cancels a token then. A flush that hangs does not look at it, and neither may the application's code.
-/// To end at any point is safe, because a replica sends nothing before it is in the journal.
+/// At its time-out the host only cancels a token, which a hanging flush or the application's code may ignore. Exiting
+/// at any point is safe, because a replica sends a message only after the records that it relies on are durable.
 /// </remarks>
 internal sealed class ShutdownWatchdog : IDisposable
 {
     private readonly TaskCompletionSource _ended = new();
 
-    /// <summary>Begins to count when the application begins to stop, until this is disposed.</summary>
+    /// <summary>
+    /// Arms the watchdog. The time-out starts when the application begins to stop, and is cancelled by disposing of the
+    /// watchdog.
+    /// </summary>
     public void Watch(WebApplication app, TextWriter errors)
     {
         var timeout = app.Services.GetRequiredService<IOptions<HostOptions>>().Value.ShutdownTimeout;
-        // On a thread of its own, because the pool's may all be blocked.
+        // Use a dedicated thread, because all threads of the pool may be blocked.
         app.Lifetime.ApplicationStopping.Register(new Thread(EndIfLate) { IsBackground = true }.Start);
 
         void EndIfLate()

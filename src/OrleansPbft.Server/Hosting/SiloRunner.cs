@@ -83,7 +83,7 @@ internal static class SiloRunner
         }
     }
 
-    /// <summary>What applies if a program has no appsettings.json.</summary>
+    /// <summary>The default settings, which every other source of configuration overrides.</summary>
     private static readonly Dictionary<string, string?> Defaults = new()
     {
         ["Urls"] = PbftEndpoints.DefaultUrls,
@@ -94,7 +94,7 @@ internal static class SiloRunner
         ["Logging:LogLevel:Microsoft.Hosting.Lifetime"] = "Warning",
     };
 
-    /// <summary>How people start this program.</summary>
+    /// <summary>The command that starts this program, for the help text.</summary>
     private static string Command =>
         Path.GetFileNameWithoutExtension(Environment.GetCommandLineArgs()[0]) switch
         {
@@ -207,9 +207,12 @@ internal static class SiloRunner
         {
             problems.AddRange(refused.Failures);
         }
-        catch (AggregateException all) when (all.InnerExceptions.All(static one => one is OptionsValidationException))
+        catch (AggregateException all)
+            when (all.InnerExceptions.All(static inner => inner is OptionsValidationException))
         {
-            problems.AddRange(all.InnerExceptions.SelectMany(static one => ((OptionsValidationException)one).Failures));
+            problems.AddRange(
+                all.InnerExceptions.SelectMany(static inner => ((OptionsValidationException)inner).Failures)
+            );
         }
 
         problems.InsertRange(0, settings.Problems);

@@ -3,7 +3,6 @@ using OpenTelemetry.Metrics;
 using OpenTelemetry.Trace;
 using OrleansPbft.Admin;
 using OrleansPbft.Client;
-using OrleansPbft.Node;
 
 namespace OrleansPbft.Server;
 
@@ -42,7 +41,7 @@ internal sealed class SiloTelemetry(
         _exports.Add(new(services));
         var telemetry = options.Value.Telemetry;
         var isPrinted = telemetry.Console && environment.IsDevelopment();
-        // Without an export, other listeners in this process choose what to record.
+        // If this silo exports no traces, leave the sampling to other listeners in this process.
         if (!otlp.Traces && !isPrinted)
             return Task.CompletedTask;
         TraceSampling.Ratio = telemetry.SampleRatio;

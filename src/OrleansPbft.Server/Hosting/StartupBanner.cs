@@ -1,7 +1,5 @@
-using Microsoft.Extensions.Options;
 using OrleansPbft.Client;
 using OrleansPbft.Core;
-using OrleansPbft.Node;
 
 namespace OrleansPbft.Server;
 
@@ -49,7 +47,7 @@ internal sealed class StartupBanner(SiloServices silo, EndpointSettings settings
         if (settings.Http.Token.Length == 0 && settings.Urls.Exists(static url => !url.IsLoopback))
             lines.Add("  access       to the HTTP API only from this machine, because Pbft:Http:Token is not set");
 
-        // The console tries port 5080 by itself.
+        // Port 5080 is the console's default, so it needs no --endpoint option.
         var where = new Uri(addresses[0]).Port == 5080 ? "" : $" --endpoint {addresses[0]}";
         var replicated = cluster.Service.Split(',');
         var example =

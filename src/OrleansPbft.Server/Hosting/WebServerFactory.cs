@@ -1,6 +1,8 @@
 namespace OrleansPbft.Server;
 
-/// <summary>Begins web servers that share the replicas, the clock and the log with an application, and nothing else.</summary>
+/// <summary>
+/// Creates builders for web servers that share only the replicas, the clock and the log with the application.
+/// </summary>
 internal sealed class WebServerFactory(
     SiloServices silo,
     HealthMonitor health,
@@ -14,8 +16,8 @@ internal sealed class WebServerFactory(
         var builder = WebApplication.CreateEmptyBuilder(
             new() { ContentRootPath = AppContext.BaseDirectory, EnvironmentName = Environments.Production }
         );
-        // Only the section Pbft, because the application's addresses and Kestrel settings are for its own server.
-        // AddConfiguration would turn an empty value into a missing one.
+        // Copy only the section Pbft, because the application's addresses and Kestrel settings are for its own server.
+        // AddConfiguration is not used, because it treats an empty value as missing.
         builder.Configuration.AddInMemoryCollection([
             .. configuration.GetSection(PbftOptions.Section).AsEnumerable(),
             new(WebHostDefaults.ServerUrlsKey, urls),
@@ -23,7 +25,7 @@ internal sealed class WebServerFactory(
         builder.WebHost.UseKestrel();
         builder.Services.AddRouting().AddSingleton<IHostLifetime, NoSignals>();
 
-        // As instances, so that only the application disposes of them.
+        // Register existing instances, so that only the application's container disposes of them.
         builder.Services.AddSingleton(silo).AddSingleton(health).AddSingleton(time).AddSingleton(logs);
         return builder;
     }

@@ -1,6 +1,5 @@
 using Microsoft.AspNetCore.Http.HttpResults;
 using OrleansPbft.Admin;
-using OrleansPbft.Node;
 
 namespace OrleansPbft.Server;
 
@@ -63,7 +62,9 @@ internal static class ClusterApi
         // The clients that the configuration lists under the name of a member are that member's silo and console.
         var isMember =
             cluster.Configuration is { } current
-            && current.Clients.Any(one => one.Key.ClientId == caller.Client && current.Find(one.Name) is not null);
+            && current.Clients.Any(client =>
+                client.Key.ClientId == caller.Client && current.Find(client.Name) is not null
+            );
         return TypedResults.Ok(caller.IsOperator || isMember ? replica : WithoutPrivate(replica));
     }
 
@@ -82,7 +83,8 @@ internal static class ClusterApi
     }
 
     /// <summary>
-    /// Leaves out the names of grains and the addresses of machines. Anybody may ask a federation's replica.
+    /// Removes the names of grains and the addresses of machines from a status, because anybody may request the status
+    /// of a federation's replica.
     /// </summary>
     private static ReplicaStatusDocument WithoutPrivate(ReplicaStatusDocument replica) =>
         replica.Health is not { } health
@@ -96,7 +98,7 @@ internal static class ClusterApi
                 },
             };
 
-    /// <summary>Makes the answer for a replica that this silo does not have; null if it has it.</summary>
+    /// <summary>Returns a 404 response if this silo cannot call the replica; otherwise null.</summary>
     public static IResult? FindMissing(int id, SiloEpoch epoch)
     {
         var cluster = epoch.Cluster;

@@ -6,7 +6,7 @@ using OrleansPbft.Client;
 namespace OrleansPbft.Server;
 
 /// <summary>
-/// The members that every answer of the replicated service has: how and where the replicas agreed on it.
+/// The properties that every answer of the replicated service has, which say how the replicas agreed on the answer.
 /// </summary>
 internal abstract record Agreed
 {
@@ -22,13 +22,16 @@ internal abstract record Agreed
     /// <summary>The f + 1 or more replicas that gave equal answers.</summary>
     public int[] Replicas { get; set; } = [];
 
-    /// <summary>How a read was answered: quorum, if q replicas were asked; or ordered, like a write.</summary>
+    /// <summary>
+    /// How a read was answered: "quorum" if a quorum answered it without ordering, or "ordered" if it was ordered like
+    /// a write.
+    /// </summary>
     public string? Read { get; set; }
 
     /// <summary>The operation's place in the ledger, if it was ordered and the cluster keeps one.</summary>
     public long? LedgerIndex { get; set; }
 
-    /// <summary>The text of its receipt, if that was asked for.</summary>
+    /// <summary>The text of the operation's receipt, if a receipt was requested.</summary>
     public string? Receipt { get; set; }
 
     /// <summary>Why the receipt that was asked for is missing.</summary>
@@ -58,36 +61,36 @@ internal sealed record IncrementRequest
 /// <summary>An entry was written.</summary>
 internal sealed record EntryWritten : Agreed
 {
-    /// <summary>Its key.</summary>
+    /// <summary>The entry's key.</summary>
     public required string Key { get; init; }
 
-    /// <summary>Its version now.</summary>
+    /// <summary>The entry's new version.</summary>
     public required long Version { get; init; }
 }
 
 /// <summary>An entry was read.</summary>
 internal sealed record EntryRead : Agreed
 {
-    /// <summary>Its key.</summary>
+    /// <summary>The entry's key.</summary>
     public required string Key { get; init; }
 
-    /// <summary>Its value as text, if it is UTF-8.</summary>
+    /// <summary>The value as text, if it is valid UTF-8.</summary>
     public string? Value { get; init; }
 
-    /// <summary>Its value in base64, if it is not UTF-8.</summary>
+    /// <summary>The value in base64, if it is not valid UTF-8.</summary>
     public ReadOnlyMemory<byte>? ValueBase64 { get; init; }
 
-    /// <summary>Its version.</summary>
+    /// <summary>The entry's version.</summary>
     public required long Version { get; init; }
 }
 
 /// <summary>An entry was deleted.</summary>
 internal sealed record EntryDeleted : Agreed
 {
-    /// <summary>Its key.</summary>
+    /// <summary>The entry's key.</summary>
     public required string Key { get; init; }
 
-    /// <summary>The version that it had.</summary>
+    /// <summary>The entry's version before it was deleted.</summary>
     public required long Version { get; init; }
 }
 
@@ -97,7 +100,7 @@ internal sealed record EntryIncremented : Agreed
     /// <summary>The entry's key.</summary>
     public required string Key { get; init; }
 
-    /// <summary>The sum.</summary>
+    /// <summary>The entry's value after the increment.</summary>
     public required long Value { get; init; }
 
     /// <summary>The entry's version now.</summary>
@@ -107,16 +110,16 @@ internal sealed record EntryIncremented : Agreed
 /// <summary>One entry of a page.</summary>
 internal sealed record EntryListItem
 {
-    /// <summary>Its key.</summary>
+    /// <summary>The entry's key.</summary>
     public required string Key { get; init; }
 
-    /// <summary>Its value as text, if it is UTF-8.</summary>
+    /// <summary>The value as text, if it is valid UTF-8.</summary>
     public string? Value { get; init; }
 
-    /// <summary>Its value in base64, if it is not UTF-8.</summary>
+    /// <summary>The value in base64, if it is not valid UTF-8.</summary>
     public ReadOnlyMemory<byte>? ValueBase64 { get; init; }
 
-    /// <summary>Its version.</summary>
+    /// <summary>The entry's version.</summary>
     public required long Version { get; init; }
 }
 
@@ -140,7 +143,7 @@ internal sealed record OperationAnswer : Agreed
 
 /// <summary>The health of the silo.</summary>
 /// <param name="Status">Healthy or Unhealthy.</param>
-/// <param name="Detail">Why.</param>
+/// <param name="Detail">The reason for the status.</param>
 internal sealed record HealthDocument(string Status, string Detail);
 
 /// <summary>Fills in the members that every answer has.</summary>

@@ -17,7 +17,8 @@ internal sealed class EventStreams : IDisposable
     // The most protocol events that are sent at a time.
     private const int MaxEventsAtOnce = 256;
 
-    // So status and trace are sent at most four times a second.
+    // How often each stream checks for news. The status and the newest trace are therefore sent at most four times a
+    // second.
     private static readonly TimeSpan Interval = TimeSpan.FromMilliseconds(250);
     private static readonly TimeSpan LiveInterval = TimeSpan.FromSeconds(1);
     private static readonly TimeSpan CommentInterval = TimeSpan.FromSeconds(15);
@@ -80,7 +81,7 @@ internal sealed class EventStreams : IDisposable
     /// <summary>
     /// Sends events to one listener, until it leaves or stops reading, or the silo or its epoch ends.
     /// </summary>
-    /// <param name="after">The number of the last protocol event that it knows.</param>
+    /// <param name="after">The number of the last protocol event that the listener has received.</param>
     public async Task SendAsync(HttpContext context, long after)
     {
         using var ending = CancellationTokenSource.CreateLinkedTokenSource(
@@ -88,7 +89,8 @@ internal sealed class EventStreams : IDisposable
             _stopping,
             _epochs.Value.Ended
         );
-        // A number from before the silo's restart, so all events are new.
+        // A number above the newest event dates from before a restart or an earlier epoch, so all events are new to the
+        // listener.
         var listener = new Listener(after > History.LastEvent ? 0 : after);
         using var timer = new PeriodicTimer(Interval, _time);
         try

@@ -10,7 +10,10 @@ namespace OrleansPbft.Server;
 /// <summary>Adds an operation for each grain method to the OpenAPI document, with the schemas of its values.</summary>
 internal sealed partial class GrainOperations(OpenApiDocument document)
 {
-    /// <summary>The route that serves them all. The key is in the query, because it may have any character.</summary>
+    /// <summary>
+    /// The route that serves all grain methods. The grain's key is in the query, because a key may contain any
+    /// character.
+    /// </summary>
     public const string Route = "/v1/grains/{grain}/{method}";
 
     public const string IdHeader = "Idempotency-Key";
@@ -32,14 +35,17 @@ internal sealed partial class GrainOperations(OpenApiDocument document)
     private readonly Dictionary<Type, string> _names = [];
     private readonly NullabilityInfoContext _nullability = new();
 
-    /// <summary>Replaces the operation of <see cref="Route"/>, from which each takes the options and the errors.</summary>
+    /// <summary>
+    /// Replaces the generic operation of <see cref="Route"/> with one operation for each grain method. Each inherits
+    /// the generic operation's parameters and error responses.
+    /// </summary>
     public void Add(IEnumerable<GrainClass> classes)
     {
         var general = document.Paths[Route].Operations![HttpMethod.Post];
         document.Paths.Remove(Route);
         foreach (var grain in classes)
         {
-            foreach (var (method, _) in grain.Methods.Where(static one => !one.Rule.IsOnlyForGrains))
+            foreach (var (method, _) in grain.Methods.Where(static entry => !entry.Rule.IsOnlyForGrains))
             {
                 var responses = new OpenApiResponses(general.Responses!)
                 {
@@ -52,8 +58,8 @@ internal sealed partial class GrainOperations(OpenApiDocument document)
                     Tags = general.Tags,
                     Parameters =
                     [
-                        .. general.Parameters!.Where(one =>
-                            one.In != ParameterLocation.Path && (!method.IsReadOnly || one.Name != IdHeader)
+                        .. general.Parameters!.Where(parameter =>
+                            parameter.In != ParameterLocation.Path && (!method.IsReadOnly || parameter.Name != IdHeader)
                         ),
                     ],
                     RequestBody = method.Parameters.Any()
@@ -81,18 +87,18 @@ internal sealed partial class GrainOperations(OpenApiDocument document)
         return new()
         {
             Type = JsonSchemaType.Object,
-            Properties = all.ToDictionary(static one => one.Name, static one => one.Schema),
-            Required = all.Where(static one => one.IsRequired).Select(static one => one.Name).ToHashSet(),
+            Properties = all.ToDictionary(static member => member.Name, static member => member.Schema),
+            Required = all.Where(static member => member.IsRequired).Select(static member => member.Name).ToHashSet(),
         };
     }
 
     private OpenApiSchema ArgumentsOf(GrainMethod method) =>
         ObjectOf(
-            method.Parameters.Select(one =>
+            method.Parameters.Select(argument =>
                 (
-                    one.Parameter.Name!,
-                    SchemaOf(one.Codec, _nullability.Create(one.Parameter)),
-                    !one.Parameter.HasDefaultValue
+                    argument.Parameter.Name!,
+                    SchemaOf(argument.Codec, _nullability.Create(argument.Parameter)),
+                    !argument.Parameter.HasDefaultValue
                 )
             )
         );
@@ -117,7 +123,7 @@ internal sealed partial class GrainOperations(OpenApiDocument document)
 
     private IOpenApiSchema SchemaOf(Codec codec, NullabilityInfo? declared)
     {
-        var children = codec is ObjectCodec ? [] : codec.Children.Select(static one => one.Codec).ToArray();
+        var children = codec is ObjectCodec ? [] : codec.Children.Select(static child => child.Codec).ToArray();
         var last = declared?.ElementType ?? declared?.GenericTypeArguments.LastOrDefault();
         var schema = (codec, children) switch
         {
@@ -167,7 +173,10 @@ internal sealed partial class GrainOperations(OpenApiDocument document)
                 codec is ReferenceCodec ? $"A grain, such as {GrainInterface.Of(codec.Type).Name}/KEY." : null,
         };
 
-    /// <summary>Names a class or an enum. The name is taken first, because a class may hold itself.</summary>
+    /// <summary>
+    /// Returns a reference to the named schema of a class or enum. The name is reserved before the schema is built,
+    /// because a class may refer to itself.
+    /// </summary>
     private OpenApiSchemaReference ReferenceTo(Codec codec)
     {
         if (_names.TryGetValue(codec.Type, out var known))
@@ -179,7 +188,7 @@ internal sealed partial class GrainOperations(OpenApiDocument document)
         var name = _names[codec.Type] = Enumerable
             .Range(1, schemas.Count + 1)
             .Select(i => i == 1 ? plain : $"{plain}{i}")
-            .First(one => !schemas.ContainsKey(one));
+            .First(candidate => !schemas.ContainsKey(candidate));
         schemas[name] = new OpenApiSchema();
         schemas[name] = codec switch
         {
@@ -188,14 +197,14 @@ internal sealed partial class GrainOperations(OpenApiDocument document)
                 Type = JsonSchemaType.String,
                 Enum = codec.Type.IsDefined(typeof(FlagsAttribute))
                     ? null
-                    : [.. names.Names.Select(static one => (JsonNode)one)],
+                    : [.. names.Names.Select(static constant => (JsonNode)constant)],
             },
             ObjectCodec { Derived: [] } alone => MembersOf(alone, discriminator: null),
             ObjectCodec parent => new OpenApiSchema
             {
                 AnyOf =
                 [
-                    .. parent.Derived.Select(one => MembersOf(one.Codec, one.Name)),
+                    .. parent.Derived.Select(derived => MembersOf(derived.Codec, derived.Name)),
                     .. codec.Type.IsAbstract ? [] : new[] { MembersOf(parent, discriminator: null) },
                 ],
             },

@@ -5,7 +5,6 @@ using System.Text.Json;
 using Microsoft.AspNetCore.Http.HttpResults;
 using Microsoft.AspNetCore.Mvc;
 using OrleansPbft.Client;
-using OrleansPbft.Node;
 using OrleansPbft.ReplicatedGrains;
 
 namespace OrleansPbft.Server;
@@ -38,7 +37,9 @@ internal static class GrainsApi
         var data = endpoints.MapGroup("/v1/grains").WithTags("Replicated grains").AddEndpointFilter(RequireGrainsAsync);
         data.MapGet("/calls", static (SiloServices silo, long? sequence) =>
                 TypedResults.Ok(
-                    Array.FindAll(silo.GrainMonitor.Operations, one => sequence is null || one.Sequence == sequence)
+                    Array.FindAll(silo.GrainMonitor.Operations, operation =>
+                        sequence is null || operation.Sequence == sequence
+                    )
                 )
             )
             .WithSummary(
@@ -98,7 +99,8 @@ internal static class GrainsApi
             : EventPosition.TryParse(after, out var parsed) ? parsed
             : throw new BadHttpRequestException("after must be the position of an event, such as 128.3.0.");
         var client = silo.Clients.Grains;
-        // So that a refusal has a status of its own, after which a browser does not connect again.
+        // Read once before the stream begins, so that a refusal gets an HTTP error status. A browser does not reconnect
+        // after such a status.
         if (
             await client.ReadAsync<EventPage>(GrainCall.ReadEvents(grain, key, position), http.RequestAborted) is
             { IsExpired: true } expired
@@ -134,7 +136,7 @@ internal static class GrainsApi
                 {
                     EventId = $"{after = published.Position}",
                 };
-            // The events of other grains move the position, too.
+            // Events of other grains also advance the position, so send the position even if no event matched.
             if (isFirst || page.Position != after)
                 yield return new($"{page.Position}", "position") { EventId = $"{after = page.Position}" };
         }
@@ -154,7 +156,9 @@ internal static class GrainsApi
                 )
             );
 
-    /// <summary>The operations that <see cref="GrainOperations"/> describes.</summary>
+    /// <summary>
+    /// Handles the per-method routes that <see cref="GrainOperations"/> adds to the OpenAPI document.
+    /// </summary>
     private static Task<IResult> CallByNameAsync(
         string grain,
         string method,
@@ -196,7 +200,8 @@ internal static class GrainsApi
             );
         if (OrderingProblems.FindTooLarge(call.Encode().Length, silo.Cluster) is { } tooLarge)
             return tooLarge;
-        // Only now, because it needs a cluster with grains.
+        // Get the client only after the grain was found, because creating the client requires a cluster with replicated
+        // grains.
         var signer = silo.Clients.Grains.Client;
         var answer = await new GrainClient(ReceiptFilter.Track(http, signer)).AskAsync(
             call,

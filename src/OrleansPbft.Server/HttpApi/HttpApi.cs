@@ -4,7 +4,6 @@ using Microsoft.AspNetCore.Http.Metadata;
 using Microsoft.AspNetCore.RateLimiting;
 using Microsoft.AspNetCore.Server.Kestrel.Transport.Sockets;
 using OrleansPbft.Admin;
-using OrleansPbft.ReplicatedGrains;
 
 namespace OrleansPbft.Server;
 
@@ -52,7 +51,7 @@ internal static class HttpApi
             json.SerializerOptions.RespectNullableAnnotations = true;
             json.SerializerOptions.RespectRequiredConstructorParameters = true;
         });
-        // So that the answer has the reason.
+        // Throw on a malformed request, so that the exception handler can put the reason into the response.
         services.Configure<RouteHandlerOptions>(static routes => routes.ThrowOnBadRequest = true);
         services.AddProblemDetails(static problems => problems.CustomizeProblemDetails = ProblemMapper.Complete);
         services.AddExceptionHandler<ProblemMapper>();
@@ -164,7 +163,7 @@ internal static class HttpApi
         );
     }
 
-    /// <summary>Follows <c>MaxRequestBytes</c>, which an epoch may raise.</summary>
+    /// <summary>Derives the body limit from the current <c>MaxRequestBytes</c>, which a new epoch may raise.</summary>
     private sealed class BodyLimit(CurrentEpoch epochs) : IRequestSizeLimitMetadata
     {
         public long? MaxRequestBodySize => MaxBodyBytes(epochs.Cluster.Options.MaxRequestBytes);

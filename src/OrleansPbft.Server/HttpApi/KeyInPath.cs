@@ -6,8 +6,8 @@ namespace OrleansPbft.Server;
 
 /// <summary>Reads the key of an entry from the request's path as it was sent.</summary>
 /// <remarks>
-/// The framework decodes the path, but leaves <c>%2F</c> and everything that is not UTF-8 encoded. So different keys
-/// would look the same.
+/// ASP.NET Core decodes the path, but keeps the escapes of <c>%2F</c> and of bytes that are not valid UTF-8. So
+/// different keys could look the same in the decoded path.
 /// </remarks>
 internal static class KeyInPath
 {

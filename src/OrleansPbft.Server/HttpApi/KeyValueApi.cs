@@ -1,7 +1,6 @@
 using System.ComponentModel;
 using System.Text;
 using System.Text.Unicode;
-using OrleansPbft.Node;
 
 namespace OrleansPbft.Server;
 

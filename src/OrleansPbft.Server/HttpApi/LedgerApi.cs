@@ -1,7 +1,6 @@
 using System.ComponentModel;
 using Microsoft.AspNetCore.Http.HttpResults;
 using OrleansPbft.Admin;
-using OrleansPbft.Node;
 using OrleansPbft.Services;
 
 namespace OrleansPbft.Server;
@@ -36,7 +35,7 @@ internal static class LedgerApi
             .WithSummary("The calls that changed a key or a grain, newest first, as this silo's replica has them.");
     }
 
-    /// <summary>The answer of a cluster that keeps no ledger; null if it keeps one.</summary>
+    /// <summary>Returns a 404 response if the cluster keeps no ledger; otherwise null.</summary>
     public static IResult? RefuseWithoutLedger(HttpContext http) =>
         SiloServices.Of(http).Cluster.Info.HasLedger
             ? null
@@ -74,7 +73,9 @@ internal static class LedgerApi
 
     private static LedgerClient OwnLedger(SiloServices silo) => new(new OwnReplica(silo.Nodes));
 
-    /// <summary>Asks only the most advanced replica of this silo, as its operator.</summary>
+    /// <summary>
+    /// Reads the ledger directly from this silo's most advanced replica, with the operator's unrestricted access.
+    /// </summary>
     private sealed class OwnReplica(SiloNodes nodes) : IPbftClient
     {
         public IPbftClient For(string service) => this;
@@ -89,7 +90,7 @@ internal static class LedgerApi
             CancellationToken cancellationToken
         )
         {
-            await Task.Yield(); // the replica's lock is not fair, and a history may take many reads
+            await Task.Yield(); // the replica's lock is not fair, so a long series of reads could starve its loop
             cancellationToken.ThrowIfCancellationRequested();
             return new([.. operations.Select(Inspect)], default, default, default);
         }

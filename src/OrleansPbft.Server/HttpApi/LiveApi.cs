@@ -1,5 +1,4 @@
 using OrleansPbft.Admin;
-using OrleansPbft.Node;
 
 namespace OrleansPbft.Server;
 

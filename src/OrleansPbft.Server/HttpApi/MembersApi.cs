@@ -1,13 +1,12 @@
 using Microsoft.AspNetCore.Http.HttpResults;
-using Microsoft.AspNetCore.Mvc;
 using OrleansPbft.Client;
-using OrleansPbft.Node;
 using OrleansPbft.Services;
 
 namespace OrleansPbft.Server;
 
 /// <summary>
-/// <c>/v1/members</c>, <c>/v1/epochs</c> and <c>/v1/backup</c>: what only a cluster of several processes has.
+/// <c>/v1/members</c>, <c>/v1/epochs</c> and <c>/v1/backup</c>: the endpoints that are not available in a local
+/// cluster.
 /// </summary>
 internal static class MembersApi
 {
@@ -107,7 +106,7 @@ internal static class MembersApi
             async stream =>
             {
                 if (!await backups.TryWriteAsync(backup, stream, http.RequestAborted))
-                    http.Abort(); // so that nobody takes the part for the whole
+                    http.Abort(); // so that the caller cannot mistake the partial backup for a complete file
             },
             "application/octet-stream"
         );

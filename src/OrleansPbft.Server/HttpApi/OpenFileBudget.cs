@@ -1,26 +1,29 @@
 using System.Globalization;
 using Microsoft.AspNetCore.Server.Kestrel.Core;
-using Microsoft.Extensions.Options;
 
 namespace OrleansPbft.Server;
 
 /// <summary>
-/// Shares the process's limit of open files, so that connections cannot take those that the journals need.
+/// Divides up the process's limit on open files, so that connections cannot use the file descriptors that the journals
+/// need.
 /// </summary>
-/// <param name="Journals">How many journals it keeps.</param>
+/// <param name="Journals">How many journals the process keeps.</param>
 internal sealed record OpenFileBudget(long Limit, int Journals, int Replicas)
 {
-    /// <summary>What docs/guides/deployment.md advises.</summary>
+    /// <summary>The limit on open files that docs/guides/deployment.md recommends.</summary>
     public const int AdvisedLimit = 65_536;
 
-    private const int RuntimeFiles = 480; // each assembly that is loaded takes two
+    private const int RuntimeFiles = 480; // each loaded assembly takes two file descriptors
     private const int FilesPerJournal = 256 + 32; // RocksDB's tables, its other files, and the segments
     private const int FilesPerPeer = 10;
     private const int MinConnections = 16;
     private const string LimitsFile = "/proc/self/limits";
     private const string LimitName = "Max open files";
 
-    /// <summary>Lowers a number of connections until it fits, and logs that. Only Linux tells the limit.</summary>
+    /// <summary>
+    /// Returns how many connections each address may accept, and logs a warning if that is fewer than wanted. The limit
+    /// on open files is known only on Linux.
+    /// </summary>
     /// <param name="wanted">How many connections the settings allow at each address.</param>
     /// <param name="addresses">At how many addresses without TLS the silo serves its operator.</param>
     public static int Fit(KestrelServerOptions kestrel, int wanted, int addresses)
@@ -44,7 +47,10 @@ internal sealed record OpenFileBudget(long Limit, int Journals, int Replicas)
         return fitted;
     }
 
-    /// <summary>Finds the soft limit, which .NET has raised to the hard one. Null if there is none.</summary>
+    /// <summary>
+    /// Reads the soft limit on open files, which .NET has already raised to the hard limit. Returns null if there is no
+    /// limit.
+    /// </summary>
     public static long? ParseLimit(IEnumerable<string> lines) =>
         lines.FirstOrDefault(static line => line.StartsWith(LimitName, StringComparison.Ordinal)) is { } found
         && long.TryParse(
@@ -56,8 +62,9 @@ internal sealed record OpenFileBudget(long Limit, int Journals, int Replicas)
             : null;
 
     /// <summary>
-    /// Monitoring gets a quarter of what is left. The operator's addresses, the public one and its handshakes share the
-    /// rest equally.
+    /// Returns how many connections fit at each address. The monitoring server gets a quarter of the spare file
+    /// descriptors. The rest is divided equally among the operator's addresses, the public address and pending TLS
+    /// handshakes.
     /// </summary>
     public long ConnectionsAtEach(int addresses)
     {

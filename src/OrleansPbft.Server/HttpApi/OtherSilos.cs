@@ -1,17 +1,16 @@
 using OrleansPbft.Admin;
-using OrleansPbft.Node;
 
 namespace OrleansPbft.Server;
 
 /// <summary>
-/// Asks the other silos of the same Orleans cluster what their replicas recorded. A local cluster and a federation have
-/// no others.
+/// Asks the other silos of the same Orleans cluster what their replicas recorded. In a local cluster or a federation
+/// there are no such silos.
 /// </summary>
 internal sealed class OtherSilos(CurrentEpoch epochs, IGrainFactory grains, TimeProvider time)
 {
     private static readonly TimeSpan AnswerTimeout = TimeSpan.FromSeconds(1);
 
-    /// <summary>Gets what each of them knows of a trace. A silo that does not answer in time is left out.</summary>
+    /// <summary>Gets each other silo's part of a trace. A silo that does not answer in time is left out.</summary>
     public async Task<TraceDocument[]> FindAsync(string id, CancellationToken cancellationToken)
     {
         var epoch = epochs.Value;

@@ -110,7 +110,8 @@ internal sealed class ProblemMapper : IExceptionHandler
     }
 
     /// <summary>
-    /// Gives a code and a sentence to problems that the framework found by itself, and adds the receipt.
+    /// Adds an error code and a description to problems that the framework has generated. Also adds the ledger index
+    /// and receipt if the request was ordered.
     /// </summary>
     public static void Complete(ProblemDetailsContext context)
     {

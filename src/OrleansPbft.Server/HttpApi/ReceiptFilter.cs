@@ -3,8 +3,8 @@ using Microsoft.OpenApi;
 namespace OrleansPbft.Server;
 
 /// <summary>
-/// Adds <c>ledgerIndex</c> to the answer of an ordered operation, and with <c>?receipt=true</c> its receipt. A refusal
-/// gets both too. One object is a feature of one request.
+/// Adds <c>ledgerIndex</c> to the response of an ordered operation and, with <c>?receipt=true</c>, the receipt. Error
+/// responses get both too. Each HTTP request has its own instance, stored in its features.
 /// </summary>
 internal sealed class ReceiptFilter(bool isWanted)
 {
@@ -17,7 +17,9 @@ internal sealed class ReceiptFilter(bool isWanted)
 
     public string? Receipt { get; private set; }
 
-    /// <summary>Why the receipt is missing. That is no failure of the operation.</summary>
+    /// <summary>
+    /// Why the requested receipt is missing. A missing receipt does not mean that the operation has failed.
+    /// </summary>
     public string? ReceiptProblem { get; private set; }
 
     /// <summary>Adds the filter to endpoints, whose handlers then use <see cref="Track"/>.</summary>
@@ -41,7 +43,10 @@ internal sealed class ReceiptFilter(bool isWanted)
                 }
             );
 
-    /// <summary>Returns the client through which a request must make its operation.</summary>
+    /// <summary>
+    /// Wraps a client so that the filter learns the operation's ledger index. The handler must submit its operation
+    /// through the returned client.
+    /// </summary>
     public static IPbftClient Track(HttpContext http, IPbftClient client)
     {
         var filter = http.Features.Get<ReceiptFilter>()!;
@@ -71,11 +76,11 @@ internal sealed class ReceiptFilter(bool isWanted)
         }
 
         if (result is IValueHttpResult { Value: Agreed answer })
-            (answer.LedgerIndex, answer.Receipt, answer.ReceiptProblem) = (
-                filter.LedgerIndex,
-                filter.Receipt,
-                filter.ReceiptProblem
-            );
+        {
+            answer.LedgerIndex = filter.LedgerIndex;
+            answer.Receipt = filter.Receipt;
+            answer.ReceiptProblem = filter.ReceiptProblem;
+        }
         return result;
     }
 

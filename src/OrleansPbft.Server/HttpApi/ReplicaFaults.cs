@@ -4,7 +4,7 @@ using OrleansPbft.Node;
 
 namespace OrleansPbft.Server;
 
-/// <summary>Injects faults into the replicas of this silo, and reads them.</summary>
+/// <summary>Injects faults into the replicas that this silo can call, and reports their current faults.</summary>
 internal sealed class ReplicaFaults(
     CurrentEpoch epochs,
     IGrainFactory grains,
@@ -16,7 +16,7 @@ internal sealed class ReplicaFaults(
 
     public bool IsEnabled => options.Value.FaultInjection.Enabled;
 
-    /// <summary>Makes the answer for a replica that this silo does not have; null if it has it.</summary>
+    /// <summary>Returns a 404 response if this silo cannot call the replica; otherwise null.</summary>
     public IResult? FindMissing(int id) => ClusterApi.FindMissing(id, epochs.Value);
 
     public Task<FaultDocument[]> ReadAsync(CancellationToken cancellationToken) =>

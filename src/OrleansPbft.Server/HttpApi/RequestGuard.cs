@@ -16,7 +16,7 @@ internal static class RequestGuard
     public static Task InvokeAsync(HttpContext context, RequestDelegate next)
     {
         var caller = Caller.Of(context);
-        // Peers and clients of a federation prove who they are, and this port serves nothing else.
+        // A federation's TLS port serves only the endpoints for peers and clients, which make their own checks.
         if (caller.IsOverTls)
             return next(context);
         if (caller.AsksByForeignName)
@@ -44,7 +44,8 @@ internal static class RequestGuard
             : RefuseAsync(context, caller.HasWrongToken);
     }
 
-    // A browser lets another site's page send any of these. It only hides the answers to plain reads.
+    // A browser lets another site's page send requests, and only hides the responses. That protects plain reads, but
+    // not writes, WebSocket upgrades or ordered reads.
     private static bool MayChangeSomething(HttpRequest request) =>
         !(
             HttpMethods.IsGet(request.Method)

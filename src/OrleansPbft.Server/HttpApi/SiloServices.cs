@@ -5,12 +5,12 @@ using OrleansPbft.ReplicatedGrains;
 namespace OrleansPbft.Server;
 
 /// <summary>
-/// Everything that the endpoints use of their silo. They may run in a web server with a service container of its own
-/// (ADR 0035), which gets this one object.
+/// Bundles the silo's services that the HTTP endpoints use. The endpoints may run in a web server with its own service
+/// container (ADR 0035), in which this object is then registered.
 /// </summary>
-/// <param name="Member">Null in a local cluster.</param>
-/// <param name="Backups">Null in a local cluster.</param>
-/// <param name="Links">Null except in a federation.</param>
+/// <param name="Member">The environment of the member's node; null in a local cluster.</param>
+/// <param name="Backups">Makes backups of the member's state; null in a local cluster.</param>
+/// <param name="Links">The TLS links to the peers; null except in a federation.</param>
 internal sealed record SiloServices(
     ClusterKind Kind,
     CurrentEpoch Epochs,

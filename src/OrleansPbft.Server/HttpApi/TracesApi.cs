@@ -42,7 +42,7 @@ internal static class TracesApi
             );
     }
 
-    /// <summary>Makes the answer for a silo that records nothing; null if it does record.</summary>
+    /// <summary>Returns a 404 response if this silo's recorder is turned off; otherwise null.</summary>
     public static IResult? RefuseWithoutRecorder(ProtocolHistory history) =>
         history.IsKept
             ? null

@@ -5,20 +5,23 @@ using OrleansPbft.Storage;
 namespace OrleansPbft.Server;
 
 /// <summary>
-/// Brings all replicas of a local cluster to one checkpoint before it stops, and saves the state there. The next start
-/// then executes nothing again, so it may have other code or another quota (ADR 0039).
+/// Brings all replicas of a local cluster to the same checkpoint before the cluster stops, and saves the state at that
+/// checkpoint. The next start then replays no requests, so it may use different code or another quota (ADR 0039).
 /// </summary>
 internal sealed class FinalCheckpoint(SiloNodes nodes, ILogger<FinalCheckpoint> log)
 {
     private static readonly TimeSpan PollInterval = TimeSpan.FromMilliseconds(10);
 
     /// <summary>
-    /// How many polls without progress make the replicas suspect the primary. No request waits, so their own timers do
-    /// not run.
+    /// After this many polls without progress, the replicas are told to suspect the primary. Their own timers do not
+    /// run, because no request is waiting.
     /// </summary>
     private const int MaxPollsWithoutProgress = 200;
 
-    /// <summary>Saves the state of a local cluster with journals, or logs why not. Nothing is lost.</summary>
+    /// <summary>
+    /// Saves the state of a local cluster with journals, or logs why that failed. A failure loses no data, because the
+    /// journals remain.
+    /// </summary>
     /// <param name="cancellationToken">The host's shutdown time-out.</param>
     public async Task SaveAsync(CancellationToken cancellationToken)
     {
@@ -33,9 +36,9 @@ internal sealed class FinalCheckpoint(SiloNodes nodes, ILogger<FinalCheckpoint> 
             }
 
             await Task.WhenAll(
-                nodes.All.Select(one =>
-                    one.StableState is { } state
-                        ? ((ReplicaJournal)one.Journal).SaveAsync(state, cancellationToken)
+                nodes.All.Select(replica =>
+                    replica.StableState is { } state
+                        ? ((ReplicaJournal)replica.Journal).SaveAsync(state, cancellationToken)
                         : Task.CompletedTask
                 )
             );
@@ -52,7 +55,7 @@ internal sealed class FinalCheckpoint(SiloNodes nodes, ILogger<FinalCheckpoint> 
     /// <summary>
     /// Closes the leaders, and waits until all replicas have the same stable checkpoint and nothing beyond it.
     /// </summary>
-    /// <returns>Why they do not get there; null if they did.</returns>
+    /// <returns>Why the replicas cannot reach such a checkpoint; null once they have reached it.</returns>
     private async Task<string?> ReachAsync(CancellationToken cancellationToken)
     {
         var replicas = nodes.All;
@@ -65,7 +68,10 @@ internal sealed class FinalCheckpoint(SiloNodes nodes, ILogger<FinalCheckpoint> 
         var executed = 0L;
         for (var polls = 0; ; polls++)
         {
-            if (replicas.FirstOrDefault(static one => (one.Halted ?? one.DiskFullReason) is not null) is { } stopped)
+            if (
+                replicas.FirstOrDefault(static replica => (replica.Halted ?? replica.DiskFullReason) is not null) is
+                { } stopped
+            )
                 return $"{stopped.Id} does not work: {stopped.Halted ?? stopped.DiskFullReason}";
             if (replicas.All(static replica => replica.Loop.Leader.IsDrained) && IsAtOneCheckpoint(replicas))
                 return null;
@@ -87,7 +93,7 @@ internal sealed class FinalCheckpoint(SiloNodes nodes, ILogger<FinalCheckpoint> 
     {
         var sequence = replicas[0].Gauges.LastExecuted;
         return replicas.All(replica =>
-            // Before its first step, a replica shows 0 whatever its journal has.
+            // Before its first step, a replica's gauges show 0, whatever its journal contains.
             replica is { Monitor.HasStepped: true, Gauges: { InFlight: 0 } gauges }
             && gauges.LastExecuted == sequence
             && gauges.StableCheckpoint == sequence

@@ -6,9 +6,12 @@ using OrleansPbft.Storage;
 
 namespace OrleansPbft.Server;
 
-/// <summary>Opens the journals of a local cluster before its nodes are made, and closes them after those have stopped.</summary>
-/// <param name="options">Say whether there are journals, and where.</param>
-/// <param name="log">Reports what was found.</param>
+/// <summary>
+/// Opens the journals of a local cluster before its nodes are created, and closes the journals after the nodes have
+/// stopped.
+/// </summary>
+/// <param name="options">The silo's options, which name the journal directory, if any.</param>
+/// <param name="log">Receives messages about missing journals and changed programs.</param>
 /// <param name="media">Opens the storage at a path. The file system by default.</param>
 internal sealed class LocalJournals(
     IOptions<PbftOptions> options,
@@ -68,8 +71,8 @@ internal sealed class LocalJournals(
     }
 
     /// <summary>
-    /// Refuses other code than that which wrote a journal, unless it would execute no old request and can read all that
-    /// is stored.
+    /// Throws if a different program wrote the journal, unless this program would replay no request and can read all
+    /// stored data. Replaying requests with different code could change results that clients have already received.
     /// </summary>
     private void RequireCompatible(ReplicaId replica, ApplicationProgram program, ProgramIdentity identity)
     {
@@ -88,11 +91,11 @@ internal sealed class LocalJournals(
         var difference = identity.DescribeChangeFrom(directory.Program);
         var refusal =
             $"The journal in {PathOf(replica)} was written by other code: {difference}. Nothing was changed, and all data is still there.";
-        // Merely to open the engine for writing would change its files.
+        // Open the storage engine read-only, because merely opening it for writing would change its files.
         using var storage = new BufferedStateStorage(MediumOf(replica).CreateEngine(isReadOnly: true));
         var isFinal = directory.TryLoadFinalState(storage, out var state);
         if (isFinal && state is null)
-            return; // it has executed nothing
+            return; // the replica has executed nothing
         if (state is null)
         {
             throw new JournalMismatchException(
@@ -113,8 +116,8 @@ internal sealed class LocalJournals(
     }
 
     /// <summary>
-    /// Refuses a local cluster that has lost more than f journals, because confirmed requests may be gone with them.
-    /// Fewer are fetched from the others.
+    /// Throws if a local cluster has lost more than f journals, because confirmed requests may have been lost with
+    /// them. Up to f replicas without a journal can fetch the state from their peers.
     /// </summary>
     private void RequireEnough(EpochContext cluster, ReplicaId[] lost)
     {

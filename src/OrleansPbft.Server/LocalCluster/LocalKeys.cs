@@ -8,14 +8,16 @@ using OrleansPbft.Storage;
 
 namespace OrleansPbft.Server;
 
-/// <summary>The keys of a local cluster with journals. The first start makes them, and later ones read them.</summary>
+/// <summary>
+/// Manages the keys of a local cluster with journals. The first start creates the keys, and later starts read them.
+/// </summary>
 internal static class LocalKeys
 {
     private const string Folder = "keys";
     private const string RoleAuthorityFile = "role-authority.txt";
 
     /// <summary>Makes a local cluster. With journals it has the same keys at every start, and so the same id.</summary>
-    /// <param name="keys">The keys of the replicas; by default those beside the journals, or new ones.</param>
+    /// <param name="keys">The replicas' keys; null to load them from the journal directory, or to create them.</param>
     public static EpochContext CreateCluster(PbftOptions settings, ImmutableArray<KeyPair>? keys = null)
     {
         var options = settings.ToProtocolOptions();
@@ -88,8 +90,8 @@ internal static class LocalKeys
     }
 
     /// <summary>
-    /// Refuses another role authority than that of the first start. The journals would refuse it too, but they know
-    /// only the cluster's id. They could not tell somebody who has lost the authority's key which value to set.
+    /// Throws if the role authority has changed since the first start. The journals would detect the change too, but
+    /// they store only the cluster's id, so their error could not name the original value.
     /// </summary>
     private static void RequireRoleAuthority(string folder, ImmutableArray<ClientId> roleAuthority)
     {
@@ -117,7 +119,7 @@ internal static class LocalKeys
         return Directory.Exists(path) && Directory.EnumerateFiles(path, "*.segment").Any();
     }
 
-    /// <summary>Makes all keys or none. The folder gets its name only when it is complete.</summary>
+    /// <summary>Creates all keys atomically, in a temporary folder that is renamed when it is complete.</summary>
     private static void Create(string folder, int replicas, ImmutableArray<ClientId> roleAuthority)
     {
         var unfinished = folder + ".new";

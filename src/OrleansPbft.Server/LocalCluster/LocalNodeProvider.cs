@@ -2,7 +2,7 @@ using OrleansPbft.Node;
 
 namespace OrleansPbft.Server;
 
-/// <summary>Has all nodes of a local cluster.</summary>
+/// <summary>Creates and owns all nodes of a local cluster.</summary>
 internal sealed class LocalNodeProvider : INodeProvider, IDisposable
 {
     private readonly List<HostedNode> _nodes = [];

@@ -9,9 +9,9 @@ namespace OrleansPbft.Server;
 /// would have a state of its own.
 /// </summary>
 /// <remarks>
-/// A silo looks for others after it has written itself into Orleans' membership table, and before it becomes active. So
-/// of two that start at once, at least one sees the other, and that one has served no call. A silo that joins later
-/// and makes no such check is noticed when it becomes active.
+/// A silo looks for other silos after it has added itself to Orleans' membership table, and before it becomes active.
+/// So if two silos start at once, at least one sees the other, and stops before it has served a call. A silo that joins
+/// later without this check is noticed when it becomes active.
 /// </remarks>
 internal sealed class SingleSiloCheck(
     IServiceProvider services,
@@ -23,7 +23,7 @@ internal sealed class SingleSiloCheck(
 {
     public void Participate(ISiloLifecycle lifecycle)
     {
-        // Also before it joins, so that the usual refusal leaves nothing in the table.
+        // Also check before the silo joins, so that a refused silo usually leaves no entry in the membership table.
         lifecycle.Subscribe<SingleSiloCheck>(ServiceLifecycleStage.AfterRuntimeGrainServices - 2, RequireAloneAsync);
         lifecycle.Subscribe<SingleSiloCheck>(ServiceLifecycleStage.ApplicationServices, async cancellationToken =>
         {
@@ -37,25 +37,25 @@ internal sealed class SingleSiloCheck(
         + "Each silo would have a state of its own. Run one silo, also in a TestCluster. "
         + $"Or give each silo one replica with AddPbftReplica(folder): '{LaunchCommands.Console} keys init --access Open' makes the folders.";
 
-    /// <returns>All silos in the table: this one, and those that are gone.</returns>
+    /// <returns>The addresses in the membership table, which belong to this silo and to dead silos.</returns>
     private async Task<HashSet<SiloAddress>> RequireAloneAsync(CancellationToken cancellationToken)
     {
         var table = await services.GetRequiredService<IMembershipTable>().ReadAllAsync(cancellationToken);
         var others = table
-            .Members.Select(static one => one.Item1)
-            .Where(one => !one.SiloAddress.Equals(self.SiloAddress));
+            .Members.Select(static row => row.Item1)
+            .Where(silo => !silo.SiloAddress.Equals(self.SiloAddress));
 
-        // A silo that has crashed stays in the table. Orleans too ignores one that has missed this many heartbeats.
+        // A crashed silo stays in the table. Like Orleans, ignore a silo that has missed too many heartbeats.
         var silence = options.Value.IAmAliveTablePublishTimeout * options.Value.NumMissedTableIAmAliveLimit;
         var since = TimeProvider.System.GetUtcNow().UtcDateTime - silence;
-        if (others.FirstOrDefault(one => one.Status != SiloStatus.Dead && one.IAmAliveTime > since) is { } other)
+        if (others.FirstOrDefault(silo => silo.Status != SiloStatus.Dead && silo.IAmAliveTime > since) is { } other)
         {
             throw new CannotJoinException(
                 $"{DescribeRefusal(other.SiloAddress)} If that silo has crashed, start this one again in {silence.TotalSeconds:F0} s."
             );
         }
 
-        return [self.SiloAddress, .. others.Select(static one => one.SiloAddress)];
+        return [self.SiloAddress, .. others.Select(static silo => silo.SiloAddress)];
     }
 
     private async Task WatchAsync(HashSet<SiloAddress> known)
@@ -64,8 +64,8 @@ internal sealed class SingleSiloCheck(
         {
             await foreach (var silos in services.GetRequiredService<IClusterMembershipService>().MembershipUpdates)
             {
-                var other = silos.Members.Values.FirstOrDefault(one =>
-                    one.Status == SiloStatus.Active && !known.Contains(one.SiloAddress)
+                var other = silos.Members.Values.FirstOrDefault(silo =>
+                    silo.Status == SiloStatus.Active && !known.Contains(silo.SiloAddress)
                 );
                 if (other is null)
                     continue;

@@ -16,11 +16,11 @@ internal sealed class SilosOptions
     /// <summary>The file that lists the silos, relative to the member's folder; empty in a federation.</summary>
     public string File { get; set; } = "";
 
-    /// <summary>How far the port for Orleans clients is above the one for other silos.</summary>
+    /// <summary>The port for Orleans clients is the port for other silos plus this offset.</summary>
     public int GatewayPortOffset { get; set; } = 1000;
 }
 
-/// <summary>The settings that the web server needs before there is a container, and their problems.</summary>
+/// <summary>Reads and validates the settings that the web server needs before the service container is built.</summary>
 internal sealed class EndpointSettings
 {
     /// <summary>The setting of .NET for the time that a host may take to stop.</summary>

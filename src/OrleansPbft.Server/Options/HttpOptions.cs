@@ -5,16 +5,21 @@ internal sealed class HttpOptions
 {
     public const string Section = "Http";
 
-    /// <summary>The most connections at each address of the silo. One more evicts an idle one.</summary>
+    /// <summary>
+    /// The maximum number of connections at each address of the silo. At the limit, a new connection evicts an idle
+    /// connection.
+    /// </summary>
     public int MaxConnections { get; set; } = 2048;
 
-    /// <summary>The most operations that the HTTP API has under way. One more is answered with 429.</summary>
+    /// <summary>The maximum number of concurrent operations of the HTTP API. Further requests get status 429.</summary>
     public int MaxOperationsInFlight { get; set; } = 512;
 
     /// <summary>How long a connection may be open without a request.</summary>
     public TimeSpan KeepAliveTimeout { get; set; } = TimeSpan.FromMinutes(1);
 
-    /// <summary>The most listeners to <c>/v1/events</c> at a time. One more is answered with 429.</summary>
+    /// <summary>
+    /// The maximum number of concurrent listeners to <c>/v1/events</c>. Further listeners get status 429.
+    /// </summary>
     public int MaxEventStreams { get; set; } = 16;
 
     /// <summary>
@@ -23,7 +28,9 @@ internal sealed class HttpOptions
     /// </summary>
     public string Token { get; set; } = "";
 
-    /// <summary>The host names beside <c>localhost</c> that requests with the token may use, with ';'.</summary>
+    /// <summary>
+    /// The host names, besides <c>localhost</c>, by which requests may address the silo, separated by ';'.
+    /// </summary>
     public string Hosts { get; set; } = "";
 
     internal string[] HostNames =>

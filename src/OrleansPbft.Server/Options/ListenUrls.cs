@@ -5,8 +5,8 @@ namespace OrleansPbft.Server;
 /// <summary>Reads a setting that says where a web server listens.</summary>
 internal static class ListenUrls
 {
-    /// <summary>Returns the valid addresses, and adds a problem for each other one.</summary>
-    /// <param name="text">Its value: any number of addresses, with ';'.</param>
+    /// <summary>Returns the valid addresses, and adds a problem for each invalid address.</summary>
+    /// <param name="text">The setting's value: any number of addresses, separated by ';'.</param>
     public static List<Uri> Parse(string setting, string text, string example, ICollection<string> problems)
     {
         var urls = new List<Uri>();

@@ -21,30 +21,33 @@ public sealed class PbftOptions
     /// </value>
     public int Replicas { get; set; } = 4;
 
-    /// <summary>The name of the service to replicate.</summary>
-    /// <value>By default all that were added with <c>AddService</c>, or else <c>KeyValueStore</c>.</value>
+    /// <summary>The names of the services to replicate, separated by commas.</summary>
+    /// <value>
+    /// By default <c>Grains</c> if the application has replicated grains, and all services that were added with
+    /// <c>AddService</c>. Without either, <c>KeyValueStore</c>.
+    /// </value>
     public string Service { get; set; } = "";
 
     /// <summary>
-    /// The ids of the clients that alone may give clients names and roles, separated by commas. It is part of a
-    /// local cluster's id, so it cannot change there after the first start.
+    /// The ids of the only clients that may assign names and roles to clients, separated by commas. The value is part
+    /// of a local cluster's id, so a local cluster cannot change it after the first start.
     /// </summary>
     /// <value>
     /// Empty by default, so nobody can have roles. An id has 32 hexadecimal digits, as in
-    /// <c>KeyFile.LoadOrCreate("admin.pem").ClientId.ToString()</c>. A replica with a folder gets it from the cluster
-    /// file.
+    /// <c>KeyFile.LoadOrCreate("admin.pem").ClientId.ToString()</c>. A member of an Orleans cluster or a federation
+    /// takes the value from its cluster file.
     /// </value>
     public string RoleAuthority { get; set; } = "";
 
-    /// <summary>How long a session key is used for MACs before a new one replaces it.</summary>
-    /// <value>1 h by default; 1 s to 7 days. Each replica may have its own.</value>
+    /// <summary>How long a session key is used for MACs before it is replaced.</summary>
+    /// <value>1 h by default; 1 s to 7 days. Replicas may use different values.</value>
     public TimeSpan SessionKeyLifetime { get; set; } = TimeSpan.FromHours(1);
 
     /// <summary>
-    /// The settings of the protocol itself. The configuration names them without this word, as in
+    /// The settings of the protocol itself. In the configuration they stand directly in the section <c>Pbft</c>, as in
     /// <c>Pbft:CheckpointInterval</c>.
     /// </summary>
-    /// <value>The defaults of <see cref="ProtocolOptions"/>. <see cref="Replicas"/> overrides its size.</value>
+    /// <value>The defaults of <see cref="ProtocolOptions"/>. <see cref="Replicas"/> overrides the cluster size.</value>
     public ProtocolOptions Protocol { get; set; } = new() { Cluster = new(4) };
 
     /// <summary>How long client grains, and with them the HTTP API, wait for f + 1 equal replies.</summary>
@@ -52,8 +55,8 @@ public sealed class PbftOptions
     public TimeSpan ClientTimeout { get; set; } = TimeSpan.FromSeconds(10);
 
     /// <summary>
-    /// The directory of the journals, with which a restart of any or all replicas loses nothing. It is made if it does
-    /// not exist.
+    /// The directory for the journals, which let any or all replicas restart without losing data. The directory is
+    /// created if it does not exist.
     /// </summary>
     /// <value>
     /// For a local cluster: relative to the working directory. Empty by default, and then each start makes a new
@@ -67,7 +70,7 @@ public sealed class PbftOptions
     /// <value>16 by default; 1 or more.</value>
     public int StateCacheMiB { get; set; } = 16;
 
-    /// <summary>Traces and metrics.</summary>
+    /// <summary>The settings for traces and metrics.</summary>
     public TelemetryOptions Telemetry { get; set; } = new();
 
     /// <summary>The address for probes and for Prometheus.</summary>
@@ -104,10 +107,12 @@ public sealed class TelemetryOptions
     /// Whether finished spans are written to the console. This works only in the Development environment.
     /// </summary>
     /// <value>False by default.</value>
+    /// <remarks>Only a silo that <see cref="PbftHost.Run"/> hosts applies this setting.</remarks>
     public bool Console { get; set; }
 
     /// <summary>The share of requests to trace, among those that come without a trace of their own.</summary>
     /// <value>0.01 by default, which is 1 %. From 0 (none) to 1 (all).</value>
+    /// <remarks>Only a silo that <see cref="PbftHost.Run"/> hosts applies this setting.</remarks>
     public double SampleRatio { get; set; } = 0.01;
 
     /// <summary>
@@ -125,7 +130,10 @@ public sealed class MonitoringOptions
     /// Where the silo serves <c>/health/live</c>, <c>/health/ready</c> and <c>/metrics</c> to anybody, and nothing
     /// else.
     /// </summary>
-    /// <value>Empty by default, for nowhere. An address such as http://0.0.0.0:9464, or several with ';'.</value>
+    /// <value>
+    /// An address such as http://0.0.0.0:9464, or several separated by ';'. Empty by default, which turns this server
+    /// off.
+    /// </value>
     public string Urls { get; set; } = "";
 }
 
@@ -138,6 +146,7 @@ public sealed class FaultInjectionOptions
 
     /// <summary>How far this silo's clock is set ahead of the machine's. A negative offset puts it behind.</summary>
     /// <value>0 by default; at most one day, ahead or behind. Needs <see cref="Enabled"/>.</value>
+    /// <remarks>Only a silo that <see cref="PbftHost.Run"/> hosts applies this setting.</remarks>
     public TimeSpan ClockOffset { get; set; }
 
     internal static bool IsInRange(TimeSpan clockOffset) => Math.Abs(clockOffset.TotalDays) <= 1;

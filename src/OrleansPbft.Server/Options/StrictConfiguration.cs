@@ -13,7 +13,10 @@ internal static class StrictConfiguration
     /// <summary>
     /// Sets the properties of <paramref name="target"/> that the section names. The others keep their values.
     /// </summary>
-    /// <param name="target">Options with public properties. One that is itself an object has its own section.</param>
+    /// <param name="target">
+    /// An options object with public properties. A property whose type is a class, other than string, is read from a
+    /// subsection.
+    /// </param>
     /// <param name="foreignSections">Sections under this one that other classes read.</param>
     public static void Bind(
         IConfigurationSection section,
@@ -50,10 +53,10 @@ internal static class StrictConfiguration
     /// <summary>Lists the keys that <see cref="Bind"/> accepts, such as <c>Telemetry:Console</c>.</summary>
     public static IEnumerable<string> KeysOf(object target) =>
         SettingsOf(target)
-            .SelectMany(static one =>
-                IsSection(one.Property.PropertyType)
-                    ? KeysOf(one.Property.GetValue(one.Owner)!).Select(key => $"{one.Property.Name}:{key}")
-                    : [one.Property.Name]
+            .SelectMany(static setting =>
+                IsSection(setting.Property.PropertyType)
+                    ? KeysOf(setting.Property.GetValue(setting.Owner)!).Select(key => $"{setting.Property.Name}:{key}")
+                    : [setting.Property.Name]
             );
 
     /// <summary>Lists the properties that a section can name.</summary>
@@ -99,7 +102,7 @@ internal static class StrictConfiguration
         catch (Exception refusal)
             when (refusal is ArgumentException or FormatException or OverflowException or NotSupportedException)
         {
-            // Type converters have no Try method, and each type throws another of these.
+            // Type converters have no Try method, and the exception's type depends on the converter.
             problems.Add($"{child.Path} ('{text}') must be {Describe(property.PropertyType)}.");
         }
     }

@@ -3,14 +3,14 @@ using System.Collections.Immutable;
 namespace OrleansPbft.Server;
 
 /// <summary>
-/// Sends messages to a grain on another silo: in order, many with each call, and the next call when the last one has
-/// returned.
+/// Sends messages to a grain on another silo, in order. Each call carries many messages, and the next call waits until
+/// the previous call has returned.
 /// </summary>
 /// <remarks>
-/// One-way calls would lose their order between silos, and nothing would limit how many wait. When too much waits here,
-/// the oldest is dropped: the protocol sends it again, or needs it no more.
+/// One-way calls would lose their order between silos, and nothing would limit how many wait. When this sender's queue
+/// is full, the oldest messages are dropped. The protocol retransmits any message that is still needed.
 /// </remarks>
-/// <param name="call">Calls the grain. Returns false if it has no room for more just now.</param>
+/// <param name="call">Calls the grain. Returns false if the receiver asks for a pause.</param>
 /// <param name="onReached">
 /// Gets the failure when the grain becomes unreachable, and null when it is reached again.
 /// </param>
@@ -21,7 +21,7 @@ internal sealed class BatchingSender<T>(
     TimeProvider time
 ) : IThreadPoolWorkItem
 {
-    // What may wait, and how much of it leaves with one call.
+    // The limits of the queue, and of a single call.
     private const int MaxWaitingMessages = 16_384;
     private const long MaxWaitingBytes = 16 << 20;
     private const int MaxMessagesPerCall = 256;
@@ -37,7 +37,7 @@ internal sealed class BatchingSender<T>(
     private long _bytes;
     private bool _isCalling;
 
-    private bool _hasFailed; // only for the one loop that runs
+    private bool _hasFailed; // needs no lock, because only one CallAsync runs at a time
 
     /// <summary>Adds a message. Never waits and never throws.</summary>
     public void Add(T message)
@@ -71,7 +71,7 @@ internal sealed class BatchingSender<T>(
                 _hasFailed = false;
                 onReached(null);
             }
-            catch (Exception failure) // whatever it is, these messages are lost, and the next may arrive
+            catch (Exception failure) // these messages are lost, but the next call may succeed
             {
                 if (!_hasFailed)
                     onReached(failure);

@@ -16,7 +16,8 @@ internal readonly struct ClientReply
 }
 
 /// <summary>
-/// Stands in a replica's silo for a client that listens at another one. Two for the same client and silo are equal.
+/// Forwards replies to a client that is connected to another silo. Two listeners for the same client and silo compare
+/// as equal.
 /// </summary>
 internal sealed record RemoteListener(ClientId Client, BatchingSender<ClientReply> Silo) : IReplySink
 {

@@ -3,13 +3,13 @@ using System.Net.Sockets;
 namespace OrleansPbft.Server;
 
 /// <summary>
-/// Before the silo joins an Orleans cluster of several, makes sure that its replica does not run elsewhere. Two
-/// processes with one key could contradict each other, and Orleans would take the first one for dead.
+/// Checks that this member's replica does not already run elsewhere, before the silo joins its Orleans cluster. Two
+/// processes with the same key could contradict each other, and Orleans would declare the first process dead.
 /// </summary>
 internal sealed class DuplicateSiloCheck(ReplicaFolder folder, TimeProvider time, IMembershipTable? table = null)
     : LifecycleService
 {
-    // How long after its last heartbeat a dead silo may still be one that was paused, and will continue.
+    // For this long after its last heartbeat, a silo that is marked dead may only be paused, and may still resume.
     private static readonly TimeSpan MaxPaused = TimeSpan.FromMinutes(1);
 
     public override async Task StartingAsync(CancellationToken cancellationToken)
@@ -19,7 +19,7 @@ internal sealed class DuplicateSiloCheck(ReplicaFolder folder, TimeProvider time
         var name = ReplicaPlacement.NameOf(folder.Member, folder.File.Id);
         var silos = await ReadAsync(table, cancellationToken);
 
-        // An address may have been used by several silos, one after another. Only the last one can answer there.
+        // Several silos may have used an address in turn. Only the latest silo can still answer there.
         var latest = silos
             .GroupBy(static silo => silo.SiloAddress.Endpoint)
             .Select(static silos => silos.MaxBy(static silo => silo.SiloAddress.Generation)!);
@@ -53,7 +53,7 @@ internal sealed class DuplicateSiloCheck(ReplicaFolder folder, TimeProvider time
             await table.InitializeMembershipTableAsync(tryInitTableVersion: true, cancellationToken);
             return [.. (await table.ReadAllAsync(cancellationToken)).Members.Select(static member => member.Item1)];
         }
-        catch (Exception failure) // the store of whichever clustering the application uses
+        catch (Exception failure) // the application's membership provider can throw anything
         {
             throw new CannotJoinException(
                 $"The list of this cluster's silos cannot be read: {failure.Message}",

@@ -10,8 +10,8 @@ namespace OrleansPbft.Server;
 /// machine.
 /// </summary>
 /// <remarks>
-/// Orleans' own clustering for localhost keeps the members in the first silo, and the others end with that one. Here
-/// any silo may end.
+/// Orleans' own localhost clustering keeps the membership table in the first silo, so all silos fail when that silo
+/// stops. With a file, any silo may stop.
 /// </remarks>
 internal sealed class MembershipFile(string path, string clusterId) : IMembershipTable
 {
@@ -51,7 +51,7 @@ internal sealed class MembershipFile(string path, string clusterId) : IMembershi
         {
             var address = entry.SiloAddress.ToParsableString();
             var known = table.Silos.FirstOrDefault(silo => silo.Address == address);
-            // Another silo was faster; Orleans reads again.
+            // If another silo has changed the table meanwhile, refuse the write. Orleans then reads the table again.
             if (version.Version != table.Version + 1 || known?.Etag != etag)
                 return null;
             var suspicions = entry.SuspectTimes ?? [];
@@ -63,7 +63,7 @@ internal sealed class MembershipFile(string path, string clusterId) : IMembershi
                 entry.ProxyPort,
                 entry.StartTime,
                 entry.IAmAliveTime,
-                [.. suspicions.Select(static one => new Suspicion(one.Item1.ToParsableString(), one.Item2))],
+                [.. suspicions.Select(static vote => new Suspicion(vote.Item1.ToParsableString(), vote.Item2))],
                 version.VersionEtag
             );
             return new(clusterId, version.Version, [.. table.Silos.Where(silo => silo.Address != address), written]);
@@ -84,7 +84,7 @@ internal sealed class MembershipFile(string path, string clusterId) : IMembershi
                 path + ".new",
                 JsonSerializer.SerializeToUtf8Bytes(table, MembershipJson.Default.MembershipTable)
             );
-            File.Move(path + ".new", path, overwrite: true); // a crash leaves the one or the other
+            File.Move(path + ".new", path, overwrite: true); // atomic, so a crash leaves the old or the new table
             return true;
         });
 
@@ -150,7 +150,7 @@ internal sealed class MembershipFile(string path, string clusterId) : IMembershi
             IAmAliveTime = silo.Alive,
             SuspectTimes =
             [
-                .. silo.Suspected.Select(static one => Tuple.Create(SiloAddress.FromParsableString(one.By), one.At)),
+                .. silo.Suspected.Select(static vote => Tuple.Create(SiloAddress.FromParsableString(vote.By), vote.At)),
             ],
         };
 }

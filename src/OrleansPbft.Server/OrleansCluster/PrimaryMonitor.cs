@@ -9,8 +9,10 @@ namespace OrleansPbft.Server;
 /// needs many seconds to say so.
 /// </summary>
 /// <remarks>
-/// A connection does not say which silo is at its other end. So whenever one ends, the primary is called. If it does
-/// not answer at once, its silo is dialled. A silo that runs logs a warning for that.
+/// A connection does not reveal which silo is at its other end. So whenever any connection ends, the monitor calls the
+/// primary's grain. If the grain does not answer at once, the monitor opens a TCP connection to the primary's silo, and
+/// a refusal proves that the process is gone. The grain call comes first, because a running silo logs a warning for
+/// each such probe.
 /// </remarks>
 internal sealed class PrimaryMonitor(
     CurrentEpoch epochs,
@@ -20,7 +22,7 @@ internal sealed class PrimaryMonitor(
 )
 {
     /// <summary>
-    /// How long the call may take. By then a process that was killed has also closed the port where it listened.
+    /// How long to wait for the primary's grain. By then, a killed process has also closed its listening port.
     /// </summary>
     private static readonly TimeSpan CallTimeout = TimeSpan.FromMilliseconds(20);
 
@@ -87,7 +89,7 @@ internal sealed class PrimaryMonitor(
         if (primary == replica.Id || ReplicaPlacement.TryFind(primary, cluster, silos) is not { } silo)
             return;
         var call = grains.GetGrain<IReplicaGrain>(cluster.GrainKeyOf(primary)).DeliverAll(replica.Id.Index, []);
-        call.Ignore(); // only the dial says why it failed
+        call.Ignore(); // the TCP probe below decides whether the primary is gone
         await Task.Delay(CallTimeout);
         if (
             !call.IsCompletedSuccessfully

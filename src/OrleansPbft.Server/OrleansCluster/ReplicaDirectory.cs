@@ -2,15 +2,19 @@ using Orleans.GrainDirectory;
 
 namespace OrleansPbft.Server;
 
-/// <summary>Stores nothing, so <see cref="ReplicaPlacement"/> always locates a replica.</summary>
+/// <summary>
+/// A grain directory that stores nothing, so that Orleans always asks <see cref="ReplicaPlacement"/> where a replica's
+/// grains are.
+/// </summary>
 /// <remarks>
-/// Orleans' own directory is spread over the silos. When one of them dies, replicas on other silos could not be found
-/// until Orleans has noticed, and would then be deactivated. It also keeps a grain from having two activations, which a
-/// replica does not need: only the holder of the <see cref="NodeLease"/> can step it.
+/// Orleans' default directory is spread over the silos. After a silo's crash, replicas on other silos could not be
+/// found until Orleans noticed the crash, and would then be deactivated. The default directory also guards against
+/// duplicate activations. A replica does not need that, because only the holder of its <see cref="NodeLease"/> can step
+/// it.
 /// </remarks>
 internal sealed class ReplicaDirectory : IGrainDirectory
 {
-    /// <summary>The name by which grains choose it.</summary>
+    /// <summary>The name by which grains select this directory.</summary>
     public const string Name = "OrleansPbft";
 
     public Task<GrainAddress?> Register(GrainAddress address) => Task.FromResult<GrainAddress?>(address);

@@ -14,8 +14,8 @@ internal sealed class MemberSiloPlacementAttribute() : PlacementAttribute(new Me
 internal sealed class MemberSiloPlacement : PlacementStrategy;
 
 /// <summary>
-/// Finds the silo of a replica by its name (<see cref="NameOf"/>). Without it, a call fails at once instead of making a
-/// replica without keys.
+/// Finds a replica's silo by the silo's name (<see cref="NameOf"/>). If that silo is not running, a call fails at once,
+/// instead of activating the grain on a silo that lacks the replica's keys.
 /// </summary>
 internal sealed class ReplicaPlacement(CurrentEpoch epochs, IClusterMembershipService members) : IPlacementDirector
 {
@@ -33,13 +33,13 @@ internal sealed class ReplicaPlacement(CurrentEpoch epochs, IClusterMembershipSe
         cluster.Hosted is [var own] ? cluster.GrainKeyOf(own) : NonMemberKey;
 
     /// <summary>
-    /// The <c>SiloName</c> of a member's silo, in an Orleans cluster of several. Silos with different
-    /// cluster files do not find each other.
+    /// Returns the <c>SiloName</c> of a member's silo. The name includes part of the cluster's id, so silos of
+    /// different PBFT clusters do not find each other.
     /// </summary>
     public static string NameOf(string member, ClusterId cluster) => $"{NameStart}{member}-{cluster.ToString()[..8]}";
 
     /// <summary>Finds the silo of a replica.</summary>
-    /// <exception cref="SiloUnavailableException">It is not running.</exception>
+    /// <exception cref="SiloUnavailableException">The replica's silo is not running.</exception>
     public static SiloAddress Find(ReplicaId replica, EpochContext cluster, IClusterMembershipService members) =>
         TryFind(replica, cluster, members)
         ?? throw new SiloUnavailableException(
@@ -49,7 +49,7 @@ internal sealed class ReplicaPlacement(CurrentEpoch epochs, IClusterMembershipSe
     /// <summary>Finds the silo of a replica; null if it is not running.</summary>
     public static SiloAddress? TryFind(ReplicaId replica, EpochContext cluster, IClusterMembershipService members)
     {
-        // A silo that has just started again is listed twice for a while. The newer one is right.
+        // A restarted silo is listed twice for a while, so choose the entry with the highest generation.
         var name = NameOf(cluster.NameOf(replica)!, cluster.Id);
         var silo = members
             .CurrentSnapshot.Members.Values.Where(member => member.Status == SiloStatus.Active && member.Name == name)

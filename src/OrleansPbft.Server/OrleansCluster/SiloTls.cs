@@ -14,7 +14,7 @@ internal static class SiloTls
     public static TlsOptions CreateOptions(Func<X509Certificate2> own, Func<PublicKey, bool> isMember) =>
         new()
         {
-            LocalCertificate = own(), // Orleans requires one even beside the selectors, which decide
+            LocalCertificate = own(), // required by Orleans, although the selectors below override it
             LocalServerCertificateSelector = (_, _) => own(),
             LocalClientCertificateSelector = (_, _, _, _, _) => own(),
             RemoteCertificateMode = RemoteCertificateMode.RequireCertificate,
@@ -25,7 +25,7 @@ internal static class SiloTls
                 TlsPolicy.ApplyPinned((SslServerAuthenticationOptions)handshake.SslServerAuthenticationOptions),
             OnAuthenticateAsClient = static (_, handshake) =>
             {
-                handshake.TargetHost = "silo"; // the key decides, not the name
+                handshake.TargetHost = "silo"; // any name will do, because silos are identified by their keys
                 TlsPolicy.ApplyPinned((SslClientAuthenticationOptions)handshake.SslClientAuthenticationOptions);
             },
         };

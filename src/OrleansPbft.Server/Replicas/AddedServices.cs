@@ -9,13 +9,13 @@ using OrleansPbft.Services;
 namespace OrleansPbft.Server;
 
 /// <summary>A service that this silo's replicas can run.</summary>
-/// <param name="Name">Its name in the cluster.</param>
-/// <param name="Create">Makes an instance in its initial state. Each replica has its own.</param>
+/// <param name="Name">The service's name in the cluster.</param>
+/// <param name="Create">Creates the service in its initial state. Each replica gets its own instance.</param>
 internal sealed record ServiceRegistration(string Name, Func<IServiceProvider, IStateMachine> Create);
 
 /// <summary>
-/// What this silo's replicas can run: the application's replicated grains, and all services that it added. If it added
-/// none, also the key-value store.
+/// The services that this silo's replicas can run: the application's replicated grains, and all services that the
+/// application has added. If it has added no service, the key-value store is available too.
 /// </summary>
 internal sealed class AddedServices(IServiceProvider services, IEnumerable<ServiceRegistration> added)
     : IPostConfigureOptions<PbftOptions>
@@ -40,10 +40,10 @@ internal sealed class AddedServices(IServiceProvider services, IEnumerable<Servi
     ];
 
     /// <summary>The names, in the order in which the services were added.</summary>
-    public IEnumerable<string> Names => _all.Select(static one => one.Name).Distinct(StringComparer.Ordinal);
+    public IEnumerable<string> Names => _all.Select(static service => service.Name).Distinct(StringComparer.Ordinal);
 
     /// <summary>Makes all services of one replica.</summary>
-    /// <param name="cluster">Has their names, which were checked before.</param>
+    /// <param name="cluster">The epoch, which names the services. The names were validated earlier.</param>
     public IStateMachine[] Create(EpochContext cluster)
     {
         var own = CreateApplication(cluster);
@@ -61,13 +61,13 @@ internal sealed class AddedServices(IServiceProvider services, IEnumerable<Servi
     /// <inheritdoc cref="Create"/>
     public IStateMachine[] CreateApplication(EpochContext cluster)
     {
-        // The last one of a name wins, as in any service collection.
+        // The last registration of a name wins, as in any service collection.
         IStateMachine[] own =
         [
             .. (cluster.Configuration?.Service ?? cluster.Service)
                 .Split(',')
                 .Where(static name => name != ILedger.ServiceName)
-                .Select(name => _all.Last(one => one.Name == name).Create(services)),
+                .Select(name => _all.Last(service => service.Name == name).Create(services)),
         ];
         foreach (var grains in own.OfType<ReplicatedGrainService>())
             (grains.RoleAuthority, grains.Members) = (
@@ -88,15 +88,17 @@ internal sealed class AddedServices(IServiceProvider services, IEnumerable<Servi
     public ApplicationProgram ProgramOf(IStateMachine[] created) => new(services, created);
 
     /// <summary>
-    /// Lists why the replicated grains cannot run. Orleans would run some of them whatever the replicas do.
+    /// Lists the problems of the application's replicated grain classes. They are checked even if the cluster does not
+    /// replicate grains, because Orleans itself would activate some invalid classes.
     /// </summary>
     public IEnumerable<string> FindProblems() =>
         GrainClassCheck
             .Run(GrainsService.TypesIn(services), services.GetService<IServiceProviderIsKeyedService>())
-            .Problems.Select(static one => one.Problem);
+            .Problems.Select(static finding => finding.Problem);
 
     /// <summary>
-    /// Runs all of them, unless the configuration chooses. An application of grains alone needs no key-value store.
+    /// Selects all services, unless the configuration names some. An application with only replicated grains gets no
+    /// key-value store.
     /// </summary>
     public void PostConfigure(string? name, PbftOptions options)
     {

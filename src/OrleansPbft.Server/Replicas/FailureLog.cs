@@ -6,8 +6,9 @@ namespace OrleansPbft.Server;
 /// Logs the exceptions of failed operations with their stacks, which their callers do not get. Thread-safe.
 /// </summary>
 /// <remarks>
-/// Any client can cause failures, and each replica of a local cluster reports the same one. So in each period it logs
-/// one exception of a type from each method, and at most <see cref="MaxPerPeriod"/> in all.
+/// Any client can cause failures, and every replica of a local cluster reports the same failure. So each combination of
+/// method and exception type is logged only once in a period, and at most <see cref="MaxPerPeriod"/> failures are
+/// logged in all.
 /// </remarks>
 internal sealed class FailureLog(TimeProvider time, ILogger<FailureLog> log)
 {
@@ -33,7 +34,7 @@ internal sealed class FailureLog(TimeProvider time, ILogger<FailureLog> log)
     }
 
     /// <summary>Logs the failure of a call or a reminder.</summary>
-    /// <param name="call">Its name, such as <c>Account/alice.Deposit</c>.</param>
+    /// <param name="call">The call's name, such as <c>Account/alice.Deposit</c>.</param>
     /// <param name="failure">The exception.</param>
     public void Report(string call, Exception failure)
     {

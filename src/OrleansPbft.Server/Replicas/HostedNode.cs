@@ -4,8 +4,9 @@ namespace OrleansPbft.Server;
 
 /// <summary>Keeps a node for the life of the process, and leases it to one activation of its grain at a time. Thread-safe.</summary>
 /// <remarks>
-/// The node cannot live and die with an activation. A replica without a journal would forget its votes, and the silo
-/// needs a member's directory before Orleans starts. Against other processes, the journal has a file lock.
+/// The node must outlive activations, because a replica without a journal would otherwise forget its votes. It must
+/// also exist earlier, because the silo needs the member's directory before Orleans starts. Other processes are
+/// excluded by the journal's file lock.
 /// </remarks>
 internal sealed class HostedNode : IDisposable
 {

@@ -8,7 +8,10 @@ internal sealed class JournalReporter(SiloNodes nodes, CurrentEpoch epochs)
 {
     /// <summary>Describes all journals. This lists their files, but opens none.</summary>
     public JournalListDocument Describe() =>
-        new() { Items = [.. nodes.All.Where(static one => one.Journal is Storage.ReplicaJournal).Select(Describe)] };
+        new()
+        {
+            Items = [.. nodes.All.Where(static replica => replica.Journal is Storage.ReplicaJournal).Select(Describe)],
+        };
 
     private JournalDocument Describe(ReplicaHost host)
     {

@@ -1,8 +1,6 @@
 using Microsoft.Extensions.Options;
-using OrleansPbft.Client;
 using OrleansPbft.Core;
 using OrleansPbft.Node;
-using OrleansPbft.Services;
 using OrleansPbft.Storage;
 
 namespace OrleansPbft.Server;
@@ -20,7 +18,7 @@ internal sealed class ReplicaFactory(
 {
     private readonly PbftOptions _options = options.Value;
 
-    /// <param name="journal">Null if the replica keeps none.</param>
+    /// <param name="journal">The opened journal; null if the replica keeps its state only in memory.</param>
     /// <param name="wake">Tells the owner of the replica's node that there is new work.</param>
     /// <exception cref="JournalException">The replica cannot recover from the journal.</exception>
     public ReplicaHost Create(

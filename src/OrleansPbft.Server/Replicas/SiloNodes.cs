@@ -5,10 +5,12 @@ using OrleansPbft.Node;
 namespace OrleansPbft.Server;
 
 /// <summary>
-/// Lists the nodes of this process, and keeps their replica grains active. A local cluster has all nodes here, and a
-/// member has one.
+/// Lists the nodes of this process, and keeps their replica grains active. A local cluster has all its nodes in one
+/// process, and a member's silo has a single node.
 /// </summary>
-/// <remarks>Probes and metrics read the replicas through this list, so that they work while Orleans does not.</remarks>
+/// <remarks>
+/// Probes and metrics read the replicas through this list, so that they work even when grain calls fail.
+/// </remarks>
 [SuppressMessage("Design", "CA1001", Justification = "The token source has neither a timer nor a wait handle.")]
 internal sealed class SiloNodes(IGrainFactory grains, HostClock clock, ILogger<SiloNodes> log)
 {

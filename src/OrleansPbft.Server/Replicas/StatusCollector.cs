@@ -28,8 +28,8 @@ internal sealed class StatusCollector(
         var size = cluster.Options.Cluster;
         var replicas = await Task.WhenAll(epoch.Callable.Select(id => ReadAsync(cluster, id, cancellationToken)));
 
-        // f + 1 replicas have reached this view, so a correct one has. A single replica is believed, because it is this
-        // silo's own.
+        // Report the highest view that f + 1 replicas have reached, because at least one of them is correct. If only
+        // this silo's own replica can be asked, its view is trusted.
         var views = replicas
             .Where(static replica => replica.State != Silent)
             .Select(static replica => replica.View)
@@ -71,7 +71,9 @@ internal sealed class StatusCollector(
             cancellationToken
         );
 
-    /// <summary>Asks one replica.</summary>
+    /// <summary>
+    /// Asks one replica for its status. A replica that does not answer in time is reported as silent.
+    /// </summary>
     public async Task<ReplicaStatusDocument> ReadAsync(
         EpochContext cluster,
         ReplicaId id,
@@ -112,7 +114,7 @@ internal static class ReplicaQueries
             return await ask(grains.GetGrain<IReplicaGrain>(cluster.GrainKeyOf(replica)))
                 .WaitAsync(timeout, time, cancellationToken);
         }
-        catch (Exception) when (!cancellationToken.IsCancellationRequested) // another silo can answer with any type
+        catch (Exception) when (!cancellationToken.IsCancellationRequested) // another silo can throw any exception
         {
             return null;
         }

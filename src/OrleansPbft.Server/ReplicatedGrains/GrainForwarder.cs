@@ -7,8 +7,8 @@ using OrleansPbft.ReplicatedGrains;
 namespace OrleansPbft.Server;
 
 /// <summary>
-/// What Orleans activates in place of a replicated grain. It has the grain's interface and none of its code: it takes
-/// each call as a filter, and has the replicas execute it.
+/// The object that Orleans activates in place of a replicated grain. It implements the grain's interface without the
+/// grain's code: it intercepts each call as a call filter, and submits the call to the replicas.
 /// </summary>
 internal class GrainForwarder : DispatchProxy, IIncomingGrainCallFilter
 {
@@ -75,7 +75,10 @@ internal class GrainForwarder : DispatchProxy, IIncomingGrainCallFilter
     }
 }
 
-/// <summary>A reference that leaves the replicas through Orleans must be one of Orleans, which can send it on.</summary>
+/// <summary>
+/// Turns the grain references in the results of replicated grains into ordinary Orleans references, which Orleans can
+/// serialize.
+/// </summary>
 internal sealed class OrleansReferences(GrainClasses classes, IGrainFactory grains) : IGrainReferenceFactory
 {
     public object CreateReference(Type contract, GrainPath grain)

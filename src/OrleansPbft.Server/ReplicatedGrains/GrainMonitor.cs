@@ -1,11 +1,13 @@
-using System.Runtime.CompilerServices;
 using System.Text.Json;
 using OrleansPbft.Client;
 using OrleansPbft.ReplicatedGrains;
 
 namespace OrleansPbft.Server;
 
-/// <summary>Shows this silo's operator what its replicated grains do, and what they have stored. Thread-safe.</summary>
+/// <summary>
+/// Keeps the recent operations of replicated grains for this silo's operator, logs their failures, and signals changes
+/// of the outbox. Thread-safe.
+/// </summary>
 internal sealed class GrainMonitor(FailureLog failures, ILogger<GrainMonitor> log) : IGrainServiceObserver
 {
     /// <summary>How many operations are kept.</summary>
@@ -33,7 +35,7 @@ internal sealed class GrainMonitor(FailureLog failures, ILogger<GrainMonitor> lo
     {
         lock (_gate)
         {
-            // Each replica of a local cluster reports it.
+            // Every replica of a local cluster reports the same operation, so keep only the first report.
             if ((operation.Sequence, operation.Position).CompareTo(_newest) <= 0)
                 return;
             _newest = (operation.Sequence, operation.Position);

@@ -3,7 +3,10 @@ using OrleansPbft.ReplicatedGrains;
 
 namespace OrleansPbft.Server;
 
-/// <summary>Has the cluster run due reminders, and warns of grains whose steps are not counted.</summary>
+/// <summary>
+/// Asks the cluster to run reminders when they are due, and resumes notifying grain observers after a restart. Also
+/// warns of grains that were built without the step counting that stops endless loops.
+/// </summary>
 internal sealed class GrainsBackgroundService(
     GrainClasses classes,
     SiloClients clients,
@@ -19,7 +22,10 @@ internal sealed class GrainsBackgroundService(
     private static readonly TimeSpan MinDelay = TimeSpan.FromMilliseconds(1); // timers have no finer resolution
     private static readonly TimeSpan MaxWait = TimeSpan.FromDays(1); // timers have a limit
 
-    /// <summary>How much longer the silo of each further replica waits, so that usually only one asks.</summary>
+    /// <summary>
+    /// Each silo delays its poll for reminders by this time multiplied by its replica's id, so that usually only one
+    /// silo polls.
+    /// </summary>
     private static readonly TimeSpan Stagger = TimeSpan.FromMilliseconds(500);
 
     protected override async Task ExecuteAsync(CancellationToken stoppingToken)
@@ -28,7 +34,9 @@ internal sealed class GrainsBackgroundService(
             return;
         if (classes.Uncounted.Length > 0)
             log.GrainsNotCounted(string.Join(", ", classes.Uncounted));
-        var hasObservers = classes.All.Any(static grain => grain.Methods.Any(static one => one.Method.TakesObservers));
+        var hasObservers = classes.All.Any(static grain =>
+            grain.Methods.Any(static entry => entry.Method.TakesObservers)
+        );
         await Task.WhenAll(
                 RemindAsync(clients.Grains, stoppingToken),
                 hasObservers ? ListenAsync(stoppingToken) : Task.CompletedTask
@@ -46,7 +54,7 @@ internal sealed class GrainsBackgroundService(
                 await observers.Value.ListenAsync().WaitAsync(stop);
                 return;
             }
-            catch (PbftException) // the health checks report that
+            catch (PbftException) // the health checks report an unavailable cluster
             {
                 await Task.Delay(Pause, time, stop);
             }
@@ -69,7 +77,8 @@ internal sealed class GrainsBackgroundService(
                 continue;
             }
 
-            // A silo that polls sooner is charged for the work, and its own callers would have to wait.
+            // Wait until scheduled work is within its time share. A silo that polls sooner is charged for the work
+            // itself, which would throttle its own callers.
             var delay = nodes.All.Max(static replica => (TimeSpan?)replica.Loop.Shares.Clients.ScheduledWorkDelay);
             if (delay > MinDelay)
             {
@@ -80,7 +89,8 @@ internal sealed class GrainsBackgroundService(
             try
             {
                 await client.RemindAsync(stop); // the replicas log a reminder that fails
-                // This silo's replica may be behind, or the agreed time.
+                // Pause before the next poll. The reminder may still appear due, because this silo's replica or the
+                // agreed time can lag behind.
                 await Task.WhenAny(changed, Task.Delay(Stagger, time, stop));
             }
             catch (PbftException failure)

@@ -7,8 +7,8 @@ using OrleansPbft.ReplicatedGrains;
 namespace OrleansPbft.Server;
 
 /// <summary>
-/// The key with which this silo signs the calls of replicated grains that others make through it. It stays the same
-/// when the silo starts again, so that a call can be repeated.
+/// The key with which this silo signs the calls that it forwards to replicated grains. The key survives a restart, so
+/// that the replicas recognize a repeated call by its id.
 /// </summary>
 internal sealed class CallerKey(Func<KeyPair> load)
 {
@@ -26,7 +26,8 @@ internal static class GrainsService
         services.AddPbftSerializer();
         services.TryAddSingleton<ReminderClock>();
         services.TryAddSingleton<GrainMonitor>();
-        // Before Orleans' own, which would fail on a constructor whose states have no storage provider.
+        // Register this activator before Orleans' default activator, which would fail on a grain whose persistent
+        // states have no storage provider.
         services.Insert(0, ServiceDescriptor.Singleton<IConfigureGrainTypeComponents, GrainForwarder.Activator>());
         services.TryAddSingleton(static provider => provider.GetRequiredService<SiloClients>().Grains);
         services.TryAddSingleton<OrleansReferences>();
@@ -35,7 +36,7 @@ internal static class GrainsService
             provider.GetRequiredService<ILogger<ObserverDispatcher>>(),
             (provider.GetRequiredService<IGrainFactory>(), new(provider.GetRequiredService<OrleansReferences>()))
         ));
-        // Lazy, because the host of observers needs a cluster with grains.
+        // The dispatcher is created lazily, because it requires a cluster with replicated grains.
         services.TryAddSingleton(static provider => new Lazy<ObserverDispatcher>(
             provider.GetRequiredService<ObserverDispatcher>
         ));
@@ -46,8 +47,8 @@ internal static class GrainsService
     }
 
     /// <summary>
-    /// Finds the classes as Orleans does: in the program, and in everything that it refers to. It includes those that
-    /// only have the interface, so that they can be refused.
+    /// Finds the classes of replicated grains as Orleans does, in the program and all its references. The result
+    /// includes classes that only implement a replicated grain's interface, so that validation can reject them.
     /// </summary>
     public static IEnumerable<Type> TypesIn(IServiceProvider provider) =>
         provider

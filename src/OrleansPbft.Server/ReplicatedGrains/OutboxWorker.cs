@@ -6,10 +6,14 @@ using OrleansPbft.ReplicatedGrains;
 
 namespace OrleansPbft.Server;
 
-/// <summary>Runs the handlers for the requests that wait for this silo's member, until each has ended (ADR 0060).</summary>
+/// <summary>
+/// Runs the application's handlers for the outbox requests that are addressed to this silo's member, and retries each
+/// request while it is pending (ADR 0060).
+/// </summary>
 /// <remarks>
-/// It finds them in its own replica, which may be behind. So it asks the cluster before each attempt. It stores nothing:
-/// after a restart it finds all that still wait.
+/// The worker finds the requests in this silo's replica, which may be behind. So it asks the cluster whether a request
+/// is still pending before it runs the handler. The worker stores nothing, and finds all pending requests again after a
+/// restart.
 /// </remarks>
 internal sealed class OutboxWorker(
     IServiceScopeFactory scopes,
@@ -28,7 +32,7 @@ internal sealed class OutboxWorker(
 
     private static readonly TimeSpan MaxAttempt = TimeSpan.FromMinutes(5);
     private static readonly TimeSpan MaxBackoff = TimeSpan.FromMinutes(1);
-    private static readonly TimeSpan Recheck = TimeSpan.FromSeconds(5); // a replica may begin to run without a change
+    private static readonly TimeSpan Recheck = TimeSpan.FromSeconds(5); // a starting replica may signal no change
 
     private readonly ConcurrentDictionary<Task, bool> _running = [];
 
@@ -53,7 +57,8 @@ internal sealed class OutboxWorker(
                     : (default, new(MaxAttemptsAtOnce));
                 foreach (var request in ReadAfter(member, after))
                 {
-                    // Thousands may wait for their turn, so each attempt reads the data again.
+                    // Thousands of requests may wait for a slot, so their data is not kept in memory. Each attempt
+                    // reads the data again.
                     var withoutData = request with { Data = default, Answers = [] };
                     var task = Task.Run(
                         () => HandleAsync(withoutData, member, slots, stoppingToken),
@@ -88,7 +93,7 @@ internal sealed class OutboxWorker(
         }
         catch (DamagedStateException)
         {
-            return []; // the replica reports and repairs it
+            return []; // the replica itself reports and repairs the damage
         }
     }
 
@@ -117,7 +122,7 @@ internal sealed class OutboxWorker(
                     log.OutboxAnswerLate(request.Name, request.Id);
                 return;
             }
-            catch (Exception failure) when (!stop.IsCancellationRequested) // also the application's
+            catch (Exception failure) when (!stop.IsCancellationRequested) // includes the handler's exceptions
             {
                 log.OutboxAttemptFailed(failure, request.Name, request.Id, attempt);
             }
@@ -136,7 +141,7 @@ internal sealed class OutboxWorker(
 
     private async Task<MemberAnswer> RunAsync(OutboxRequest request, string member, int attempt, CancellationToken stop)
     {
-        var handler = handlers.LastOrDefault(one => one.Name == request.Name)
+        var handler = handlers.LastOrDefault(candidate => candidate.Name == request.Name)
             ?? throw new InvalidOperationException(
                 $"This silo has no handler for {request.Name}. Register one with AddOutboxHandler, and restart it."
             );

@@ -7,9 +7,18 @@ namespace OrleansPbft;
 /// <summary>Lets ordinary grains and Orleans clients subscribe to the streams of replicated grains (docs/guides/streams.md).</summary>
 public static class PbftStreamExtensions
 {
-    /// <summary>Adds a provider for Orleans' <c>GetStreamProvider(name)</c>, which reads with the silo's key.</summary>
-    /// <param name="silo">A silo that has replicas.</param>
-    /// <param name="name">Any name. Replicated grains find the same streams under every name.</param>
+    /// <summary>
+    /// Adds a stream provider for Orleans' <c>GetStreamProvider(name)</c>. The provider reads the streams of replicated
+    /// grains with the silo's client key.
+    /// </summary>
+    /// <param name="silo">The builder of a silo that has replicas.</param>
+    /// <param name="name">
+    /// The provider's name. Any name will do, because replicated grains have the same streams under every provider
+    /// name.
+    /// </param>
+    /// <returns>The same builder, for chaining.</returns>
+    /// <exception cref="ArgumentNullException"><paramref name="silo"/> is null.</exception>
+    /// <example><code>silo.AddPbftLocalCluster().AddPbftStreams("replicated");</code></example>
     public static ISiloBuilder AddPbftStreams(this ISiloBuilder silo, string name)
     {
         ArgumentNullException.ThrowIfNull(silo);

@@ -3,7 +3,9 @@ using OrleansPbft.Security;
 
 namespace OrleansPbft.Server;
 
-/// <summary>Connects the client port with the replicas, in one epoch. Subclasses say which way the messages take.</summary>
+/// <summary>
+/// Connects the client port with the replicas, in one epoch. Subclasses decide how the messages are carried.
+/// </summary>
 internal abstract record ClientGateway(CurrentEpoch Epochs, SiloNodes Nodes) : IClientGateway
 {
     public SiloEpoch Epoch { get; private init; } = Epochs.Value;
@@ -12,7 +14,7 @@ internal abstract record ClientGateway(CurrentEpoch Epochs, SiloNodes Nodes) : I
 
     public Membership Membership => Epoch.Cluster.Membership;
 
-    // The other silos of an Orleans cluster answer any member, even a member that runs no replica.
+    // In an Orleans cluster, a member can serve clients even while it runs no replica, by relaying to the other silos.
     public bool IsServing =>
         Epoch is { Cluster.Inactive: null } or { Cluster.Hosted.IsEmpty: false, OnOtherSilos.IsEmpty: false };
 

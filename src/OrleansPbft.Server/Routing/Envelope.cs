@@ -4,11 +4,11 @@ using OrleansPbft.Node;
 namespace OrleansPbft.Server;
 
 /// <summary>
-/// An encoded message on its way between grains, with its origin and trace. Nothing here is verified yet, so
-/// nothing here is trusted.
+/// An encoded message on its way between grains, with its origin and trace context. The receiver must verify the bytes,
+/// unless <see cref="Verified"/> is set.
 /// </summary>
 /// <remarks>
-/// Whoever makes one must not change <see cref="Bytes"/> afterwards: all destinations in a process share them.
+/// The sender must not modify <see cref="Bytes"/> afterwards, because all receivers in a process share the same memory.
 /// </remarks>
 [GenerateSerializer(IncludePrimaryConstructorParameters = false)]
 [Immutable]
@@ -28,21 +28,22 @@ internal readonly struct Envelope(
     public ReadOnlyMemory<byte> Bytes { get; init; } = bytes;
 
     /// <summary>
-    /// Who delivered it, as the transport knows it: a replica's id, or <see cref="FromClients"/>. Each origin has a
-    /// queue limit of its own. Who <em>authenticated</em> the envelope is in the bytes.
+    /// Who delivered the envelope, according to the transport: a replica's id, or <see cref="FromClients"/>. Each
+    /// origin has its own queue limit. The bytes name the party that <em>authenticated</em> the envelope, which may
+    /// differ.
     /// </summary>
     [Id(1)]
     public int Origin { get; init; } = origin;
 
     /// <summary>
-    /// The W3C trace context that it belongs to; null for none. It is not signed, so it is only a hint for tracing.
+    /// The envelope's W3C trace context, if any. The context is not signed, so it is only a hint for tracing.
     /// </summary>
     [Id(2)]
     public string? TraceParent { get; init; } = traceParent;
 
     /// <summary>
-    /// What the bytes say, if this process has verified them for the receiving replica; else null. It is never
-    /// serialized, so no other process decides what a replica believes.
+    /// The decoded message, if this process has verified the bytes for the receiving replica; otherwise null. This
+    /// property is never serialized, so no other process can make a replica skip verification.
     /// </summary>
     [field: NonSerialized]
     public IMessage? Verified { get; } = verified;

@@ -2,7 +2,9 @@ using System.Runtime.CompilerServices;
 
 namespace OrleansPbft.Server;
 
-/// <summary>Has the <see cref="ReplicaRouter"/> of each epoch, for as long as anything uses that epoch. Thread-safe.</summary>
+/// <summary>
+/// Keeps a <see cref="ReplicaRouter"/> for each epoch, for as long as that epoch is referenced. Thread-safe.
+/// </summary>
 internal sealed class GrainRoutes(
     CurrentEpoch epochs,
     IGrainFactory grains,

@@ -8,8 +8,8 @@ namespace OrleansPbft.Server;
 /// in a federation.
 /// </summary>
 /// <remarks>
-/// Many threads call it, but for one sender in order. It never waits and never throws. What it cannot send is lost, and
-/// the protocol sends it again.
+/// Implementations must be thread-safe, and must neither block nor throw. They may drop an envelope that they cannot
+/// send, because the protocol retransmits lost messages.
 /// </remarks>
 internal interface IPeers
 {
@@ -37,8 +37,8 @@ internal interface IPeers
     /// Reports that a peer's envelope was refused. A transport can then disconnect a peer that sends garbage. Does
     /// nothing by default.
     /// </summary>
-    /// <param name="self">The replica that refused it.</param>
-    /// <param name="from">The peer.</param>
-    /// <param name="reason">Why.</param>
+    /// <param name="self">The replica that refused the envelope.</param>
+    /// <param name="from">The peer that delivered the envelope.</param>
+    /// <param name="reason">Why the envelope was refused.</param>
     void OnRejected(ReplicaId self, ReplicaId from, RejectReason reason) { }
 }

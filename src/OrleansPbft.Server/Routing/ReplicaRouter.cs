@@ -13,20 +13,20 @@ internal sealed class ReplicaRouter
     private readonly IReplicaGrain?[] _replicas = new IReplicaGrain?[ClusterSize.MaxReplicas];
     private readonly ILeaderGrain?[] _leaders = new ILeaderGrain?[ClusterSize.MaxReplicas];
 
-    // Our replica's messages to those of other silos.
+    // Queues for this silo's protocol messages to the replicas on other silos.
     private readonly BatchingSender<Envelope>?[] _messages = new BatchingSender<Envelope>?[ClusterSize.MaxReplicas];
 
-    // Our clients' requests, kept apart so that votes do not wait.
+    // Queues for the requests of this silo's clients. They are separate, so that votes do not wait behind requests.
     private readonly BatchingSender<Envelope>?[] _requests = new BatchingSender<Envelope>?[ClusterSize.MaxReplicas];
 
-    // Our replica's replies to clients of other silos.
+    // Queues for this silo's replies to clients that are connected to other silos.
     private readonly BatchingSender<ClientReply>?[] _replies = new BatchingSender<ClientReply>?[
         ClusterSize.MaxReplicas
     ];
     private readonly EpochContext _cluster;
     private readonly IGrainFactory _grains;
     private readonly ReplyRouter _here;
-    private readonly ReplyRouter _elsewhere = new(); // who listens at other silos
+    private readonly ReplyRouter _elsewhere = new(); // the clients that are connected to other silos
 
     public ReplicaRouter(
         SiloEpoch epoch,
@@ -40,13 +40,18 @@ internal sealed class ReplicaRouter
         var cluster = _cluster = epoch.Cluster;
         _grains = grains;
         _here = here;
-        var self = cluster.Hosted is [var own] ? own.Index : -1; // nobody listens to a silo that is no member
+        var self = cluster.Hosted is [var own] ? own.Index : -1; // receivers ignore -1, the id of a non-member
         foreach (var other in epoch.OnOtherSilos)
         {
             var grain = Get(other);
-            _messages[other.Index] = new(Deliver, static one => one.Bytes.Length, Told, time);
-            _requests[other.Index] = new(Deliver, static one => one.Bytes.Length, static _ => { }, time);
-            _replies[other.Index] = new(AnswerAsync, static one => one.Envelope.Bytes.Length, static _ => { }, time);
+            _messages[other.Index] = new(Deliver, static envelope => envelope.Bytes.Length, Told, time);
+            _requests[other.Index] = new(Deliver, static envelope => envelope.Bytes.Length, static _ => { }, time);
+            _replies[other.Index] = new(
+                AnswerAsync,
+                static reply => reply.Envelope.Bytes.Length,
+                static _ => { },
+                time
+            );
 
             async Task<bool> AnswerAsync(ImmutableArray<ClientReply> replies)
             {
@@ -57,7 +62,8 @@ internal sealed class ReplicaRouter
 
             Task<bool> Deliver(ImmutableArray<Envelope> envelopes) => Reached().DeliverAll(self, envelopes);
 
-            // Orleans would try several times, and log each of them.
+            // Throws at once if the peer's silo is not running. Orleans would retry several times, and log each
+            // attempt.
             IReplicaGrain Reached()
             {
                 ReplicaPlacement.Find(other, cluster, members);
@@ -74,9 +80,9 @@ internal sealed class ReplicaRouter
         }
     }
 
-    /// <summary>Hands over an envelope. Never waits and never throws.</summary>
-    /// <param name="to">The replica.</param>
-    /// <param name="envelope">An envelope for it from a peer or a client.</param>
+    /// <summary>Sends an envelope to a replica's grain. Never waits and never throws.</summary>
+    /// <param name="to">The receiving replica.</param>
+    /// <param name="envelope">An envelope from a peer or a client.</param>
     public void Deliver(ReplicaId to, in Envelope envelope)
     {
         var others = envelope.Origin == Envelope.FromClients ? _requests : _messages;
@@ -89,7 +95,9 @@ internal sealed class ReplicaRouter
     public ILeaderGrain LeaderOf(ReplicaId replica) =>
         _leaders[replica.Index] ??= _grains.GetGrain<ILeaderGrain>(_cluster.GrainKeyOf(replica));
 
-    /// <summary>Notes that the client who authenticated a request listens at the silo of another replica.</summary>
+    /// <summary>
+    /// Records that a request's client is connected to the silo of another replica, so that replies are routed there.
+    /// </summary>
     internal void ListenAt(ReplicaId silo, in Envelope request)
     {
         if (_replies[silo.Index] is not { } queue)
@@ -103,7 +111,7 @@ internal sealed class ReplicaRouter
         _elsewhere.Register(client, new RemoteListener(client, queue));
     }
 
-    /// <summary>Gives a reply of this silo's replica to its client, wherever that one listens.</summary>
+    /// <summary>Sends a reply of this silo's replica to its client, on this silo or on any other silo.</summary>
     internal void Reply(ReplicaId from, ClientId to, in Envelope envelope)
     {
         _here.Route(to, from, envelope);
@@ -111,13 +119,14 @@ internal sealed class ReplicaRouter
     }
 
     /// <summary>
-    /// Gives another silo's reply to a client that listens here. It goes no further, even if the client listens at
-    /// other silos too. Returns false if the client does not listen here any more.
+    /// Passes a reply from another silo to a client on this silo, and never forwards the reply to further silos.
+    /// Returns false if the client is no longer connected here.
     /// </summary>
     internal bool Answer(in ClientReply reply) =>
         _here.Route(new(reply.Client), new(reply.Envelope.Origin), reply.Envelope);
 
-    // Two threads may make the reference at the same time. Either one serves.
+    // Two threads may create the grain reference at the same time. That is harmless, because the references are
+    // equivalent.
     private IReplicaGrain Get(ReplicaId replica) =>
         _replicas[replica.Index] ??= _grains.GetGrain<IReplicaGrain>(_cluster.GrainKeyOf(replica));
 }

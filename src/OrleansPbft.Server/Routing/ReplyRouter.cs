@@ -3,13 +3,17 @@ using BitFaster.Caching.Lru;
 namespace OrleansPbft.Server;
 
 /// <summary>
-/// Knows who in this process listens for which client's replies. Thread-safe. The number of listeners is limited: a
-/// listener that is forgotten registers again with its next request.
+/// Routes each client's replies to the listeners that have registered for that client. The table is bounded, and an
+/// evicted listener registers again with its next request. Thread-safe.
 /// </summary>
-/// <param name="maxClients">The most clients that are known, at least 3. One more replaces a client that has been quiet.</param>
+/// <param name="maxClients">
+/// The maximum number of clients, at least 3. At the limit, a new client evicts a client that has been idle.
+/// </param>
 internal sealed class ReplyRouter(int maxClients = 65_536)
 {
-    /// <summary>The most listeners that one client can have. One more replaces the oldest.</summary>
+    /// <summary>
+    /// The maximum number of listeners for one client. At the limit, a new listener evicts the oldest listener.
+    /// </summary>
     public const int MaxSinks = 4;
 
     // An array is replaced and never changed, so only writers need the lock.

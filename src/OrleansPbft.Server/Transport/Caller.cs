@@ -4,13 +4,11 @@ using System.Text;
 
 namespace OrleansPbft.Server;
 
-/// <summary>
-/// Says who is at the other end of a connection. Every endpoint asks this before it does something for a caller.
-/// </summary>
+/// <summary>Identifies the caller of an HTTP request. Endpoints base their access decisions on this class.</summary>
 /// <remarks>
-/// Trust comes from the connection: its addresses, the port it came in by, and the key that TLS has proven. What a
-/// request says about itself, such as its scheme, host or forwarded address, can only take trust away, because another
-/// site's web page or a proxy may be using the operator's machine. The one exception is the operator's token.
+/// Trust comes from the connection: its addresses, the port at which it arrived, and the key that TLS has proven.
+/// Request headers, such as the host or a forwarded address, can only reduce trust, because another site's web page or
+/// a proxy may be sending from the operator's machine. The only exception is the operator's token.
 /// </remarks>
 internal sealed class Caller
 {
@@ -53,8 +51,8 @@ internal sealed class Caller
     public ClientId? Client => Connection.Client;
 
     /// <summary>
-    /// True if the request addresses the silo by a host name that the silo does not know. Another site can point its
-    /// own name at the silo, so that the browser takes its page for the silo's.
+    /// True if the request addresses the silo by an unknown host name. This detects DNS rebinding, where another site
+    /// points its own name at the silo so that the browser treats the silo as part of that site.
     /// </summary>
     public bool AsksByForeignName { get; private init; }
 
@@ -86,19 +84,20 @@ internal sealed class Caller
     }
 
     /// <summary>
-    /// True if this connection may bring messages of a client, and hear the replies. Over TLS, it must have proven the
-    /// client's key.
+    /// True if this connection may send a client's messages and receive that client's replies. A TLS connection must
+    /// have proven the client's key.
     /// </summary>
     /// <remarks>
-    /// A faulty replica has the signed requests of all clients. It could repeat them here, listen to the replies, and
-    /// have old sessions opened again: replicas accept less of what a peer passes on.
+    /// A faulty replica has the signed requests of all clients. Without this check, it could replay them at the client
+    /// port, read the replies, and reopen old sessions. It cannot do that over its peer link, because replicas are
+    /// stricter with forwarded requests.
     /// </remarks>
     internal bool MaySpeakFor(ClientId client) => !IsOverTls || Client == client;
 
     private static Caller Identify(HttpRequest request, ConnectionIdentity connection, OperatorAccess access)
     {
         var host = request.Host.Host;
-        var isLocalName = host.Length == 0 || IsLocalName(host); // every browser sends a host
+        var isLocalName = host.Length == 0 || IsLocalName(host); // only non-browser callers omit the host
         var header = request.Headers.Authorization.ToString();
         var token = header.StartsWith(TokenScheme, StringComparison.OrdinalIgnoreCase)
             ? header[TokenScheme.Length..].Trim()
@@ -149,7 +148,7 @@ internal sealed class Caller
             || (IPAddress.TryParse(name.Trim('[', ']'), out var address) && IPAddress.IsLoopback(address));
     }
 
-    // Hashes have equal lengths, whatever the caller sends.
+    // Tokens are compared by their hashes, so that the comparison takes the same time whatever the token's length.
     private static byte[] HashOf(string token) => SHA256.HashData(Encoding.UTF8.GetBytes(token));
 }
 

@@ -5,17 +5,22 @@ using Microsoft.Extensions.Options;
 namespace OrleansPbft.Server;
 
 /// <summary>
-/// Gives each connection of an endpoint a place, and notes for <see cref="Caller"/> what the connection has proven.
+/// Limits the connections of an endpoint, and records for <see cref="Caller"/> which identity each connection has
+/// proven.
 /// </summary>
-/// <remarks>Over TLS, nothing is proven until the handshake is over. So handshakes have their own places. Each
-/// peer also has places that nobody else can take.</remarks>
+/// <remarks>
+/// Each connection takes a slot, called a place, in a <see cref="ConnectionLimiter"/>. TLS handshakes have a separate
+/// limiter, because nothing is proven until a handshake is over. Each peer also has its own limiter, so that other
+/// callers cannot lock a peer out.
+/// </remarks>
 internal sealed class ConnectionGuard
 {
     /// <summary>How many handshakes may be in progress, unless even fewer connections are allowed.</summary>
     public const int MaxHandshakes = 512;
 
     /// <summary>
-    /// How many connections one peer may have: the one in use, and broken ones that are not yet known to be broken.
+    /// How many connections one peer may have. A peer uses one connection, but broken connections may not have been
+    /// detected yet.
     /// </summary>
     public const int MaxPerPeer = 8;
 
@@ -79,7 +84,8 @@ internal sealed class ConnectionGuard
         connection =>
         {
             connection.Features.Get<ConnectionIdentity>()?.Place?.Dispose();
-            // A silo without a replica has no links, but members still ask it for certificates.
+            // A silo without a replica has no links, but members still ask it for certificates. So fall back to the
+            // gateway's membership to recognize them.
             var gateway = _services.GetService<IClientGateway>()?.Current;
             var connected = ConnectionIdentity.OfTls(
                 connection,

@@ -6,7 +6,8 @@ using OrleansPbft.Security;
 namespace OrleansPbft.Server;
 
 /// <summary>
-/// What a connection has proven about the other side before its first request. <see cref="Caller"/> decides by it.
+/// What a connection has proven about its remote end before the first request. <see cref="Caller"/> bases its decisions
+/// on this.
 /// </summary>
 internal sealed class ConnectionIdentity
 {
@@ -27,12 +28,12 @@ internal sealed class ConnectionIdentity
     public CallerKind Kind { get; private init; }
 
     /// <summary>
-    /// The owner whose share of the places this connection takes: the key of a member or a listed client, because
-    /// nobody else has it, else the address. A whole IPv6 network counts as one address.
+    /// The party against which this connection counts in the connection limits. That is the key of a member or listed
+    /// client, and otherwise the IP address. An IPv6 /64 network counts as one address.
     /// </summary>
     public object Owner { get; private init; } = IPAddress.None;
 
-    /// <summary>The place it takes; null where places are not counted.</summary>
+    /// <summary>The connection's slot in its endpoint's limiter; null if the connection is not counted.</summary>
     public ConnectionLimiter.Place? Place { get; set; }
 
     /// <summary>Describes a connection before any TLS handshake.</summary>
@@ -49,8 +50,8 @@ internal sealed class ConnectionIdentity
 
     /// <summary>Describes a connection after its TLS handshake.</summary>
     /// <param name="connection">The connection.</param>
-    /// <param name="membership">Has the replicas' keys; null where there are none.</param>
-    /// <param name="verifier">Knows which clients are allowed; null where there are none.</param>
+    /// <param name="membership">The replicas' keys; null if the endpoint serves no peers.</param>
+    /// <param name="verifier">Decides which clients are allowed; null if the endpoint serves no clients.</param>
     public static ConnectionIdentity OfTls(
         ConnectionContext connection,
         Membership? membership,

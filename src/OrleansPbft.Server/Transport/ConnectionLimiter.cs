@@ -3,14 +3,14 @@ using System.Net;
 namespace OrleansPbft.Server;
 
 /// <summary>
-/// Shares places for connections fairly. When all are taken, a new connection displaces the least useful one.
-/// Thread-safe.
+/// Shares a fixed number of connection slots, called places, fairly. When all places are taken, a new connection evicts
+/// the least useful connection. Thread-safe.
 /// </summary>
 /// <remarks>
-/// Places are counted by owner: a listed client's key, else an address. So whoever opens a thousand connections
-/// displaces only their own. A connection that has proven its key and was used lately is displaced only by the same
-/// owner, or by one with fewer places. If it belongs to a listed client, the new connection must have proven its key,
-/// too.
+/// Places are counted by owner, which is a listed client's key or an IP address. So an owner that opens a thousand
+/// connections evicts only its own. An authenticated connection that was used recently can be evicted only by the same
+/// owner, or by an owner with fewer places. If that connection belongs to a listed client, the new connection must be
+/// authenticated too.
 /// </remarks>
 /// <param name="max">How many places there are.</param>
 /// <param name="maxBytes">
@@ -24,9 +24,9 @@ internal sealed class ConnectionLimiter(int max, long maxBytes, TimeProvider tim
     public static readonly TimeSpan BusyTime = TimeSpan.FromSeconds(10);
 
     private readonly Lock _gate = new();
-    private readonly LinkedList<Place> _taken = []; // gate; the newest last
-    private readonly Dictionary<object, Share> _shares = []; // gate
-    private long _bytes; // gate
+    private readonly LinkedList<Place> _taken = []; // guarded by _gate; the newest last
+    private readonly Dictionary<object, Share> _shares = []; // guarded by _gate
+    private long _bytes; // guarded by _gate
 
     private long Now => time.GetTimestamp();
 
@@ -61,8 +61,8 @@ internal sealed class ConnectionLimiter(int max, long maxBytes, TimeProvider tim
     }
 
     /// <summary>
-    /// Finds the connection to displace. It belongs to the owner with the most places. Of these, the unproven ones go
-    /// first, then the one that was used longest ago.
+    /// Finds the connection to evict. Prefers the owner with the most places, then unauthenticated connections, and
+    /// then the least recently used connection.
     /// </summary>
     private Place? FindLeastUseful(Place newcomer)
     {
@@ -70,7 +70,7 @@ internal sealed class ConnectionLimiter(int max, long maxBytes, TimeProvider tim
         foreach (var place in _taken)
         {
             var isBusy = place.IsProven && time.GetElapsedTime(place.UsedAt) < BusyTime;
-            var isEqual = newcomer.IsProven || place.Share.Owner is IPAddress; // anybody can have an address
+            var isEqual = newcomer.IsProven || place.Share.Owner is IPAddress; // an address gives no privilege
             var mayGo =
                 !isBusy || (isEqual && (place.Share == newcomer.Share || place.Share.Count > newcomer.Share.Count + 1));
             if (mayGo && (found is null || IsLessUseful(place, found)))
@@ -80,10 +80,10 @@ internal sealed class ConnectionLimiter(int max, long maxBytes, TimeProvider tim
         return found;
     }
 
-    private static bool IsLessUseful(Place one, Place other) =>
-        one.Share.Count != other.Share.Count ? one.Share.Count > other.Share.Count
-        : one.IsProven != other.IsProven ? other.IsProven
-        : one.UsedAt < other.UsedAt;
+    private static bool IsLessUseful(Place place, Place other) =>
+        place.Share.Count != other.Share.Count ? place.Share.Count > other.Share.Count
+        : place.IsProven != other.IsProven ? other.IsProven
+        : place.UsedAt < other.UsedAt;
 
     /// <summary>Notes how many bytes a connection holds. If all together hold too many, the owner
     /// that holds the most loses its largest connection. Unproven connections also have their own limit.</summary>
@@ -169,8 +169,8 @@ internal sealed class ConnectionLimiter(int max, long maxBytes, TimeProvider tim
 
         public void Disconnect(string reason) => disconnect(reason);
 
-        /// <summary>Notes that the connection was used for something useful.</summary>
-        /// <param name="isProven">True if this also proved who uses it.</param>
+        /// <summary>Records activity on the connection, which makes its eviction less likely.</summary>
+        /// <param name="isProven">True if the activity also authenticated the caller.</param>
         public void Use(bool isProven)
         {
             UsedAt = places.Now;

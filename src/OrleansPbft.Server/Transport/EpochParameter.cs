@@ -2,18 +2,18 @@ using System.Globalization;
 
 namespace OrleansPbft.Server;
 
-/// <summary>The parameter <c>epoch</c>, with which peers and clients open their connections.</summary>
+/// <summary>The query parameter <c>epoch</c>, in which peers and clients name their epoch when they connect.</summary>
 internal static class EpochParameter
 {
     private static readonly TimeSpan MaxWait = TimeSpan.FromSeconds(1);
 
-    /// <summary>Reads it; null if it is no number.</summary>
+    /// <summary>Reads the parameter; null if it is missing or not a number.</summary>
     public static long? Read(HttpContext context) =>
         long.TryParse(context.Request.Query["epoch"], CultureInfo.InvariantCulture, out var epoch) ? epoch : null;
 
     /// <summary>
-    /// Lets a caller that is one epoch ahead wait a moment until this silo has followed. A refusal would cost both a
-    /// second TLS handshake, during the handover for which all clients wait.
+    /// Briefly holds a caller that is one epoch ahead, until this silo has entered that epoch too. A refusal would cost
+    /// both sides a second TLS handshake, and so prolong the change of epoch for which all clients wait.
     /// </summary>
     public static async Task WaitIfNextAsync(HttpContext context, long own, Task followed, TimeProvider time)
     {

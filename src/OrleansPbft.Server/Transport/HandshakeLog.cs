@@ -15,8 +15,8 @@ internal sealed class HandshakeLog(TimeProvider time, ILogger log)
     private static readonly object Asked = new();
 
     private readonly Lock _gate = new();
-    private long? _saidAt; // gate
-    private long _unsaid; // gate
+    private long? _saidAt; // guarded by _gate
+    private long _unsaid; // guarded by _gate
 
     /// <summary>Wraps the handshake and everything after it.</summary>
     public ConnectionDelegate Around(ConnectionDelegate next) =>
@@ -38,7 +38,9 @@ internal sealed class HandshakeLog(TimeProvider time, ILogger log)
                 return;
             }
 
-            (_saidAt, unsaid, _unsaid) = (time.GetTimestamp(), _unsaid, 0);
+            _saidAt = time.GetTimestamp();
+            unsaid = _unsaid;
+            _unsaid = 0;
         }
 
         log.NothingAsked(connection.RemoteEndPoint, unsaid);

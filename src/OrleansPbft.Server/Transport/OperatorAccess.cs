@@ -9,7 +9,9 @@ internal sealed record OperatorAccess
     /// </summary>
     public string Token { get; init; } = "";
 
-    /// <summary>The host names by which the silo may be addressed, besides <c>localhost</c>. IP addresses are
-    /// always allowed: no web page can pretend to have one.</summary>
+    /// <summary>
+    /// The host names by which the silo may be addressed, besides <c>localhost</c>. IP addresses are always allowed,
+    /// because DNS rebinding needs a host name.
+    /// </summary>
     public IReadOnlyList<string> Hosts { get; init; } = [];
 }

@@ -14,8 +14,8 @@ namespace OrleansPbft.Server;
 
 /// <summary>Kestrel's transport for a member's TLS port (ADR 0058).</summary>
 /// <remarks>
-/// Kestrel's own transport keeps reading a socket on its threads. This one reads only when asked. So after the HTTP
-/// upgrade, a link can take the connection and move it to the replica's thread.
+/// Kestrel's default transport reads each socket continuously on its own threads. This transport reads only on demand.
+/// So after the HTTP upgrade, a link can take over the connection and move it to the replica's thread.
 /// </remarks>
 internal sealed class TlsListenerFactory : IConnectionListenerFactory, IConnectionListenerFactorySelector
 {
@@ -26,10 +26,10 @@ internal sealed class TlsListenerFactory : IConnectionListenerFactory, IConnecti
     /// <summary>Has this transport serve an endpoint.</summary>
     public void Add(ListenOptions listen) => _endpoints.Add(listen.IPEndPoint!);
 
-    // Kestrel binds "localhost" as two other addresses with the same port.
+    // Also match by port, because Kestrel binds "localhost" as two new endpoints, for IPv4 and IPv6.
     public bool CanBind(EndPoint endpoint) =>
         endpoint is IPEndPoint { Port: var port }
-        && _endpoints.Exists(one => ReferenceEquals(one, endpoint) || (port != 0 && one.Port == port));
+        && _endpoints.Exists(added => ReferenceEquals(added, endpoint) || (port != 0 && added.Port == port));
 
     public ValueTask<IConnectionListener> BindAsync(EndPoint endpoint, CancellationToken cancellationToken = default)
     {
@@ -92,7 +92,9 @@ internal sealed class TlsListenerFactory : IConnectionListenerFactory, IConnecti
     }
 }
 
-/// <summary>One connection of a member's TLS port. A request finds it among its features.</summary>
+/// <summary>
+/// One connection of a member's TLS port. It is available in the features of each request on the connection.
+/// </summary>
 internal sealed class TlsConnection : ConnectionContext, ITlsConnectionFeature, IDuplexPipe
 {
     private static readonly TimeSpan HandshakeTimeout = TimeSpan.FromSeconds(5);
@@ -104,7 +106,9 @@ internal sealed class TlsConnection : ConnectionContext, ITlsConnectionFeature, 
 
     public TlsConnection(Socket socket)
     {
-        (LocalEndPoint, RemoteEndPoint, socket.NoDelay) = (socket.LocalEndPoint, socket.RemoteEndPoint, true);
+        LocalEndPoint = socket.LocalEndPoint;
+        RemoteEndPoint = socket.RemoteEndPoint;
+        socket.NoDelay = true;
         _socket = socket;
         _tcp = SocketPoller.IsSupported ? new PolledStream(socket) : new NetworkStream(socket, ownsSocket: true);
         _tls = new(_tcp);
@@ -130,7 +134,9 @@ internal sealed class TlsConnection : ConnectionContext, ITlsConnectionFeature, 
 
     public X509Certificate2? ClientCertificate { get; set; }
 
-    /// <summary>Makes the handshake. A connection goes no further if that fails or takes too long.</summary>
+    /// <summary>
+    /// Middleware that performs the TLS handshake, and ends the connection if the handshake fails or times out.
+    /// </summary>
     public static ConnectionDelegate Handshake(ConnectionDelegate next, Func<SslServerAuthenticationOptions> options) =>
         async connection =>
         {
@@ -185,7 +191,7 @@ internal sealed class TlsConnection : ConnectionContext, ITlsConnectionFeature, 
         }
         catch (Exception failure) when (failure is SocketException or ObjectDisposedException)
         {
-            // It is closed already.
+            // The socket is already closed.
         }
 
         _tcp.Dispose();
@@ -237,7 +243,7 @@ internal sealed class TlsConnection : ConnectionContext, ITlsConnectionFeature, 
 
         public override void CancelPendingFlush() => pipe.CancelPendingFlush();
 
-        // With an exception, the pipe does not try to write what a failed flush has left.
+        // Completing with an exception keeps the pipe from trying to write the bytes that a failed flush has left.
         public override void Complete(Exception? exception = null) =>
             pipe.Complete(exception ?? new ConnectionAbortedException());
 

@@ -3,7 +3,10 @@ using OrleansPbft.Security;
 namespace OrleansPbft.Server;
 
 /// <summary>A <see cref="TokenBucket"/> for each key, with a burst of one second's worth. Thread-safe.</summary>
-/// <param name="maxKeys">Beyond this many keys, those without a debt are evicted, or all if each has one.</param>
+/// <param name="maxKeys">
+/// The maximum number of buckets. At the limit, all buckets without debt are evicted. If every bucket is in debt, all
+/// are evicted.
+/// </param>
 internal sealed class TokenBuckets<TKey>(int perSecond, int maxKeys, TimeProvider time)
     where TKey : notnull
 {

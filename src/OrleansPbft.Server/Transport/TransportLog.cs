@@ -1,7 +1,10 @@
 namespace OrleansPbft.Server;
 
 /// <summary>All log messages of links. The 3100s are about clients, the 3200s about replicas.</summary>
-/// <remarks>Each start and stop of a peer ends links. <see cref="HealthMonitor"/> warns if a peer stays away.</remarks>
+/// <remarks>
+/// A closed link is usually not a warning, because every restart of a peer closes links. <see cref="HealthMonitor"/>
+/// warns if a peer stays away.
+/// </remarks>
 internal static partial class TransportLog
 {
     [LoggerMessage(3101, LogLevel.Debug, "Client connection {Connection} opened; {Open} are open")]

@@ -8,7 +8,9 @@ using OrleansPbft.ReplicatedGrains;
 
 namespace OrleansPbft.Server;
 
-/// <summary>The registrations of the silo's container, which name the classes behind what grains inject.</summary>
+/// <summary>
+/// The registrations of the silo's service container, which tell which classes are injected into grains.
+/// </summary>
 internal sealed record ServiceDescriptors(IServiceCollection All);
 
 /// <summary>The application code that this process's replicas execute (ADR 0039).</summary>
@@ -18,8 +20,9 @@ internal sealed class ApplicationProgram(IServiceProvider provider, IStateMachin
     private ReplicatedGrainService? Grains => services.OfType<ReplicatedGrainService>().SingleOrDefault();
 
     /// <summary>
-    /// Digests the assemblies of grains and services, of what their constructors inject, and all that these refer to.
-    /// It leaves out .NET, Orleans and this library. It also digests which of the application's classes are injected.
+    /// Computes the program's identity from the assemblies of grains and services, of their injected dependencies, and
+    /// of everything that those assemblies reference. .NET, Orleans and this library are left out. The identity also
+    /// covers which of the application's classes are registered for injection.
     /// </summary>
     public ProgramIdentity Identify()
     {
@@ -30,7 +33,7 @@ internal sealed class ApplicationProgram(IServiceProvider provider, IStateMachin
         ];
         var factories = provider
             .GetServices<ServiceRegistration>()
-            .Select(static one => one.Create.Method.Module.Assembly);
+            .Select(static registration => registration.Create.Method.Module.Assembly);
         var found = new HashSet<Assembly>(
             classes.Select(static type => type.Assembly).Where(static assembly => !IsOurs(assembly))
         );
@@ -47,8 +50,10 @@ internal sealed class ApplicationProgram(IServiceProvider provider, IStateMachin
         var choices = provider
             .GetRequiredService<ServiceDescriptors>()
             .All.Where(injected.Contains)
-            .GroupBy(static one => one.ServiceType)
-            .Where(static group => group.Any(static one => ClassOf(one) is { } type && !IsPlatform(type.Assembly)));
+            .GroupBy(static descriptor => descriptor.ServiceType)
+            .Where(static group =>
+                group.Any(static descriptor => ClassOf(descriptor) is { } type && !IsPlatform(type.Assembly))
+            );
         return new(
             found
                 .Select(static assembly => (assembly.GetName().Name!, AssemblyDigest.Of(assembly)))
@@ -65,7 +70,8 @@ internal sealed class ApplicationProgram(IServiceProvider provider, IStateMachin
     }
 
     /// <summary>
-    /// Finds the registrations behind the constructors' parameters, and behind theirs in turn. It creates nothing.
+    /// Finds the registrations that supply the classes' constructor parameters, recursively. No service is
+    /// instantiated.
     /// </summary>
     private HashSet<ServiceDescriptor> FindInjected(Type[] classes)
     {
@@ -74,14 +80,20 @@ internal sealed class ApplicationProgram(IServiceProvider provider, IStateMachin
         for (var next = new Queue<Type>(classes); next.TryDequeue(out var type); )
         {
             var parameters = type.GetConstructors()
-                .SelectMany(static one => one.GetParameters())
-                .Select(static one => one.ParameterType);
-            var wanted = parameters.SelectMany(static one => one.GenericTypeArguments.Prepend(one)).ToArray();
-            foreach (var one in descriptors.Where(one => wanted.Any(parameter => Supplies(one.ServiceType, parameter))))
+                .SelectMany(static constructor => constructor.GetParameters())
+                .Select(static parameter => parameter.ParameterType);
+            var wanted = parameters
+                .SelectMany(static parameter => parameter.GenericTypeArguments.Prepend(parameter))
+                .ToArray();
+            foreach (
+                var descriptor in descriptors.Where(descriptor =>
+                    wanted.Any(parameter => Supplies(descriptor.ServiceType, parameter))
+                )
+            )
             {
-                found.Add(one);
+                found.Add(descriptor);
                 if (
-                    ClassOf(one) is { } implementation
+                    ClassOf(descriptor) is { } implementation
                     && !IsPlatform(implementation.Assembly)
                     && seen.Add(implementation)
                 )
@@ -108,34 +120,40 @@ internal sealed class ApplicationProgram(IServiceProvider provider, IStateMachin
             : null;
     }
 
-    private static Type? ClassOf(ServiceDescriptor one) =>
-        InstanceOf(one)?.GetType() ?? (one.IsKeyedService ? one.KeyedImplementationType : one.ImplementationType);
+    private static Type? ClassOf(ServiceDescriptor descriptor) =>
+        InstanceOf(descriptor)?.GetType()
+        ?? (descriptor.IsKeyedService ? descriptor.KeyedImplementationType : descriptor.ImplementationType);
 
-    private static object? InstanceOf(ServiceDescriptor one) =>
-        one.IsKeyedService ? one.KeyedImplementationInstance : one.ImplementationInstance;
+    private static object? InstanceOf(ServiceDescriptor descriptor) =>
+        descriptor.IsKeyedService ? descriptor.KeyedImplementationInstance : descriptor.ImplementationInstance;
 
     /// <summary>
-    /// The assemblies that decide what a registration supplies. An object does not tell who made it, so the host stands
-    /// in for that.
+    /// Returns the assemblies that determine what a registration supplies. The code that created a registered instance
+    /// or options value is unknown, so the entry assembly is included for such registrations.
     /// </summary>
-    private static IEnumerable<Assembly> AssembliesOf(ServiceDescriptor one)
+    private static IEnumerable<Assembly> AssembliesOf(ServiceDescriptor descriptor)
     {
-        Delegate? factory = one.IsKeyedService ? one.KeyedImplementationFactory : one.ImplementationFactory;
-        var assembly = ClassOf(one)?.Assembly ?? factory!.Method.Module.Assembly;
+        Delegate? factory = descriptor.IsKeyedService
+            ? descriptor.KeyedImplementationFactory
+            : descriptor.ImplementationFactory;
+        var assembly = ClassOf(descriptor)?.Assembly ?? factory!.Method.Module.Assembly;
         var isValue =
-            OptionsConfiguredBy(one.ServiceType) is not null || (InstanceOf(one) is not null && !IsPlatform(assembly));
+            OptionsConfiguredBy(descriptor.ServiceType) is not null
+            || (InstanceOf(descriptor) is not null && !IsPlatform(assembly));
         return isValue && Assembly.GetEntryAssembly() is { } host ? [assembly, host] : [assembly];
     }
 
     /// <summary>
-    /// Digests which classes are registered for a service, in their order. The host can change that without changing
-    /// any of them.
+    /// Digests which classes are registered for a service, and in which order. The host can change the registrations
+    /// without changing any of those classes.
     /// </summary>
     private static (string Name, string Digest) DigestChoice(IGrouping<Type, ServiceDescriptor> registrations)
     {
         var choice = string.Join(
             '\n',
-            registrations.Select(static one => $"{one.ServiceKey} {one.Lifetime} {ClassOf(one)}")
+            registrations.Select(static descriptor =>
+                $"{descriptor.ServiceKey} {descriptor.Lifetime} {ClassOf(descriptor)}"
+            )
         );
         return (
             $"the registration of {registrations.Key}",
@@ -167,5 +185,7 @@ internal sealed class ApplicationProgram(IServiceProvider provider, IStateMachin
         || assembly.GetCustomAttribute<AssemblyCompanyAttribute>()?.Company is "Microsoft" or "Microsoft Corporation";
 
     private static bool IsOurs(Assembly assembly) =>
-        assembly.GetCustomAttributes<AssemblyMetadataAttribute>().Any(static one => one.Key == "OrleansPbft.Library");
+        assembly
+            .GetCustomAttributes<AssemblyMetadataAttribute>()
+            .Any(static attribute => attribute.Key == "OrleansPbft.Library");
 }

@@ -11,9 +11,10 @@ namespace OrleansPbft.Server;
 
 /// <summary>Digests what an assembly does: its types, IL, constants and resources (ECMA-335, partition II).</summary>
 /// <remarks>
-/// It leaves out the version, the assembly's attributes, the module's id, the symbols and the versions of source
-/// generators. Those change with the commit, the directory or the tools of a build, and the same code must give the same
-/// digest. Clusters have agreed on its results, so it must never change within 1.x.
+/// The digest leaves out the version, the assembly's attributes, the module's id, the symbols and the versions of
+/// source generators. Those change with the commit, the directory or the tools of a build, and the same code must give
+/// the same digest. Clusters store the digests in their agreed configuration, so the algorithm must never change within
+/// 1.x.
 /// </remarks>
 internal sealed partial class AssemblyDigest : IDisposable
 {
@@ -28,7 +29,8 @@ internal sealed partial class AssemblyDigest : IDisposable
     }
 
     /// <summary>
-    /// Digests a loaded assembly. One without a file, as in a single-file application, is named by its module's id.
+    /// Digests a loaded assembly. An assembly without a file, as in a single-file application, is identified by its
+    /// module version id instead.
     /// </summary>
     public static string Of(Assembly assembly) =>
         assembly.Location.Length > 0
@@ -57,22 +59,22 @@ internal sealed partial class AssemblyDigest : IDisposable
     /// <summary>Adds the rows that tokens in IL and in signatures point to.</summary>
     private void AddReferences()
     {
-        foreach (var one in _metadata.AssemblyReferences.Select(_metadata.GetAssemblyReference))
-            Add(one.Name);
-        foreach (var one in _metadata.TypeReferences.Select(_metadata.GetTypeReference))
-            Add(one.ResolutionScope, one.Namespace, one.Name);
-        foreach (var one in _metadata.MemberReferences.Select(_metadata.GetMemberReference))
-            Add(one.Parent, one.Name, one.Signature);
+        foreach (var reference in _metadata.AssemblyReferences.Select(_metadata.GetAssemblyReference))
+            Add(reference.Name);
+        foreach (var reference in _metadata.TypeReferences.Select(_metadata.GetTypeReference))
+            Add(reference.ResolutionScope, reference.Namespace, reference.Name);
+        foreach (var reference in _metadata.MemberReferences.Select(_metadata.GetMemberReference))
+            Add(reference.Parent, reference.Name, reference.Signature);
         foreach (var row in Rows(TableIndex.TypeSpec))
             Add(_metadata.GetTypeSpecification(MetadataTokens.TypeSpecificationHandle(row)).Signature);
         foreach (var row in Rows(TableIndex.StandAloneSig))
             Add(_metadata.GetStandaloneSignature(MetadataTokens.StandaloneSignatureHandle(row)).Signature);
         foreach (
-            var one in Rows(TableIndex.MethodSpec)
+            var specification in Rows(TableIndex.MethodSpec)
                 .Select(MetadataTokens.MethodSpecificationHandle)
                 .Select(_metadata.GetMethodSpecification)
         )
-            Add(one.Method, one.Signature);
+            Add(specification.Method, specification.Signature);
     }
 
     private void AddType(TypeDefinitionHandle handle)
@@ -80,12 +82,12 @@ internal sealed partial class AssemblyDigest : IDisposable
         var type = _metadata.GetTypeDefinition(handle);
         Add(type.Namespace, type.Name, type.BaseType, type.GetDeclaringType());
         Add((int)type.Attributes, type.GetLayout().Size, type.GetLayout().PackingSize);
-        foreach (var one in type.GetInterfaceImplementations().Select(_metadata.GetInterfaceImplementation))
-            Add(one.Interface);
-        foreach (var one in type.GetMethodImplementations().Select(_metadata.GetMethodImplementation))
-            Add(one.MethodDeclaration, one.MethodBody);
-        foreach (var one in type.GetProperties().Select(_metadata.GetPropertyDefinition))
-            Add(one.Name, one.Signature, one.GetAccessors().Getter, one.GetAccessors().Setter);
+        foreach (var implementation in type.GetInterfaceImplementations().Select(_metadata.GetInterfaceImplementation))
+            Add(implementation.Interface);
+        foreach (var implementation in type.GetMethodImplementations().Select(_metadata.GetMethodImplementation))
+            Add(implementation.MethodDeclaration, implementation.MethodBody);
+        foreach (var property in type.GetProperties().Select(_metadata.GetPropertyDefinition))
+            Add(property.Name, property.Signature, property.GetAccessors().Getter, property.GetAccessors().Setter);
         foreach (var field in type.GetFields().Select(_metadata.GetFieldDefinition))
             AddField(field);
         foreach (var method in type.GetMethods().Select(_metadata.GetMethodDefinition))
@@ -102,8 +104,8 @@ internal sealed partial class AssemblyDigest : IDisposable
     }
 
     /// <summary>
-    /// Gets the length of the data of an array initializer. The compiler gives its field a number's type, or a struct
-    /// of that size.
+    /// Gets the length of an array initializer's data. The compiler gives the initializer's field a primitive type or a
+    /// struct type of exactly that size.
     /// </summary>
     private int DataBytesOf(FieldDefinition field)
     {
@@ -134,10 +136,10 @@ internal sealed partial class AssemblyDigest : IDisposable
 
     private void AddAttributes()
     {
-        foreach (var one in _metadata.CustomAttributes.Select(_metadata.GetCustomAttribute))
+        foreach (var attribute in _metadata.CustomAttributes.Select(_metadata.GetCustomAttribute))
         {
-            if (one.Parent.Kind != HandleKind.AssemblyDefinition && !NamesGenerator(one))
-                Add(one.Parent, one.Constructor, one.Value);
+            if (attribute.Parent.Kind != HandleKind.AssemblyDefinition && !NamesGenerator(attribute))
+                Add(attribute.Parent, attribute.Constructor, attribute.Value);
         }
     }
 
@@ -153,9 +155,11 @@ internal sealed partial class AssemblyDigest : IDisposable
     private void AddLiterals()
     {
         foreach (
-            var one in Rows(TableIndex.Constant).Select(MetadataTokens.ConstantHandle).Select(_metadata.GetConstant)
+            var constant in Rows(TableIndex.Constant)
+                .Select(MetadataTokens.ConstantHandle)
+                .Select(_metadata.GetConstant)
         )
-            Add(one.Parent, one.Value);
+            Add(constant.Parent, constant.Value);
         Add(
             _image
                 .GetMetadata()
@@ -165,8 +169,8 @@ internal sealed partial class AssemblyDigest : IDisposable
                 )
                 .AsSpan()
         );
-        foreach (var one in _metadata.ManifestResources.Select(_metadata.GetManifestResource))
-            Add(one.Name);
+        foreach (var resource in _metadata.ManifestResources.Select(_metadata.GetManifestResource))
+            Add(resource.Name);
         var resources = _image.PEHeaders.CorHeader!.ResourcesDirectory;
         if (resources.Size > 0)
             Add(_image.GetSectionData(resources.RelativeVirtualAddress).GetContent(0, resources.Size).AsSpan());
@@ -193,8 +197,8 @@ internal sealed partial class AssemblyDigest : IDisposable
     private void AddWithoutPaths(string text) => Add(Encoding.UTF8.GetBytes(PathChecksum().Replace(text, "")));
 
     /// <summary>
-    /// The compiler puts a checksum of the file's path into the name of each <c>file class</c>. Source generators make
-    /// many.
+    /// Matches the checksum of the source path that the compiler puts into the name of each <c>file class</c>. Source
+    /// generators emit many such classes.
     /// </summary>
     [GeneratedRegex("(?<=>)F[0-9A-F]{64}(?=__)")]
     private static partial Regex PathChecksum();

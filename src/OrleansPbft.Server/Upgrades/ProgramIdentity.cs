@@ -21,11 +21,12 @@ internal sealed class ProgramIdentity
     public bool IsEmpty => _digests.Count == 0;
 
     /// <summary>
-    /// The same with quota, retention and format version. They shape the state too, and a local cluster has no epochs to change them.
+    /// Returns this identity extended by the state's quota, the ledger's retention and the format version. These
+    /// options also affect the state, and a local cluster has no epochs in which to change them safely.
     /// </summary>
     public ProgramIdentity WithLimits(ProtocolOptions options) =>
         new([
-            .. _digests.Select(static one => (one.Key, one.Value)),
+            .. _digests.Select(static entry => (entry.Key, entry.Value)),
             (nameof(options.MaxStateMiB), $"{options.MaxStateMiB}"),
             (nameof(options.FormatVersion), $"{options.FormatVersion}"),
             .. options.LedgerMiB == 0 ? [] : new[] { (nameof(options.LedgerMiB), $"{options.LedgerMiB}") },
@@ -60,7 +61,10 @@ internal sealed class ProgramIdentity
         return string.Join(", ", changes.DefaultIfEmpty("its file 'program' was edited"));
     }
 
-    /// <summary>Names it as a cluster's configuration does. Application code also depends on the runtime.</summary>
+    /// <summary>
+    /// Converts the identity into settings of a cluster's configuration. If there is application code, the settings
+    /// also name the .NET version and globalization mode, on which that code's results depend.
+    /// </summary>
     public Dictionary<string, string> ToSettings()
     {
         var settings = new Dictionary<string, string>(ClusterConfiguration.BuiltInProgram);
@@ -76,5 +80,5 @@ internal sealed class ProgramIdentity
     }
 
     /// <summary>The text that the journal of a local cluster keeps.</summary>
-    public override string ToString() => string.Concat(_digests.Select(static one => $"{one.Value} {one.Key}\n"));
+    public override string ToString() => string.Concat(_digests.Select(static entry => $"{entry.Value} {entry.Key}\n"));
 }

@@ -17,7 +17,9 @@ internal abstract record ClientCommand
 /// <summary>Allows a client, named by its id of 32 hexadecimal digits, to use the cluster.</summary>
 internal sealed record AllowClient(string Client, string Name) : ClientCommand;
 
-/// <summary>Removes a client. The result lists it, or is empty if it was not on the list.</summary>
+/// <summary>
+/// Removes a client. The result has the removed entry, or is empty if the client was not on the list.
+/// </summary>
 internal sealed record RemoveClient(string Client) : ClientCommand;
 
 /// <summary>A query for the next page of clients, by id. An empty id asks for the first page.</summary>
@@ -25,16 +27,18 @@ internal sealed record ListClients(string After) : ClientCommand;
 
 /// <summary>A client on the list.</summary>
 /// <param name="MayChange">
-/// True for a client of the cluster file. It may change the list, and cannot be removed.
+/// True for a permanent client, which is named in the cluster file. Such a client may change the list, and cannot be
+/// removed by a command.
 /// </param>
 /// <param name="By">
-/// The id of the client that allowed it, and that alone can remove it. Empty for the clients in the cluster file.
+/// The id of the permanent client that added this entry, and that alone may remove the entry. Empty for permanent
+/// clients.
 /// </param>
 internal sealed record ListedEntry(string Client, string Name, bool MayChange = false, string By = "");
 
 /// <summary>
-/// The list of the clients that may use the cluster, as a replicated service. So a change takes effect at all replicas
-/// at the same point of the order.
+/// The allow-list of the clients that may use the cluster. The list is a replicated service, so a change takes effect
+/// at the same sequence number at all replicas.
 /// </summary>
 internal sealed class ClientRegister : IStateMachine, IClientList, ICountedService
 {
@@ -42,7 +46,10 @@ internal sealed class ClientRegister : IStateMachine, IClientList, ICountedServi
 
     private const int PageSize = 300;
 
-    /// <summary>The <see cref="Work"/> of reading or writing an entry. The size of the results limits how many a request has.</summary>
+    /// <summary>
+    /// The <see cref="Work"/> units charged for reading or writing one entry. The size limit of results bounds how many
+    /// entries a request can list.
+    /// </summary>
     private const int StepsOfEntry = 128;
 
     private readonly OrderedStore _store = new();
@@ -50,7 +57,8 @@ internal sealed class ClientRegister : IStateMachine, IClientList, ICountedServi
     // For each client of the cluster file, how many others it has allowed.
     private readonly Dictionary<string, int> _allowedCounts = new(StringComparer.Ordinal);
 
-    // A copy of the store for other threads: each client, and who allowed it.
+    // A thread-safe copy of the list. Maps each client to the permanent client that added it, or to the default id if
+    // the client is permanent itself.
     private volatile ConcurrentDictionary<ClientId, ClientId> _allowed = [];
 
     /// <summary>Starts with the clients in the cluster file, which must be the same at all replicas.</summary>
@@ -60,7 +68,10 @@ internal sealed class ClientRegister : IStateMachine, IClientList, ICountedServi
 
     public StateTable State => _store.State;
 
-    /// <summary>The list is bounded, and the members must be able to change while the state is full.</summary>
+    /// <summary>
+    /// Exempts the list from the state quota. The list has its own size limit, and a membership change must be able to
+    /// update the list while the state is full.
+    /// </summary>
     bool IStateMachine.ChecksQuota => true;
 
     public bool WasLastPrivileged { get; private set; }
@@ -71,12 +82,15 @@ internal sealed class ClientRegister : IStateMachine, IClientList, ICountedServi
 
     public void BeginRequest() => Steps = 0;
 
-    /// <remarks>Every epoch ends with this, so it touches only the rows that change.</remarks>
+    /// <summary>
+    /// Replaces the permanent clients, and removes the clients that a departing permanent client had added.
+    /// </summary>
+    /// <remarks>This runs at the end of every epoch, so it writes only the rows that change.</remarks>
     public void SetPermanent(IEnumerable<(ClientId Client, string Name)> clients)
     {
         ListedEntry[] permanent =
         [
-            .. clients.Select(static one => new ListedEntry($"{one.Client}", one.Name, MayChange: true)),
+            .. clients.Select(static listed => new ListedEntry($"{listed.Client}", listed.Name, MayChange: true)),
         ];
         var staying = permanent.Select(static entry => Parse(entry.Client)).ToHashSet();
         var leaving = _allowed
@@ -149,7 +163,8 @@ internal sealed class ClientRegister : IStateMachine, IClientList, ICountedServi
         return true;
     }
 
-    // Both write the result first, because that may throw.
+    // Allow and Remove write the result before they change the list. Writing the result may throw, and a failed
+    // operation must leave the state unchanged.
     private void Allow(ListedEntry client, IBufferWriter<byte> result)
     {
         if (!TryParse(client.Client, out var id))
@@ -180,8 +195,8 @@ internal sealed class ClientRegister : IStateMachine, IClientList, ICountedServi
     }
 
     /// <summary>
-    /// Finds a client that <paramref name="by"/> may change. Otherwise one organisation could lock out the clients of
-    /// the others.
+    /// Finds a client's entry, and throws unless <paramref name="by"/> added that entry. Without this check, one
+    /// organisation could lock out the clients of the others.
     /// </summary>
     private ListedEntry? FindOwn(string client, string by) =>
         Find(client) switch
@@ -219,7 +234,7 @@ internal sealed class ClientRegister : IStateMachine, IClientList, ICountedServi
         TryParse(client, out var id) ? id : throw new FormatException($"{client} is not the id of a client.");
 
     private static bool TryParse(string client, out ClientId id) =>
-        ClientId.TryParse(client, out id) && $"{id}" == client; // only the canonical form, because it is a key
+        ClientId.TryParse(client, out id) && $"{id}" == client; // the text is a store key, so it must be canonical
 
     private void CountAllowed()
     {

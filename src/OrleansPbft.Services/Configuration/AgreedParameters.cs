@@ -6,10 +6,10 @@ using OrleansPbft.Security;
 namespace OrleansPbft.Services;
 
 /// <summary>
-/// What all replicas of a cluster must agree on, besides their keys. It is part of the epoch's id, so replicas that
-/// differ in it do not hear each other.
+/// The options that must be equal at all replicas of a cluster. These options are hashed into the epoch's id, so
+/// replicas with different values reject each other's messages.
 /// </summary>
-/// <remarks>Time-outs are not part of it. They may differ without harm to safety.</remarks>
+/// <remarks>Time-outs are not included, because they may differ without harm to safety.</remarks>
 internal static class AgreedParameters
 {
     /// <summary>
@@ -74,7 +74,8 @@ internal static class AgreedParameters
         With(own, agreed.Cluster, ValuesOf(agreed).AsSpan());
 
     /// <summary>
-    /// The digest that the <see cref="Membership"/> of a local cluster takes, which has no configuration.
+    /// Computes the parameters digest for the <see cref="Membership"/> of a local cluster, which has no
+    /// <see cref="ClusterConfiguration"/> to supply a digest.
     /// </summary>
     /// <param name="service">The names of the services.</param>
     /// <param name="options">The cluster's options. Those in <see cref="Names"/> count.</param>
@@ -88,7 +89,8 @@ internal static class AgreedParameters
         var name = Encoding.UTF8.GetBytes(
             roleAuthority.IsEmpty ? service : $"{service}\nrole-authority {RoleAuthorityList.Format(roleAuthority)}"
         );
-        // A restart may change the quota and all that follows it, and a later release may add to those.
+        // MaxStateMiB and the options after it in Names are left out of the digest. A local cluster may change them at
+        // a restart, and a later release may append more options, without changing the cluster's id.
         var values = ValuesOf(options)[..Names.IndexOf(nameof(ProtocolOptions.MaxStateMiB))];
         var bytes = new byte[Domain.Length + sizeof(uint) + name.Length + (values.Length * sizeof(long))];
         var writer = new WireWriter(bytes);

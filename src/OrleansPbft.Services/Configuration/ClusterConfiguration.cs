@@ -9,21 +9,22 @@ namespace OrleansPbft.Services;
 /// Everything that the replicas of one epoch agree on: members, services, options, clients and program (ADR 0049).
 /// </summary>
 /// <remarks>
-/// It is a set of named settings, and its digest covers all of them. Each configuration has only one spelling. The
-/// other properties are read from the settings.
+/// A configuration is a set of named text settings, and its digest covers all of them. Only the canonical spelling of
+/// each value is accepted, so equal configurations have equal digests. All other properties are parsed from the
+/// settings. The "program" is the build of the replicated code that the silos must run.
 /// </remarks>
 internal sealed class ClusterConfiguration
 {
-    /// <summary>The major version of OrleansPbft. It is part of every program.</summary>
+    /// <summary>The major version of OrleansPbft, which is one of the settings that identify a program.</summary>
     public const string ProtocolVersion = "1";
 
     private const int MaxServiceLength = 256;
-    private const int MaxLength = 100_000; // it is one entry of the state
+    private const int MaxLength = 100_000; // the settings must fit in one entry of the replicated state
 
     private readonly HashSet<string> _read = [];
 
-    /// <summary>Reads the settings.</summary>
-    /// <exception cref="InvalidDataException">They describe no cluster. The message says why.</exception>
+    /// <summary>Parses and validates the settings.</summary>
+    /// <exception cref="InvalidDataException">A setting is missing, unknown or invalid.</exception>
     public ClusterConfiguration(ConfigurationChanges settings)
     {
         Require(settings.Length <= MaxLength, $"A configuration has at most {MaxLength} characters.");
@@ -52,7 +53,8 @@ internal sealed class ClusterConfiguration
         }
 
         Membership = ReadMembership();
-        // A client goes on with a cluster of a newer version, which may have more settings.
+        // Unknown settings are tolerated in a newer format version, so that an old client keeps working with an
+        // upgraded cluster.
         if (
             Options.FormatVersion <= FormatVersions.Newest
             && Settings.Keys.FirstOrDefault(name => !_read.Contains(name)) is { } unknown
@@ -68,10 +70,10 @@ internal sealed class ClusterConfiguration
     /// <inheritdoc cref="ConfigurationChanges.Length"/>
     public int Length { get; }
 
-    /// <summary>The number of its epoch; 0 for the founding document.</summary>
+    /// <summary>The epoch number. The configuration of epoch 0 is called the founding document.</summary>
     public long Epoch { get; }
 
-    /// <summary>The members. The place of each is the id of its replica in this epoch.</summary>
+    /// <summary>The members. A member's index is the id of its replica in this epoch.</summary>
     public ImmutableArray<Member> Members { get; }
 
     /// <summary>The keys that authenticate messages, and the ids of epoch and cluster.</summary>
@@ -84,10 +86,16 @@ internal sealed class ClusterConfiguration
     public string AllServices =>
         $"{IClientList.AddTo(ILedger.AddTo(Service, Options), isListed: !Clients.IsEmpty)},{IConfigurationService.ServiceName}";
 
-    /// <summary>n and the <see cref="AgreedParameters"/>. All other options are unused defaults.</summary>
+    /// <summary>
+    /// The cluster size and the <see cref="AgreedParameters"/>. All other options have default values, and are not
+    /// used.
+    /// </summary>
     public ProtocolOptions Options { get; }
 
-    /// <summary>The clients that may always use the cluster, and may allow others. None if all are served.</summary>
+    /// <summary>
+    /// The permanent clients, which may always use the cluster and may allow other clients. Empty if the cluster is
+    /// open to all clients.
+    /// </summary>
     public ImmutableArray<ListedClient> Clients { get; }
 
     /// <summary>Which clients are served.</summary>
@@ -96,10 +104,15 @@ internal sealed class ClusterConfiguration
     /// <summary>The clients that alone may give clients names and roles. Empty if nobody can have roles.</summary>
     public ImmutableArray<ClientId> RoleAuthority { get; }
 
-    /// <summary>The settings that name the program. Empty until a quorum of a new cluster has declared it.</summary>
+    /// <summary>
+    /// The settings that identify the agreed build of the replicated code. Empty until a quorum of a new cluster's
+    /// silos has declared the same build.
+    /// </summary>
     public ImmutableSortedDictionary<string, string> Program { get; }
 
-    /// <summary>The state with which a recovered cluster began; the empty one for any other.</summary>
+    /// <summary>
+    /// The checkpoint at which a recovered cluster began. The default value if the cluster began with an empty state.
+    /// </summary>
     public CheckpointId Recovered { get; }
 
     /// <summary>The program of a cluster whose services all come with this library.</summary>
@@ -111,7 +124,7 @@ internal sealed class ClusterConfiguration
     /// <summary>Makes a founding document.</summary>
     /// <param name="service">The names of the services, with commas.</param>
     /// <param name="options">Only the <see cref="AgreedParameters"/> are used.</param>
-    /// <param name="clients">The first clients; none if all are served.</param>
+    /// <param name="clients">The permanent clients. Empty for a cluster that is open to all clients.</param>
     /// <param name="more">Further settings, such as the role authority and the program.</param>
     /// <inheritdoc cref="ClusterConfiguration(ConfigurationChanges)"/>
     public static ClusterConfiguration Found(
@@ -124,25 +137,27 @@ internal sealed class ClusterConfiguration
         new(
             ConfigurationChanges.Of([
                 new(Setting.Epoch, "0"),
-                new(Setting.Members, string.Join(',', members.Select(static one => one.Name))),
+                new(Setting.Members, string.Join(',', members.Select(static member => member.Name))),
                 new(Setting.Service, service),
-                .. members.SelectMany(static one => one.Settings),
+                .. members.SelectMany(static member => member.Settings),
                 .. SettingsOf(options),
-                .. clients.Select(static one => KeyValuePair.Create(Setting.Client + one.Name, one.Key.ToString())),
+                .. clients.Select(static client =>
+                    KeyValuePair.Create(Setting.Client + client.Name, client.Key.ToString())
+                ),
                 .. more,
             ])
         );
 
-    /// <summary>The settings that a configuration has of these options.</summary>
+    /// <summary>Converts the agreed options to the settings of a configuration.</summary>
     public static IEnumerable<KeyValuePair<string, string>> SettingsOf(ProtocolOptions options) =>
         AgreedParameters.Names.Zip(AgreedParameters.ValuesOf(options), static (name, value) =>
             KeyValuePair.Create(Setting.Option + name, Format(value))
         );
 
     /// <summary>The member of this name; null if there is none.</summary>
-    public Member? Find(string name) => Members.FirstOrDefault(one => one.Name == name);
+    public Member? Find(string name) => Members.FirstOrDefault(member => member.Name == name);
 
-    /// <summary>The id of a member's replica in this epoch; null if it is no member.</summary>
+    /// <summary>Returns the id of a member's replica in this epoch, or null if there is no such member.</summary>
     public ReplicaId? ReplicaOf(string name) => Find(name) is { } member ? new(Members.IndexOf(member)) : null;
 
     /// <summary>Makes the configuration of the next epoch.</summary>
@@ -150,7 +165,10 @@ internal sealed class ClusterConfiguration
     public ClusterConfiguration Next(ConfigurationChanges changes) =>
         new(Linked(changes.ApplyTo(Settings), Epoch + 1, Digest, Membership.ClusterId));
 
-    /// <summary>Adds the settings that give a configuration its place in the cluster's history.</summary>
+    /// <summary>
+    /// Adds the settings that chain a configuration to the cluster's history: the epoch number, the previous
+    /// configuration's digest, and the cluster's id.
+    /// </summary>
     public static ConfigurationChanges Linked(
         ImmutableSortedDictionary<string, string> settings,
         long epoch,
@@ -202,11 +220,11 @@ internal sealed class ClusterConfiguration
             )),
         ];
         RequireDistinct(names, static name => $"Two members have the name {name}.");
-        RequireDistinct(members.Select(static one => one.Address), static address =>
+        RequireDistinct(members.Select(static member => member.Address), static address =>
             $"Two members have the address {address}."
         );
-        // Otherwise one holder would have two votes.
-        RequireDistinct(members.SelectMany(static one => one.Keys), static key =>
+        // If two members shared a key, the holder of that key would have two votes.
+        RequireDistinct(members.SelectMany(static member => member.Keys), static key =>
             $"The key {key.Fingerprint} is used twice."
         );
         return members;
@@ -230,10 +248,10 @@ internal sealed class ClusterConfiguration
             .. Named(Setting.Client).Keys.Select(name => new ListedClient(KeyIn(name), name[Setting.Client.Length..])),
         ];
         Require(
-            clients.All(static one => IClientList.IsName(one.Name)),
+            clients.All(static client => IClientList.IsName(client.Name)),
             $"A client's name has {IClientList.NameRule}."
         );
-        RequireDistinct(clients.Select(static one => one.Key), static key =>
+        RequireDistinct(clients.Select(static client => client.Key), static key =>
             $"Two clients have the key {key.Fingerprint}."
         );
         return clients;
@@ -255,8 +273,8 @@ internal sealed class ClusterConfiguration
 
     private Membership ReadMembership()
     {
-        ImmutableArray<PublicKey> keys = [.. Members.Select(static one => one.VotingKey)];
-        ImmutableArray<PublicKey> identities = [.. Members.Select(static one => one.IdentityKey)];
+        ImmutableArray<PublicKey> keys = [.. Members.Select(static member => member.VotingKey)];
+        ImmutableArray<PublicKey> identities = [.. Members.Select(static member => member.IdentityKey)];
         if (Epoch == 0)
             return new(keys, Digest) { Identities = identities };
         DigestIn(Setting.Previous);

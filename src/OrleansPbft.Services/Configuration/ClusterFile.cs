@@ -13,12 +13,15 @@ namespace OrleansPbft.Services;
 /// instance is verified, so whoever trusts the founding document can trust the current configuration.
 /// </summary>
 /// <remarks>
-/// That assumes that at most f voting keys of each past epoch are ever stolen (docs/reference/cluster-file.md).
-/// Verifying takes milliseconds for each epoch, so a program verifies only the epochs that are new to it.
+/// The chain of trust assumes that at most f voting keys of each past epoch are ever stolen
+/// (docs/reference/cluster-file.md). Verification takes milliseconds for each epoch, so a process avoids verifying an
+/// epoch twice.
 /// </remarks>
 internal sealed class ClusterFile
 {
-    /// <summary>Where a silo serves the certificates, from the epoch in the query parameter <c>from</c> on.</summary>
+    /// <summary>
+    /// The HTTP path at which a silo serves epoch certificates. The query parameter <c>from</c> names the first epoch.
+    /// </summary>
     public const string EpochsPath = "/v1/epochs";
 
     /// <summary>The most certificates in one answer.</summary>
@@ -28,15 +31,20 @@ internal sealed class ClusterFile
     private const int Rc1Version = 2;
     private const int MaxFileBytes = 256 << 20;
 
-    // Those of old epochs are made when somebody asks for them.
+    // The configurations of old epochs are rarely needed, so they are built on demand.
     private readonly ImmutableList<Lazy<ClusterConfiguration>> _configurations;
-    private string? _json; // a handover writes it to several places
+    private string? _json; // cached, because an epoch change writes the file to several places
 
     private ClusterFile(
         ImmutableList<Lazy<ClusterConfiguration>> configurations,
         ImmutableSortedDictionary<string, byte[]> signatures,
         ImmutableList<EpochCertificate> certificates
-    ) => (_configurations, Signatures, Certificates) = (configurations, signatures, certificates);
+    )
+    {
+        _configurations = configurations;
+        Signatures = signatures;
+        Certificates = certificates;
+    }
 
     /// <summary>The configuration of each epoch.</summary>
     public IReadOnlyList<ClusterConfiguration> Configurations => new LazyList(_configurations);
@@ -58,7 +66,7 @@ internal sealed class ClusterFile
     public CheckpointId Start => Certificates.IsEmpty ? Founding.Recovered : Certificates[^1].State.Read().Id;
 
     /// <summary>The founders that have yet to sign.</summary>
-    public string[] Unsigned => [.. Founding.Members.Select(static one => one.Name).Except(Signatures.Keys)];
+    public string[] Unsigned => [.. Founding.Members.Select(static member => member.Name).Except(Signatures.Keys)];
 
     /// <summary>Makes the file of a new cluster, which nobody has signed yet.</summary>
     public static ClusterFile Of(ClusterConfiguration founding) =>
@@ -67,7 +75,9 @@ internal sealed class ClusterFile
             : throw new InvalidDataException("The founding document must have the epoch 0.");
 
     /// <summary>Adds a founder's signature.</summary>
-    /// <exception cref="InvalidDataException">It is not that founder's signature of this document.</exception>
+    /// <exception cref="InvalidDataException">
+    /// The signature is not that founder's signature of the founding document.
+    /// </exception>
     public ClusterFile WithSignature(string founder, byte[] signature) =>
         Founding.Find(founder) is { } member && SigningInput.Founding(Founding).IsSignedBy(member.AdminKey, signature)
             ? new(_configurations, Signatures.SetItem(founder, signature), Certificates)
@@ -76,7 +86,7 @@ internal sealed class ClusterFile
             );
 
     /// <summary>Adds the certificate that ends the current epoch.</summary>
-    /// <exception cref="InvalidDataException">It does not.</exception>
+    /// <exception cref="InvalidDataException">The certificate is invalid, or belongs to another epoch.</exception>
     public ClusterFile With(EpochCertificate certificate) =>
         new(_configurations.Add(new(certificate.Verify(Current))), Signatures, Certificates.Add(certificate));
 
@@ -87,7 +97,7 @@ internal sealed class ClusterFile
         return proven.Length == 0
             ? this
             : new(
-                _configurations.AddRange(proven.Select(static one => new Lazy<ClusterConfiguration>(one))),
+                _configurations.AddRange(proven.Select(static next => new Lazy<ClusterConfiguration>(next))),
                 Signatures,
                 Certificates.AddRange(page[..proven.Length])
             );
@@ -97,19 +107,21 @@ internal sealed class ClusterFile
     public ClusterFile UpTo(long epoch) =>
         new(_configurations.GetRange(0, (int)epoch + 1), Signatures, Certificates.GetRange(0, (int)epoch));
 
-    /// <summary>The certificates that one answer has for somebody who is in an epoch.</summary>
+    /// <summary>Returns one page of certificates, starting with the certificate that ends the given epoch.</summary>
     public EpochCertificate[] PageFrom(long epoch) =>
         [.. Certificates.Skip((int)Math.Clamp(epoch, 0, Certificates.Count)).Take(PageSize)];
 
     /// <summary>All values that a setting has had, the oldest first.</summary>
     public IEnumerable<string> ValuesOf(string setting) =>
         Certificates
-            .Select(one => one.Changes.Values.GetValueOrDefault(setting))
+            .Select(certificate => certificate.Changes.Values.GetValueOrDefault(setting))
             .Prepend(Founding.Settings.GetValueOrDefault(setting))
             .OfType<string>();
 
-    /// <summary>Returns whichever file knows more.</summary>
-    /// <exception cref="InvalidDataException">The two are not of one history.</exception>
+    /// <summary>Returns whichever of the two files has more epochs.</summary>
+    /// <exception cref="InvalidDataException">
+    /// The files belong to different clusters, or disagree about an epoch.
+    /// </exception>
     public ClusterFile Newest(ClusterFile other)
     {
         RequireSameHistory($"{other.Id}", other.Certificates);
@@ -119,15 +131,18 @@ internal sealed class ClusterFile
     public ClusterFileContent ToContent() =>
         new(Version, Id.ToString(), ConfigurationChanges.Of(Founding.Settings), new(Signatures), [.. Certificates]);
 
-    /// <summary>Writes the text of the file.</summary>
+    /// <summary>Returns the file's contents as indented JSON.</summary>
     public string ToJson() => _json ??= EpochJson.Indent(ToContent(), EpochJson.Default.ClusterFileContent);
 
-    /// <summary>Writes the file, and replaces what is there.</summary>
+    /// <summary>Saves the file, replacing any existing file at the path.</summary>
     public void Save(string path) => FileSync.Replace(path, file => file.Write(Encoding.UTF8.GetBytes(ToJson())));
 
-    /// <summary>Brings this and a copy that need not be trusted up to date with each other.</summary>
-    /// <returns>The newer of the two.</returns>
-    /// <exception cref="InvalidDataException">The copy is not valid, or of another history.</exception>
+    /// <summary>
+    /// Synchronizes with an untrusted copy on disk. If the copy is newer, its additional certificates are verified and
+    /// adopted. If the copy is older, it is overwritten.
+    /// </summary>
+    /// <returns>The file with the longer history.</returns>
+    /// <exception cref="InvalidDataException">The copy is invalid, or has a different history.</exception>
     public ClusterFile Exchange(string path)
     {
         var copy = File.Exists(path) ? Read(path, static json => Decode(json)) : UpTo(0).ToContent();
@@ -139,8 +154,10 @@ internal sealed class ClusterFile
         return this;
     }
 
-    /// <summary>Replaces an older copy, so that the next start need not follow again.</summary>
-    /// <returns>Why it was not replaced, such as a read-only folder; null if the file is up to date.</returns>
+    /// <summary>Overwrites an older copy on disk, so that the next run need not fetch the new epochs again.</summary>
+    /// <returns>
+    /// Null if the copy is now up to date. Otherwise an error message, for example about a read-only folder.
+    /// </returns>
     public string? TryUpdate(string path)
     {
         try
@@ -161,16 +178,17 @@ internal sealed class ClusterFile
         Read(path, json => Parse(json, allowsUnsigned));
 
     /// <summary>
-    /// Reads and verifies a file only for the keys in it. Receipts stay valid for ever, so this also accepts a file of
-    /// 1.0.0-rc.1, which differs only in its version. No replica may run with the result.
+    /// Reads and verifies a file that is needed only for its public keys. Receipts stay valid for ever, so this also
+    /// accepts the format of 1.0.0-rc.1, which differs only in its version number. No replica may run with the result.
     /// </summary>
     /// <inheritdoc cref="Load" path="/exception"/>
     public static ClusterFile LoadTrustAnchor(string path) =>
         Read(path, static json => Of(Decode(json, acceptsRc1: true)));
 
     /// <summary>
-    /// Reads the file in a member's or client's own folder. A long history is verified once, and a MAC beside the file
-    /// says so from then on. Its key is the folder's client key, so nobody else can make one.
+    /// Reads the file in a member's or client's own folder. A long history is verified only once. An HMAC of the
+    /// contents is then saved beside the file, and lets later runs skip the verification. The HMAC's key is the
+    /// folder's private client key, so nobody else can forge the HMAC.
     /// </summary>
     /// <inheritdoc cref="Load" path="/exception"/>
     public static ClusterFile LoadOwn(string path) => Read(path, json =>
@@ -183,10 +201,13 @@ internal sealed class ClusterFile
         });
 
     /// <summary>Reads and verifies the text that <see cref="ToJson"/> writes.</summary>
-    /// <exception cref="InvalidDataException">It is not valid. The message says why.</exception>
+    /// <exception cref="InvalidDataException">The text is malformed, or fails verification.</exception>
     public static ClusterFile Parse(string json, bool allowsUnsigned = false) => Of(Decode(json), allowsUnsigned);
 
-    /// <summary>Reads a text that was verified before. It checks only the first and last epoch, for damage.</summary>
+    /// <summary>
+    /// Parses a text that was fully verified before. Only the first and the last epoch are checked, to detect
+    /// accidental damage.
+    /// </summary>
     /// <inheritdoc cref="Parse" path="/exception"/>
     public static ClusterFile ParseVerified(string json)
     {
@@ -222,7 +243,9 @@ internal sealed class ClusterFile
                 $"The cluster file says that it describes the cluster {content.Id}, but its founding document is that of {file.Id}. "
                     + "Do not edit it: 'pbft members propose' changes a cluster."
             );
-        file = content.Signatures.Aggregate(file, static (file, one) => file.WithSignature(one.Key, one.Value));
+        file = content.Signatures.Aggregate(file, static (file, signature) =>
+            file.WithSignature(signature.Key, signature.Value)
+        );
         if (file.Unsigned is [_, ..] unsigned && !(allowsUnsigned && content.Epochs.Length == 0))
             throw new InvalidDataException(
                 $"The founding document is not signed by {string.Join(", ", unsigned)}. Each founder runs 'pbft keys sign'."
@@ -256,9 +279,10 @@ internal sealed class ClusterFile
                 : content.Epochs.Contains(null) ? throw new JsonException("An epoch is null.")
                 : content;
         }
-        catch (Exception wrong) when (wrong is JsonException or InvalidOperationException) // half a surrogate pair
+        catch (Exception wrong) when (wrong is JsonException or InvalidOperationException)
         {
-            RequireVersion(VersionIn(json)); // other versions have other members
+            // An InvalidOperationException comes from a JSON string with an unpaired surrogate.
+            RequireVersion(VersionIn(json)); // another format version has other JSON properties
             throw new InvalidDataException($"The cluster file is not valid: {wrong.Message}", wrong);
         }
     }
@@ -271,7 +295,7 @@ internal sealed class ClusterFile
         }
         catch (Exception wrong) when (wrong is JsonException or InvalidOperationException)
         {
-            return $"{Version}"; // the caller says what is wrong with it
+            return $"{Version}"; // the caller reports the malformed JSON
         }
     }
 
@@ -282,13 +306,15 @@ internal sealed class ClusterFile
                 long.TryParse(version, out var found)
                     ? FormatVersions.DescribeOther("The cluster file", found, Version, Rc1Version)
                     : "The cluster file has no valid version.",
-                new NotSupportedException() // which tells it from damage
+                new NotSupportedException() // lets callers distinguish another version from damage
             );
     }
 
     private static string MarkOf(string path) => Path.ChangeExtension(path, ".verified");
 
-    /// <summary>Null if no private key is beside the file.</summary>
+    /// <summary>
+    /// Computes the HMAC that marks a file as verified. Returns null if the folder has no client key.
+    /// </summary>
     private static string? ComputeMark(string path, string json)
     {
         var key = Path.Combine(Path.GetDirectoryName(path)!, ConfigFolder.ClientKey);
@@ -306,13 +332,13 @@ internal sealed class ClusterFile
         }
         catch (Exception failure) when (failure is IOException or UnauthorizedAccessException)
         {
-            // In a read-only folder, each start verifies the file.
+            // The mark is only an optimization. In a read-only folder, every run verifies the file again.
         }
     }
 
     private ClusterFile WithAll(EpochCertificate[] certificates) =>
-        certificates.Aggregate(this, static (file, one) =>
-            file.With(one ?? throw new InvalidDataException("An epoch is null."))
+        certificates.Aggregate(this, static (file, certificate) =>
+            file.With(certificate ?? throw new InvalidDataException("An epoch is null."))
         );
 
     private void RequireSameHistory(string id, IReadOnlyList<EpochCertificate> others)
@@ -320,6 +346,8 @@ internal sealed class ClusterFile
         if (id != $"{Id}")
             throw new InvalidDataException($"One file is of the cluster {Id}, and the other of {id}.");
         var common = Math.Min(Certificates.Count, others.Count);
+        // Each configuration includes the digest of its predecessor, so comparing the last common epoch compares the
+        // whole common history.
         if (common > 0 && others[common - 1].ReadNextDigest() != Certificates[common - 1].ReadNextDigest())
             throw new InvalidDataException(
                 $"Two files of the cluster {Id} differ in epoch {common}. If both are valid, more than f keys of an earlier epoch have signed both."
@@ -333,7 +361,7 @@ internal sealed class ClusterFile
         public ClusterConfiguration this[int index] => items[index].Value;
 
         public IEnumerator<ClusterConfiguration> GetEnumerator() =>
-            items.Select(static one => one.Value).GetEnumerator();
+            items.Select(static item => item.Value).GetEnumerator();
 
         IEnumerator IEnumerable.GetEnumerator() => GetEnumerator();
     }

@@ -6,8 +6,8 @@ using System.Text.Json.Serialization;
 namespace OrleansPbft.Services;
 
 /// <summary>
-/// The settings that differ between two configurations, each with its new value, or null if it goes. Approvers see and
-/// sign exactly this. In JSON it is one object.
+/// The difference between two configurations. Each changed setting maps to its new value, or to null if the setting is
+/// removed. Administrators review and sign exactly this difference. The JSON form is a single object.
 /// </summary>
 [JsonConverter(typeof(Converter))]
 internal sealed class ConfigurationChanges
@@ -27,18 +27,20 @@ internal sealed class ConfigurationChanges
         }
 
         Values = sorted.ToImmutable();
-        Length = Values.Sum(static one => one.Key.Length + (one.Value?.Length + 1 ?? 0) + 1);
+        Length = Values.Sum(static setting => setting.Key.Length + (setting.Value?.Length + 1 ?? 0) + 1);
     }
 
-    /// <summary>By name, in ordinal order.</summary>
+    /// <summary>The new values by setting name, in ordinal order. A null value removes the setting.</summary>
     public ImmutableSortedDictionary<string, string?> Values { get; }
 
-    /// <summary>It is computed each time.</summary>
+    /// <summary>The digest of all names and values. The digest is not cached.</summary>
     public Digest Digest
     {
         get
         {
-            var lines = Values.Select(static one => one.Value is null ? $"{one.Key}\n" : $"{one.Key}\0{one.Value}\n");
+            var lines = Values.Select(static setting =>
+                setting.Value is null ? $"{setting.Key}\n" : $"{setting.Key}\0{setting.Value}\n"
+            );
             return Digest.Of(Encoding.ASCII.GetBytes($"OrleansPbft/1 settings\0{string.Concat(lines)}"));
         }
     }
@@ -46,10 +48,10 @@ internal sealed class ConfigurationChanges
     /// <summary>About how many characters all names and values have.</summary>
     public int Length { get; }
 
-    /// <summary>True if a setting whose name begins like this changes.</summary>
+    /// <summary>Returns true if the name of any changed setting starts with the prefix.</summary>
     public bool Touches(string prefix) => Values.Keys.Any(name => name.StartsWith(prefix, StringComparison.Ordinal));
 
-    /// <summary>Finds what makes <paramref name="after"/> of <paramref name="before"/>.</summary>
+    /// <summary>Computes the changes that turn <paramref name="before"/> into <paramref name="after"/>.</summary>
     public static ConfigurationChanges Between(
         IReadOnlyDictionary<string, string> before,
         IReadOnlyDictionary<string, string> after
@@ -63,22 +65,22 @@ internal sealed class ConfigurationChanges
 
     /// <summary>Makes the changes that give these settings to an empty configuration.</summary>
     public static ConfigurationChanges Of(IEnumerable<KeyValuePair<string, string>> settings) =>
-        new(settings.Select(static one => KeyValuePair.Create(one.Key, (string?)one.Value)));
+        new(settings.Select(static setting => KeyValuePair.Create(setting.Key, (string?)setting.Value)));
 
-    /// <summary>Returns the settings that these changes make of others.</summary>
+    /// <summary>Applies these changes to <paramref name="settings"/>, and returns the resulting settings.</summary>
     public ImmutableSortedDictionary<string, string> ApplyTo(ImmutableSortedDictionary<string, string> settings) =>
-        Values.Aggregate(settings, static (all, one) =>
-            one.Value is null ? all.Remove(one.Key) : all.SetItem(one.Key, one.Value)
+        Values.Aggregate(settings, static (all, change) =>
+            change.Value is null ? all.Remove(change.Key) : all.SetItem(change.Key, change.Value)
         );
 
     /// <summary>Says what changes, in a line for each setting. A key is shown by its fingerprint.</summary>
     public IEnumerable<string> Describe(IReadOnlyDictionary<string, string> before) =>
-        Values.Select(one =>
-            (before.GetValueOrDefault(one.Key), one.Value) switch
+        Values.Select(change =>
+            (before.GetValueOrDefault(change.Key), change.Value) switch
             {
-                (null, var added) => $"+ {one.Key} = {Show(added)}",
-                (var removed, null) => $"- {one.Key} = {Show(removed)}",
-                var (old, value) => $"~ {one.Key} = {Show(old)} -> {Show(value)}",
+                (null, var added) => $"+ {change.Key} = {Show(added)}",
+                (var removed, null) => $"- {change.Key} = {Show(removed)}",
+                var (old, value) => $"~ {change.Key} = {Show(old)} -> {Show(value)}",
             }
         );
 

@@ -4,8 +4,9 @@ using System.Text.Json.Serialization;
 namespace OrleansPbft.Services;
 
 /// <summary>
-/// A command to the <see cref="ConfigurationService"/>. It carries its member's signature, so any client may send it.
-/// The result is a <see cref="MemberRecord"/>: that of the proposer for a response, and else that of the member.
+/// A command to the <see cref="ConfigurationService"/>. A command that changes anything carries a member's signature,
+/// so any client may submit it. The result is the member's <see cref="MemberRecord"/>, or the proposer's record for a
+/// <see cref="Respond"/>.
 /// </summary>
 [JsonDerivedType(typeof(ReadMember), "read")]
 [JsonDerivedType(typeof(RequestCheckpoint), "checkpoint")]
@@ -21,11 +22,13 @@ internal abstract record ConfigurationCommand(string Member)
 /// <summary>Reads a member's record. This is a query.</summary>
 internal record ReadMember(string Member) : ConfigurationCommand(Member);
 
-/// <summary>If it is ordered, it also has the primary propose empty batches up to the next checkpoint.</summary>
+/// <summary>
+/// Reads a member's record and, when ordered, makes the primary propose empty batches up to the next checkpoint.
+/// </summary>
 internal sealed record RequestCheckpoint(string Member) : ReadMember(Member);
 
-/// <summary>Opens a proposal, and approves it.</summary>
-/// <param name="Id">Its <see cref="MemberRecord.NextProposal"/>.</param>
+/// <summary>Opens a proposal to change the configuration, which also counts as the proposer's approval.</summary>
+/// <param name="Id">The proposer's <see cref="MemberRecord.NextProposal"/>.</param>
 /// <param name="Epoch">The epoch that the changes are meant for.</param>
 /// <param name="Proofs">Each new key's <see cref="SigningInput.Possession"/>, by its fingerprint.</param>
 /// <param name="Signature">The administrator's <see cref="SigningInput.Proposal"/>.</param>
@@ -58,13 +61,16 @@ internal sealed record Propose(
 /// <summary>A member's answer to a proposal.</summary>
 internal enum ProposalResponse
 {
-    /// <summary>Its administrator approves it.</summary>
+    /// <summary>The member's administrator approves the proposal.</summary>
     Approve,
 
-    /// <summary>The proposer's administrator takes it back.</summary>
+    /// <summary>The proposer's administrator withdraws the proposal.</summary>
     Withdraw,
 
-    /// <summary>Its silo runs and has built the proposed epoch. The identity key of that epoch signs this.</summary>
+    /// <summary>
+    /// The member's silo is running, and has built the proposed epoch as a trial. The silo signs this response with the
+    /// identity key that the member has in the proposed epoch.
+    /// </summary>
     Ready,
 }
 
@@ -86,25 +92,32 @@ internal sealed record Respond(string Member, string Id, ProposalResponse Respon
             : SigningInput.Response(current.Membership.ClusterId, response, proposal.Id, proposal.Changes);
 }
 
-/// <summary>A new key of a member.</summary>
+/// <summary>A member's new public key, with a proof that the member holds the private key.</summary>
 /// <param name="Key">The public key, in 128 hexadecimal digits.</param>
-/// <param name="Proof">Its <see cref="SigningInput.Possession"/>.</param>
+/// <param name="Proof">The new key's signature of <see cref="SigningInput.Possession"/>.</param>
 internal sealed record ProvenKey(string Key, byte[] Proof)
 {
     public static ProvenKey Of(string member, KeyPair key) => new($"{key}", SigningInput.Possession(member).Sign(key));
 }
 
-/// <summary>Replaces a member's voting key. That needs its administrator, and nobody's approval.</summary>
-/// <param name="Epoch">The only epoch in which this is valid.</param>
-/// <param name="Time">The agreed time, in microseconds, from which it is valid for <see cref="Lifetime"/>.</param>
+/// <summary>
+/// Replaces a member's voting key. The member's administrator signs the command, and no other member must approve.
+/// </summary>
+/// <param name="Epoch">The only epoch in which the command is valid.</param>
+/// <param name="Time">The agreed time, in microseconds, at which the command's <see cref="Lifetime"/> starts.</param>
 /// <param name="Signature">The administrator's <see cref="SigningInput.Renewal"/>.</param>
 internal sealed record RenewVotingKey(string Member, long Epoch, long Time, ProvenKey Next, byte[] Signature)
     : ConfigurationCommand(Member)
 {
-    /// <summary>How often a member may replace its voting key within a day. Each time is an epoch.</summary>
+    /// <summary>
+    /// How often a member may replace its voting key within a day. Each replacement forces a new epoch on the cluster.
+    /// </summary>
     public const int MaxPerDay = 3;
 
-    /// <summary>How long the request can be ordered. A batch that was prepared in time may commit later.</summary>
+    /// <summary>
+    /// How long the command stays valid, judged by the timestamp of its batch. A batch that was prepared in time may
+    /// still commit later.
+    /// </summary>
     public static readonly TimeSpan Lifetime = TimeSpan.FromMinutes(2);
 
     public static RenewVotingKey Of(
@@ -123,7 +136,10 @@ internal sealed record RenewVotingKey(string Member, long Epoch, long Time, Prov
         );
 }
 
-/// <summary>Declares the program of a silo in a new cluster. The first one with a quorum is agreed.</summary>
+/// <summary>
+/// Declares which build of the replicated code a silo of a new cluster runs. The first build that a quorum declares
+/// becomes the agreed program.
+/// </summary>
 internal sealed record DeclareProgram(string Member, ConfigurationChanges Program, byte[] Signature)
     : ConfigurationCommand(Member)
 {
@@ -140,15 +156,15 @@ internal sealed record DeclareProgram(string Member, ConfigurationChanges Progra
         );
 }
 
-/// <summary>What the replicated state has about one member.</summary>
-/// <param name="Proposals">How many proposals it has made.</param>
-/// <param name="Open">Its last proposal, if that is open.</param>
-/// <param name="Outcome">How its last proposal ended, such as "took effect in epoch 3".</param>
+/// <summary>The record that the configuration service keeps for each member.</summary>
+/// <param name="Proposals">How many proposals the member has made.</param>
+/// <param name="Open">The member's open proposal, or null.</param>
+/// <param name="Outcome">How the member's last proposal ended, such as "took effect in epoch 3".</param>
 /// <param name="Renewals">
-/// When it last replaced its voting key, in microseconds of agreed time, the oldest first.
+/// When the member last replaced its voting key, in microseconds of agreed time, the oldest first.
 /// </param>
-/// <param name="Program">The digest of the program that it has declared.</param>
-/// <param name="Declarations">How many programs it has declared.</param>
+/// <param name="Program">The digest of the program that the member's silo has declared.</param>
+/// <param name="Declarations">How many times the member's silo has declared a program.</param>
 internal sealed record MemberRecord(
     string Name,
     long Proposals,
@@ -163,7 +179,7 @@ internal sealed record MemberRecord(
     [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingNull)]
     public long? Time { get; init; }
 
-    /// <summary>The id of its next proposal, such as "alice-3".</summary>
+    /// <summary>The id that the member's next proposal must have, such as "alice-3".</summary>
     [JsonIgnore]
     public string NextProposal => $"{Name}-{Proposals + 1}";
 
@@ -173,7 +189,7 @@ internal sealed record MemberRecord(
             ? $"The proposal {id} {outcome}."
             : "There is no open proposal with this id.";
 
-    /// <exception cref="JsonException">The bytes are no record.</exception>
+    /// <exception cref="JsonException">The bytes are not a valid record.</exception>
     public static MemberRecord Decode(ReadOnlySpan<byte> json) =>
         JsonSerializer.Deserialize(json, EpochJson.Default.MemberRecord)!;
 
@@ -192,11 +208,12 @@ internal sealed record MemberRecord(
 }
 
 /// <summary>An open proposal.</summary>
-/// <param name="Id">Its proposer's name and a number.</param>
-/// <param name="Approvals">The members whose administrators have approved it.</param>
-/// <param name="Ready">The members whose silos have said in this round that they are ready for it.</param>
+/// <param name="Id">The proposer's name and a counter, such as "alice-3".</param>
+/// <param name="Approvals">The members whose administrators have approved the proposal.</param>
+/// <param name="Ready">The members whose silos have answered Ready in the current round.</param>
 /// <param name="Round">
-/// The agreed time, in microseconds, at which that round began. Null until a quorum has approved.
+/// The agreed time, in microseconds, at which the current round of Ready answers began. Null until a quorum has
+/// approved.
 /// </param>
 internal sealed record Proposal(
     string Id,
@@ -222,7 +239,9 @@ internal sealed record Proposal(
                 Round = now.Microseconds,
             };
 
-    /// <summary>Says what it needs next, such as "1 more approval"; null if it can take effect.</summary>
+    /// <summary>
+    /// Says what the proposal still needs, such as "1 more approval". Returns null if the proposal can take effect.
+    /// </summary>
     public string? FindObstacle(ClusterConfiguration current)
     {
         var approvals = current.Membership.Cluster.Quorum - Approvals.Length;
@@ -231,7 +250,8 @@ internal sealed record Proposal(
         var next = current.Next(Changes);
         var staying = ConfigurationRules.Staying(current, next);
         string[] waiting = [.. staying.Except(Ready)];
-        // Without its new code or its new identity key, a silo would drop out at once.
+        // A quorum of ready silos is not always enough. A silo that lacks the new code or its new identity key would
+        // drop out as soon as the epoch begins, so every affected silo must be ready.
         var required = Array.FindAll(waiting, name =>
             Changes.Touches(Setting.Program)
             || Changes.Touches(Setting.FormatVersion)

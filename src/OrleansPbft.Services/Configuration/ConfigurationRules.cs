@@ -2,10 +2,10 @@ using OrleansPbft.Security;
 
 namespace OrleansPbft.Services;
 
-/// <summary>Decides which changes of a configuration can work.</summary>
+/// <summary>Decides whether a proposed change of the configuration is allowed, and leaves a working cluster.</summary>
 internal static class ConfigurationRules
 {
-    private const int MaxChangesLength = 32_000; // a proposal is one entry of the state, and one result
+    private const int MaxChangesLength = 32_000; // a proposal must fit in one state entry, and in one result
 
     private static readonly string[] Fixed =
     [
@@ -20,7 +20,7 @@ internal static class ConfigurationRules
         Setting.Option + nameof(ProtocolOptions.SessionWindow),
     ];
 
-    // Sessions and requests that are under way may already use all of these.
+    // These limits cannot be lowered, because existing sessions and requests in flight may already use them fully.
     private static readonly string[] OnlyRaised =
     [
         nameof(ProtocolOptions.MaxSessions),
@@ -30,30 +30,36 @@ internal static class ConfigurationRules
         nameof(ProtocolOptions.MaxResultBytes),
     ];
 
-    /// <summary>The members whose replicas go on as they are: with their journals, and at their addresses.</summary>
+    /// <summary>
+    /// Returns the members that keep their voting key and address, and whose replicas therefore continue with their
+    /// state.
+    /// </summary>
     public static string[] Staying(ClusterConfiguration current, ClusterConfiguration next) =>
         [
             .. next
-                .Members.Where(one =>
-                    current.Find(one.Name) is { } old && (old.VotingKey, old.Address) == (one.VotingKey, one.Address)
+                .Members.Where(member =>
+                    current.Find(member.Name) is { } old
+                    && (old.VotingKey, old.Address) == (member.VotingKey, member.Address)
                 )
-                .Select(static one => one.Name),
+                .Select(static member => member.Name),
         ];
 
     /// <summary>Returns the configuration that a proposal would lead to.</summary>
-    /// <exception cref="InvalidDataException">It cannot work. The message says why.</exception>
+    /// <exception cref="InvalidDataException">The changes are not allowed. The message says why.</exception>
     public static ClusterConfiguration Check(ClusterConfiguration current, ConfigurationChanges changes)
     {
         if (changes.Length > MaxChangesLength)
             throw new InvalidDataException($"A proposal has at most {MaxChangesLength} characters. Make several.");
-        if (changes.Values.All(one => current.Settings.GetValueOrDefault(one.Key) == one.Value))
+        if (changes.Values.All(change => current.Settings.GetValueOrDefault(change.Key) == change.Value))
             throw new InvalidDataException("The proposal changes nothing.");
         if (Array.Find(Fixed, changes.Values.ContainsKey) is { } name)
             throw new InvalidDataException($"{name} cannot change.");
-        // A repeated voting key would come back after its member has replaced it.
+        // A proposal must not restate a current value. If a proposal restated a voting key, and the member replaced
+        // that key while the proposal was open, the proposal would reinstate the retired key.
         if (current.FindRedundant(changes) is { } redundant)
             throw new InvalidDataException($"{redundant} does not change. Leave it out.");
-        // Builds that have the next version and builds that lack it must decide alike, so this comes first.
+        // This check precedes the parsing of the next configuration. Builds that know the next format version may parse
+        // the settings differently from older builds, and all replicas must reach the same decision.
         var raised = FormattableString.Invariant($"{current.Options.FormatVersion + 1}");
         if (
             changes.Values.TryGetValue(Setting.FormatVersion, out var version)
@@ -79,15 +85,16 @@ internal static class ConfigurationRules
                 ? "This cluster serves all clients, so it has no list."
                 : "The last client cannot be removed.";
         var removedClients = current
-            .Clients.Select(static one => one.Name)
-            .Except(next.Clients.Select(static one => one.Name));
+            .Clients.Select(static client => client.Name)
+            .Except(next.Clients.Select(static client => client.Name));
         if (removedClients.FirstOrDefault(client => next.Find(client) is not null) is { } member)
             return $"The silo of {member} needs its client, to confirm proposals. To replace that key, add another under the same name.";
         if (!next.Program.ContainsKey(Setting.Program + "protocol"))
             return "A program names its version of the protocol. 'pbft cluster upgrade propose' makes such a proposal.";
 
-        // At least q - f correct replicas have the last state, and one of them must stay to pass it on. Those that stay
-        // must also be a quorum, so that the cluster works whether or not the others ever start.
+        // A quorum signs the epoch's final checkpoint, so at least quorum - f correct replicas have the final state.
+        // Enough members must stay to include one of those replicas, or the state could be lost. The staying members
+        // must also form a quorum of the next epoch, so that the cluster works even if the new members never start.
         var size = current.Membership.Cluster;
         var needed = Math.Max(size.Replicas - (size.Quorum - size.MaxFaulty) + 1, next.Membership.Cluster.Quorum);
         var staying = Staying(current, next).Length;

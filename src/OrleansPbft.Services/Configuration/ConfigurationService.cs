@@ -7,20 +7,25 @@ namespace OrleansPbft.Services;
 
 /// <summary>The cluster's configuration and the proposals to change it, as a replicated service (ADR 0049).</summary>
 /// <remarks>
-/// Its table is empty when a cluster begins. Later it has a record for each member, each retired key, and the changes
-/// with which the last epoch ended. Its header is then the digest of the configuration that those changes made.
+/// The service's table is empty in a new cluster. Later the table holds the members' records, the retired keys, and the
+/// changes that ended the last epoch. The table's header is then the digest of the resulting configuration.
 /// </remarks>
-/// <param name="clients">The list of clients, which follows the configuration; null if all are served.</param>
+/// <param name="clients">
+/// The allow-list, which gets the permanent clients of each new configuration. Null if the cluster is open to all
+/// clients.
+/// </param>
 internal sealed class ConfigurationService(ClusterConfiguration current, IClientList? clients)
     : IStateMachine,
         IConfigurationService,
         ICountedService
 {
-    /// <summary>The <see cref="Work"/> after which a request or read gets no more answers.</summary>
+    /// <summary>
+    /// The <see cref="Work"/> budget of one request or read. Operations that start beyond the budget are refused.
+    /// </summary>
     private const int MaxSteps = 1 << 20;
 
     private const int StepsOfJsonByte = 4;
-    private const int StepsOfSignature = 64 << 10; // the key is imported first
+    private const int StepsOfSignature = 64 << 10; // includes the import of the public key
     private const int StepsOfSettingByte = 16;
     private const int StepsOfKey = 16 << 10;
 
@@ -30,7 +35,10 @@ internal sealed class ConfigurationService(ClusterConfiguration current, IClient
 
     public bool HasEnded => !State.Header.IsEmpty && new Digest(State.Header) != current.Digest;
 
-    /// <summary>It is exempt, because it must be able to raise the quota.</summary>
+    /// <summary>
+    /// Exempts this service from the state quota, because the members must be able to raise the quota when the state is
+    /// full.
+    /// </summary>
     bool IStateMachine.ChecksQuota => true;
 
     public bool WasLastPrivileged { get; private set; }
@@ -42,7 +50,8 @@ internal sealed class ConfigurationService(ClusterConfiguration current, IClient
     public SequenceNumber CheckpointRequestedAt { get; private set; }
 
     /// <summary>The open proposals, in the order of their members.</summary>
-    public IEnumerable<Proposal> Proposals => current.Members.Select(one => RecordOf(one.Name).Open).OfType<Proposal>();
+    public IEnumerable<Proposal> Proposals =>
+        current.Members.Select(member => RecordOf(member.Name).Open).OfType<Proposal>();
 
     private static ReadOnlySpan<byte> LastChanges => "changes"u8;
 
@@ -59,7 +68,7 @@ internal sealed class ConfigurationService(ClusterConfiguration current, IClient
             CertifiedState.Of(configuration, certificate, final.Header, votingKey)
         );
 
-    /// <summary>Reads the changes with which the last epoch ended. One must have ended.</summary>
+    /// <summary>Reads the changes that ended the previous epoch. At least one epoch must have ended.</summary>
     public static ConfigurationChanges LastChangesOf(StateTable table) =>
         JsonSerializer.Deserialize(table.Find(LastChanges)!.Value.AsSpan(), EpochJson.Default.ConfigurationChanges)!;
 
@@ -80,7 +89,9 @@ internal sealed class ConfigurationService(ClusterConfiguration current, IClient
     public void Apply(ReadOnlySpan<byte> operation, in OperationContext context, IBufferWriter<byte> result)
     {
         var (command, before) = (Read(operation), State.Fork());
-        WasLastPrivileged = command is not ReadMember; // a member signs the others, and each succeeds only once
+        // Any client can read. Every other command needs a member's signature and succeeds only once, so a client
+        // cannot use such commands to flood the ledger.
+        WasLastPrivileged = command is not ReadMember;
         if (command is RequestCheckpoint)
             CheckpointRequestedAt = context.Sequence;
         try
@@ -88,9 +99,9 @@ internal sealed class ConfigurationService(ClusterConfiguration current, IClient
             ClusterConfiguration? next = null;
             var name = command is ReadMember ? command.Member : Execute(command, context.Timestamp, out next);
             result.Write((Load(name) with { Time = context.Timestamp.Microseconds }).Encode());
-            // Last, because it cannot be taken back.
+            // The client list is updated last, because the rollback below restores only this service's own table.
             if (next is not null)
-                clients?.SetPermanent(next.Clients.Select(static one => (one.Key.ClientId, one.Name)));
+                clients?.SetPermanent(next.Clients.Select(static client => (client.Key.ClientId, client.Name)));
         }
         catch (Exception failure)
         {
@@ -110,7 +121,7 @@ internal sealed class ConfigurationService(ClusterConfiguration current, IClient
     private ConfigurationCommand Read(ReadOnlySpan<byte> operation)
     {
         if (Steps >= MaxSteps)
-            throw new ResultTooLargeException(); // clients send it again, in another request
+            throw new ResultTooLargeException(); // the client retries the operation in another request
         Steps += StepsOfJsonByte * operation.Length;
         try
         {
@@ -119,7 +130,7 @@ internal sealed class ConfigurationService(ClusterConfiguration current, IClient
         }
         catch (Exception wrong) when (wrong is JsonException or NotSupportedException)
         {
-            // The exception's own message may differ between runtimes.
+            // The exception's message may differ between .NET versions, and all replicas must return the same result.
             throw new OperationRejectedException("This is no command for the configuration.");
         }
     }
@@ -190,7 +201,10 @@ internal sealed class ConfigurationService(ClusterConfiguration current, IClient
         return null;
     }
 
-    /// <summary>Silos must be running when an epoch begins, so Ready counts only within one round.</summary>
+    /// <summary>
+    /// Counts a silo's Ready response. An old response does not show that the silo is still running, so a response
+    /// after the round's time limit starts a new round for all silos.
+    /// </summary>
     private Proposal CountReady(Member member, Proposal proposal, byte[] signature, Instant now)
     {
         if (proposal.Round is not { } round)
@@ -214,7 +228,10 @@ internal sealed class ConfigurationService(ClusterConfiguration current, IClient
             };
     }
 
-    /// <summary>Stores a proposal, or lets it take effect if nothing is missing.</summary>
+    /// <summary>
+    /// Stores a proposal. If the proposal has enough approvals and ready silos, ends the epoch and returns the next
+    /// configuration.
+    /// </summary>
     private ClusterConfiguration? Update(MemberRecord record, Proposal proposal)
     {
         Write(record with { Open = proposal, Outcome = null });
@@ -222,7 +239,8 @@ internal sealed class ConfigurationService(ClusterConfiguration current, IClient
         if (proposal.FindObstacle(current) is not null)
             return null;
 
-        // Each was approved for the configuration that goes now.
+        // All open proposals are closed. Their approvals referred to the outgoing configuration, and the same changes
+        // could have a different effect on the next configuration.
         foreach (var open in WithOpenProposals())
             Close(
                 open,
@@ -231,7 +249,9 @@ internal sealed class ConfigurationService(ClusterConfiguration current, IClient
         return End(proposal.Changes, Check(current, proposal.Changes));
     }
 
-    /// <summary>Nothing that another member has done can make this fail.</summary>
+    /// <summary>
+    /// Replaces a member's voting key, and ends the epoch. The proposals of other members cannot block a renewal.
+    /// </summary>
     private ClusterConfiguration Renew(Member member, RenewVotingKey renew, Instant now)
     {
         Require(
@@ -260,8 +280,9 @@ internal sealed class ConfigurationService(ClusterConfiguration current, IClient
     }
 
     /// <summary>
-    /// Keeps a proposal open across a new voting key. Otherwise a faulty member could prevent its own removal, because
-    /// people approve slowly. Only a proposal that gives the same key a use becomes stale.
+    /// Keeps a proposal open across an epoch change that only renews a voting key. Approvals by people are slow, so a
+    /// faulty member could otherwise prevent its own removal by renewing its key. A proposal becomes stale only if it
+    /// conflicts with the renewal, for example by using the same key.
     /// </summary>
     private void CarryOver(MemberRecord record, ClusterConfiguration next, Instant now)
     {
@@ -294,7 +315,7 @@ internal sealed class ConfigurationService(ClusterConfiguration current, IClient
         );
         var (next, digest) = (Check(current, declare.Program), declare.Program.Digest.ToHex());
         Write(record with { Program = digest, Declarations = record.Declarations + 1 });
-        return current.Members.Count(one => Load(one.Name).Program == digest) >= current.Membership.Cluster.Quorum
+        return current.Members.Count(other => Load(other.Name).Program == digest) >= current.Membership.Cluster.Quorum
             ? End(declare.Program, next)
             : null;
     }
@@ -304,16 +325,21 @@ internal sealed class ConfigurationService(ClusterConfiguration current, IClient
         foreach (var retired in KeysOf(current).Except(KeysOf(next)))
             State.Set(KeyOf("retired", retired.Fingerprint), []);
         State.Set(LastChanges, JsonSerializer.SerializeToUtf8Bytes(changes, EpochJson.Default.ConfigurationChanges));
+        // The header is part of the checkpoint's digest. So the quorum that signs the epoch's final checkpoint also
+        // certifies the next configuration.
         Span<byte> header = stackalloc byte[Digest.Bytes];
         next.Digest.CopyTo(header);
         State.SetHeader(header);
         return next;
 
-        static IEnumerable<PublicKey> KeysOf(ClusterConfiguration one) =>
-            one.Members.SelectMany(static member => member.Keys);
+        static IEnumerable<PublicKey> KeysOf(ClusterConfiguration configuration) =>
+            configuration.Members.SelectMany(static member => member.Keys);
     }
 
-    /// <summary>Requires that each key which gets a new use is held by its member, and never had one.</summary>
+    /// <summary>
+    /// Checks each key that the next configuration adds or reassigns. The key must never have been used in this
+    /// cluster, and its member must prove possession of the private key.
+    /// </summary>
     private void RequireNewKeys(ClusterConfiguration next, Dictionary<string, byte[]> proofs)
     {
         foreach (var member in next.Members)
@@ -322,7 +348,7 @@ internal sealed class ConfigurationService(ClusterConfiguration current, IClient
             {
                 Require(
                     State.Find(KeyOf("retired", key.Fingerprint)) is null
-                        && !current.Members.Any(one => one.Keys.Contains(key)),
+                        && !current.Members.Any(other => other.Keys.Contains(key)),
                     $"The key {key.Fingerprint} was used before. Make a new one."
                 );
                 Require(
@@ -360,9 +386,13 @@ internal sealed class ConfigurationService(ClusterConfiguration current, IClient
     private static bool IsKey(string? value) => value?.Length == 2 * PublicKey.Bytes;
 
     private MemberRecord[] WithOpenProposals() =>
-        [.. current.Members.Select(one => Load(one.Name)).Where(static one => one.Open is not null)];
+        [
+            .. current
+                .Members.Select(member => Load(member.Name))
+                .Where(static memberRecord => memberRecord.Open is not null),
+        ];
 
-    /// <summary>Reads a record for a command, which pays for it.</summary>
+    /// <summary>Reads a member's record, and charges the work to the current request.</summary>
     private MemberRecord Load(string member)
     {
         var record = RecordOf(member);

@@ -3,14 +3,18 @@ using OrleansPbft.Core;
 
 namespace OrleansPbft.Services;
 
-/// <summary>A checkpoint certificate as stored in files. The epoch's configuration verifies it.</summary>
+/// <summary>
+/// A checkpoint certificate in the form that files use. Verifying it requires the configuration of its epoch.
+/// </summary>
 /// <param name="Signatures">
-/// The signatures of q members' CHECKPOINTs, by their names. None for the start of an epoch.
+/// The signatures of a quorum's CHECKPOINT messages, by member name. Empty for the initial state of an epoch.
 /// </param>
 internal sealed record CertifiedState(long Sequence, byte[] Header, Dictionary<string, byte[]> Signatures)
 {
     /// <summary>Takes the signatures from a replica's certificate.</summary>
-    /// <param name="votingKey">Its key. A replica signs its own CHECKPOINT only when it sends it.</param>
+    /// <param name="votingKey">
+    /// The replica's voting key. A replica keeps its own CHECKPOINT unsigned, so that signature is created here.
+    /// </param>
     public static CertifiedState Of(
         ClusterConfiguration configuration,
         CheckpointCertificate certificate,
@@ -21,17 +25,17 @@ internal sealed record CertifiedState(long Sequence, byte[] Header, Dictionary<s
             certificate.Sequence.Value,
             header.Encode(),
             certificate.Checkpoints.ToDictionary(
-                one => configuration.Members[one.Sender.Index].Name,
-                one =>
-                    one.Envelope.IsEmpty
+                vote => configuration.Members[vote.Sender.Index].Name,
+                vote =>
+                    vote.Envelope.IsEmpty
                         ? SigningInput
-                            .Checkpoint(configuration.Membership.Id, one.Sender, certificate.Id)
+                            .Checkpoint(configuration.Membership.Id, vote.Sender, certificate.Id)
                             .Sign(votingKey)
-                        : one.Envelope[^EnvelopeEncoding.SignatureBytes..].ToArray()
+                        : vote.Envelope[^EnvelopeEncoding.SignatureBytes..].ToArray()
             )
         );
 
-    /// <summary>Reads which state it claims to be. Nothing is verified.</summary>
+    /// <summary>Decodes the claimed checkpoint and state header, without verifying the signatures.</summary>
     /// <exception cref="InvalidDataException">The header is malformed.</exception>
     public (CheckpointId Id, StateHeader Header) Read() =>
         Sequence is > 0 and <= WireLimits.MaxNumber && StateHeader.TryRead(Header, out var header)
@@ -39,7 +43,9 @@ internal sealed record CertifiedState(long Sequence, byte[] Header, Dictionary<s
             : throw new InvalidDataException("The header of the state is malformed.");
 
     /// <summary>Checks that a quorum of an epoch's members has signed this state.</summary>
-    /// <exception cref="InvalidDataException">It has not.</exception>
+    /// <exception cref="InvalidDataException">
+    /// A signature is invalid, or the signers are fewer than a quorum.
+    /// </exception>
     public void Verify(ClusterConfiguration configuration)
     {
         var (id, quorum) = (Read().Id, configuration.Membership.Cluster.Quorum);
@@ -64,11 +70,13 @@ internal sealed record CertifiedState(long Sequence, byte[] Header, Dictionary<s
 }
 
 /// <summary>Proves how an epoch ended: with which state, and which configuration follows.</summary>
-/// <param name="Changes">What makes the next configuration of this epoch's.</param>
+/// <param name="Changes">The changes that turn this epoch's configuration into the next configuration.</param>
 /// <param name="State">The epoch's last checkpoint, whose header has the digest of the next configuration.</param>
 internal sealed record EpochCertificate(ConfigurationChanges Changes, CertifiedState State)
 {
-    /// <summary>Reads the JSON of <see cref="ClusterFile.EpochsPath"/>. Anything else has no certificates.</summary>
+    /// <summary>
+    /// Parses a response from <see cref="ClusterFile.EpochsPath"/>. Returns an empty array for malformed JSON.
+    /// </summary>
     public static EpochCertificate[] DecodePage(ReadOnlySpan<byte> json)
     {
         try
@@ -77,7 +85,7 @@ internal sealed record EpochCertificate(ConfigurationChanges Changes, CertifiedS
         }
         catch (JsonException)
         {
-            return []; // anybody may have sent it
+            return []; // the sender is not trusted
         }
     }
 
@@ -90,24 +98,29 @@ internal sealed record EpochCertificate(ConfigurationChanges Changes, CertifiedS
         List<ClusterConfiguration> proven = [];
         try
         {
-            foreach (var certificate in page.TakeWhile(static one => one is not null))
+            foreach (var certificate in page.TakeWhile(static item => item is not null))
                 proven.Add(current = certificate.Verify(current));
         }
         catch (InvalidDataException)
         {
-            // A faulty replica's certificate is as good as none.
+            // An invalid certificate is treated like a missing certificate. The epochs before it are still proven.
         }
 
         return [.. proven];
     }
 
-    /// <summary>Verifies it, and returns the next configuration.</summary>
-    /// <exception cref="InvalidDataException">It does not end the epoch of <paramref name="current"/>.</exception>
+    /// <summary>Verifies the certificate, and returns the next epoch's configuration.</summary>
+    /// <exception cref="InvalidDataException">
+    /// The certificate does not end the epoch of <paramref name="current"/>.
+    /// </exception>
     public ClusterConfiguration Verify(ClusterConfiguration current)
     {
+        // A quorum includes a correct replica, which signs only a state that it has reached by execution. So the next
+        // configuration in that state has passed the rules for proposals, and f faulty members cannot forge an epoch.
         State.Verify(current);
         var next = current.Next(Changes);
-        // Only the result of the changes is signed. Without the first check anybody could pad them to any size.
+        // The signatures cover only the resulting configuration, and not the list of changes. So changes without an
+        // effect are rejected, or anybody could pad a valid certificate to any size.
         return current.FindRedundant(Changes) is null && ReadNextDigest() == next.Digest
             ? next
             : throw new InvalidDataException($"The members of epoch {current.Epoch} have not signed these changes.");

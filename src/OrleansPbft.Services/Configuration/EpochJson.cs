@@ -25,7 +25,7 @@ namespace OrleansPbft.Services;
 [JsonSerializable(typeof(ProvenKey))]
 internal sealed partial class EpochJson : JsonSerializerContext
 {
-    /// <summary>Writes a file that people read.</summary>
+    /// <summary>Serializes a value as indented JSON, for a file that people read.</summary>
     public static string Indent<T>(T value, JsonTypeInfo<T> type)
     {
         var text = new ArrayBufferWriter<byte>();

@@ -1,10 +1,15 @@
 namespace OrleansPbft.Services;
 
 /// <summary>One organisation of a cluster, with its replica.</summary>
-/// <param name="Address">Where its silo listens for peers and clients.</param>
+/// <param name="Address">Where the member's silo listens for peers and clients.</param>
 /// <param name="AdminKey">Signs the founding document, approves proposals, and replaces the voting key.</param>
-/// <param name="IdentityKey">Proves its silo in TLS, and says that it is ready.</param>
-/// <param name="VotingKey">Signs its replica's messages. It exists only beside the journal that records them.</param>
+/// <param name="IdentityKey">
+/// Authenticates the member's silo in TLS, and signs the silo's Ready responses to proposals.
+/// </param>
+/// <param name="VotingKey">
+/// Signs the replica's protocol messages. The private key is stored only with the journal that records the replica's
+/// votes.
+/// </param>
 internal sealed record Member(
     string Name,
     ReplicaAddress Address,
@@ -15,7 +20,7 @@ internal sealed record Member(
 {
     public PublicKey[] Keys => [AdminKey, IdentityKey, VotingKey];
 
-    /// <summary>Its part of a configuration.</summary>
+    /// <summary>The settings that describe this member in a configuration.</summary>
     public IEnumerable<KeyValuePair<string, string>> Settings =>
         [
             new(Setting.AddressOf(Name), Address.ToString()),
@@ -25,7 +30,9 @@ internal sealed record Member(
         ];
 }
 
-/// <summary>The names in a <see cref="ClusterConfiguration"/> (docs/reference/cluster-file.md).</summary>
+/// <summary>
+/// The names of the settings in a <see cref="ClusterConfiguration"/> (docs/reference/cluster-file.md).
+/// </summary>
 internal static class Setting
 {
     public const string Epoch = "epoch";
@@ -41,7 +48,7 @@ internal static class Setting
     /// <summary>The value of <see cref="RecoveredFrom"/> for a state that was imported.</summary>
     public const string Imported = "import";
 
-    // Each is followed by a name.
+    // These three are prefixes. The name of an option, a client or a part of the program follows.
     public const string Option = "option:";
     public const string Client = "client:";
     public const string Program = "program:";

@@ -5,10 +5,12 @@ using OrleansPbft.Security;
 namespace OrleansPbft.Services;
 
 /// <summary>The public file with which an organisation founds or joins a cluster.</summary>
-/// <param name="Address">Where its silo listens, as host:port.</param>
+/// <param name="Address">Where the member's silo listens, as host:port.</param>
 /// <param name="AdminKey">See <see cref="Member"/>. Keys have 128 hexadecimal digits.</param>
-/// <param name="ClientKey">The key with which its silo calls the cluster.</param>
-/// <param name="Proofs">Each key's <see cref="SigningInput.Possession"/>, by its fingerprint.</param>
+/// <param name="ClientKey">The key with which the member's silo calls the cluster as a client.</param>
+/// <param name="Proofs">
+/// Each key's signature of <see cref="SigningInput.Possession"/>, by the key's fingerprint.
+/// </param>
 internal sealed record MemberFile(
     string Name,
     string Address,
@@ -24,7 +26,9 @@ internal sealed record MemberFile(
     /// <summary>The version of the file's format.</summary>
     public int Version { get; init; } = CurrentVersion;
 
-    /// <summary>Describes the holder of these keys.</summary>
+    /// <summary>
+    /// Creates a member's file from its key pairs. The file has only the public keys and their proofs of possession.
+    /// </summary>
     public static MemberFile Of(
         string name,
         ReplicaAddress address,

@@ -17,7 +17,7 @@ internal static class NextProgram
             return File.Exists(path)
                 ? JsonSerializer
                     .Deserialize(File.ReadAllBytes(path), EpochJson.Default.ConfigurationChanges)
-                    ?.Values.ToDictionary(static one => one.Key, static one => one.Value ?? "")
+                    ?.Values.ToDictionary(static setting => setting.Key, static setting => setting.Value ?? "")
                 : null;
         }
         catch (JsonException wrong)

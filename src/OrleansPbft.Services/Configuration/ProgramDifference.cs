@@ -1,6 +1,9 @@
 namespace OrleansPbft.Services;
 
-/// <summary>Compares two programs, each given by the settings that name its parts.</summary>
+/// <summary>
+/// Compares two builds of the replicated code. Each build is given as settings that map its parts to digests or
+/// versions.
+/// </summary>
 internal static class ProgramDifference
 {
     /// <summary>Says which parts differ ("Bank.Grains has changed, Bank.Fees is new"); null if none does.</summary>
@@ -11,8 +14,8 @@ internal static class ProgramDifference
     {
         var differences = ConfigurationChanges
             .Between(before, after)
-            .Values.Select(one =>
-                $"{one.Key.Split(':', 3)[^1]} {Describe(before.GetValueOrDefault(one.Key), one.Value)}"
+            .Values.Select(change =>
+                $"{change.Key.Split(':', 3)[^1]} {Describe(before.GetValueOrDefault(change.Key), change.Value)}"
             );
         return string.Join(", ", differences) is { Length: > 0 } text ? text : null;
     }

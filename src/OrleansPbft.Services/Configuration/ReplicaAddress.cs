@@ -54,7 +54,7 @@ internal readonly record struct ReplicaAddress(string Host, int Port)
     private static bool IsIPv4(string host) =>
         IPAddress.TryParse(host, out var ip) && ip.AddressFamily == AddressFamily.InterNetwork && $"{ip}" == host;
 
-    /// <summary>As in RFC 1123, section 2.1, with underscores and an optional final dot.</summary>
+    /// <summary>Validates a host name by RFC 1123, section 2.1, but also allows underscores and a final dot.</summary>
     private static bool IsHostName(string host)
     {
         var labels = (host.EndsWith('.') ? host[..^1] : host).Split('.');

@@ -6,24 +6,35 @@ using OrleansPbft.Security;
 
 namespace OrleansPbft.Services;
 
-/// <summary>What a member signs, mostly about the configuration. Its first word says which kind it is.</summary>
+/// <summary>
+/// The hash of a statement that a member signs, mostly about the configuration. Each kind of statement has its own tag,
+/// so a signature of one kind is never valid for another kind.
+/// </summary>
 internal readonly struct SigningInput
 {
     private readonly Digest _hash;
 
     private SigningInput(Digest hash) => _hash = hash;
 
-    /// <summary>By an administrator: we found this cluster.</summary>
+    /// <summary>The statement with which an administrator approves the founding document.</summary>
     public static SigningInput Founding(ClusterConfiguration founding) => Of("found", founding.Digest.ToHex());
 
-    /// <summary>By a new key: it belongs to this member. So nobody can claim another member's next key.</summary>
+    /// <summary>
+    /// The statement that a new key signs to prove that it belongs to a member. Without this proof, a member could
+    /// register another member's public key as its own.
+    /// </summary>
     public static SigningInput Possession(string member) => Of("possess", member);
 
-    /// <summary>By an administrator, in one epoch: we propose and approve these changes.</summary>
+    /// <summary>
+    /// The statement with which an administrator proposes and approves changes. It is valid only in the current epoch.
+    /// </summary>
     public static SigningInput Proposal(ClusterConfiguration current, string id, ConfigurationChanges changes) =>
         Of("propose", current.Digest.ToHex(), id, changes.Digest.ToHex());
 
-    /// <summary>By an administrator: the answer to a proposal, whose id never comes again in this cluster.</summary>
+    /// <summary>
+    /// The statement with which an administrator approves or withdraws a proposal. A cluster never reuses a proposal's
+    /// id, so the signature cannot be replayed for another proposal.
+    /// </summary>
     public static SigningInput Response(
         ClusterId cluster,
         ProposalResponse response,
@@ -31,23 +42,34 @@ internal readonly struct SigningInput
         ConfigurationChanges changes
     ) => Of(response.ToString(), cluster.ToString(), id, changes.Digest.ToHex());
 
-    /// <summary>By the identity key of the proposed epoch: our silo is ready, in this round of this epoch.</summary>
+    /// <summary>
+    /// The statement that a silo is ready for a proposal, which is valid only in this round of this epoch. The silo
+    /// signs with the identity key that it has in the proposed epoch.
+    /// </summary>
     public static SigningInput Ready(ClusterConfiguration current, Proposal proposal) =>
         Of("Ready", current.Digest.ToHex(), proposal.Id, proposal.Changes.Digest.ToHex(), Text(proposal.Round ?? 0));
 
-    /// <summary>By an administrator, in one epoch and at one agreed time: this is our next voting key.</summary>
+    /// <summary>
+    /// The statement with which an administrator names the member's next voting key. It is bound to an epoch and an
+    /// agreed time.
+    /// </summary>
     public static SigningInput Renewal(ClusterConfiguration current, string key, long time) =>
         Of("renew", current.Digest.ToHex(), key, Text(time));
 
-    /// <summary>By an identity key, in a new cluster: our silo has this program. The count prevents replays.</summary>
+    /// <summary>
+    /// The statement with which the identity key of a silo in a new cluster declares the silo's program. The number of
+    /// earlier declarations prevents replays.
+    /// </summary>
     public static SigningInput Program(ClusterId cluster, ConfigurationChanges program, long earlier) =>
         Of("run", cluster.ToString(), program.Digest.ToHex(), Text(earlier));
 
-    /// <summary>By a voting key: this is our answer to a request of the outbox.</summary>
+    /// <summary>
+    /// The statement with which a member's voting key signs an answer to a request in the grains' outbox.
+    /// </summary>
     public static SigningInput OutboxAnswer(Guid request, ReadOnlySpan<byte> answer) =>
         Of("answer", request.ToString(), Digest.Of(answer).ToHex());
 
-    /// <summary>What a replica signs with its CHECKPOINT.</summary>
+    /// <summary>Reconstructs the hash that a replica signs in its CHECKPOINT message.</summary>
     public static SigningInput Checkpoint(ClusterId epoch, ReplicaId signer, CheckpointId id)
     {
         var checkpoint = new Checkpoint(id.Sequence, id.Digest, signer);

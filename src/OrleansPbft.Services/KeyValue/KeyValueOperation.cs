@@ -6,10 +6,19 @@ namespace OrleansPbft;
 
 /// <summary>Encodes the operations of a <see cref="KeyValueStore"/>.</summary>
 /// <remarks>
-/// The format is opcode (u8) ‖ key or prefix (u16 length ‖ bytes) ‖ the opcode's fields, little-endian
-/// (docs/reference/wire-format.md). Encoding checks only what the format cannot hold. The store refuses invalid
-/// operations, in the same way on every replica.
+/// <para>Use these methods to build a bundle of several operations. For single operations, <c>KeyValueClient</c> is
+/// simpler.</para>
+/// <para>The format is opcode (u8) ‖ key or prefix (u16 length ‖ bytes) ‖ the opcode's fields, little-endian
+/// (docs/reference/wire-format.md). These methods throw only for arguments that the format cannot hold. The store
+/// enforces its own, lower limits when it executes the operation.</para>
 /// </remarks>
+/// <example>
+/// <code>
+/// await client
+///     .For(nameof(KeyValueStore))
+///     .SubmitAsync([KeyValueOperation.Put("greeting", "hello"u8), KeyValueOperation.Increment("edits")]);
+/// </code>
+/// </example>
 public static class KeyValueOperation
 {
     internal const byte GetCode = 1;
@@ -20,16 +29,29 @@ public static class KeyValueOperation
 
     private const int ConditionBytes = sizeof(byte) + sizeof(long);
 
-    /// <summary>Reads one entry. The outcome is Found or NotFound.</summary>
-    /// <exception cref="ArgumentException">The key is longer than 65,535 bytes in UTF-8.</exception>
+    /// <summary>Encodes an operation that reads one entry.</summary>
+    /// <param name="key">The key: 1 to 1,024 bytes in UTF-8, without ASCII control characters.</param>
+    /// <returns>
+    /// The operation, whose outcome is <see cref="KeyValueOutcome.Found"/> or <see cref="KeyValueOutcome.NotFound"/>.
+    /// </returns>
+    /// <exception cref="ArgumentException">
+    /// The key is null, or longer than the 65,535 bytes that the format can hold.
+    /// </exception>
     public static byte[] Get(string key) => Start(GetCode, key, 0, out _);
 
-    /// <summary>Writes one entry. The outcome is Written or VersionMismatch.</summary>
-    /// <param name="key">1 to 1024 bytes in UTF-8, no control characters.</param>
-    /// <param name="value">At most <see cref="KeyValueStore.MaxValueBytes"/> bytes.</param>
+    /// <summary>Encodes an operation that creates or replaces one entry.</summary>
+    /// <param name="key">The key: 1 to 1,024 bytes in UTF-8, without ASCII control characters.</param>
+    /// <param name="value">The value, at most <see cref="KeyValueStore.MaxValueBytes"/> (64 KiB).</param>
     /// <param name="ifVersion">
-    /// Write only if the entry has this version. 0 means: only if there is no entry; null means: in any case.
+    /// The version that the entry must have. 0 requires that the key does not exist. Null writes unconditionally.
     /// </param>
+    /// <returns>
+    /// The operation, whose outcome is <see cref="KeyValueOutcome.Written"/> or
+    /// <see cref="KeyValueOutcome.VersionMismatch"/>.
+    /// </returns>
+    /// <exception cref="ArgumentException">
+    /// The key is null, or longer than the 65,535 bytes that the format can hold.
+    /// </exception>
     public static byte[] Put(string key, ReadOnlySpan<byte> value, long? ifVersion = null)
     {
         var operation = Start(PutCode, key, ConditionBytes + sizeof(uint) + value.Length, out var rest);
@@ -39,7 +61,16 @@ public static class KeyValueOperation
         return operation;
     }
 
-    /// <summary>Deletes one entry. The outcome is Deleted, NotFound or VersionMismatch.</summary>
+    /// <summary>Encodes an operation that deletes one entry.</summary>
+    /// <param name="key">The key: 1 to 1,024 bytes in UTF-8, without ASCII control characters.</param>
+    /// <param name="ifVersion">The version that the entry must have. Null deletes unconditionally.</param>
+    /// <returns>
+    /// The operation, whose outcome is <see cref="KeyValueOutcome.Deleted"/>, <see cref="KeyValueOutcome.NotFound"/> or
+    /// <see cref="KeyValueOutcome.VersionMismatch"/>.
+    /// </returns>
+    /// <exception cref="ArgumentException">
+    /// The key is null, or longer than the 65,535 bytes that the format can hold.
+    /// </exception>
     public static byte[] Delete(string key, long? ifVersion = null)
     {
         var operation = Start(DeleteCode, key, ConditionBytes, out var rest);
@@ -48,9 +79,17 @@ public static class KeyValueOperation
     }
 
     /// <summary>
-    /// Adds to an entry that holds a decimal number. A missing entry counts as 0. The outcome is Written, NotANumber or
-    /// Overflow.
+    /// Encodes an operation that atomically adds to a 64-bit integer stored as decimal text. A missing key counts as 0.
     /// </summary>
+    /// <param name="key">The key: 1 to 1,024 bytes in UTF-8, without ASCII control characters.</param>
+    /// <param name="by">The amount to add, which may be negative.</param>
+    /// <returns>
+    /// The operation, whose outcome is <see cref="KeyValueOutcome.Written"/>, <see cref="KeyValueOutcome.NotANumber"/>
+    /// or <see cref="KeyValueOutcome.Overflow"/>.
+    /// </returns>
+    /// <exception cref="ArgumentException">
+    /// The key is null, or longer than the 65,535 bytes that the format can hold.
+    /// </exception>
     public static byte[] Increment(string key, long by = 1)
     {
         var operation = Start(IncrementCode, key, sizeof(long), out var rest);
@@ -58,10 +97,16 @@ public static class KeyValueOperation
         return operation;
     }
 
-    /// <summary>Reads entries in the order of their keys' bytes. The outcome is Range.</summary>
-    /// <param name="prefix">Only keys that start with this; empty for all.</param>
-    /// <param name="after">Only keys after this one; null for all.</param>
-    /// <param name="limit">The most entries to return, 1 to <see cref="KeyValueStore.MaxRangeItems"/>.</param>
+    /// <summary>Encodes an operation that reads one page of entries, sorted by the UTF-8 bytes of their keys.</summary>
+    /// <param name="prefix">The prefix that the keys must have. An empty prefix matches all keys.</param>
+    /// <param name="after">The key after which the page starts, or null for the first page.</param>
+    /// <param name="limit">
+    /// The maximum number of entries, 1 to <see cref="KeyValueStore.MaxRangeItems"/> (1,000).
+    /// </param>
+    /// <returns>The operation, whose outcome is <see cref="KeyValueOutcome.Range"/>.</returns>
+    /// <exception cref="ArgumentException">
+    /// The prefix is null, or either string has more than 65,535 bytes in UTF-8.
+    /// </exception>
     public static byte[] Range(string prefix, string? after = null, int limit = 100)
     {
         var afterBytes = Encoding.UTF8.GetBytes(after ?? "");
@@ -80,7 +125,7 @@ public static class KeyValueOperation
         return operation;
     }
 
-    /// <summary>Returns the name of the method that has made an operation; null if it is no operation of the store.</summary>
+    /// <summary>Returns the name of an encoded operation, such as "Put", or null for an unknown opcode.</summary>
     internal static string? NameOf(ReadOnlySpan<byte> operation) =>
         operation switch
         {

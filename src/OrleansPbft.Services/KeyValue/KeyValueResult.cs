@@ -10,7 +10,7 @@ namespace OrleansPbft;
 /// <summary>What happened to an operation of a <see cref="KeyValueStore"/>.</summary>
 public enum KeyValueOutcome : byte
 {
-    /// <summary>Not an outcome.</summary>
+    /// <summary>The default value, which the store never returns.</summary>
     None = 0,
 
     /// <summary>The entry was read. The result has its version and value.</summary>
@@ -31,7 +31,8 @@ public enum KeyValueOutcome : byte
     VersionMismatch = 5,
 
     /// <summary>
-    /// Nothing changed, because the entry is not a decimal number of 64 bits. The result has its version.
+    /// An increment changed nothing, because the value is not a 64-bit integer in decimal text. The result has the
+    /// entry's version.
     /// </summary>
     NotANumber = 6,
 
@@ -44,10 +45,10 @@ public enum KeyValueOutcome : byte
     Range = 8,
 }
 
-/// <summary>One entry of a range.</summary>
-/// <param name="Key">Its key.</param>
-/// <param name="Value">Its value.</param>
-/// <param name="Version">Its version.</param>
+/// <summary>One entry in the result of a range read.</summary>
+/// <param name="Key">The entry's key.</param>
+/// <param name="Value">The entry's value.</param>
+/// <param name="Version">The entry's version, which a conditional write can pass as <c>ifVersion</c>.</param>
 public sealed record KeyValueItem(string Key, ReadOnlyMemory<byte> Value, long Version);
 
 /// <summary>A decoded result of a <see cref="KeyValueStore"/>.</summary>
@@ -57,24 +58,32 @@ public sealed class KeyValueResult
 
     private KeyValueResult(KeyValueOutcome outcome) => Outcome = outcome;
 
-    /// <summary>What happened.</summary>
+    /// <summary>The outcome of the operation, which determines the meaning of the other properties.</summary>
     public KeyValueOutcome Outcome { get; }
 
-    /// <summary>The entry's version. <see cref="KeyValueOutcome"/> says which one.</summary>
+    /// <summary>
+    /// The entry's version after the operation or, after a deletion, the version that the entry had. 0 if there was no
+    /// entry, and for a range read.
+    /// </summary>
     public long Version { get; private init; }
 
-    /// <summary>The value read, or the number after an increment.</summary>
+    /// <summary>
+    /// The value that was read, or the sum of an increment as decimal text. Empty for all other results.
+    /// </summary>
     public ReadOnlyMemory<byte> Value { get; private init; }
 
-    /// <summary>The entries of a range.</summary>
+    /// <summary>The entries of a range read, sorted by key. Empty for other operations.</summary>
     public ImmutableArray<KeyValueItem> Items { get; private init; } = [];
 
-    /// <summary>If a range is not complete, the key to continue after; else null.</summary>
+    /// <summary>
+    /// The key to pass as <c>after</c> to read the next page of a range. Null if there are no more entries.
+    /// </summary>
     public string? Next { get; private init; }
 
-    /// <summary>
-    /// The value that was read or counted, the entries of a range on a line each, or else the outcome.
-    /// </summary>
+    /// <summary>Formats the result for display.</summary>
+    /// <returns>
+    /// The value that was read, the sum of an increment, a line for each entry of a range, or else the outcome's name.
+    /// </returns>
     public override string ToString() =>
         Outcome switch
         {

@@ -20,11 +20,12 @@ public sealed class KeyValueStore : IStateMachine, ICountedService, IHistorySour
     /// <summary>The longest value, in bytes.</summary>
     public const int MaxValueBytes = 64 << 10;
 
-    /// <summary>The most entries that one range returns.</summary>
+    /// <summary>The maximum number of entries that one range read returns.</summary>
     public const int MaxRangeItems = 1000;
 
     /// <summary>
-    /// The most bytes of keys and values that one range returns. If there are any entries, it returns at least one.
+    /// The maximum size of the entries that one range read returns, in bytes. Each entry counts with its key, its value
+    /// and 14 bytes of overhead.
     /// </summary>
     public const int MaxRangeBytes = 96 << 10;
 
@@ -227,7 +228,7 @@ public sealed class KeyValueStore : IStateMachine, ICountedService, IHistorySour
         return key;
     }
 
-    /// <exception cref="OperationRejectedException">No operation could have stored this.</exception>
+    /// <exception cref="OperationRejectedException">The key or the value violates the store's limits.</exception>
     internal static void RequireEntry(ReadOnlySpan<byte> key, ReadOnlySpan<byte> value)
     {
         RequireKey(key);

@@ -32,7 +32,7 @@ internal ref struct OperationReader(ReadOnlySpan<byte> bytes)
         return ok;
     }
 
-    /// <summary>Reads a length of 16 bits and as many bytes.</summary>
+    /// <summary>Reads a byte string with a 16-bit length prefix.</summary>
     public bool TryReadBytes16(out ReadOnlySpan<byte> value)
     {
         value = default;
@@ -40,7 +40,7 @@ internal ref struct OperationReader(ReadOnlySpan<byte> bytes)
             && TryTake(BinaryPrimitives.ReadUInt16LittleEndian(length), out value);
     }
 
-    /// <summary>Reads a length of 32 bits and as many bytes.</summary>
+    /// <summary>Reads a byte string with a 32-bit length prefix.</summary>
     public bool TryReadBytes32(out ReadOnlySpan<byte> value)
     {
         value = default;

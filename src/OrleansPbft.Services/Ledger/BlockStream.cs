@@ -3,10 +3,13 @@ using OrleansPbft.Core;
 
 namespace OrleansPbft.Services;
 
-/// <summary>An append-only byte stream in blocks of a table. Old blocks can be dropped. Not thread-safe.</summary>
+/// <summary>
+/// An append-only byte stream that is stored as fixed-size blocks in the rows of a table. Old blocks can be dropped.
+/// Not thread-safe.
+/// </summary>
 /// <remarks>
-/// The key of a block is the stream's id (u8) ‖ the block's number (i64, big-endian). One entry of the table for
-/// hundreds of operations is what makes the ledger cheap.
+/// The key of a block is the stream's id (u8) ‖ the block's number (i64, big-endian). One row holds the data of
+/// hundreds of operations, which is much cheaper than a row for each operation.
 /// </remarks>
 internal sealed class BlockStream
 {
@@ -18,28 +21,44 @@ internal sealed class BlockStream
     private long _bytesLoaded;
     private long _bytesRead;
 
-    /// <exception cref="DamagedStateException">Its last block cannot be read.</exception>
+    /// <exception cref="DamagedStateException">The stream's last block cannot be read.</exception>
     public BlockStream(StateTable table, byte id, int blockBytes, long start, long length)
     {
-        (_table, _id, _tail, Start, Length) = (table, id, new byte[blockBytes], start, length);
+        _table = table;
+        _id = id;
+        _tail = new byte[blockBytes];
+        Start = start;
+        Length = length;
         if (length % blockBytes > 0)
             Load(length / blockBytes).CopyTo(_tail);
     }
 
-    /// <summary>Where the first block that it still has begins.</summary>
+    /// <summary>The stream offset of the oldest retained block.</summary>
     public long Start { get; private set; }
 
     /// <summary>How many bytes were ever appended.</summary>
     public long Length { get; private set; }
 
-    /// <summary>Where that first block ends, once it is full.</summary>
+    /// <summary>
+    /// The stream offset at which the oldest retained block ends, or will end when the block is full.
+    /// </summary>
     public long FirstBlockEnd => Start + _tail.Length;
 
-    /// <summary>The bytes visited since <see cref="BeginRequest"/>. It is the same at every replica.</summary>
-    /// <remarks>Loading a block costs all of it, and reading one again and again is not free either.</remarks>
+    /// <summary>
+    /// The cost of the reads since <see cref="BeginRequest"/>, in bytes. The cost is equal at all replicas.
+    /// </summary>
+    /// <remarks>
+    /// The cost is the larger of the bytes loaded and the bytes returned. So a small read pays for its whole block, and
+    /// repeated reads of the cached block are not free.
+    /// </remarks>
     public long BytesVisited => Math.Max(_bytesLoaded, _bytesRead);
 
-    public void BeginRequest() => (_lastRead, _bytesLoaded, _bytesRead) = (null, 0, 0);
+    public void BeginRequest()
+    {
+        _lastRead = null;
+        _bytesLoaded = 0;
+        _bytesRead = 0;
+    }
 
     public void Append(ReadOnlySpan<byte> bytes)
     {

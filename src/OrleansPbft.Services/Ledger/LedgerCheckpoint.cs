@@ -11,8 +11,9 @@ namespace OrleansPbft.Services;
 
 /// <summary>The size and root of a ledger, as a signed note (c2sp.org/tlog-checkpoint, c2sp.org/signed-note).</summary>
 /// <remarks>
-/// Every key has the origin as its name, and the type 2: ECDSA with P-256 and SHA-256. A signature is the key's id,
-/// which is 4 bytes of the SHA-256 of its SubjectPublicKeyInfo, and then r and s in DER.
+/// In the note, every key is named after the log's origin, and has signature type 2: ECDSA with P-256 and SHA-256. A
+/// signature consists of the key's id, followed by the ECDSA values r and s in DER. The id is the first 4 bytes of the
+/// SHA-256 of the key's SubjectPublicKeyInfo.
 /// </remarks>
 internal sealed record LedgerCheckpoint(string Origin, long Size, Digest Root)
 {
@@ -35,25 +36,26 @@ internal sealed record LedgerCheckpoint(string Origin, long Size, Digest Root)
     /// <summary>The signatures with the names of their keys. None of them is verified.</summary>
     public ImmutableArray<(string Name, byte[] Bytes)> Signatures { get; init; } = [];
 
-    /// <summary>What is signed.</summary>
+    /// <summary>The body of the note, which the signatures cover.</summary>
     private string Text => FormattableString.Invariant($"{Origin}\n{Size}\n{NoteEncoding.ToBase64(Root)}\n");
 
-    // Every other input of a voting key's signature has a zero byte, so none can pass for a note.
+    // The note's format allows no domain separator. That is safe, because everything else that a voting key signs
+    // contains a zero byte, and so cannot be mistaken for a note.
     private Digest Hash => Digest.Of(Encoding.UTF8.GetBytes(Text));
 
     /// <summary>The name of a cluster's log. It is the same in all epochs, and new after a recovery.</summary>
     public static string OriginOf(ClusterId cluster) => $"orleanspbft/{cluster}";
 
-    /// <summary>Writes a key as the tools for signed notes take it: name+id+base64 of (type ‖ key).</summary>
+    /// <summary>Formats a public key for tools that verify signed notes: name+id+base64(type ‖ key).</summary>
     public static string FormatVerifierKey(ClusterId cluster, PublicKey key) =>
         $"{OriginOf(cluster)}+{Convert.ToHexStringLower(IdOf(key))}+{Convert.ToBase64String([KeyType, .. KeyInfoOf(key)])}";
 
-    /// <summary>Reads the lines of a note, without their ends.</summary>
-    /// <exception cref="InvalidDataException">They are no checkpoint.</exception>
+    /// <summary>Parses the lines of a note, which must not include line endings.</summary>
+    /// <exception cref="InvalidDataException">The lines are not a well-formed checkpoint.</exception>
     public static LedgerCheckpoint Parse(ReadOnlySpan<string> lines)
     {
         if (lines.Length == 3)
-            lines = (string[])[.. lines, ""]; // nobody has signed it, so its empty line was its last
+            lines = (string[])[.. lines, ""]; // an unsigned note ends with an empty line, which was trimmed
         if (lines is not [{ Length: > 0 } origin, var size, var root, "", .. { Length: <= MaxSignatures } signatures])
             throw new InvalidDataException(
                 $"Its checkpoint must have an origin, a size, a root, an empty line, and up to {MaxSignatures} signatures."
@@ -64,7 +66,7 @@ internal sealed record LedgerCheckpoint(string Origin, long Size, Digest Root)
         };
     }
 
-    /// <summary>Returns r ‖ s.</summary>
+    /// <summary>Signs the note, and returns the raw ECDSA signature r ‖ s (64 bytes).</summary>
     public byte[] Sign(KeyPair key)
     {
         var signature = new byte[EnvelopeEncoding.SignatureBytes];
@@ -72,12 +74,15 @@ internal sealed record LedgerCheckpoint(string Origin, long Size, Digest Root)
         return signature;
     }
 
-    /// <summary>Adds a signature r ‖ s. Returns null if it is not valid, because tools would then refuse all.</summary>
+    /// <summary>
+    /// Returns a copy of the note with one more signature, given as raw r ‖ s. Returns null for an invalid signature,
+    /// because a single invalid signature makes verifiers reject the whole note.
+    /// </summary>
     public LedgerCheckpoint? TryAdd(PublicKey key, ReadOnlySpan<byte> signature)
     {
         if (Verifier.Verify(Hash, key, signature) != RejectReason.None)
             return null;
-        // Both s and its negative are valid. Some libraries accept only the lower one.
+        // An ECDSA signature is valid with both s and CurveOrder - s. Some libraries accept only the lower value.
         var (der, s) = (new AsnWriter(AsnEncodingRules.DER), ToNumber(signature[ScalarBytes..]));
         using (der.PushSequence())
         {
@@ -91,14 +96,19 @@ internal sealed record LedgerCheckpoint(string Origin, long Size, Digest Root)
         };
     }
 
-    /// <summary>Finds the replicas of an epoch that have signed it. The signatures of other keys are ignored.</summary>
+    /// <summary>
+    /// Finds the replicas of an epoch that have signed this checkpoint. The signatures of other keys are ignored.
+    /// </summary>
     /// <exception cref="InvalidDataException">A signature names a replica's key, but is not valid.</exception>
     public ReplicaSet FindSigners(Membership members)
     {
-        var (signers, ids, hash) = (ReplicaSet.Empty, members.Replicas.Select(IdOf).ToArray(), Hash);
-        foreach (var (_, bytes) in Signatures.Where(one => one.Name == Origin))
+        var signers = ReplicaSet.Empty;
+        var ids = members.Replicas.Select(IdOf).ToArray();
+        var hash = Hash;
+        foreach (var (_, bytes) in Signatures.Where(signature => signature.Name == Origin))
         {
-            // A faulty member could make a key with another's id.
+            // A key id has only 4 bytes, so a faulty member could generate a key with another member's id. Every key
+            // with a matching id is therefore tried.
             int[] named = [.. Enumerable.Range(0, ids.Length).Where(i => bytes.AsSpan().StartsWith(ids[i]))];
             int[] valid = [.. named.Where(i => IsValid(hash, members.Replicas[i], bytes.AsMemory(KeyIdBytes)))];
             if (named.Length > 0 && valid.Length == 0)
@@ -111,9 +121,9 @@ internal sealed record LedgerCheckpoint(string Origin, long Size, Digest Root)
         return signers;
     }
 
-    /// <summary>The note.</summary>
+    /// <summary>Formats the signed note: the body, an empty line, and a line for each signature.</summary>
     public override string ToString() =>
-        $"{Text}\n{string.Concat(Signatures.Select(static one => $"{SignaturePrefix}{one.Name} {Convert.ToBase64String(one.Bytes)}\n"))}";
+        $"{Text}\n{string.Concat(Signatures.Select(static signature => $"{SignaturePrefix}{signature.Name} {Convert.ToBase64String(signature.Bytes)}\n"))}";
 
     private static (string Name, byte[] Bytes) ParseSignature(string line) =>
         line.StartsWith(SignaturePrefix, StringComparison.Ordinal)
@@ -136,7 +146,7 @@ internal sealed record LedgerCheckpoint(string Origin, long Size, Digest Root)
         }
         catch (AsnContentException)
         {
-            return false; // .NET has no other way to say that it is no DER
+            return false; // AsnReader reports malformed DER only by throwing
         }
     }
 
@@ -158,7 +168,9 @@ internal sealed record LedgerCheckpoint(string Origin, long Size, Digest Root)
     private static byte[] IdOf(PublicKey key) => SHA256.HashData(KeyInfoOf(key))[..KeyIdBytes];
 }
 
-/// <summary>The fields of checkpoints and receipts. Each value has only one spelling.</summary>
+/// <summary>
+/// Parses and formats the text fields of checkpoints and receipts. Only the canonical spelling of a value is accepted.
+/// </summary>
 /// <remarks>All readers throw an <see cref="InvalidDataException"/> that names the field.</remarks>
 internal static class NoteEncoding
 {

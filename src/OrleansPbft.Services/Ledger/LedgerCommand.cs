@@ -13,7 +13,7 @@ namespace OrleansPbft.Services;
 [JsonDerivedType(typeof(SignCheckpoint), "sign")]
 internal abstract record LedgerCommand
 {
-    /// <exception cref="OperationRejectedException">The bytes are no command.</exception>
+    /// <exception cref="OperationRejectedException">The bytes are not a valid command.</exception>
     public static LedgerCommand Decode(ReadOnlySpan<byte> operation)
     {
         try
@@ -22,7 +22,7 @@ internal abstract record LedgerCommand
         }
         catch (Exception wrong) when (wrong is JsonException or NotSupportedException)
         {
-            // The exception's own message may differ between runtimes.
+            // The exception's message may differ between .NET versions, and all replicas must return the same result.
             throw new OperationRejectedException("This is no command for the ledger.");
         }
     }
@@ -33,11 +33,16 @@ internal abstract record LedgerCommand
 /// <summary>Asks for the <see cref="LedgerRange"/>.</summary>
 internal sealed record ReadLedgerRange : LedgerCommand;
 
-/// <summary>Asks for bytes of all tiles of a level, one after another. The result is as many of them as fit.</summary>
-/// <param name="Level">The level; null for the entry bundles.</param>
+/// <summary>
+/// Asks for a byte range of the concatenated Merkle tiles of one level (c2sp.org/tlog-tiles). The result is truncated
+/// if the range does not fit in a reply.
+/// </summary>
+/// <param name="Level">The level of the hash tiles, or null for the entry bundles, which hold the leaves.</param>
 internal sealed record ReadTiles(int? Level, long Offset, int Length) : LedgerCommand;
 
-/// <summary>Asks for an <see cref="EntryPart"/>, with as much of the body from an offset on as fits.</summary>
+/// <summary>
+/// Asks for an <see cref="EntryPart"/> that has the entry's body from an offset, truncated to fit in a reply.
+/// </summary>
 internal sealed record ReadEntry(long Index, int Offset) : LedgerCommand;
 
 /// <summary>Asks for a <see cref="HistoryPage"/> of the entries that changed a key or grain.</summary>
@@ -56,16 +61,20 @@ internal sealed record EraseBody(long Index) : LedgerCommand;
 internal sealed record SignCheckpoint(long Index) : LedgerCommand;
 
 /// <summary>Which entries the replicas retain.</summary>
-/// <param name="First">The index of the oldest one.</param>
-/// <param name="Count">How many there have ever been.</param>
+/// <param name="First">The index of the oldest retained entry.</param>
+/// <param name="Count">The number of entries ever appended, including dropped entries.</param>
 internal sealed record LedgerRange(long First, long Count);
 
 /// <param name="Indexes">The entries that were found, the newest first.</param>
-/// <param name="Next">The index before which to go on; null if nothing older is retained.</param>
+/// <param name="Next">
+/// The value of <see cref="ReadHistory.Before"/> for the next page, or null after the last page.
+/// </param>
 internal sealed record HistoryPage(long[] Indexes, long? Next);
 
 /// <summary>An entry as a reader may see it: leaf ‖ length of the body (i64) ‖ a part of the body.</summary>
-/// <param name="BodyBytes">The length of the whole body; 0 if it is erased, and <see cref="Withheld"/>.</param>
+/// <param name="BodyBytes">
+/// The length of the whole body. 0 if the body is erased, or <see cref="Withheld"/> if the reader may not see it.
+/// </param>
 internal readonly record struct EntryPart(LedgerLeaf Leaf, long BodyBytes, ReadOnlyMemory<byte> Part)
 {
     /// <summary>The reader may not see the body.</summary>
@@ -73,7 +82,7 @@ internal readonly record struct EntryPart(LedgerLeaf Leaf, long BodyBytes, ReadO
 
     public const int HeadBytes = LedgerLeaf.Bytes + sizeof(long);
 
-    /// <exception cref="InvalidDataException">The bytes are something else.</exception>
+    /// <exception cref="InvalidDataException">The bytes are not a well-formed entry.</exception>
     public static EntryPart Read(ReadOnlyMemory<byte> bytes)
     {
         var reader = new WireReader(bytes);

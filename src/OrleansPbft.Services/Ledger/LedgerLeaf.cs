@@ -3,23 +3,28 @@ using OrleansPbft.Core;
 
 namespace OrleansPbft.Services;
 
-/// <summary>What the Merkle log has of one operation (docs/reference/ledger-format.md).</summary>
-/// <remarks>Encoded: version (u8) ‖ n (i64) ‖ time (i64) ‖ client ‖ SHA-256 of the <see cref="LedgerBody"/>.</remarks>
+/// <summary>The leaf of the ledger's Merkle tree for one operation (docs/reference/ledger-format.md).</summary>
+/// <remarks>
+/// Encoded: version (u8) ‖ sequence number (i64) ‖ time (i64) ‖ client ‖ SHA-256 of the <see cref="LedgerBody"/>.
+/// </remarks>
 internal readonly record struct LedgerLeaf(SequenceNumber Sequence, Instant Time, ClientId Client, Digest Body)
 {
     public const int Bytes = sizeof(byte) + (2 * sizeof(long)) + ClientId.Bytes + Digest.Bytes;
 
-    /// <summary>In an entry bundle, its length (u16, big-endian) comes first.</summary>
+    /// <summary>
+    /// The size of a leaf in an entry bundle (c2sp.org/tlog-tiles), where each leaf has a length prefix (u16,
+    /// big-endian).
+    /// </summary>
     public const int BundledBytes = sizeof(ushort) + Bytes;
 
     private const byte Version = 1;
 
     public Digest Hash => MerkleLog.HashLeaf(Encode());
 
-    /// <summary>What comes before each leaf in an entry bundle.</summary>
+    /// <summary>The length prefix of each leaf in an entry bundle.</summary>
     public static ReadOnlySpan<byte> BundlePrefix => [0, Bytes];
 
-    /// <exception cref="InvalidDataException">No leaf comes next.</exception>
+    /// <exception cref="InvalidDataException">The leaf is malformed, or has an unknown version.</exception>
     public static LedgerLeaf Read(ref WireReader reader) =>
         reader.TryReadByte(out var version)
         && version == Version
@@ -48,21 +53,27 @@ internal readonly record struct LedgerLeaf(SequenceNumber Sequence, Instant Time
     }
 }
 
-/// <summary>What was called, and with which result. Without its salt, nobody can confirm a guess of it.</summary>
+/// <summary>
+/// The operation and the result of a ledger entry. The body includes a secret salt, so that nobody can test a guess of
+/// the contents against the public hash in the leaf.
+/// </summary>
 /// <remarks>Encoded: salt ‖ status (u8) ‖ length (u16) ‖ service ‖ length (u32) ‖ operation ‖ result.</remarks>
 internal readonly record struct LedgerBody(string Service, ReadOnlyMemory<byte> Operation, OperationResult Result)
 {
     public const int SaltBytes = 16;
 
-    /// <summary>Its length without service, operation and result.</summary>
+    /// <summary>The encoded length of a body with an empty service name, operation and result.</summary>
     public const int MinBytes = SaltBytes + sizeof(byte) + sizeof(ushort) + sizeof(uint);
 
-    private const byte Abridged = 0x80; // in the status
+    private const byte Abridged = 0x80; // a flag in the status byte
 
-    /// <summary>True if <see cref="Operation"/> is only a SHA-256, and the reason of a refusal may be cut.</summary>
+    /// <summary>
+    /// True if <see cref="Operation"/> is only the SHA-256 of the operation. The reason for a refusal may then be
+    /// truncated.
+    /// </summary>
     public bool IsAbridged { get; init; }
 
-    /// <exception cref="InvalidDataException">The bytes are no body.</exception>
+    /// <exception cref="InvalidDataException">The bytes are not a well-formed body.</exception>
     public static LedgerBody Read(ReadOnlyMemory<byte> bytes)
     {
         var reader = new WireReader(bytes);

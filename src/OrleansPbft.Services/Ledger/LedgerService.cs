@@ -8,13 +8,16 @@ using OrleansPbft.Core;
 
 namespace OrleansPbft.Services;
 
-/// <summary>Records ordered operations, and answers questions about them (ADR 0055).</summary>
+/// <summary>
+/// The replicated service that records ordered operations in a Merkle log, and serves entries, histories and proofs
+/// (ADR 0055).
+/// </summary>
 /// <remarks>
-/// Everything is the same at all replicas, except the answers to <see cref="SignCheckpoint"/>.
-/// Those are never ordered, and a client asks each replica for its own.
+/// All replicas give the same answers, except to <see cref="SignCheckpoint"/>. That command works only as an unordered
+/// read, which each replica answers with its own signature.
 /// </remarks>
 /// <param name="names">The names of all services of the cluster, in their order.</param>
-/// <param name="application">The first of these services.</param>
+/// <param name="application">The application's services, which come first in <paramref name="names"/>.</param>
 /// <param name="authority">The clients that may erase bodies.</param>
 internal sealed class LedgerService(
     ProtocolOptions options,
@@ -26,10 +29,16 @@ internal sealed class LedgerService(
     /// <summary>The <see cref="Work"/> limit of one request or read. A byte of a block is one unit.</summary>
     private const int MaxSteps = 1 << 20;
 
-    /// <summary>More than a signature and the MACs for the largest cluster, which follow it.</summary>
+    /// <summary>
+    /// How many bytes at the end of a request's envelope seed the salts. That always includes the client's signature,
+    /// even if the MACs for the largest cluster follow the signature.
+    /// </summary>
     private const int SaltSourceBytes = 4096;
 
-    /// <summary>The size from which on an unprivileged operation is abridged. The reason of a refusal counts too.</summary>
+    /// <summary>
+    /// The size above which the ledger keeps only the hash of an unprivileged operation, which is an operation that
+    /// failed or needed no right to write. The reason for a refusal counts towards the size.
+    /// </summary>
     private const int MaxUnprivilegedBytes = 1024;
 
     private const int MaxAbridgedReasonBytes = 256;
@@ -41,17 +50,22 @@ internal sealed class LedgerService(
     private readonly byte[][] _names = [.. names.Select(Encoding.UTF8.GetBytes)];
     private LedgerStore _store = LedgerStore.Open(new())!;
     private byte[] _body = [];
-    private ReadOnlyMemory<byte> _salts; // of the request's remaining operations
-    private long _ownSteps; // all but those for reading blocks
+    private ReadOnlyMemory<byte> _salts; // the salts for the remaining operations of the request
+    private long _ownSteps; // the work of this request, except for reading blocks
 
     public string Name => ILedger.TableName;
 
     public StateTable State => _store.State;
 
-    /// <summary>The cluster and the key for signing checkpoints. Null for a replica that only executes.</summary>
+    /// <summary>
+    /// The cluster's id and the key for signing ledger checkpoints. If null, the service refuses to sign.
+    /// </summary>
     public (ClusterId Cluster, KeyPair Key)? Signer { get; set; }
 
-    /// <summary>How many bytes it retains. Only the simulator lowers it, so that its short runs reach it.</summary>
+    /// <summary>
+    /// The size limit of the ledger, in bytes. Only the simulator overrides the limit, so that its short runs drop
+    /// entries.
+    /// </summary>
     public long Retention { get; init; } = options.LedgerBytes;
 
     public LedgerRange Range => new(_store.First, _store.Count);
@@ -79,8 +93,9 @@ internal sealed class LedgerService(
     }
 
     /// <remarks>
-    /// The end of the envelope has the client's signature, which nobody can guess. Its digest is the key of the salts.
-    /// One call of AES for the whole request is much cheaper than a hash for each operation.
+    /// Derives a salt for each operation. The salts must be equal at all replicas, but unpredictable for outsiders. So
+    /// they are the entry indexes, encrypted with an AES key that is a hash over the client's signature. One AES call
+    /// for the whole request is much cheaper than a hash for each operation.
     /// </remarks>
     public long Begin(Request request)
     {
@@ -106,7 +121,8 @@ internal sealed class LedgerService(
         var service = place is null ? [] : _names[place.Value];
         operation = place is null ? operation : operation[1..];
         var isDone = result.Status == OrleansPbft.OperationStatus.Done;
-        // Its own answers would be copies of other bodies, which erasing those would miss.
+        // The results of the ledger's own commands are not recorded. They can contain the bodies of other entries, and
+        // such copies would survive an erasure.
         if (place == application.Length && isDone)
             result = result with { Data = default };
 
@@ -169,8 +185,12 @@ internal sealed class LedgerService(
             Read(command, client, result);
     }
 
-    /// <summary>Answers this replica's operator, to whom no access rule applies. Call it between requests.</summary>
-    /// <exception cref="OperationRejectedException">There is no answer.</exception>
+    /// <summary>
+    /// Runs a read for this replica's operator, to whom no access rule applies. Call this only between requests.
+    /// </summary>
+    /// <exception cref="OperationRejectedException">
+    /// The command is invalid, or asks for data that is not retained.
+    /// </exception>
     public byte[] Inspect(ReadOnlySpan<byte> operation)
     {
         using var culture = CommonCulture.Enter();
@@ -186,17 +206,24 @@ internal sealed class LedgerService(
             throw new OperationRejectedException(problem);
     }
 
-    /// <summary>Everybody may know who erased what.</summary>
+    /// <summary>
+    /// Returns true for the record of a successful erasure. Every client may read such a record, and nobody can erase
+    /// it.
+    /// </summary>
     private static bool IsErasure(LedgerBody call) =>
         call is { Service: ILedger.ServiceName, Result.Status: OrleansPbft.OperationStatus.Done, IsAbridged: false }
         && LedgerCommand.Decode(call.Operation.Span) is EraseBody;
 
-    /// <summary>Accounts for an entry. Returns false if clients without rights have used up their allowance.</summary>
+    /// <summary>
+    /// Charges a new entry to the allowance of clients without rights, which are unnamed clients that make unprivileged
+    /// calls. Returns false if the allowance is used up.
+    /// </summary>
     /// <remarks>
-    /// The allowance is a quarter of the retention R, and other entries refill it by half of their size. Any stretch of
-    /// the ledger with E bytes of other entries so has at most R/4 + E/2 bytes of clients without rights. It exceeds R
-    /// only if E exceeds R/2. All such clients share the allowance because keys are free, and time does not refill it
-    /// because a patient client would then flush a quiet ledger.
+    /// <para>The allowance keeps such clients from pushing real history out of the ledger. The allowance is a quarter
+    /// of the retention, and every other entry refills it by half of that entry's size. So a stretch of the ledger can
+    /// exceed the retention only if the other entries take more than half of the retention.</para>
+    /// <para>All such clients share one allowance, because anybody can create new keys. Time does not refill the
+    /// allowance, because a patient client could then displace the whole history of a quiet cluster.</para>
     /// </remarks>
     private bool TryReserve(int bytes, bool hasRights)
     {
@@ -226,7 +253,8 @@ internal sealed class LedgerService(
         return LedgerCommand.Decode(operation);
     }
 
-    // The messages have nothing that changes under load, or the replicas would not agree on them.
+    // These error messages omit the ledger's current size. The size changes under load, so the replicas' replies to a
+    // read would not match.
     private long Existing(long index) =>
         index >= 0 && index < _store.Count
             ? index
@@ -310,7 +338,10 @@ internal sealed class LedgerService(
         return _store.FindChanges(place, name, history, MaxSteps);
     }
 
-    /// <remarks>What is executed has committed, so every correct replica has this root for this size.</remarks>
+    /// <remarks>
+    /// Signing needs no further agreement. Every executed entry has committed, so all correct replicas compute the same
+    /// root for the same ledger size.
+    /// </remarks>
     private void Sign(long index, IBufferWriter<byte> result)
     {
         var (cluster, key) = Signer ?? throw new OperationRejectedException("This replica has no key.");

@@ -4,20 +4,26 @@ using OrleansPbft.Core;
 
 namespace OrleansPbft.Services;
 
-/// <summary>The ledger's replicated state: tiles, bodies, and what each entry changed. Not thread-safe.</summary>
+/// <summary>
+/// The ledger's replicated state: the Merkle tree, the entries' bodies, and an index of the keys and grains that each
+/// entry changed. Not thread-safe.
+/// </summary>
 /// <remarks>
-/// The blocks of the first streams are the tiles and entry bundles of c2sp.org/tlog-tiles.
-/// docs/reference/ledger-format.md has the layout of all.
+/// The state consists of append-only streams. The blocks of <see cref="Hashes"/> and <see cref="Leaves"/> are the tiles
+/// and entry bundles of c2sp.org/tlog-tiles. docs/reference/ledger-format.md describes all streams.
 /// </remarks>
 internal sealed class LedgerStore : MerkleLog
 {
-    /// <summary>What an entry takes besides its body: leaf, hash, offset and length.</summary>
+    /// <summary>The bytes that an entry needs besides its body: leaf, leaf hash, offset and length.</summary>
     public const int EntryOverheadBytes = LedgerLeaf.BundledBytes + Digest.Bytes + (2 * sizeof(long));
 
     private const int BodyBlockBytes = 16 << 10;
     private const int ChangeBytes = sizeof(long) + sizeof(uint);
 
-    /// <summary>How much more than it has appended a batch may drop, after the retention was lowered.</summary>
+    /// <summary>
+    /// How much the ledger may shrink in one batch. This spreads the deletions over many batches after the retention is
+    /// lowered.
+    /// </summary>
     private const int MaxShrinkBytes = 1 << 20;
 
     private static readonly int[] BlockBytes =
@@ -52,22 +58,28 @@ internal sealed class LedgerStore : MerkleLog
         _sizeBeforeBatch = table.Size;
     }
 
-    /// <summary>How many entries it has ever had.</summary>
+    /// <summary>The number of entries ever appended, including dropped entries.</summary>
     public long Count => Leaves.Length / LedgerLeaf.BundledBytes;
 
-    /// <summary>The index of the oldest entry that it retains. It is the first of a tile.</summary>
+    /// <summary>
+    /// The index of the oldest retained entry. Entries are dropped a tile at a time, so the index is a multiple of the
+    /// tile width.
+    /// </summary>
     public long First => Leaves.Start / LedgerLeaf.BundledBytes;
 
-    /// <summary>How many bytes of the allowance for clients without rights are in use.</summary>
+    /// <summary>
+    /// The used part, in bytes, of the room that <see cref="LedgerService"/> allows for unprivileged calls of unnamed
+    /// clients.
+    /// </summary>
     public long UsedAllowance { get; set; }
 
-    /// <summary>How many bytes it takes.</summary>
+    /// <summary>The size of the ledger's table, in bytes.</summary>
     public long Size => _table.Size;
 
     /// <inheritdoc cref="BlockStream.BytesVisited"/>
     public long BytesVisited => _streams.Sum(static stream => stream.BytesVisited);
 
-    /// <summary>Its table, with everything appended so far.</summary>
+    /// <summary>Writes the streams' partial blocks and positions to the table, and returns the table.</summary>
     public StateTable State
     {
         get
@@ -88,19 +100,25 @@ internal sealed class LedgerStore : MerkleLog
         }
     }
 
-    /// <summary>The entry bundles.</summary>
+    /// <summary>The length-prefixed leaves. Each block is one entry bundle.</summary>
     public BlockStream Leaves => _streams[Levels];
 
     /// <summary>Where each entry's record begins in <see cref="Records"/> (i64).</summary>
     private BlockStream Offsets => _streams[Levels + 1];
 
-    /// <summary>For each entry: length (i64) ‖ body ‖ any number of (length (u16) ‖ name). Zeroes if erased.</summary>
+    /// <summary>
+    /// Each entry's record: length (i64) ‖ body ‖ any number of (length (u16) ‖ name of a changed key or grain). An
+    /// erased record is all zeroes.
+    /// </summary>
     private BlockStream Records => _streams[Levels + 2];
 
-    /// <summary>For each name: the entry's index (i64) ‖ CRC-32C of the service's index and the name (u32).</summary>
+    /// <summary>
+    /// The history index. For each changed key or grain: the entry's index (i64) ‖ CRC-32C of the service's index and
+    /// the name (u32).
+    /// </summary>
     private BlockStream Changes => _streams[Levels + 3];
 
-    /// <summary>Opens a table, which then belongs to the store. Null if it is not that of a ledger.</summary>
+    /// <summary>Takes ownership of a table. Returns null if the table does not hold a ledger.</summary>
     /// <exception cref="DamagedStateException">A row cannot be read.</exception>
     public static LedgerStore? Open(StateTable table) =>
         table.Header.Length == (table.LongCount == 0 ? 0 : HeaderBytes) ? new(table) : null;
@@ -133,7 +151,10 @@ internal sealed class LedgerStore : MerkleLog
         Changes.Append(number);
     }
 
-    /// <summary>Drops the oldest bodies, and then their tile, until it takes at most so many bytes.</summary>
+    /// <summary>
+    /// Drops the oldest data until the ledger fits in <paramref name="maxBytes"/>, or has shrunk by
+    /// <see cref="MaxShrinkBytes"/>. The bodies of a tile are dropped before its leaves.
+    /// </summary>
     public void Prune(long maxBytes)
     {
         var target = Math.Max(maxBytes, _sizeBeforeBatch - MaxShrinkBytes);
@@ -162,8 +183,11 @@ internal sealed class LedgerStore : MerkleLog
         return body;
     }
 
-    /// <summary>Erases the body of an entry, and the names of what it changed.</summary>
-    /// <remarks>The first block may begin with the records of dropped entries. Those are erased together.</remarks>
+    /// <summary>Erases the body of an entry, and the names of the keys and grains that the entry changed.</summary>
+    /// <remarks>
+    /// The oldest block may still contain records of dropped entries, whose offsets are no longer known. Erasing any
+    /// dropped entry erases all of those records.
+    /// </remarks>
     public void Erase(long index)
     {
         var (from, to) = index < First ? (0, OffsetOf(First)) : (OffsetOf(index), OffsetOf(index + 1));
@@ -171,11 +195,13 @@ internal sealed class LedgerStore : MerkleLog
     }
 
     /// <summary>Finds the entries before an index that changed a key or grain, the newest first.</summary>
-    /// <param name="maxBytesVisited">It stops after looking at about this much.</param>
+    /// <param name="maxBytesVisited">The page ends early once the search has read about this many bytes.</param>
     public HistoryPage FindChanges(int service, ReadOnlySpan<byte> name, ReadHistory query, long maxBytesVisited)
     {
-        var (checksum, next, found) = (ChecksumOf(service, name), query.Before, new List<long>());
-        var compared = -1L; // each entry only once, however many of its names have the checksum
+        var checksum = ChecksumOf(service, name);
+        var next = query.Before;
+        var found = new List<long>();
+        var compared = -1L; // the last entry compared, which may have several names with this checksum
         Span<byte> change = stackalloc byte[ChangeBytes];
         for (var at = FindFirstChange(query.Before) - ChangeBytes; at >= Changes.Start; at -= ChangeBytes)
         {
@@ -211,14 +237,17 @@ internal sealed class LedgerStore : MerkleLog
     private static uint ChecksumOf(int service, ReadOnlySpan<byte> name)
     {
         var checksum = BitOperations.Crc32C(uint.MaxValue, (byte)service);
-        foreach (var one in name)
-            checksum = BitOperations.Crc32C(checksum, one);
+        foreach (var nameByte in name)
+            checksum = BitOperations.Crc32C(checksum, nameByte);
         return checksum;
     }
 
     private long OffsetOf(long index) => index < Count ? Offsets.ReadInt64(index * sizeof(long)) : Records.Length;
 
-    /// <summary>Finds where the changes of the entries from an index on begin.</summary>
+    /// <summary>
+    /// Binary-searches <see cref="Changes"/> for the offset of the first item whose entry index is at least
+    /// <paramref name="index"/>.
+    /// </summary>
     private long FindFirstChange(long index)
     {
         var (low, high) = (Changes.Start / ChangeBytes, Changes.Length / ChangeBytes);
@@ -231,10 +260,13 @@ internal sealed class LedgerStore : MerkleLog
         return high * ChangeBytes;
     }
 
-    /// <summary>Compares the names in a record. If it is erased, only the checksum is left to go by.</summary>
+    /// <summary>
+    /// Confirms a matching checksum by comparing the names in the entry's record. An erased record has no names left,
+    /// and counts as a match.
+    /// </summary>
     /// <remarks>
-    /// A dropped record does not count. Every record is dropped some day, and anybody can make up a name that has the
-    /// checksum of one whose history is private.
+    /// A dropped record never counts as a match. Every record is eventually dropped, so anybody could otherwise learn a
+    /// private history by querying a made-up name with the same checksum.
     /// </remarks>
     private bool HasChanged(long index, ReadOnlySpan<byte> name)
     {
@@ -248,14 +280,17 @@ internal sealed class LedgerStore : MerkleLog
         Records.Read(start, names);
         for (var reader = new WireReader(names); reader.TryReadUInt16(out var length); )
         {
-            if (reader.TryReadBytes(length, out var one) && one.Span.SequenceEqual(name))
+            if (reader.TryReadBytes(length, out var changed) && changed.Span.SequenceEqual(name))
                 return true;
         }
 
         return false;
     }
 
-    /// <summary>The proofs of later entries need only the tiles above their own leaves, so those stay.</summary>
+    /// <summary>
+    /// Drops the oldest full tile of leaves, and the hash tiles that cover only dropped leaves. An inclusion proof
+    /// needs only the tiles above its own leaf, so the retained entries stay provable.
+    /// </summary>
     private bool TryDropFirstTile()
     {
         if (!Leaves.TryDropFirstBlock(Leaves.Length))
@@ -266,7 +301,10 @@ internal sealed class LedgerStore : MerkleLog
         return true;
     }
 
-    /// <summary>Drops one block at a time, because the entries of one tile can have changed millions of names.</summary>
+    /// <summary>
+    /// Drops the oldest block of the history index if it refers only to dropped entries. Blocks are dropped singly,
+    /// because the entries of one tile can have changed millions of names.
+    /// </summary>
     private bool TryDropStaleChanges() =>
         Changes.FirstBlockEnd <= Changes.Length
         && Changes.ReadInt64(Changes.FirstBlockEnd - ChangeBytes) < First

@@ -19,10 +19,11 @@ internal abstract class MerkleLog
 
     private const int MaxCachedNodes = 8192;
 
-    // Nodes within tiles are not stored. They never change, and neighbouring proofs share most of them.
+    // Caches the inner nodes of tiles, which are not stored. Such nodes never change, and the proofs of neighbouring
+    // leaves share most of them.
     private readonly Dictionary<(int Height, long Index), Digest> _nodes = [];
 
-    /// <summary>How many nodes it has computed for roots and proofs.</summary>
+    /// <summary>How many inner nodes were hashed for roots and proofs, not counting cache hits.</summary>
     public long NodesComputed { get; private set; }
 
     public static Digest HashLeaf(ReadOnlySpan<byte> leaf)
@@ -43,7 +44,7 @@ internal abstract class MerkleLog
     }
 
     /// <summary>Computes the root that an inclusion proof leads to (RFC 9162, section 2.1.3.2).</summary>
-    /// <returns>Null if no such leaf has a path of this length.</returns>
+    /// <returns>The root, or null if the index is out of range or the proof has the wrong length.</returns>
     public static Digest? ComputeRoot(Digest leafHash, long index, long size, ReadOnlySpan<Digest> path)
     {
         if (index < 0 || index >= size)
@@ -52,7 +53,7 @@ internal abstract class MerkleLog
         for (var last = size - 1; last > 0; (index, last) = (index >> 1, last >> 1))
         {
             if ((index ^ 1) > last)
-                continue; // it has no sibling, and moves up as it is
+                continue; // a node without a sibling moves up a level unchanged
             if (path.IsEmpty)
                 return null;
             node = index % 2 == 0 ? HashChildren(node, path[0]) : HashChildren(path[0], node);
@@ -62,7 +63,7 @@ internal abstract class MerkleLog
         return path.IsEmpty ? node : null;
     }
 
-    /// <summary>The root of the first <paramref name="size"/> leaves, which are 1 or more.</summary>
+    /// <summary>Returns the root of the first <paramref name="size"/> leaves. The size must be at least 1.</summary>
     public Digest GetRoot(long size) => GetRoot(0, size);
 
     /// <summary>The inclusion proof of a leaf in a log of this size (RFC 6962, section 2.1.1).</summary>
@@ -95,7 +96,9 @@ internal abstract class MerkleLog
 
     protected abstract void AppendHash(int level, in Digest hash);
 
-    /// <summary>The root of stored hashes of one level, whose number is a power of two.</summary>
+    /// <summary>
+    /// Computes the root of <paramref name="count"/> consecutive hashes of one level. The count must be a power of two.
+    /// </summary>
     protected Digest HashRange(int level, long from, int count) =>
         count == 1
             ? ReadHash(level, from)

@@ -8,7 +8,7 @@ using OrleansPbft.Services;
 
 namespace OrleansPbft.Storage;
 
-/// <summary>What a backup says before its chunks.</summary>
+/// <summary>The metadata at the start of a backup, which precedes the chunks of the state.</summary>
 /// <param name="Cluster">The cluster file, up to the epoch of the state.</param>
 internal sealed record BackupHead(ClusterFileContent Cluster, CertifiedState State);
 
@@ -24,11 +24,12 @@ internal sealed record BackupHead(ClusterFileContent Cluster, CertifiedState Sta
 internal sealed partial class BackupJson : JsonSerializerContext;
 
 /// <summary>
-/// The state at one checkpoint with everything that proves it, as a stream (docs/reference/cluster-file.md#backups).
+/// A backup: the replicated state at one checkpoint, with the certificates that prove the state. The file is read and
+/// written as a stream (docs/reference/cluster-file.md#backups).
 /// </summary>
 /// <remarks>
-/// A line that names the format, and then frames of length (u32) ‖ bytes: the <see cref="BackupHead"/> as JSON, each
-/// chunk as id ‖ bytes, and an empty one.
+/// The first line names the format. Frames of length (u32) ‖ bytes follow: the <see cref="BackupHead"/> as JSON, a
+/// frame of id ‖ bytes for each chunk, and an empty frame at the end.
 /// </remarks>
 internal sealed class BackupFile : IDisposable
 {
@@ -65,12 +66,18 @@ internal sealed class BackupFile : IDisposable
             throw new InvalidDataException("Its state is not the one that was signed.");
     }
 
-    /// <summary>The cluster's history. Compare its id with one that you trust.</summary>
+    /// <summary>
+    /// The cluster's history according to the backup. The caller must compare its id with a trusted id, because anybody
+    /// can create a valid backup of a cluster of their own.
+    /// </summary>
     public ClusterFile Cluster { get; }
 
     public CheckpointId Id { get; }
 
-    /// <summary>Who signed it; nobody if it is the start of its epoch, which the cluster file proves.</summary>
+    /// <summary>
+    /// The members that signed the checkpoint. May be empty for the initial state of an epoch, which the cluster file
+    /// proves.
+    /// </summary>
     public string[] Signers { get; }
 
     /// <summary>Reads and verifies the entries.</summary>
@@ -79,8 +86,10 @@ internal sealed class BackupFile : IDisposable
     private static byte[] Magic { get; } = Encoding.ASCII.GetBytes($"{Title}{Version}\n");
 
     /// <summary>Opens a file, and verifies everything but its entries.</summary>
-    /// <param name="isCertified">False for a state that a recovery makes, which nobody has signed yet.</param>
-    /// <exception cref="InvalidDataException">It is damaged or forged.</exception>
+    /// <param name="isCertified">False to accept the output of a recovery, which nobody has signed yet.</param>
+    /// <exception cref="InvalidDataException">
+    /// The backup is damaged or forged, or has an unsupported version.
+    /// </exception>
     public static BackupFile Open(string path, bool isCertified = true)
     {
         var stream = File.OpenRead(path);
@@ -127,7 +136,7 @@ internal sealed class BackupFile : IDisposable
         });
 
     /// <summary>Copies the whole state into a storage.</summary>
-    /// <exception cref="InvalidDataException">It is damaged.</exception>
+    /// <exception cref="InvalidDataException">The backup is damaged.</exception>
     public StateSnapshot CopyTo(IStateStorage storage) => State.CopyTo(storage, Id);
 
     public void Dispose()

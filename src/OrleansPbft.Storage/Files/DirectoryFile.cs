@@ -7,8 +7,8 @@ namespace OrleansPbft.Storage;
 internal sealed class DirectoryFile : IJournalFile
 {
     /// <summary>
-    /// A file grows in pieces of this size. Linux caches what one call writes as one large folio, and each later flush
-    /// of a single record would walk through all of its blocks.
+    /// A write that extends the file is split into pieces of this size. Linux caches the data of one large write as one
+    /// large folio (a group of pages), and each later flush of a small record would have to scan the whole folio.
     /// </summary>
     private const int GrowthBytes = 16 << 10;
 
@@ -18,13 +18,16 @@ internal sealed class DirectoryFile : IJournalFile
     private DirectoryFile(SafeFileHandle handle, string path)
     {
         _handle = handle;
-        _path = FileNames.IsUnfinished(path) ? Path.ChangeExtension(path, null) : path; // it stays open when it is renamed
+        // Error messages use the file's final name, because the handle stays open when the file is renamed.
+        _path = FileNames.IsUnfinished(path) ? Path.ChangeExtension(path, null) : path;
         Length = RandomAccess.GetLength(handle);
     }
 
     public long Length { get; private set; }
 
-    /// <summary>Makes a file that only its owner can read: it may have a key, or clients' data.</summary>
+    /// <summary>
+    /// Creates a file that only its owner can read, because the file may contain a private key or clients' data.
+    /// </summary>
     public static IJournalFile Create(string path)
     {
         var handle = File.OpenHandle(path, FileMode.Create, FileAccess.ReadWrite, FileShare.Read | FileShare.Delete);

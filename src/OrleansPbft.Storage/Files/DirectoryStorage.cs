@@ -3,7 +3,7 @@ using OrleansPbft.Security;
 namespace OrleansPbft.Storage;
 
 /// <summary>A directory of the file system.</summary>
-/// <param name="path">Its path. The directory is made with the first file.</param>
+/// <param name="path">The path of the directory, which is created together with the first file.</param>
 internal sealed class DirectoryStorage(string path) : IJournalStorage
 {
     private const int NoSpaceLeft = 28; // ENOSPC
@@ -50,7 +50,10 @@ internal sealed class DirectoryStorage(string path) : IJournalStorage
 
     public IStorageEngine CreateEngine(bool isReadOnly = false) => new RocksEngine(Name, isReadOnly);
 
-    /// <remarks>A subdirectory stays: it is the copy of a diverged replica's journal.</remarks>
+    /// <remarks>
+    /// Subdirectories are kept, because they hold the copies of the journal that were saved when the replica's state
+    /// diverged.
+    /// </remarks>
     public void DeleteAll()
     {
         foreach (var name in List())
@@ -65,7 +68,7 @@ internal sealed class DirectoryStorage(string path) : IJournalStorage
         return FileLock.TryAcquire(PathOf(name));
     }
 
-    /// <summary>Returns true when an operation failed because there was no room.</summary>
+    /// <summary>Returns true if an operation failed because the disk is full, or a disk quota is exceeded.</summary>
     internal static bool IsFull(IOException failure) =>
         failure.HResult is DiskFullWindows or HandleDiskFullWindows
         || (!OperatingSystem.IsWindows() && failure.HResult is NoSpaceLeft or QuotaExceeded)
@@ -84,7 +87,7 @@ internal sealed class DirectoryStorage(string path) : IJournalStorage
         }
     }
 
-    /// <summary>Makes the directory, durably and only for its owner, unless it exists.</summary>
+    /// <summary>Durably creates the directory with owner-only access, unless the directory exists.</summary>
     internal void MakeDirectory()
     {
         if (Directory.Exists(Name))
@@ -100,7 +103,8 @@ internal sealed class DirectoryStorage(string path) : IJournalStorage
                     UnixFileMode.UserRead | UnixFileMode.UserWrite | UnixFileMode.UserExecute
                 )
         );
-        // Otherwise a crash may remove the directory, with everything in it.
+        // A new directory is durable only after its parent is flushed. Otherwise a crash could remove the directory
+        // with all its files.
         foreach (var parent in parents)
             FileSync.FlushDirectory(parent);
     }

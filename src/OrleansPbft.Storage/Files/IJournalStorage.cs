@@ -1,17 +1,17 @@
 namespace OrleansPbft.Storage;
 
 /// <summary>
-/// One directory, with the operations that a journal needs: a real one (<see cref="DirectoryStorage"/>), or a simulated
-/// disk.
+/// The directory operations that a journal needs. <see cref="DirectoryStorage"/> implements them on the file system,
+/// and tests use a simulated disk.
 /// </summary>
 /// <remarks>
-/// After a crash it promises what file systems promise, and no more. Bytes are durable after
-/// <see cref="IJournalFile.Flush"/>, and names after <see cref="FlushDirectory"/>. Anything that was not flushed may be
-/// there, lost, or there in part, in any order. Every method may throw an <see cref="IOException"/>.
+/// The crash guarantees are only those of a file system. Contents are durable after <see cref="IJournalFile.Flush"/>,
+/// and file names after <see cref="FlushDirectory"/>. A crash may keep, lose or partly keep any unflushed change, in
+/// any order. Every method may throw an <see cref="IOException"/>.
 /// </remarks>
 internal interface IJournalStorage
 {
-    /// <summary>Its name for messages: the path of the directory.</summary>
+    /// <summary>The path of the directory.</summary>
     string Name { get; }
 
     /// <summary>The names of all files, in ordinal order. Empty if the directory does not exist.</summary>
@@ -20,7 +20,7 @@ internal interface IJournalStorage
     /// <summary>
     /// Makes a new, empty file for writing, and the directory if needed. A file of that name is replaced.
     /// </summary>
-    /// <exception cref="StorageFullException">There is no room.</exception>
+    /// <exception cref="StorageFullException">The disk is full.</exception>
     IJournalFile Create(string name);
 
     /// <summary>Opens a file that exists, to read it.</summary>
@@ -36,16 +36,20 @@ internal interface IJournalStorage
     void Delete(string name);
 
     /// <summary>Makes created, renamed and deleted names durable.</summary>
-    /// <exception cref="IOException">They may be lost.</exception>
+    /// <exception cref="IOException">The flush failed, so a crash may undo those changes.</exception>
     void FlushDirectory();
 
     /// <summary>Gets a directory inside this one. It is made with its first file.</summary>
     IJournalStorage Subdirectory(string name);
 
-    /// <summary>Gets the engine for the rows in this directory. It opens its files at the first use.</summary>
+    /// <summary>
+    /// Creates the database engine for the replicated state in this directory. The engine opens its files on first use.
+    /// </summary>
     IStorageEngine CreateEngine(bool isReadOnly = false);
 
-    /// <summary>Deletes all files, and the directory if nothing else is in it. A crash may leave a part.</summary>
+    /// <summary>
+    /// Deletes all files, and then the directory if it is empty. A crash may leave some of the files.
+    /// </summary>
     void DeleteAll()
     {
         foreach (var name in List())
@@ -53,9 +57,9 @@ internal interface IJournalStorage
     }
 
     /// <summary>
-    /// Takes a lock that lasts until it is disposed of, or the process ends in whatever way. Null if somebody else has
-    /// it.
+    /// Takes an exclusive lock, which lasts until the result is disposed of or the process ends, even by a crash.
+    /// Returns null if the lock is already held.
     /// </summary>
-    /// <exception cref="IOException">Whether the lock is free cannot be found out.</exception>
+    /// <exception cref="IOException">The state of the lock cannot be determined.</exception>
     IDisposable? TryLock(string name);
 }

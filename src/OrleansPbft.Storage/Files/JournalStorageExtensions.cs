@@ -15,7 +15,10 @@ internal static class JournalStorageExtensions
         return Encoding.UTF8.GetString(bytes, 0, file.Read(0, bytes));
     }
 
-    /// <summary>Reads who has the journal, or had it last: at most 1 KiB. The file must exist.</summary>
+    /// <summary>
+    /// Reads up to 1 KiB of the owner file, which describes the last process that locked the journal. The file must
+    /// exist.
+    /// </summary>
     public static string ReadOwner(this IJournalStorage storage)
     {
         using var file = storage.Open(FileNames.Owner);
@@ -29,7 +32,7 @@ internal static class JournalStorageExtensions
 
     /// <summary>Writes a file and makes it durable. A crash leaves either the old file or the new one.</summary>
     /// <returns>The new file, still open.</returns>
-    /// <exception cref="StorageFullException">There is no room.</exception>
+    /// <exception cref="StorageFullException">The disk is full.</exception>
     public static IJournalFile Replace(this IJournalStorage storage, string name, ReadOnlySpan<byte> bytes)
     {
         var unfinished = FileNames.Unfinished(name);

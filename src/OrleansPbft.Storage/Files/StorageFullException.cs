@@ -1,8 +1,8 @@
 namespace OrleansPbft.Storage;
 
 /// <summary>
-/// There is no room for what was to be written. Part of it may have been written. Writing the same to the same place
-/// later loses nothing.
+/// A write failed because the disk is full. A part of the data may have been written. Repeating the same write later is
+/// safe.
 /// </summary>
 internal sealed class StorageFullException(string message = "There is no room on the medium.", Exception? cause = null)
     : IOException(message, cause);

@@ -4,8 +4,8 @@ namespace OrleansPbft.Storage;
 internal static class UnneededFiles
 {
     /// <summary>
-    /// Deletes files. One that cannot be deleted only takes room, so the journal counts it and continues. The next
-    /// clean-up tries again.
+    /// Deletes files on a best-effort basis. A leftover file only wastes space, so a failure is counted in a metric and
+    /// otherwise ignored. The next clean-up tries again.
     /// </summary>
     public static void DeleteUnneeded(this IJournalStorage storage, IEnumerable<string> names, ReplicaId replica)
     {

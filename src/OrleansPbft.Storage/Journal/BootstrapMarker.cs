@@ -1,9 +1,9 @@
 namespace OrleansPbft.Storage;
 
-/// <summary>A file in a journal's directory that says that its replica has not had a journal yet.</summary>
+/// <summary>A marker file that says that a replica is new, and has never had a journal.</summary>
 /// <remarks>
-/// It is made with the keys, and deleted as soon as the journal has been created. So an empty directory without it
-/// means a lost journal.
+/// The marker is created with the keys, and deleted as soon as the journal exists. A directory with neither a journal
+/// nor the marker has therefore lost its journal, and its replica may have forgotten votes.
 /// </remarks>
 internal sealed class BootstrapMarker(IJournalStorage storage)
 {
@@ -22,7 +22,7 @@ internal sealed class BootstrapMarker(IJournalStorage storage)
                 + "Move it to where the journal is kept, but never copy it: replicas that start from copies would begin a second history.\n"
         );
 
-    /// <summary>Deletes the file for good, if it is there.</summary>
+    /// <summary>Durably deletes the marker, if the marker exists.</summary>
     public void Delete()
     {
         if (!Exists)

@@ -2,35 +2,41 @@ using OrleansPbft.Core;
 
 namespace OrleansPbft.Storage;
 
-/// <summary>Makes the votes of one replica durable before they are sent. The replica and its leader share it.</summary>
+/// <summary>
+/// The write-ahead log of one replica, which makes the replica's proposals and votes durable before they are sent.
+/// </summary>
 internal interface IReplicaJournal
 {
     /// <summary>
-    /// Called with n of each state that the journal has begun to keep. A crash can no longer lose that state, nor what
-    /// is executed after it.
+    /// Called with the sequence number of each checkpoint whose state has become durable. After a crash, the replica
+    /// can restore that state and replay the later records.
     /// </summary>
     /// <value>
-    /// Does nothing by default. It may be called on any thread, also within <see cref="Append"/>, and must not wait.
+    /// Does nothing by default. The callback may run on any thread, also within <see cref="Append"/>, and must not
+    /// block.
     /// </value>
     Action<SequenceNumber> OnStateSaved { get; set; }
 
-    /// <summary>True if rows wait to be written. A flush writes them after the records, but need not make them durable.</summary>
+    /// <summary>
+    /// True if changed rows of the state are queued for the database. <see cref="Flush"/> writes the rows after the
+    /// records, but need not make the rows durable.
+    /// </summary>
     bool HasUnwrittenRows => false;
 
     /// <summary>
-    /// Adds a record after those appended before. It is durable once a flush has ended that began later.
+    /// Appends a record. The record is durable once a later call of <see cref="Flush"/> has returned.
     /// </summary>
-    /// <exception cref="ArgumentException"><paramref name="record"/> records nothing.</exception>
+    /// <exception cref="ArgumentException">The record's kind is None.</exception>
     /// <exception cref="JournalException">
-    /// Nothing can be made durable any more, see <see cref="JournalFailedException"/> and
-    /// <see cref="JournalFencedException"/>.
+    /// The journal has failed (<see cref="JournalFailedException"/>), or was opened again
+    /// (<see cref="JournalFencedException"/>).
     /// </exception>
     void Append(in JournalRecord record);
 
     /// <summary>Makes everything appended so far durable, on the calling thread.</summary>
     /// <exception cref="JournalException">
-    /// Nothing may be sent that relies on it. After a <see cref="JournalOutOfSpaceException"/> nothing is lost, and the
-    /// flush can be tried again.
+    /// The records may not be durable, so no message that relies on them may be sent. After a
+    /// <see cref="JournalOutOfSpaceException"/>, the records are kept and the flush can be retried.
     /// </exception>
     void Flush();
 }

@@ -4,16 +4,17 @@ using OrleansPbft.Core;
 namespace OrleansPbft.Storage;
 
 /// <summary>
-/// This process's ownership of one replica's journal. It lasts until this is disposed of, or the process ends.
+/// Holds the exclusive lock on one replica's journal, until disposal or the end of the process. Thread-safe.
 /// </summary>
 /// <remarks>
-/// Another process that wants the journal is refused, and told who has it. This process can open the journal again. The
-/// fencing token in the journal's head then goes up by one, and whoever holds the earlier opening can no longer append,
-/// and so can send nothing more. Thread-safe.
+/// Two writers of one journal could cast conflicting votes. The file lock keeps other processes out. Within this
+/// process, each <see cref="Open"/> increments the fencing token and fences the previous <see cref="ReplicaJournal"/>.
+/// A fenced journal refuses appends, so its replica can no longer vote.
 /// </remarks>
 internal sealed class JournalDirectory : IDisposable
 {
-    private const int FirstSegmentBytes = 256 << 10; // of an epoch: callers wait while it is filled
+    // The first segment of an epoch is small, because clients wait during an epoch change while it is preallocated.
+    private const int FirstSegmentBytes = 256 << 10;
 
     private readonly IJournalStorage _storage;
     private readonly ClusterId _cluster;
@@ -45,7 +46,7 @@ internal sealed class JournalDirectory : IDisposable
     /// <summary>
     /// Takes ownership of a journal in a directory of the file system. The directory is made if it does not exist.
     /// </summary>
-    /// <exception cref="JournalInUseException">Another process has it.</exception>
+    /// <exception cref="JournalInUseException">Another process has locked the journal.</exception>
     /// <exception cref="JournalMismatchException">The journal has another version. Nothing was changed.</exception>
     public static JournalDirectory Acquire(
         string path,
@@ -60,10 +61,11 @@ internal sealed class JournalDirectory : IDisposable
 
     /// <summary>Takes ownership of a journal in any storage.</summary>
     /// <param name="sharedState">
-    /// The storage that a member has for all its epochs. By default it is in this directory.
+    /// The state database that all epochs of a member share. By default, the journal has its own database in its
+    /// directory.
     /// </param>
-    /// <exception cref="ArgumentException">The options contradict themselves.</exception>
-    /// <exception cref="JournalInUseException">Another process has it.</exception>
+    /// <exception cref="ArgumentException">An option is out of range.</exception>
+    /// <exception cref="JournalInUseException">Another process has locked the journal.</exception>
     /// <exception cref="JournalMismatchException">The journal has another version. Nothing was changed.</exception>
     public static JournalDirectory Acquire(
         IJournalStorage storage,
@@ -95,7 +97,7 @@ internal sealed class JournalDirectory : IDisposable
         var directory = new JournalDirectory(storage, cluster, replica, options, held, sharedState);
         try
         {
-            RequireFormat(storage); // before the first write
+            RequireFormat(storage); // before any write, so that a journal of another version stays unchanged
             directory.WriteOwner();
             return directory;
         }
@@ -107,8 +109,8 @@ internal sealed class JournalDirectory : IDisposable
     }
 
     /// <summary>
-    /// Opens the journal: reads what is there, cuts off what a crash left unfinished, and increments the fencing
-    /// token. Whoever opened it earlier can no longer append.
+    /// Opens the journal: reads the existing records, truncates an incomplete last write, and increments the fencing
+    /// token. A journal instance from an earlier call can no longer append.
     /// </summary>
     /// <exception cref="JournalDamagedException">
     /// Something that was durable is missing or damaged. Nothing was changed.
@@ -122,7 +124,7 @@ internal sealed class JournalDirectory : IDisposable
         lock (_opening)
         {
             var before = _newest?.FencingToken;
-            _newest?.Fence(before!.Value + 1); // also ends what that opening was writing, before anything is read
+            _newest?.Fence(before!.Value + 1); // waits for the old instance's writes, so the read below sees them
             _newest = null;
             var (layout, summary) = Read();
             var store = OpenStore();
@@ -141,7 +143,8 @@ internal sealed class JournalDirectory : IDisposable
     }
 
     /// <summary>
-    /// Says which application code executed the journal's requests. Empty if there was none. Setting it is durable.
+    /// Identifies the application code that executed the journal's requests, or is empty. The setter writes the value
+    /// durably.
     /// </summary>
     public string Program
     {
@@ -150,12 +153,17 @@ internal sealed class JournalDirectory : IDisposable
     }
 
     /// <summary>
-    /// Loads the newest state, unless a start would execute requests again. Changes nothing. Call it before
-    /// <see cref="Open"/>.
+    /// Loads the saved state, provided that the journal has no later batches to replay. This changes no file, and must
+    /// be called before <see cref="Open"/>.
     /// </summary>
-    /// <param name="storage">Has the rows of this directory.</param>
-    /// <param name="state">The state after everything that was committed; null if nothing was.</param>
-    /// <returns>False if something was prepared after the newest snapshot, because it may have been answered.</returns>
+    /// <param name="storage">The state database that belongs to this journal.</param>
+    /// <param name="state">
+    /// The state after all committed batches. Null if nothing has committed, or if the result is false.
+    /// </param>
+    /// <returns>
+    /// False if the saved state may be outdated. Even a batch that is only prepared here may have committed, and been
+    /// acknowledged to a client.
+    /// </returns>
     /// <exception cref="JournalException">The journal is damaged, or not that of this replica.</exception>
     public bool TryLoadFinalState(IStateStorage storage, out StateSnapshot? state)
     {
@@ -167,10 +175,12 @@ internal sealed class JournalDirectory : IDisposable
         return isFinal;
     }
 
-    /// <summary>Writes a new journal that has nothing but a state, and makes it durable.</summary>
+    /// <summary>Creates the durable journal of a new epoch, which has the initial state and no votes.</summary>
     /// <param name="storage">An empty directory.</param>
     /// <param name="state">The state at which the epoch starts; null if the replica does not have it.</param>
-    /// <param name="rows">The member's storage. The state is saved there, unless it is already.</param>
+    /// <param name="rows">
+    /// The member's state database. The state is copied there unless the database already has it.
+    /// </param>
     /// <exception cref="JournalException">There is no room, or the disk has failed.</exception>
     public static void Create(
         IJournalStorage storage,
@@ -190,7 +200,7 @@ internal sealed class JournalDirectory : IDisposable
         state = state.CopyTo(rows);
         journal.OnStateSaved = _ => isSaved = true;
         journal.Append(new(JournalRecordKind.StateFetched, View.Initial, state.Sequence, state.Digest, state));
-        // The first flush writes the state, and the second reports a failure.
+        // The first flush saves the state. A failure during that save is reported only by the second flush.
         for (var flushes = 0; flushes < 2; flushes++)
             journal.Flush();
         if (!isSaved)
@@ -198,7 +208,9 @@ internal sealed class JournalDirectory : IDisposable
     }
 
     /// <summary>Reads a journal without changing it or taking its lock.</summary>
-    /// <returns>Its owner, and its records with the newest state first; null if there is no journal.</returns>
+    /// <returns>
+    /// The journal's epoch id, replica and records, beginning with the newest snapshot. Null if there is no journal.
+    /// </returns>
     /// <exception cref="JournalDamagedException">Something that was durable is missing or damaged.</exception>
     public static (ClusterId Epoch, ReplicaId Replica, IEnumerable<JournalRecord> Records)? ReadOnly(
         IJournalStorage storage,
@@ -212,9 +224,7 @@ internal sealed class JournalDirectory : IDisposable
         return (first.Cluster, first.Replica, new RecoveredRecords(storage, layout, store, first.Cluster));
     }
 
-    /// <summary>
-    /// Gives up the ownership. If an opening was not disposed of by then, it can append nothing more.
-    /// </summary>
+    /// <summary>Releases the lock. A journal instance that is still open is fenced, and can no longer append.</summary>
     public void Dispose()
     {
         lock (_opening)
@@ -234,7 +244,10 @@ internal sealed class JournalDirectory : IDisposable
         return (layout, JournalSummary.Read(_storage, layout));
     }
 
-    /// <summary>Reads the stored checkpoint, and makes it durable: an earlier opening may have left it in memory.</summary>
+    /// <summary>
+    /// Flushes the state database and reads its checkpoint. An earlier journal instance may have left that checkpoint
+    /// only in the database's memory.
+    /// </summary>
     private StateStore OpenStore()
     {
         try
@@ -257,7 +270,7 @@ internal sealed class JournalDirectory : IDisposable
         }
         catch (IOException)
         {
-            return Unknown; // it holds the lock already
+            return Unknown; // the other process takes the lock before it writes the owner file
         }
     }
 
@@ -267,7 +280,10 @@ internal sealed class JournalDirectory : IDisposable
         file.Write(0, Encoding.UTF8.GetBytes(_options.Owner + "\n"));
     }
 
-    /// <summary>Refuses a journal of another version. It must not pass for a damaged one, which people would replace.</summary>
+    /// <summary>
+    /// Refuses a journal with another format version. Such a journal must not be reported as damaged, or an operator
+    /// might discard it.
+    /// </summary>
     internal static void RequireFormat(IJournalStorage storage)
     {
         foreach (var name in storage.List().Where(static name => FileNames.IsSegment(name, out _)))
@@ -301,10 +317,12 @@ internal sealed class JournalDirectory : IDisposable
         }
     }
 
-    /// <summary>Makes durable what was read, and deletes what is not needed.</summary>
+    /// <summary>
+    /// Opens the log for writing, which makes the recovered records durable, and deletes leftover files.
+    /// </summary>
     /// <remarks>
-    /// Unfinished files are deleted first, because the others need their room and their names. Old segments are
-    /// deleted only when the record that makes them unnecessary can no longer be lost.
+    /// Temporary files are deleted first, because the writer needs their space and their names. Obsolete segments are
+    /// deleted last, when the Snapshot record that makes them obsolete is certainly durable.
     /// </remarks>
     private LogWriter OpenWriter(JournalLayout layout, JournalSummary summary)
     {

@@ -3,9 +3,10 @@ using OrleansPbft.Core;
 namespace OrleansPbft;
 
 /// <summary>
-/// A journal cannot do what was asked of it. The replica may send nothing that relies on what the journal did not
-/// confirm.
+/// A replica's journal, which is its write-ahead log, cannot be opened or written. For example, the journal is damaged,
+/// missing or locked, or the disk is full. The message says what the operator should do.
 /// </summary>
+/// <remarks>The replica sends no vote that the journal has not made durable.</remarks>
 public abstract class JournalException : Exception
 {
     private protected JournalException(string message, Exception? innerException = null)
@@ -19,7 +20,9 @@ internal sealed class JournalAccessException(string directory, Exception cause)
         cause
     )
 {
-    /// <summary>Uses a directory, and names it if the operating system refuses.</summary>
+    /// <summary>
+    /// Runs an operation on a directory, and wraps its I/O errors in an exception that names the directory.
+    /// </summary>
     public static T Guard<T>(string directory, Func<T> use)
     {
         try
@@ -41,7 +44,7 @@ internal sealed class JournalAccessException(string directory, Exception cause)
 }
 
 /// <summary>Something that was durable is missing or damaged. The replica must not start from this journal.</summary>
-/// <param name="problem">What is wrong there, as the end of a sentence.</param>
+/// <param name="problem">Describes the damage, as a lower-case clause without a full stop.</param>
 internal sealed class JournalDamagedException(string file, long offset, string problem)
     : JournalException(
         $"The journal is damaged in {file} at byte {offset}: {problem}. Nothing was changed. {ErrorHints.FetchFromOthers}"
@@ -57,8 +60,8 @@ internal sealed class JournalDamagedException(string file, long offset, string p
 }
 
 /// <summary>
-/// Something could not be made durable, and nobody can know what was. The replica must not send anything more in this
-/// process.
+/// A write or a flush has failed, and it is unknown which records are durable. The replica must send nothing more until
+/// the process restarts.
 /// </summary>
 /// <remarks>
 /// A failed flush is never tried again. The operating system may have dropped what it could not write, and would report
@@ -72,8 +75,8 @@ internal sealed class JournalFailedException(string directory, Exception innerEx
     );
 
 /// <summary>
-/// The journal was opened again, so this earlier opening can append nothing more. Its holder must not send anything
-/// more.
+/// The journal was opened again, so the earlier instance can no longer append. The replica that holds the earlier
+/// instance must send nothing more.
 /// </summary>
 internal sealed class JournalFencedException(long fencingToken, long newest)
     : JournalException(
@@ -83,7 +86,7 @@ internal sealed class JournalFencedException(long fencingToken, long newest)
     public long FencingToken { get; } = fencingToken;
 }
 
-/// <summary>Another process has the journal. A journal has only one owner.</summary>
+/// <summary>Another process holds the journal's lock.</summary>
 internal sealed class JournalInUseException(string directory, string holder)
     : JournalException(
         $"The journal in {directory} is in use by {holder}. With two owners, its replica could contradict itself. Stop that process first, "
@@ -97,8 +100,7 @@ internal sealed class JournalLostException(string message) : JournalException(me
 internal sealed class JournalMismatchException(string message) : JournalException(message);
 
 /// <summary>
-/// There is no room for what is to be made durable. It is kept in memory, and the next flush that succeeds makes all of
-/// it durable.
+/// The disk is full. The unwritten records stay in memory, and the next successful flush makes them durable.
 /// </summary>
 internal sealed class JournalOutOfSpaceException : JournalException
 {

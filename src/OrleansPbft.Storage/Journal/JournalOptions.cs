@@ -3,21 +3,21 @@ using System.Security.Cryptography;
 namespace OrleansPbft.Storage;
 
 /// <summary>
-/// How a journal uses its storage. None of this is part of the format, so it may change between two starts.
+/// The tuning options of a journal. They are not part of the file format, so they may change at a restart.
 /// </summary>
 internal sealed record JournalOptions
 {
     public const int MinSegmentBytes = 8 << 10;
 
     /// <summary>
-    /// The size of a segment, in bytes. A segment has it from the start, so appending changes only its contents.
+    /// The size of a segment file, in bytes. Segments are preallocated, so an append never changes a file's length.
     /// </summary>
     /// <value>16 MiB by default; 8 KiB to 1 GiB. A record that is larger gets a segment of its own.</value>
     public int SegmentBytes { get; init; } = 16 << 20;
 
     /// <summary>
-    /// A stable checkpoint is saved once so many bytes were appended since the last one. That bounds
-    /// what a start executes again, whatever the size of the state.
+    /// How many bytes must be appended after a snapshot before the next stable checkpoint is saved as a snapshot. This
+    /// bounds the replay at a restart, regardless of the size of the state.
     /// </summary>
     /// <value>4 MiB by default; 0 or more.</value>
     public long MinSnapshotLogBytes { get; init; } = 4 << 20;
@@ -37,7 +37,9 @@ internal sealed record JournalOptions
     public Func<ulong> DrawNonce { get; init; } =
         static () => BitConverter.ToUInt64(RandomNumberGenerator.GetBytes(sizeof(ulong)));
 
-    /// <summary>Describes who opens the journal. This is shown to whoever finds it in use.</summary>
+    /// <summary>
+    /// Describes the process that opens the journal. Another process that finds the journal locked shows this text.
+    /// </summary>
     /// <value>The process, its machine and the time by default.</value>
     public string Owner { get; init; } =
         string.Create(

@@ -1,12 +1,10 @@
 namespace OrleansPbft.Storage;
 
-/// <summary>What a journal has done since it was opened.</summary>
-/// <param name="BytesAppended">Bytes of these records, with their heads.</param>
-/// <param name="FlushesAsked">
-/// How often somebody waited for a flush. Calls that found everything durable do not count.
-/// </param>
+/// <summary>A journal's counters since the journal was opened.</summary>
+/// <param name="BytesAppended">The size of the appended records, including their heads.</param>
+/// <param name="FlushesAsked">How many requests for a flush found anything to write.</param>
 /// <param name="Flushes">
-/// How many flushes of the disk there were. These are fewer, because one serves everybody who waits.
+/// How many times a segment file was flushed to disk. One flush covers all records appended so far.
 /// </param>
 internal readonly record struct JournalStatistics(
     long RecordsAppended,

@@ -3,29 +3,30 @@ using OrleansPbft.Core;
 namespace OrleansPbft.Storage;
 
 /// <summary>
-/// The output of a replica and its leader, in front of its journal: nothing leaves before the records that it relies on are durable.
+/// Enforces the write-ahead rule for a replica's effect buffer: no message is sent before the journal records that it
+/// relies on are durable.
 /// </summary>
 /// <remarks>
-/// <para>A reply does not rely on the record that its batch has committed: the quorum whose COMMITs made it commit had
-/// flushed it as prepared, so it survives a crash of all replicas (ADR 0054). That record waits for the next flush,
-/// which is at the latest before the machine next sends anything to a peer.</para>
-/// <para>A silo and a simulation both perform a machine's effects through this, in three steps: <see cref="Append"/>,
-/// <see cref="Flush"/> if that returned true, and <see cref="Perform"/>. One caller at a time.</para>
+/// <para>A reply to a client need not wait for the Committed record. Every replica of the committing quorum flushed the
+/// batch as prepared before it sent its COMMIT, so the batch survives a crash of all replicas (ADR 0054). The Committed
+/// record is flushed before the replica next sends a message to a peer.</para>
+/// <para>Silos and the simulator use this class in three steps: <see cref="Append"/>, then <see cref="Flush"/> if that
+/// returned true, then <see cref="Perform"/>. Not thread-safe.</para>
 /// </remarks>
 internal sealed class JournaledEffects(IReplicaJournal journal)
 {
     private bool _hasUnflushed; // true while appended records are not durable
-    private bool _needsFlush; // true while the effects rely on those
+    private bool _needsFlush; // true while buffered effects rely on records that are not durable
 
     /// <summary>Performs one effect that is neither a record nor a wake-up.</summary>
     public delegate void Performer(Instant now, in Effect effect);
 
-    /// <summary>The output for the machine's steps.</summary>
+    /// <summary>The effect buffer that the replica's steps write to.</summary>
     public EffectBuffer Buffer { get; } = new();
 
-    /// <summary>Appends every record in the output.</summary>
+    /// <summary>Appends the records in the effect buffer to the journal.</summary>
     /// <returns>True if a flush is needed: effects rely on the records, or rows wait to be written.</returns>
-    /// <exception cref="JournalException">Nothing can be made durable any more.</exception>
+    /// <exception cref="JournalException">The journal has failed, or was fenced.</exception>
     public bool Append()
     {
         foreach (ref readonly var effect in Buffer.Effects)
@@ -37,6 +38,8 @@ internal sealed class JournaledEffects(IReplicaJournal journal)
                 journal.Append(effect.Record);
             }
 
+            // If a vote left before its record was durable, a crash could make the replica forget the vote and cast a
+            // conflicting vote. A correct replica would then count against the f tolerated faults.
             _needsFlush |= _hasUnflushed && effect.Kind is EffectKind.Broadcast or EffectKind.Send or EffectKind.Relay;
         }
 
@@ -47,14 +50,16 @@ internal sealed class JournaledEffects(IReplicaJournal journal)
     /// Makes everything appended durable. After a <see cref="JournalOutOfSpaceException"/> it can be called
     /// again.
     /// </summary>
-    /// <exception cref="JournalException">It is not durable, so nothing in the output may be performed.</exception>
+    /// <exception cref="JournalException">
+    /// The records are not durable, so no buffered effect may be performed.
+    /// </exception>
     public void Flush()
     {
         journal.Flush();
         _hasUnflushed = _needsFlush = false;
     }
 
-    /// <summary>Performs the effects in order, and empties the output.</summary>
+    /// <summary>Performs the effects in order, and clears the effect buffer.</summary>
     /// <param name="perform">Called with each effect that is neither a record nor a wake-up.</param>
     public void Perform(Instant now, Performer perform)
     {

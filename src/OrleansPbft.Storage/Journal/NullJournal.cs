@@ -3,7 +3,7 @@ using OrleansPbft.Core;
 namespace OrleansPbft.Storage;
 
 /// <summary>
-/// Keeps nothing. After each start of its process, the replica is a new one.
+/// A journal that stores nothing, so the replica forgets its votes and its state when the process ends.
 /// </summary>
 /// <remarks>
 /// Use it only if all replicas start and end together, as in a local cluster. Every start is then a new cluster with
@@ -14,7 +14,7 @@ internal sealed class NullJournal : IReplicaJournal
     public Action<SequenceNumber> OnStateSaved { get; set; } = static _ => { };
 
     /// <summary>
-    /// Drops the record. A state counts as kept at once: a replica that promises nothing across a crash has nothing to
+    /// Discards the record. A state is reported as saved at once, because a replica without durability has no write to
     /// wait for.
     /// </summary>
     public void Append(in JournalRecord record)

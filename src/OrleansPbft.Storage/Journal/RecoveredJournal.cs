@@ -2,7 +2,7 @@ using OrleansPbft.Core;
 
 namespace OrleansPbft.Storage;
 
-/// <summary>A journal that was opened, and what it contained.</summary>
+/// <summary>An opened journal, with the records that it contained.</summary>
 internal sealed class RecoveredJournal(
     ReplicaJournal journal,
     IEnumerable<JournalRecord> records,
@@ -26,29 +26,30 @@ internal sealed class RecoveredJournal(
     /// </summary>
     public bool IsNew { get; } = isNew;
 
-    /// <summary>What a crash had left unfinished, and was cut off. Null if there was nothing.</summary>
+    /// <summary>The incomplete write that was truncated when the journal was opened, or null.</summary>
     public TornTail? Torn { get; } = torn;
 }
 
 /// <summary>
-/// What a crash left unfinished at the end of a journal. It was cut off, and nothing of it had been confirmed.
+/// An incomplete write that a crash left at the end of a journal. The flush never returned, so truncating these records
+/// loses no vote that was sent.
 /// </summary>
 /// <param name="Offset">The offset of the cut in the file, in bytes.</param>
 /// <param name="Record">The number of the first record that was cut off.</param>
 internal sealed record TornTail(string File, long Offset, long Record);
 
-/// <summary>Whether a journal can make anything durable. Only a healthy one can.</summary>
+/// <summary>The condition of an open journal. Only a healthy journal makes records durable.</summary>
 internal enum JournalState
 {
     Healthy = 0,
 
-    /// <summary>There was no room. The next flush tries again.</summary>
+    /// <summary>The disk was full. The next flush tries again.</summary>
     OutOfSpace,
 
-    /// <summary>It failed for good, see <see cref="JournalFailedException"/>.</summary>
+    /// <summary>The journal has failed permanently. See <see cref="JournalFailedException"/>.</summary>
     Failed,
 
-    /// <summary>It was opened again, which ended this opening.</summary>
+    /// <summary>The journal was opened again, and the new instance has replaced this instance.</summary>
     Fenced,
 
     Closed,

@@ -3,30 +3,31 @@ using OrleansPbft.Core;
 
 namespace OrleansPbft.Storage;
 
-/// <summary>The journal of one replica in a storage. <see cref="JournalDirectory.Open"/>
-/// opens it. Thread-safe.</summary>
+/// <summary>
+/// The write-ahead log of one replica, as opened by <see cref="JournalDirectory.Open"/>. Thread-safe.
+/// </summary>
 /// <remarks>
-/// An append only copies into memory. A flush writes everything that was appended before it, with one write and one
-/// flush of the disk, on the thread that asks for it. Another thread saves snapshots beside this.
+/// An append only copies the record into memory. A flush is a group commit: it writes all appended records and flushes
+/// the disk once, on the calling thread. Snapshots are saved in the background.
 /// </remarks>
 internal sealed class ReplicaJournal : IReplicaJournal, IDisposable
 {
     private readonly JournalOptions _options;
     private readonly JournalMetrics _metrics;
     private readonly RecordCodec _codec;
-    private readonly LogWriter _log; // writing
+    private readonly LogWriter _log; // guarded by _writing
     private readonly BufferedStateStorage _rows;
     private readonly SnapshotManager _snapshots;
-    private readonly Lock _writing = new(); // guards what is marked "writing"; taken before the gate if both are
-    private readonly Lock _gate = new(); // guards what is marked "gate"
-    private RecordBuffer _appending = new(); // gate
-    private RecordBuffer _flushing = new(); // writing; swapped under the gate too
-    private bool _hasFetchedState; // gate: the next flush must make the rows durable too
-    private JournalState _state; // gate
-    private Exception? _cause; // gate: why it is in this state
-    private long _recordsAppended; // gate
-    private long _bytesAppended; // gate
-    private long _flushesAsked; // gate
+    private readonly Lock _writing = new(); // serializes disk writes; always taken before _gate
+    private readonly Lock _gate = new();
+    private RecordBuffer _appending = new(); // guarded by _gate
+    private RecordBuffer _flushing = new(); // guarded by _writing; the swap also holds _gate
+    private bool _hasFetchedState; // true if the next flush must also flush the state database; guarded by _gate
+    private JournalState _state; // guarded by _gate, as are all fields below
+    private Exception? _cause; // the exception that led to _state
+    private long _recordsAppended;
+    private long _bytesAppended;
+    private long _flushesAsked;
 
     internal ReplicaJournal(
         IJournalStorage storage,
@@ -47,10 +48,12 @@ internal sealed class ReplicaJournal : IReplicaJournal, IDisposable
         _snapshots = snapshots;
     }
 
-    /// <summary>Where it is, for messages.</summary>
+    /// <summary>The journal's path, for error messages.</summary>
     public string Directory { get; }
 
-    /// <summary>Which opening of the journal this is: 1, 2, 3 ...</summary>
+    /// <summary>
+    /// Identifies this instance. The token starts at 1, and increases each time the journal is opened.
+    /// </summary>
     public long FencingToken => _log.FencingToken;
 
     /// <summary>Where the replica keeps its state.</summary>
@@ -87,7 +90,8 @@ internal sealed class ReplicaJournal : IReplicaJournal, IDisposable
             "a journal saves the state of its own storage"
         );
         var message = _codec.MessageOf(record, out var bodyBytes);
-        // Each view proposes all batches since the stable checkpoint again, without signatures of their own.
+        // A new view re-proposes the batches since the stable checkpoint, as proposals without their own signatures. If
+        // the journal already has the batch, a reference avoids writing the batch again in every view.
         var isReference = message is PrePrepare { Envelope.IsEmpty: true } && _snapshots.HasBatch(record);
         if (isReference)
             bodyBytes = RecordCodec.ReferenceBytes;
@@ -117,30 +121,35 @@ internal sealed class ReplicaJournal : IReplicaJournal, IDisposable
     }
 
     /// <summary>
-    /// Writes the state of the last stable checkpoint now, so that the next start need not execute what led to it.
+    /// Saves the state of the last stable checkpoint now, so that a restart need not replay the batches before it.
     /// </summary>
     /// <exception cref="JournalException">The journal failed, or has no room for the state.</exception>
     public async Task SaveAsync(StateSnapshot state, CancellationToken cancellationToken)
     {
         await _snapshots.SaveAsync(state, _log.UsedBytes).WaitAsync(cancellationToken).ConfigureAwait(false);
-        Flush(); // reports a failure
+        Flush(); // throws if the save has made the journal fail
         if (!_snapshots.Has(state.Sequence))
             throw _rows.IsDamaged
                 ? new JournalFailedException(Directory, new DamagedStateException())
                 : new JournalOutOfSpaceException(Directory, new StorageFullException());
     }
 
-    /// <summary>Makes durable what was appended, marks that it is, and closes the files.</summary>
+    /// <summary>
+    /// Flushes the appended records, writes a mark that says that they are durable, and closes the files.
+    /// </summary>
     public void Dispose() => End(JournalState.Closed, cause: null);
 
     /// <summary>
-    /// Ends this opening, because <paramref name="newest"/> begins. What is not durable by now never will be.
+    /// Closes this instance, because the instance with the fencing token <paramref name="newest"/> takes over.
+    /// Unflushed records are discarded.
     /// </summary>
     internal void Fence(long newest) => End(JournalState.Fenced, new JournalFencedException(FencingToken, newest));
 
-    /// <summary>Flushes. Returns why not everything is durable; null if it is.</summary>
+    /// <summary>Flushes the appended records. Returns null on success, and otherwise the exception to throw.</summary>
     /// <param name="writesRows">
-    /// Only for the replica's own thread. Another one may come between a checkpoint's rows and its certificate.
+    /// True to pass the queued rows to the state database too. Only the replica's own loop may do that. Another thread
+    /// could run after a checkpoint's rows are queued but before its certificate is appended, and would store a state
+    /// without its certificate.
     /// </param>
     internal Exception? TryFlush(bool writesRows = false)
     {
@@ -159,7 +168,8 @@ internal sealed class ReplicaJournal : IReplicaJournal, IDisposable
                 _flushesAsked++;
             }
 
-            // What fails after the records are durable is reported by the next flush.
+            // A failure in AfterFlush does not fail this call, because the records are durable by then. The next flush
+            // reports that failure.
             var refusal = Attempt(() =>
             {
                 WriteAll();
@@ -184,7 +194,7 @@ internal sealed class ReplicaJournal : IReplicaJournal, IDisposable
         }
     }
 
-    /// <summary>Notes that something failed outside the flushes. No further flush may succeed.</summary>
+    /// <summary>Records a failure of background work. Every later flush then fails.</summary>
     internal void Fail(Exception failure) => SetState(JournalState.Failed, failure);
 
     private bool HasEnded => _state is JournalState.Failed or JournalState.Fenced or JournalState.Closed;
@@ -198,7 +208,10 @@ internal sealed class ReplicaJournal : IReplicaJournal, IDisposable
             _ => new JournalFailedException(Directory, _cause!),
         };
 
-    /// <summary>Writes, and notes what became of it. Returns why the journal is not healthy; null if it is.</summary>
+    /// <summary>
+    /// Runs a write, and updates the journal's state from the outcome. Returns null if the journal is healthy, and
+    /// otherwise the exception to throw.
+    /// </summary>
     private Exception? Attempt(Action write)
     {
         try
@@ -228,7 +241,7 @@ internal sealed class ReplicaJournal : IReplicaJournal, IDisposable
 
     private void WriteAll()
     {
-        if (!_flushing.IsDone) // records that found no room before
+        if (!_flushing.IsDone) // records left over from a flush that found the disk full
             Write();
         lock (_gate)
             Swap();
@@ -247,7 +260,8 @@ internal sealed class ReplicaJournal : IReplicaJournal, IDisposable
                 return;
         }
 
-        // No snapshot can do this: the one of a repaired state may be saved already, or be under way without these rows.
+        // The fetched rows are flushed here, because a snapshot might not flush them. After a repair, the snapshot of
+        // the same checkpoint may already be saved, or may have started before these rows were written.
         _rows.Flush();
         lock (_gate)
             _hasFetchedState = false;
@@ -276,8 +290,8 @@ internal sealed class ReplicaJournal : IReplicaJournal, IDisposable
     }
 
     /// <summary>
-    /// Marks that everything is durable, deletes what is no longer needed, and saves a
-    /// snapshot if there are no threads.
+    /// Writes a mark that says that the flushed records are durable, deletes obsolete segments, and starts a due
+    /// snapshot. With <see cref="JournalOptions.Inline"/>, the snapshot is saved on this thread.
     /// </summary>
     private void AfterFlush()
     {
@@ -303,7 +317,7 @@ internal sealed class ReplicaJournal : IReplicaJournal, IDisposable
 
     private void End(JournalState state, Exception? cause)
     {
-        // The next opening must not begin before the last write of this one.
+        // Wait for the background writes, so that they cannot overlap with the next instance of the journal.
         Task.WhenAll(_snapshots.StopAsync(), _rows.Writing).GetAwaiter().GetResult();
         lock (_writing) // waits for a flush under way
         {

@@ -5,10 +5,13 @@ using OrleansPbft.Services;
 
 namespace OrleansPbft.Storage;
 
-/// <summary>What the sources of a recovery claim about one epoch, and what is proven. Up to f may lie.</summary>
+/// <summary>
+/// Collects what the journals and backups in a disaster recovery claim about one epoch, and decides which claims are
+/// proven. Up to f sources may lie.
+/// </summary>
 /// <remarks>
-/// Journals are counted by the replica that they claim to be of. So copies count once, and a liar that claims another
-/// member's id still has only one vote.
+/// Journals are counted by the replica id that they claim. So copies of a journal count once, and a forged journal with
+/// another member's id still adds at most one vote.
 /// </remarks>
 internal sealed class EpochLog(ClusterConfiguration configuration)
 {
@@ -37,9 +40,9 @@ internal sealed class EpochLog(ClusterConfiguration configuration)
     /// <summary>The last sequence number that any source says has committed.</summary>
     public SequenceNumber Highest =>
         _claims
-            .Where(static slot => slot.Value.Exists(static one => one.IsCommitted))
+            .Where(static slot => slot.Value.Exists(static claim => claim.IsCommitted))
             .Select(static slot => slot.Key)
-            .Concat(_certified.Select(static one => one.Sequence))
+            .Concat(_certified.Select(static checkpoint => checkpoint.Sequence))
             .DefaultIfEmpty()
             .Max();
 
@@ -50,7 +53,8 @@ internal sealed class EpochLog(ClusterConfiguration configuration)
     public void AddState(string source, ReplicaId replica, StateSnapshot state)
     {
         States.Add((source, state));
-        // A correct replica saves only certified states, but may have deleted the certificate since.
+        // A correct replica saves only certified states, although it may have deleted the certificate since. So a state
+        // that f + 1 replicas have saved is certified, because one of those replicas is correct.
         if (Count(_savers, IdOf(state), replica) >= _size.WeakQuorum)
             _certified.Add(IdOf(state));
     }
@@ -88,19 +92,28 @@ internal sealed class EpochLog(ClusterConfiguration configuration)
         }
     }
 
-    /// <summary>True if a saved state is the certified one. Its header then proves each range.</summary>
+    /// <summary>
+    /// Returns true if a saved state has the header of a certified checkpoint. The state's rows can then be verified
+    /// against that header.
+    /// </summary>
     public bool Proves(StateSnapshot state) =>
         _certified.Contains(IdOf(state)) && state.Header.ComputeDigest(Digest.Zero, state.Sequence) == state.Digest;
 
-    /// <summary>Chooses the batch of a sequence number. Null if no journal has prepared one.</summary>
-    /// <exception cref="InvalidDataException">Journals with equal support have committed different ones.</exception>
+    /// <summary>
+    /// Chooses the best-supported batch for a sequence number. Returns null if no journal has prepared a batch there.
+    /// </summary>
+    /// <exception cref="InvalidDataException">
+    /// Journals claim that different batches have committed, with equal support.
+    /// </exception>
     public ChosenBatch? Find(SequenceNumber sequence)
     {
-        var claims = _claims.GetValueOrDefault(sequence, []).FindAll(one => _batches.ContainsKey(one.Digest));
+        var claims = _claims.GetValueOrDefault(sequence, []).FindAll(claim => _batches.ContainsKey(claim.Digest));
         var ranked = claims
-            .GroupBy(static one => one.Digest)
-            .Select(same => (Digest: same.Key, Support: SupportOf([.. same]), View: same.Max(static one => one.View)))
-            .OrderByDescending(static one => (one.Support, one.View, one.Digest))
+            .GroupBy(static claim => claim.Digest)
+            .Select(same =>
+                (Digest: same.Key, Support: SupportOf([.. same]), View: same.Max(static claim => claim.View))
+            )
+            .OrderByDescending(static candidate => (candidate.Support, candidate.View, candidate.Digest))
             .ToArray();
         if (ranked is not [var (digest, support, _), ..])
             return null;
@@ -115,15 +128,18 @@ internal sealed class EpochLog(ClusterConfiguration configuration)
             _batches[digest],
             support.IsCommitted,
             IsConfirmed: _holders[(sequence, digest)].Count >= _size.WeakQuorum,
-            Sources: [.. claims.Where(one => one.Digest == digest).Select(static one => one.Source)],
-            Dissenters: [.. claims.Where(one => one.Digest != digest).Select(static one => one.Source)]
+            Sources: [.. claims.Where(claim => claim.Digest == digest).Select(static claim => claim.Source)],
+            Dissenters: [.. claims.Where(claim => claim.Digest != digest).Select(static claim => claim.Source)]
         );
     }
 
-    /// <summary>Returns the requests of a batch that nothing proves their clients to have sent.</summary>
+    /// <summary>
+    /// Returns the requests in a batch that may be forged: their signatures are invalid, and at most f journals have
+    /// the batch.
+    /// </summary>
     /// <remarks>
-    /// A correct replica has a batch only if its clients sent it. That is the only proof of a request that a faulty
-    /// primary ordered with good MACs and a bad signature (ADR 0013).
+    /// If f + 1 journals have the batch, a correct replica has accepted it, so its requests are authentic. That is the
+    /// only evidence for a request that a faulty primary ordered with valid MACs but an invalid signature (ADR 0013).
     /// </remarks>
     public ImmutableArray<Request> FindUnproven(ChosenBatch chosen) =>
         chosen.IsConfirmed ? [] : [.. chosen.Batch.Requests.Where(request => !IsSigned(request.Envelope, out _))];
@@ -137,8 +153,8 @@ internal sealed class EpochLog(ClusterConfiguration configuration)
         _verifier.TryVerify(envelope, out input) == RejectReason.None;
 
     /// <remarks>
-    /// A journal has its replica's own CHECKPOINT without a signature. The other q - 1 are more than f, so a correct
-    /// replica has reached that state.
+    /// One signature less than a quorum suffices, because a journal stores its replica's own CHECKPOINT unsigned. The
+    /// other signers are still more than f, so a correct replica has reached that state.
     /// </remarks>
     private void AddSignatures(CheckpointCertificate certificate)
     {
@@ -152,17 +168,27 @@ internal sealed class EpochLog(ClusterConfiguration configuration)
         }
     }
 
-    /// <summary>Weighs the claims for one batch. The first member that differs decides between two batches.</summary>
+    /// <summary>
+    /// Ranks the claims for one batch. Two batches are compared by the tuple's fields, from left to right.
+    /// </summary>
     /// <returns>
-    /// Whether a correct replica has committed it. The latest view in which a correct replica has prepared it, if
-    /// every quorum has one of its journals, and else -1. Whether any journal has committed it.
+    /// <c>IsFinal</c> is true if f + 1 journals, and so a correct replica, have committed the batch. <c>PreparedIn</c>
+    /// is the highest view such that f + 1 journals have prepared the batch in that view or later. It is -1 for a final
+    /// batch, and if the journals are too few to intersect every quorum. <c>IsCommitted</c> is true if any journal has
+    /// committed the batch.
     /// </returns>
     private (bool IsFinal, long PreparedIn, bool IsCommitted) SupportOf(Claim[] claims)
     {
-        var committed = claims.Where(static one => one.IsCommitted).DistinctBy(static one => one.Replica).Count();
+        var committed = claims
+            .Where(static claim => claim.IsCommitted)
+            .DistinctBy(static claim => claim.Replica)
+            .Count();
         if (committed >= _size.WeakQuorum)
             return (true, -1, true);
-        Claim[] latest = [.. claims.OrderByDescending(static one => one.View).DistinctBy(static one => one.Replica)];
+        Claim[] latest =
+        [
+            .. claims.OrderByDescending(static claim => claim.View).DistinctBy(static claim => claim.Replica),
+        ];
         var preparedIn = latest.Length > _size.Replicas - _size.Quorum ? latest[_size.MaxFaulty].View.Number : -1;
         return (false, preparedIn, committed > 0);
     }
@@ -172,10 +198,10 @@ internal sealed class EpochLog(ClusterConfiguration configuration)
 }
 
 /// <summary>The batch that a recovery takes for a sequence number.</summary>
-/// <param name="IsCommitted">True if any journal says that it has committed.</param>
-/// <param name="IsConfirmed">True if the journals of f + 1 members have it at that number.</param>
-/// <param name="Sources">The journals that have committed it, or prepared it last.</param>
-/// <param name="Dissenters">The journals that say so of another batch.</param>
+/// <param name="IsCommitted">True if any journal says that the batch has committed.</param>
+/// <param name="IsConfirmed">True if the journals of f + 1 members have the batch at that sequence number.</param>
+/// <param name="Sources">The journals that have committed this batch, or prepared it last.</param>
+/// <param name="Dissenters">The journals that have committed, or prepared last, a different batch.</param>
 internal sealed record ChosenBatch(
     Batch Batch,
     bool IsCommitted,

@@ -4,8 +4,9 @@ using System.Text.Json.Serialization;
 namespace OrleansPbft.Storage;
 
 /// <summary>
-/// Work that the console has a silo's program do instead of starting, because only that has the application's code. The
-/// console writes this into a directory, and names the directory in <see cref="Variable"/>.
+/// A job that the console delegates to the silo's executable, because only that executable has the application's code.
+/// The console saves the task in a directory, and passes the directory in the environment variable
+/// <see cref="Variable"/>. The executable then runs the task instead of starting a silo.
 /// </summary>
 /// <param name="IsRecovery">
 /// True to execute the journals and write <see cref="StateFile"/>. False to check that the program can read the backup.
@@ -17,10 +18,13 @@ internal sealed record OfflineTask(RecoverySources Sources, bool IsRecovery)
     /// <summary>The recovered state, in the format of a backup.</summary>
     public const string StateFile = "state.pbft";
 
-    /// <summary>How far the program is, as a line for people.</summary>
+    /// <summary>The file with one line of text that describes the task's progress.</summary>
     public const string ProgressFile = "progress";
 
-    /// <summary>To import instead, the path of the JSON Lines. The directory then has the new cluster's file.</summary>
+    /// <summary>
+    /// For an import, the path of the JSON Lines file. The task's directory then contains the new cluster's cluster
+    /// file.
+    /// </summary>
     public string? Import { get; init; }
 
     public static OfflineTask Load(string directory) =>
@@ -36,9 +40,9 @@ internal sealed record OfflineTask(RecoverySources Sources, bool IsRecovery)
         );
 }
 
-/// <summary>What a silo's program answers to an <see cref="OfflineTask"/>.</summary>
-/// <param name="Program">The settings that name the program.</param>
-/// <param name="Problems">Why it cannot be done. Empty if it was.</param>
+/// <summary>The result that the silo's executable writes for an <see cref="OfflineTask"/>.</summary>
+/// <param name="Program">The settings that identify the executable's replicated code.</param>
+/// <param name="Problems">The reasons why the task failed. Empty on success.</param>
 internal sealed record OfflineResult(Dictionary<string, string> Program, string[] Report, string[] Problems)
 {
     /// <summary>Reads the answer; null if there is none.</summary>

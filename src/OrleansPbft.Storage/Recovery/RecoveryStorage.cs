@@ -2,17 +2,23 @@ using OrleansPbft.Core;
 
 namespace OrleansPbft.Storage;
 
-/// <summary>The states of an offline task: its sources', read-only, and its own in a temporary directory.</summary>
+/// <summary>
+/// Owns the state databases of an offline task: the sources' databases, opened read-only, and working databases in a
+/// temporary directory.
+/// </summary>
 internal sealed class RecoveryStorage : IDisposable
 {
     private readonly DirectoryInfo _temporary = Directory.CreateTempSubdirectory("orleanspbft-state-");
     private readonly List<BufferedStateStorage> _storages = [];
-    private readonly List<IStateStorage> _own = []; // some of those
+    private readonly List<IStateStorage> _own = []; // the working databases, which are also in _storages
 
     /// <summary>Opens the state of a member's directory.</summary>
     public IStateStorage Add(IJournalStorage source) => Keep(source.CreateEngine(isReadOnly: true));
 
-    /// <summary>Opens what a member's directory had before a salvage that was never repaired; null if there is none.</summary>
+    /// <summary>
+    /// Opens the damaged database that a member set aside when it salvaged the readable rows. Returns null if the
+    /// directory has no such database.
+    /// </summary>
     public IStateStorage? AddOriginal(DirectoryStorage source) =>
         Directory.Exists(Path.Combine(source.Name, RocksEngine.OriginalName))
             ? Keep(new RocksEngine(source.Name, isReadOnly: true, RocksEngine.OriginalName))
@@ -25,13 +31,16 @@ internal sealed class RecoveryStorage : IDisposable
         return _own[^1];
     }
 
-    /// <summary>Returns a verified copy of a state, to go on from.</summary>
-    /// <remarks>A range comes from any source that has it intact, so damage in different places does no harm.</remarks>
-    /// <exception cref="DamagedStateException">None has.</exception>
+    /// <summary>Returns a verified, writable copy of a state.</summary>
+    /// <remarks>
+    /// Each key range is taken from any source in which the range is intact, so the sources may be damaged in different
+    /// places.
+    /// </remarks>
+    /// <exception cref="DamagedStateException">A range is damaged or missing in all sources.</exception>
     public StateSnapshot Assemble(StateSnapshot state)
     {
         IRowReader[] sources = [state.Rows, .. _storages.Select(static storage => storage.Current)];
-        // A backup was verified when it was copied.
+        // A state in a working database came from a backup, and was verified when it was copied.
         var isOwn = _own.Contains(state.Storage);
         return isOwn
             ? state

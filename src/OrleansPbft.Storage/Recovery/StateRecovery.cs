@@ -4,7 +4,7 @@ using OrleansPbft.Services;
 
 namespace OrleansPbft.Storage;
 
-/// <summary>What a recovery reads. Nothing of it is changed.</summary>
+/// <summary>The inputs of a recovery, which are only read.</summary>
 /// <param name="Backup">The path of a backup; null for none.</param>
 /// <param name="Journals">The journal directories of stopped members.</param>
 /// <param name="Skipped">The sequence numbers whose batches are left out.</param>
@@ -12,11 +12,12 @@ namespace OrleansPbft.Storage;
 internal sealed record RecoverySources(string? Backup, string[] Journals, long[] Skipped, long? Until);
 
 /// <summary>
-/// Finds the newest state that a backup and surviving journals lead to, when the cluster cannot go on (ADR 0050).
+/// Rebuilds the newest possible state from a backup and the surviving journals, when the cluster cannot continue (ADR
+/// 0050).
 /// </summary>
 /// <remarks>
-/// The promise: if at most f journals lie, the result is a certified state, followed by calls that their clients have
-/// sent. The report names all that is left out, and all that rests on the word of f journals or fewer.
+/// If at most f journals lie, the result is a certified state plus calls that their clients really sent. The report
+/// lists everything that was left out, and every batch that only f or fewer journals support.
 /// </remarks>
 internal sealed class StateRecovery
 {
@@ -35,7 +36,7 @@ internal sealed class StateRecovery
         var clusters = sources.Journals.Select(path => Read(path, () => ReadJournal(path))).ToList();
         if (sources.Backup is { } backup)
             clusters.Add(Read(backup, () => ReadBackup(backup)));
-        Cluster = clusters.Aggregate(static (newest, one) => newest.Newest(one));
+        Cluster = clusters.Aggregate(static (newest, other) => newest.Newest(other));
 
         // An epoch's last state is also the first of the next.
         foreach (var configuration in Cluster.Configurations)
@@ -49,11 +50,14 @@ internal sealed class StateRecovery
     /// <summary>The history of the cluster, as far as any source knows it.</summary>
     public ClusterFile Cluster { get; }
 
-    /// <summary>What was used and what may be lost, in sentences. <see cref="Run"/> writes it.</summary>
+    /// <summary>
+    /// Sentences for the operator about which sources were used and which calls may be lost. <see cref="Run"/>
+    /// completes the report.
+    /// </summary>
     public IReadOnlyList<string> Report => _report;
 
     /// <summary>The configuration that applies after a recovered state, even if no source has its certificate.</summary>
-    /// <exception cref="InvalidDataException">It needs a newer release.</exception>
+    /// <exception cref="InvalidDataException">The configuration needs a newer release of OrleansPbft.</exception>
     public static ClusterConfiguration ConfigurationAfter(StateSnapshot state, ClusterFile cluster)
     {
         if (FindConfigurationAfter(state.Header, cluster) is { } certified)
@@ -70,7 +74,7 @@ internal sealed class StateRecovery
             : next;
     }
 
-    /// <summary>Executes what follows the newest certified state.</summary>
+    /// <summary>Restores the newest certified state, and replays the journals' later batches.</summary>
     /// <param name="createServices">
     /// Makes all services of an epoch. It is called only if there is something to execute.
     /// </param>
@@ -96,7 +100,7 @@ internal sealed class StateRecovery
     /// <summary>Finds the configuration that applies after a state; null if the cluster file lacks it.</summary>
     private static ClusterConfiguration? FindConfigurationAfter(StateHeader state, ClusterFile cluster) =>
         state.Tables[^1].Header is { Length: Digest.Bytes } named
-            ? cluster.Configurations.LastOrDefault(one => one.Digest == new Digest(named.AsSpan()))
+            ? cluster.Configurations.LastOrDefault(configuration => configuration.Digest == new Digest(named.AsSpan()))
             : cluster.Founding;
 
     private static ClusterFile Read(string path, Func<ClusterFile> read)
@@ -107,7 +111,7 @@ internal sealed class StateRecovery
         }
         catch (Exception unusable) when (unusable is JournalException or InvalidDataException)
         {
-            // Without the advice that a silo's operator gets.
+            // The exceptions' own messages give advice for starting a silo, which does not apply to a recovery.
             var problem = unusable switch
             {
                 JournalInUseException => "Its silo still runs. Stop all silos first.",
@@ -155,7 +159,8 @@ internal sealed class StateRecovery
             throw new InvalidDataException(unsupported);
         var store = new StateStore(_storage.Add(storage));
         var original = _storage.AddOriginal(storage) is { } rows ? new StateStore(rows) : null;
-        StateSnapshot?[] states = [store.UnverifiedState, original?.UnverifiedState]; // each range is verified when it is copied
+        // The states need no verification yet, because each range is verified when it is copied.
+        StateSnapshot?[] states = [store.UnverifiedState, original?.UnverifiedState];
         foreach (var configuration in cluster.Configurations)
         {
             var epoch = configuration.Epoch;
@@ -186,12 +191,15 @@ internal sealed class StateRecovery
 
     private CheckpointId StartOf(long epoch) => Cluster.UpTo(epoch).Start;
 
-    /// <summary>True if nothing up to a sequence number is to be left out.</summary>
+    /// <summary>
+    /// Returns true if the operator has excluded no batch up to this sequence number, by skipping it or by stopping
+    /// earlier.
+    /// </summary>
     private bool IsWhollyKept(SequenceNumber sequence) => !(sequence.Value > _sources.Until) && !HasSkipped(sequence);
 
-    private bool HasSkipped(SequenceNumber upTo) => _sources.Skipped.Any(one => one <= upTo.Value);
+    private bool HasSkipped(SequenceNumber upTo) => _sources.Skipped.Any(skipped => skipped <= upTo.Value);
 
-    /// <summary>Copies the newest certified state of which the sources have every range.</summary>
+    /// <summary>Copies the newest certified state for which every key range is intact in some source.</summary>
     private (long Epoch, string? Source, StateSnapshot? State) FindBase()
     {
         List<(long Epoch, string Source, StateSnapshot State)> proven = [];
@@ -206,18 +214,18 @@ internal sealed class StateRecovery
             }
         }
 
-        var usable = proven.FindAll(one => IsWhollyKept(one.State.Sequence));
+        var usable = proven.FindAll(candidate => IsWhollyKept(candidate.State.Sequence));
         var conflict = usable
-            .GroupBy(static one => one.State.Sequence)
-            .FirstOrDefault(static same => same.DistinctBy(static one => one.State.Digest).Count() > 1);
+            .GroupBy(static candidate => candidate.State.Sequence)
+            .FirstOrDefault(static same => same.DistinctBy(static candidate => candidate.State.Digest).Count() > 1);
         if (conflict is not null)
             throw new InvalidDataException(
                 $"The sources have different certified states at {conflict.Key}. Give only those that you trust."
             );
         foreach (
             var (epoch, source, state) in usable
-                .OrderByDescending(static one => (one.State.Sequence, one.Epoch))
-                .DistinctBy(static one => one.State.Id)
+                .OrderByDescending(static candidate => (candidate.State.Sequence, candidate.Epoch))
+                .DistinctBy(static candidate => candidate.State.Id)
         )
         {
             try
@@ -238,7 +246,7 @@ internal sealed class StateRecovery
             usable.Count > 0
                 ? "A part of each state is missing or damaged in all of these sources. Give more journals, or a backup."
             : proven.Count > 0
-                ? $"The oldest state of these sources is at {proven.Min(static one => one.State.Sequence)}, so it has what you want to leave out. Give an older backup."
+                ? $"The oldest state of these sources is at {proven.Min(static candidate => candidate.State.Sequence)}, so it has what you want to leave out. Give an older backup."
             : "These journals have neither a state nor a batch to start from. A state counts only with its certificate. Give more journals, or a backup."
         );
     }
@@ -281,15 +289,18 @@ internal sealed class StateRecovery
         return state;
     }
 
-    /// <summary>Executes up to the last certificate in reach, whose digest proves all batches before it.</summary>
-    /// <returns>The state there, or <paramref name="start"/> if they reach none.</returns>
+    /// <summary>
+    /// Replays batches up to the last certified checkpoint that the journals reach. A matching digest at that
+    /// checkpoint proves the replay correct, so these batches need no other check.
+    /// </summary>
+    /// <returns>The state at that checkpoint, or <paramref name="start"/> if no later checkpoint is reached.</returns>
     private StateSnapshot? ExecuteCertified(
         EpochLog log,
         StateSnapshot? start,
         Func<ClusterConfiguration, IStateMachine[]> createServices
     )
     {
-        var (certified, goal) = (start, log.Certified.Max(static one => one.Sequence));
+        var (certified, goal) = (start, log.Certified.Max(static checkpoint => checkpoint.Sequence));
         ReplicatedState? state = null;
         for (
             var n = (start?.Sequence ?? default).Next;
@@ -308,8 +319,12 @@ internal sealed class StateRecovery
         return certified;
     }
 
-    /// <summary>Executes the batches that no certificate covers, without the requests that nothing proves.</summary>
-    /// <returns>The state after them, and how many of them no journal has committed.</returns>
+    /// <summary>
+    /// Replays the batches after the last certified checkpoint, and leaves out requests that may be forged.
+    /// </summary>
+    /// <returns>
+    /// The resulting state, and the number of batches that were prepared but that no journal has committed.
+    /// </returns>
     private (StateSnapshot State, int Prepared) ExecuteUncertified(
         EpochLog log,
         StateSnapshot? start,
@@ -333,16 +348,18 @@ internal sealed class StateRecovery
             executed.Add((n, chosen));
         }
 
-        if (executed.FindAll(static one => !one.Chosen.IsConfirmed) is [var (from, _), ..] unconfirmed)
+        if (executed.FindAll(static slot => !slot.Chosen.IsConfirmed) is [var (from, _), ..] unconfirmed)
             _report.Add(
-                $"Unconfirmed: {unconfirmed.Count} of the batches from {from} on, on the word of {NamesOf(unconfirmed.SelectMany(static one => one.Chosen.Sources))} alone. "
+                $"Unconfirmed: {unconfirmed.Count} of the batches from {from} on, on the word of {NamesOf(unconfirmed.SelectMany(static slot => slot.Chosen.Sources))} alone. "
                     + $"Their calls are signed, but a liar could have chosen their order and their times, up to {state.LastTimestamp.ToDateTimeOffset():u}. "
                     + $"Give more journals, or leave them out: --until {from.Value - 1}"
             );
-        return (state.TakeSnapshot(), executed.Count(static one => !one.Chosen.IsCommitted));
+        return (state.TakeSnapshot(), executed.Count(static slot => !slot.Chosen.IsCommitted));
     }
 
-    /// <summary>Returns what is executed of a batch that no certificate covers, and reports the rest.</summary>
+    /// <summary>
+    /// Removes skipped and possibly forged requests from an uncertified batch, and lists them in the report.
+    /// </summary>
     private Batch Screen(EpochLog log, SequenceNumber sequence, ChosenBatch chosen)
     {
         const string Consequence = "Later calls may have other results than their callers got.";
@@ -364,13 +381,13 @@ internal sealed class StateRecovery
             return batch;
         _mayHaveLostCalls = true;
         _report.Add(
-            $"Not executed: requests at {sequence} in the name of {NamesOf(unproven.Select(static one => $"{one.Id.Client}"))} ({unproven.Length} in all). "
+            $"Not executed: requests at {sequence} in the name of {NamesOf(unproven.Select(static request => $"{request.Id.Client}"))} ({unproven.Length} in all). "
                 + $"Their signatures are wrong, and only {NamesOf(chosen.Sources)} has them. They may be forged or acknowledged: more journals can tell. {Consequence}"
         );
-        // The digest stays, because it seeds the random numbers of the calls.
+        // The batch keeps its original digest, which seeds the calls' random numbers.
         return new(
             batch.Timestamp,
-            [.. batch.Requests.Where(one => !unproven.Contains(one))],
+            [.. batch.Requests.Where(request => !unproven.Contains(request))],
             batch.Encoding,
             batch.Digest
         );
@@ -397,13 +414,13 @@ internal sealed class StateRecovery
     }
 
     /// <summary>Executes the next batch.</summary>
-    /// <returns>True if that has led to a certified state.</returns>
+    /// <returns>True if the resulting state is a certified checkpoint.</returns>
     private bool Execute(EpochLog log, ReplicatedState state, Batch batch)
     {
         if (!state.Execute(state.LastExecuted.Next, batch, View.Initial, default, new()))
             throw new DamagedStateException();
         var reached = state.LastExecuted;
-        if (HasSkipped(reached) || !log.Certified.Any(one => one.Sequence == reached))
+        if (HasSkipped(reached) || !log.Certified.Any(checkpoint => checkpoint.Sequence == reached))
             return false;
         return log.Certified.Contains(new(reached, state.ComputeDigest()))
             ? true
@@ -422,10 +439,11 @@ internal sealed class StateRecovery
         if (known > last)
             _report.Add($"Lost: everything after {last}. The cluster got at least as far as {known}.");
 
-        // Each acknowledged batch was prepared by a quorum, so it is in any n - q + 1 journals.
+        // Every acknowledged batch was prepared by a quorum. Any n - quorum + 1 journals intersect that quorum, so at
+        // least one of them has the batch.
         var size = Cluster.Current.Membership.Cluster;
         var (journals, needed) = (
-            _journals.Keys.Count(one => one.Epoch == Cluster.Current.Epoch),
+            _journals.Keys.Count(journal => journal.Epoch == Cluster.Current.Epoch),
             size.Replicas - size.Quorum + 1
         );
         if (hasLastEpochEnded)

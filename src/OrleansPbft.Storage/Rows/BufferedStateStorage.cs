@@ -2,23 +2,26 @@ using OrleansPbft.Core;
 
 namespace OrleansPbft.Storage;
 
-/// <summary>The rows of a durable replica: its engine, behind a queue of writes. Thread-safe.</summary>
+/// <summary>
+/// The state storage of a durable replica: a database engine with a queue of pending writes in front. Thread-safe.
+/// </summary>
 /// <remarks>
-/// The engine may make a write durable at any time. So a checkpoint waits here until the journal has its certificate.
-/// A full disk loses nothing either: the writes stay in the queue.
+/// The engine may make a write durable at any time. So a checkpoint's rows stay queued until the journal has the
+/// checkpoint's certificate, and only then are released to the engine. Otherwise a crash could leave a state without
+/// its certificate. If the disk is full, the writes stay queued too.
 /// </remarks>
 internal sealed class BufferedStateStorage(IStorageEngine engine) : IStateStorage, IDisposable
 {
-    private readonly Lock _writing = new(); // taken before the gate
+    private readonly Lock _writing = new(); // serializes writes to the engine; always taken before _gate
     private readonly Lock _gate = new(); // guards the next three fields
     private readonly Queue<(IReadOnlyList<WriteBatch> Batches, RowOverlay Rows)> _queue = [];
     private readonly List<IEngineSnapshot> _snapshots = [];
-    private IRowReader? _current; // null if the engine has everything, and must be asked
+    private IRowReader? _current; // null if the queue is empty and the next read needs a new engine snapshot
     private long _reportedDamage;
     private long _queued;
     private long _released;
     private long _written; // guarded by _writing
-    private volatile bool _hasFailed; // a write in the background has, and was not repeated yet
+    private volatile bool _hasFailed; // true after a background write has failed, until a retry succeeds
 
     /// <inheritdoc/>
     /// <exception cref="IOException">The engine cannot be opened.</exception>
@@ -43,10 +46,16 @@ internal sealed class BufferedStateStorage(IStorageEngine engine) : IStateStorag
     /// <summary>How many writes were ever queued.</summary>
     public long Queued => Volatile.Read(ref _queued);
 
-    /// <summary>How many of those the engine may have. It has them all after the next <see cref="Flush"/>.</summary>
+    /// <summary>
+    /// How many of the queued writes were released to the engine. The next <see cref="Flush"/> makes all released
+    /// writes durable.
+    /// </summary>
     public long Released => Volatile.Read(ref _released);
 
-    /// <summary>The last write that <see cref="BeginWriteOut"/> has started. It never fails with an I/O error.</summary>
+    /// <summary>
+    /// The latest background write of <see cref="BeginWriteOut"/>. An I/O error does not fault this task, but makes the
+    /// next write retry.
+    /// </summary>
     public Task Writing { get; private set; } = Task.CompletedTask;
 
     /// <summary>True unless writes wait for <see cref="WriteOut"/>.</summary>
@@ -65,7 +74,9 @@ internal sealed class BufferedStateStorage(IStorageEngine engine) : IStateStorag
         }
     }
 
-    /// <summary>Hands the queue to the engine. That makes it durable only if a batch asks for it.</summary>
+    /// <summary>
+    /// Releases all queued writes, and applies them to the engine. The engine is flushed only if a batch requests that.
+    /// </summary>
     /// <inheritdoc cref="IStorageEngine.Write"/>
     public void WriteOut()
     {
@@ -74,7 +85,10 @@ internal sealed class BufferedStateStorage(IStorageEngine engine) : IStateStorag
     }
 
     /// <summary>Hands the queue to the engine on another thread, because a large checkpoint takes up to a second.</summary>
-    /// <remarks>It first completes the previous write. That bounds the queue, and brings a failure to the caller.</remarks>
+    /// <remarks>
+    /// The call first waits for the previous background write. That bounds the queue, and reports a failure to the
+    /// caller.
+    /// </remarks>
     /// <inheritdoc cref="IStorageEngine.Write"/>
     public void BeginWriteOut()
     {
@@ -104,7 +118,9 @@ internal sealed class BufferedStateStorage(IStorageEngine engine) : IStateStorag
         });
     }
 
-    /// <summary>Drops the queue, because the journal that was to have its certificates is closed.</summary>
+    /// <summary>
+    /// Discards the queued writes when the journal closes, because their certificates may not have become durable.
+    /// </summary>
     public void Discard()
     {
         lock (_writing)
@@ -127,17 +143,17 @@ internal sealed class BufferedStateStorage(IStorageEngine engine) : IStateStorag
         }
     }
 
-    /// <summary>Makes durable what was released.</summary>
+    /// <summary>Writes all released writes to the engine, and makes them durable.</summary>
     /// <inheritdoc cref="IStorageEngine.Write"/>
     public void Flush()
     {
         WriteReleased();
         engine.Flush();
         lock (_gate)
-            _current = _queue.Count == 0 ? null : _current; // a salvage may have ended its snapshot
+            _current = _queue.Count == 0 ? null : _current; // salvaging a damaged database invalidates snapshots
     }
 
-    /// <summary>Gives another directory a durable copy of what was released.</summary>
+    /// <summary>Makes a durable copy of the database, with all released writes, in another directory.</summary>
     /// <inheritdoc cref="IStorageEngine.Write"/>
     public void CopyTo(IJournalStorage other)
     {

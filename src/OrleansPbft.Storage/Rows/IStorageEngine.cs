@@ -2,11 +2,15 @@ using OrleansPbft.Core;
 
 namespace OrleansPbft.Storage;
 
-/// <summary>The embedded database that has a replica's rows: <see cref="RocksEngine"/>, or a simulated one.</summary>
+/// <summary>
+/// The embedded database that stores a replica's rows: <see cref="RocksEngine"/>, or a simulated engine in tests.
+/// </summary>
 /// <remarks>
-/// <para>It is opened when it is first used. Thread-safe, but only one <see cref="Write"/> at a time.</para>
-/// <para>Once it has met a damaged file, its next write or flush <em>salvages</em>: it drops what it cannot read, changes
-/// the version of <see cref="StateStore.SalvageKey"/>, and counts that as damage. All its snapshots fail from then on.</para>
+/// <para>The database opens on first use. The engine is thread-safe, but allows only one <see cref="Write"/> at a
+/// time.</para>
+/// <para>After the engine has found a damaged file, the next write or flush <em>salvages</em> the database. A salvage
+/// drops the unreadable rows, changes the version of <see cref="StateStore.SalvageKey"/>, and increments
+/// <see cref="Damage"/>. Reads from earlier snapshots fail from then on.</para>
 /// </remarks>
 internal interface IStorageEngine : IDisposable
 {
@@ -16,23 +20,28 @@ internal interface IStorageEngine : IDisposable
     /// <inheritdoc cref="IStateStorage.DamageReport"/>
     string? DamageReport => null;
 
-    /// <summary>Keeps what was written so far readable, until the result is disposed of.</summary>
+    /// <summary>Takes a consistent view of the current rows, which stays readable until it is disposed of.</summary>
     /// <inheritdoc cref="Write"/>
     IEngineSnapshot TakeSnapshot();
 
-    /// <summary>Makes changes atomically. Until <see cref="Flush"/>, a crash may lose them, with all later ones.</summary>
-    /// <exception cref="StorageFullException">There is no room. It can be repeated.</exception>
+    /// <summary>
+    /// Applies the batches atomically. Until <see cref="Flush"/>, a crash may lose this write together with all later
+    /// writes.
+    /// </summary>
+    /// <exception cref="StorageFullException">The disk is full. The call can be retried.</exception>
     /// <exception cref="IOException">The disk has failed.</exception>
     void Write(IReadOnlyList<WriteBatch> batches);
 
-    /// <summary>Makes durable what was written.</summary>
+    /// <summary>Makes all earlier writes durable.</summary>
     /// <inheritdoc cref="Write"/>
     void Flush();
 
-    /// <summary>Gives another directory a durable copy of all rows, in place of those that it has.</summary>
+    /// <summary>Makes a durable copy of the database in another directory, and replaces any database there.</summary>
     /// <inheritdoc cref="Write"/>
     void CopyTo(IJournalStorage other);
 }
 
-/// <summary>The rows of an engine at one moment. It fails once it is disposed of, which is no damage.</summary>
+/// <summary>
+/// A point-in-time view of an engine's rows. Reads fail after disposal, but such a failure does not count as damage.
+/// </summary>
 internal interface IEngineSnapshot : IRowReader, IDisposable;

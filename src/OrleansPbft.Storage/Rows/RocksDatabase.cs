@@ -6,8 +6,13 @@ using static OrleansPbft.Storage.RocksNative;
 
 namespace OrleansPbft.Storage;
 
-/// <summary>One open RocksDB. Key: space (u8) ‖ the row's key. Value: its version (i64) ‖ its value.</summary>
-/// <remarks>Thread-safe, until it is disposed of. Its members throw what <see cref="ExceptionOf"/> describes.</remarks>
+/// <summary>
+/// An open RocksDB database. A stored key is the key space (u8) ‖ the row's key. A stored value is the row's version
+/// (i64) ‖ the row's value.
+/// </summary>
+/// <remarks>
+/// Thread-safe until disposal. <see cref="ExceptionOf"/> lists the exceptions that the methods throw.
+/// </remarks>
 internal sealed class RocksDatabase : IDisposable
 {
     /// <summary>The write buffers and the block cache together.</summary>
@@ -16,10 +21,10 @@ internal sealed class RocksDatabase : IDisposable
     private const long WriteBufferBytes = 16 << 20;
     private const long BlockCacheBytes = 64 << 20;
 
-    // The journal has the engine flush every few MiB, so level 0 collects several small files before it is compacted.
-    // Indexes and filters are partitioned, and take turns in the block cache. Kept whole, they would grow with what clients
-    // store: long keys make the index a quarter of the data. None is pinned, because a file keeps its pins when it is
-    // moved out of level 0.
+    // The journal flushes the database every few MiB, so level 0 may collect several small files before a compaction.
+    // Indexes and filters are partitioned, and can be evicted from the block cache. Unpartitioned, their memory would
+    // grow with the clients' data: long keys make the index a quarter of the data. No partition is pinned, because a
+    // file keeps its pinned blocks when it moves out of level 0.
     private static readonly string Settings = $$"""
         max_open_files=256; max_file_opening_threads=1; info_log_level=WARN_LEVEL;
         keep_log_file_num=2; max_log_file_size=1048576; stats_dump_period_sec=0; stats_persist_period_sec=0;
@@ -33,10 +38,16 @@ internal sealed class RocksDatabase : IDisposable
         index_type=kTwoLevelIndexSearch; partition_filters=true; metadata_block_size=32768}
         """;
 
-    /// <summary>The space of one row without a key. It is there while a compaction is due, so that a restart knows.</summary>
+    /// <summary>
+    /// The key space of a single marker row with an empty key. The row exists while a full compaction is pending, so
+    /// that the compaction resumes after a restart.
+    /// </summary>
     private const byte DueSpace = byte.MaxValue;
 
-    /// <summary>All files are compacted if the index of tombstones loses track of so many at once.</summary>
+    /// <summary>
+    /// A full compaction starts if the <see cref="TombstoneIndex"/> evicts ranges with more than this many tombstones
+    /// between two writes.
+    /// </summary>
     private const int MaxEvictedTombstones = 2_000_000;
 
     private static readonly nint Flushing = rocksdb_flushoptions_create();
@@ -44,18 +55,19 @@ internal sealed class RocksDatabase : IDisposable
     private static readonly nint Compacting = WithLastLevel();
 
     private readonly nint _db;
-    private readonly Lock _writing = new(); // keeps the next field in step with the rows; taken before the gate
+    private readonly Lock _writing = new(); // keeps _tombstones consistent with the rows; taken before _gate
     private TombstoneIndex _tombstones = new();
     private readonly Lock _gate = new(); // guards the next five fields
     private readonly List<RocksSnapshot> _snapshots = [];
-    private RocksSnapshot[]? _compactsAfter; // those that still have the deleted rows; null if nothing is due
+    private RocksSnapshot[]? _compactsAfter; // the snapshots that a pending compaction waits for, or null
     private Thread? _compacting;
     private bool _needsCompaction;
     private bool _isClosing;
 
     public RocksDatabase(string path, bool isReadOnly)
     {
-        // Read-only, it opens although files are missing. A new database would delete the files of one that has lost its list of them.
+        // A read-only database opens even if files are missing. create_if_missing is set only if there are no SST
+        // files, because RocksDB would otherwise replace a database that has lost its manifest, and delete its files.
         var settings =
             isReadOnly ? $"{Settings}; paranoid_checks=false"
             : Directory.EnumerateFiles(path, "*.sst").Any() ? Settings
@@ -66,7 +78,8 @@ internal sealed class RocksDatabase : IDisposable
             nint error = 0;
             rocksdb_get_options_from_string(defaults, settings, options, ref error);
             ThrowIf(error);
-            // Deletions free room only when they meet their rows, so files that have many are compacted early.
+            // A deletion frees space only when a compaction merges the tombstone with the row, so files with many
+            // tombstones are compacted early.
             rocksdb_options_add_compact_on_deletion_collector_factory(options, 65_536, 49_152);
             _db = isReadOnly
                 ? rocksdb_open_for_read_only(options, path, 0, ref error)
@@ -83,11 +96,16 @@ internal sealed class RocksDatabase : IDisposable
         CompactIfDue();
     }
 
-    /// <summary>The stored keys at which some rows begin, and beyond them.</summary>
+    /// <summary>
+    /// Converts a range in a key space to RocksDB keys: an inclusive lower bound and an exclusive upper bound.
+    /// </summary>
     public static (byte[] From, byte[] To) BoundsOf(byte space, KeyRange keys) =>
         ([space, .. keys.From], keys.To is null ? [(byte)(space + 1)] : [space, .. keys.To]);
 
-    /// <summary>Frees a status, of which the C API has only the text.</summary>
+    /// <summary>
+    /// Converts a native error to an exception, and frees the error. The C API gives only a message, so errors are
+    /// classified by their text.
+    /// </summary>
     /// <returns>
     /// An <see cref="InvalidDataException"/> if files are corrupt or missing, a <see cref="StorageFullException"/> if
     /// there is no room, and an <see cref="IOException"/> for anything else.
@@ -137,7 +155,10 @@ internal sealed class RocksDatabase : IDisposable
         }
     }
 
-    /// <summary>Looks for the rows on both sides of some keys, so that no client's scan is the first to cross there.</summary>
+    /// <summary>
+    /// Scans from each key to the nearest live row in both directions. That adds long runs of tombstones to the index,
+    /// so that a client's scan does not have to step over them.
+    /// </summary>
     private void Probe(List<(byte Space, byte[] Key)> keys)
     {
         using var rows = new RocksSnapshot(_db, _tombstones, static _ => { }, static () => { });
@@ -199,13 +220,16 @@ internal sealed class RocksDatabase : IDisposable
         ThrowIf(error);
     }
 
-    /// <summary>Ends all snapshots, and closes the files.</summary>
+    /// <summary>Releases all snapshots, aborts a running compaction, and closes the database.</summary>
     public void Dispose()
     {
         Thread? compacting;
         lock (_gate)
         {
-            (compacting, _needsCompaction, _compactsAfter, _isClosing) = (_compacting, false, null, true);
+            compacting = _compacting;
+            _needsCompaction = false;
+            _compactsAfter = null;
+            _isClosing = true;
             _snapshots.ForEach(static snapshot => snapshot.Dispose());
         }
 
@@ -232,7 +256,10 @@ internal sealed class RocksDatabase : IDisposable
         rocksdb_writebatch_put(batch, key, (nuint)key.Length, value, (nuint)value.Length);
     }
 
-    /// <summary>The journal is the log: what a crash takes from here is executed again.</summary>
+    /// <summary>
+    /// Creates write options that disable RocksDB's write-ahead log. After a crash, the replica replays the lost writes
+    /// from its own journal.
+    /// </summary>
     private static nint WithoutLog()
     {
         var options = rocksdb_writeoptions_create();
@@ -240,7 +267,10 @@ internal sealed class RocksDatabase : IDisposable
         return options;
     }
 
-    /// <summary>By default it skips files of the last level, which keep the rows that a snapshot had when they were made.</summary>
+    /// <summary>
+    /// Creates compaction options that include the bottommost level, which RocksDB skips by default. Those files can
+    /// still contain deleted rows that a snapshot once needed.
+    /// </summary>
     private static nint WithLastLevel()
     {
         const byte ForceOptimized = 3;
@@ -264,11 +294,14 @@ internal sealed class RocksDatabase : IDisposable
         }
         catch (DamagedStateException)
         {
-            return true; // the compaction meets the same block, and the next write reports it
+            return true; // the compaction hits the same bad block, and the next write reports the damage
         }
     }
 
-    /// <summary>Rewrites all files once no snapshot has the deleted rows. RocksDB would wait for another write.</summary>
+    /// <summary>
+    /// Starts a pending full compaction once no snapshot can see the deleted rows. On its own, RocksDB would not
+    /// reclaim their space before another write.
+    /// </summary>
     private void CompactIfDue()
     {
         lock (_gate)

@@ -5,21 +5,24 @@ namespace OrleansPbft.Storage;
 
 /// <summary>Keeps rows in RocksDB, in the subdirectory <c>state</c> (ADR 0053).</summary>
 /// <remarks>
-/// <para>The promise: a read error that passes costs no rows, even if all replicas have it at once.</para>
-/// <para>RocksDB cannot compact a file that has a bad block, and stops all writes when it meets one. So a salvage copies all
-/// that can be read into a new database. It keeps the original until the copy is repaired, and a start before that goes
-/// back to the original if it can be read again. RocksDB's own repair drops whole files, so it is never used.</para>
+/// <para>A transient read error never loses rows, even if all replicas have the error at the same time.</para>
+/// <para>RocksDB cannot compact a file with a bad block, and stops all writes when it finds such a block. The engine
+/// then salvages the database, by copying all readable rows into a new database. The original is kept until the replica
+/// has repaired the copy. If the original is readable again at a restart before that, the engine returns to the
+/// original. RocksDB's own repair drops whole files, so it is never used.</para>
 /// </remarks>
-/// <param name="parent">The directory that has that subdirectory.</param>
-/// <param name="isReadOnly">True to change nothing, and to take no lock.</param>
-/// <param name="name">Another name of that subdirectory.</param>
+/// <param name="parent">The directory that contains the database's subdirectory.</param>
+/// <param name="isReadOnly">True to open the database without changing or locking it.</param>
+/// <param name="name">The name of the database's subdirectory.</param>
 internal sealed class RocksEngine(string parent, bool isReadOnly, string name = RocksEngine.DirectoryName)
     : IStorageEngine
 {
     /// <summary>The name of the subdirectory.</summary>
     public const string DirectoryName = "state";
 
-    /// <summary>The name of the database from before a salvage, while its copy is not repaired.</summary>
+    /// <summary>
+    /// The subdirectory that keeps the original database after a salvage, until the copy is repaired.
+    /// </summary>
     public const string OriginalName = DirectoryName + ".salvage-original";
 
     private const int RowsPerCopy = 256;
@@ -30,7 +33,7 @@ internal sealed class RocksEngine(string parent, bool isReadOnly, string name = 
     private RocksDatabase? _database;
     private bool _isDisposed;
     private volatile bool _isDamaged;
-    private int _hasFailed; // a read has, since the last write
+    private int _hasFailed; // 1 if a read has failed since the last write
     private long _damage;
 
     /// <inheritdoc/>
@@ -39,7 +42,8 @@ internal sealed class RocksEngine(string parent, bool isReadOnly, string name = 
     /// <inheritdoc/>
     public string? DamageReport { get; private set; }
 
-    // These get deleted, so they have names that no operator would give to a folder.
+    // The engine deletes these three directories, so they have names that an operator would not choose for a manual
+    // copy.
     private string CopyPath => _path + ".salvage-copy";
 
     private string OriginalPath => Path.Combine(parent, OriginalName);
@@ -99,7 +103,7 @@ internal sealed class RocksEngine(string parent, bool isReadOnly, string name = 
             Directory.Delete(path, recursive: true);
     }
 
-    /// <summary>Returns false if the check does, or if it meets a row that cannot be read.</summary>
+    /// <summary>Runs a check on a snapshot. Returns false if the check fails, or hits an unreadable row.</summary>
     private static bool TryCheck(
         RocksDatabase database,
         Func<IRowReader, bool> check,
@@ -117,7 +121,10 @@ internal sealed class RocksEngine(string parent, bool isReadOnly, string name = 
         }
     }
 
-    /// <summary>Opens it for writing, because only then does RocksDB notice missing files.</summary>
+    /// <summary>
+    /// Returns true if a database has rows and all are readable. The database is opened for writing, because only then
+    /// does RocksDB notice missing files.
+    /// </summary>
     private static bool IsReadable(string path)
     {
         using var database = TryOpen(path, isReadOnly: false);
@@ -136,8 +143,11 @@ internal sealed class RocksEngine(string parent, bool isReadOnly, string name = 
         }
     }
 
-    /// <summary>Enumerates rows up to the first that cannot be read.</summary>
-    /// <exception cref="IOException">An error that may pass, such as too many open files. It must not cost rows.</exception>
+    /// <summary>Enumerates the rows of a range, and stops at the first corrupt block.</summary>
+    /// <exception cref="IOException">
+    /// A possibly transient error, such as too many open files. The salvage must fail in that case, instead of dropping
+    /// rows.
+    /// </exception>
     private static IEnumerable<Row> ReadSound(IRowReader rows, byte space, KeyRange keys)
     {
         using var scan = rows.Scan(space, keys).GetEnumerator();
@@ -157,7 +167,10 @@ internal sealed class RocksEngine(string parent, bool isReadOnly, string name = 
         }
     }
 
-    /// <summary>An iterator cannot step over a bad block, so the copy goes on with the next range of the index.</summary>
+    /// <summary>
+    /// Copies all readable rows. An iterator cannot skip a bad block, so the rows are copied range by range, using the
+    /// state's own index of ranges. A bad block then loses only the rest of its range.
+    /// </summary>
     private static void CopySound(IRowReader from, RocksDatabase to)
     {
         var starts = ReadSound(from, StateStore.IndexSpace, KeyRange.All)
@@ -281,7 +294,10 @@ internal sealed class RocksEngine(string parent, bool isReadOnly, string name = 
         return new(_path, isReadOnly: false);
     }
 
-    /// <summary>A crash may have interrupted a salvage. Its copy was complete if the database is gone.</summary>
+    /// <summary>
+    /// Moves a salvaged copy into place, also after a crash, and deletes leftovers. The damaged database is moved away
+    /// only after the copy is complete, so a copy without a database beside it is complete.
+    /// </summary>
     private void CompleteSwap()
     {
         if (!Directory.Exists(_path) && Directory.Exists(CopyPath))
@@ -292,8 +308,13 @@ internal sealed class RocksEngine(string parent, bool isReadOnly, string name = 
         Delete(DiscardedPath);
     }
 
-    /// <summary>Keeps both while the copy is not repaired and the original is still damaged.</summary>
-    /// <remarks>To the journal, going back is like a crash just before the salvage.</remarks>
+    /// <summary>
+    /// Chooses between a salvaged copy and its original. A repaired copy is preferred, and then an original that is
+    /// readable again. Otherwise both are kept, and the copy is used.
+    /// </summary>
+    /// <remarks>
+    /// Returning to the original is safe, because to the journal that looks like a crash just before the salvage.
+    /// </remarks>
     private void ChooseCopyOrOriginal()
     {
         bool isRepaired;
@@ -311,11 +332,14 @@ internal sealed class RocksEngine(string parent, bool isReadOnly, string name = 
         }
     }
 
-    /// <summary>Snapshots can be read until the copy is complete. Writes wait, so the replica does not vote.</summary>
+    /// <summary>
+    /// Replaces the damaged database with a copy of its readable rows. Existing snapshots stay readable until the copy
+    /// is complete. Writes block in the meantime, so the replica does not vote.
+    /// </summary>
     private void Salvage()
     {
         if (!_isDamaged || _isDisposed)
-            return; // another thread was quicker
+            return; // another thread has already salvaged or closed the database
         Delete(CopyPath);
         var size = new DirectoryInfo(_path).GetFiles().Sum(static file => file.Exists ? file.Length : 0);
         if (new DriveInfo(_path).AvailableFreeSpace < size)
@@ -328,17 +352,19 @@ internal sealed class RocksEngine(string parent, bool isReadOnly, string name = 
         using (var copy = new RocksDatabase(CopyPath, isReadOnly: false))
         {
             using var rows = source?.TakeSnapshot(static _ => { });
-            // First, so that not even an unfinished copy can pass for verified rows.
+            // The salvage marker is written first, so that not even an unfinished copy can be mistaken for a verified
+            // state.
             copy.Write([StateStore.Mark(StateStore.SalvageKey, Random.Shared.NextInt64(1, long.MaxValue))]);
             if (rows is not null)
                 CopySound(rows, copy);
             copy.Flush();
         }
 
-        Interlocked.Increment(ref _damage); // before anybody can read the copy, in which rows are simply missing
+        // The damage is counted before the copy can be read, because a lost row looks like a row that never existed.
+        Interlocked.Increment(ref _damage);
         Close();
         if (Directory.Exists(OriginalPath))
-            Discard(_path); // it is an earlier copy, which was never repaired
+            Discard(_path); // the database is itself an unrepaired copy, so the first original is kept
         else
             Directory.Move(_path, OriginalPath);
         CompleteSwap();
@@ -346,7 +372,9 @@ internal sealed class RocksEngine(string parent, bool isReadOnly, string name = 
         (_isDamaged, _hasFailed) = (false, 0);
     }
 
-    /// <summary>Deletes a database so that a crash leaves no part of it under its name.</summary>
+    /// <summary>
+    /// Deletes a database by renaming it first, so that a crash cannot leave a partial database under the old name.
+    /// </summary>
     private void Discard(string path)
     {
         lock (_discarding)
@@ -379,7 +407,9 @@ internal sealed class RocksEngine(string parent, bool isReadOnly, string name = 
         }
     }
 
-    /// <summary>A database that is missing, or cannot be opened without a salvage.</summary>
+    /// <summary>
+    /// A snapshot whose reads all fail. It stands for a read-only database that is missing, or too damaged to open.
+    /// </summary>
     private sealed class Unreadable(Exception cause) : IEngineSnapshot
     {
         public Row? Get(byte space, ReadOnlySpan<byte> key) => throw new DamagedStateException(cause.Message, cause);

@@ -6,8 +6,8 @@ using System.Runtime.InteropServices;
 namespace OrleansPbft.Storage;
 
 /// <summary>
-/// The part of RocksDB's C API (rocksdb/c.h) that <see cref="RocksDatabase"/> uses. ADR 0053 says why not the package's
-/// binding.
+/// The part of RocksDB's C API (rocksdb/c.h) that <see cref="RocksDatabase"/> uses. ADR 0053 explains why the NuGet
+/// package's managed binding is not used.
 /// </summary>
 internal static unsafe partial class RocksNative
 {
@@ -202,7 +202,10 @@ internal static unsafe partial class RocksNative
 
 #pragma warning restore IDE1006
 
-    /// <summary>The package has its build for musl, as on Alpine, under another name.</summary>
+    /// <summary>
+    /// Loads the musl build of the library on systems such as Alpine. The NuGet package ships that build under a
+    /// different name.
+    /// </summary>
     private static nint Resolve(string name, Assembly assembly, DllImportSearchPath? path) =>
         name == Library && RuntimeInformation.RuntimeIdentifier.Contains("musl", StringComparison.Ordinal)
             ? NativeLibrary.Load($"{Library}-musl", assembly, path)

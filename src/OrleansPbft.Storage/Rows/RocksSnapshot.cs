@@ -4,15 +4,19 @@ using static OrleansPbft.Storage.RocksNative;
 
 namespace OrleansPbft.Storage;
 
-/// <summary>A snapshot of a <see cref="RocksDatabase"/>. Thread-safe, also against its disposal.</summary>
-/// <remarks>A scan reads a few rows at a time, each time with a new iterator, so that none is ever left open.</remarks>
+/// <summary>A snapshot of a <see cref="RocksDatabase"/>. Thread-safe, even if a read races with disposal.</summary>
+/// <remarks>
+/// A scan reads its rows in pages, each with a new iterator, so an abandoned enumeration leaks no native iterator.
+/// </remarks>
 internal sealed unsafe class RocksSnapshot : IEngineSnapshot
 {
     private const int FirstRows = 2;
     private const int MaxRows = 2048;
     private const int MaxBytes = 256 << 10;
 
-    /// <summary>A scan of more rows at a time would push out of the cache what is used often.</summary>
+    /// <summary>
+    /// Larger pages do not fill the block cache, because a long scan would evict frequently used blocks.
+    /// </summary>
     private const int MaxCachedRows = 128;
 
     private readonly ReaderWriterLockSlim _gate = new(); // held for reading during each call of RocksDB
@@ -24,7 +28,9 @@ internal sealed unsafe class RocksSnapshot : IEngineSnapshot
     private readonly Action _onDisposed;
     private bool _isDisposed;
 
-    /// <param name="onFailed">Gets the <see cref="RocksDatabase.ExceptionOf"/> a read that has failed.</param>
+    /// <param name="onFailed">
+    /// Called when a read fails, with the exception from <see cref="RocksDatabase.ExceptionOf"/>.
+    /// </param>
     public RocksSnapshot(nint db, TombstoneIndex tombstones, Action<Exception> onFailed, Action onDisposed)
     {
         _db = db;
@@ -100,9 +106,12 @@ internal sealed unsafe class RocksSnapshot : IEngineSnapshot
     private static Row RowOf(ReadOnlySpan<byte> key, ReadOnlySpan<byte> stored) =>
         BinaryPrimitives.TryReadInt64LittleEndian(stored, out var version)
             ? new(key, version, stored[sizeof(long)..])
-            : new(key, 0, stored); // another program's, which no range will verify
+            : new(key, 0, stored); // too short to be a value of ours, so verification will reject the row
 
-    /// <returns>Whether there may be more, or why there is no more although the keys go on.</returns>
+    /// <summary>Reads one page of a scan into <paramref name="rows"/>.</summary>
+    /// <returns>
+    /// Whether the page is full, so that more rows may follow, and the error that ended the page early, if any.
+    /// </returns>
     private (bool IsCut, DamagedStateException? Failure) Read(
         byte space,
         KeyRange keys,
@@ -146,7 +155,7 @@ internal sealed unsafe class RocksSnapshot : IEngineSnapshot
                 }
 
                 cursor.OnTombstones(skipped.Take());
-                rocksdb_iter_get_error(iterator, ref error); // a damaged block looks like the end otherwise
+                rocksdb_iter_get_error(iterator, ref error); // without this, a bad block looks like the range's end
                 rocksdb_iter_destroy(iterator);
                 rocksdb_readoptions_destroy(options);
             }

@@ -21,7 +21,7 @@ internal ref struct SkippedKeyCounter : IDisposable
         _taken = Total;
     }
 
-    /// <summary>All that counters have counted on this thread.</summary>
+    /// <summary>The total number of keys skipped on this thread while any counter was active.</summary>
     public readonly long Total =>
         (long)(
             rocksdb_perfcontext_metric(_context, OverwrittenKeys)

@@ -3,13 +3,16 @@ using OrleansPbft.Core;
 
 namespace OrleansPbft.Storage;
 
-/// <summary>The <see cref="EmptyRanges"/> of each space of a database, between two of its writes. Thread-safe.</summary>
+/// <summary>
+/// Remembers the key ranges that contain only tombstones, so that scans can skip those ranges. An instance describes
+/// the database between two writes. Thread-safe.
+/// </summary>
 internal sealed class TombstoneIndex
 {
     private ImmutableDictionary<byte, EmptyRanges> _spaces = [];
     private long _evicted;
 
-    /// <summary>How many tombstones are in ranges for which there was no room.</summary>
+    /// <summary>The number of tombstones in the ranges that were evicted because the index was full.</summary>
     public long Evicted => Volatile.Read(ref _evicted);
 
     public EmptyRanges this[byte space] => _spaces.GetValueOrDefault(space, EmptyRanges.None);
@@ -17,7 +20,9 @@ internal sealed class TombstoneIndex
     public void Add(byte space, EmptyRange range) => Update(space, ranges => ranges.Add(range));
 
     /// <summary>Returns the index for the database after a write.</summary>
-    /// <param name="toProbe">Gets keys around which there may be many tombstones that the result does not know.</param>
+    /// <param name="toProbe">
+    /// Receives the keys near which there may be long runs of tombstones that the new index does not list.
+    /// </param>
     public TombstoneIndex After(IReadOnlyList<WriteBatch> batches, List<(byte Space, byte[] Key)> toProbe)
     {
         var next = new TombstoneIndex { _spaces = _spaces };

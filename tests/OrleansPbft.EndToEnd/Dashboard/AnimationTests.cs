@@ -40,11 +40,11 @@ public sealed class AnimationTests(BrowserFixture browser) : IDisposable
             before: "const clock = performance.now.bind(performance); window.heldMs = 0; performance.now = () => clock() - window.heldMs;"
         );
         var value = page.Page.GetByLabel("Value", new() { Exact = true });
-        // Opens all sessions of the silo, and compiles everything.
+        // Warm up: open the silo's client sessions, and let the JIT compile the request path.
         for (var i = 0; i < 20; i++)
             await page.PutAsync("greeting", $"hello {i}");
         await page.PutUntilAllTakePartAsync(4, "greeting", "hello");
-        await value.PressAsync("Tab"); // with the keyboard, a ring shows what is pressed next
+        await value.PressAsync("Tab"); // the focus ring shows the viewer which button is pressed next
         await FilmAsync(page, 1300);
 
         await page.NameOf(0).PressAsync("Enter");

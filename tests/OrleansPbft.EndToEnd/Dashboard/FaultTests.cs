@@ -3,7 +3,9 @@ using static Microsoft.Playwright.Assertions;
 
 namespace OrleansPbft.EndToEnd.Dashboard;
 
-/// <summary>Replicas are made faulty at their names in the diagram, and the page shows the effect.</summary>
+/// <summary>
+/// Injects faults through the menu on a replica's name in the diagram, and checks that the page shows the effect.
+/// </summary>
 [Collection(nameof(BrowserFixture))]
 [Trait("Category", "Nightly")]
 public sealed class FaultTests(FaultySiloFixture fixture, BrowserFixture browser)
@@ -33,7 +35,8 @@ public sealed class FaultTests(FaultySiloFixture fixture, BrowserFixture browser
         await page.ChooseTracesAsync("View changes");
         await page.Page.Locator($"#trace-list [data-id=v{view + 1}]").ClickAsync();
         await Expect(page.Arrows("view-change").First).ToBeVisibleAsync();
-        // From the new primary to all others. The silent replica still receives, it only sends nothing.
+        // The NEW-VIEW goes from the new primary to all three backups, because the silent replica still receives
+        // messages.
         await Expect(page.Arrows("new-view")).ToHaveCountAsync(3);
         Assert.True(await page.Arrows("suspect").CountAsync() >= 2, "f + 1 suspicions end a view");
 
@@ -67,8 +70,8 @@ public sealed class FaultTests(FaultySiloFixture fixture, BrowserFixture browser
     }
 
     /// <summary>
-    /// Every document is changed on its way to the page, so fields that are added later lie too. Null values are
-    /// replaced by text as well.
+    /// The strings and nulls of every JSON document are replaced with hostile markup on the way to the page. So the
+    /// test also covers fields that are added in future.
     /// </summary>
     [Fact]
     public async Task Text_from_a_lying_silo_is_never_used_as_markup()
@@ -131,7 +134,7 @@ public sealed class FaultTests(FaultySiloFixture fixture, BrowserFixture browser
 
         var missing = page.Diagram.Locator($".message[data-mark=missing][data-from='{silent}']");
         await Expect(missing.First).ToBeVisibleAsync();
-        // Also those that were on their way at first.
+        // All messages of the silent replica end up marked as missing, including those first shown as in flight.
         await Expect(page.Diagram.Locator($".message:not([data-mark=missing])[data-from='{silent}']"))
             .ToHaveCountAsync(0);
         await Expect(page.Diagram.Locator($".message[data-mark=missing]:not([data-from='{silent}'])"))

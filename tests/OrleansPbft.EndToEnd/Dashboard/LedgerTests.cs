@@ -28,7 +28,7 @@ public sealed class LedgerTests(BrowserFixture browser)
 
         await dashboard.PutAsync(Key, "last");
         await Expect(calls).ToHaveCountAsync(20);
-        // That list may be from a replica that had not yet executed the write.
+        // The list shown so far may come from a replica that had not yet executed the write.
         await Expect(page.Locator("#ledger-size")).ToContainTextAsync("43 entries take");
         await Button(page, "List changes").ClickAsync();
         await older.ClickAsync();
@@ -112,7 +112,7 @@ public sealed class LedgerTests(BrowserFixture browser)
         await Expect(verdict).ToContainTextAsync("The receipt is valid.");
         await Expect(verdict).ToContainTextAsync("The bid is too low.");
 
-        // What a real auditor does, with the two files alone.
+        // Verify as a real auditor would, with only the receipt and cluster.json.
         var (_, cluster) = await DashboardPage.DownloadAsync(
             page.GetByRole(AriaRole.Link, new() { Name = "cluster.json" })
         );

@@ -12,7 +12,7 @@ namespace OrleansPbft.EndToEnd.Dashboard;
 [Trait("Category", "Nightly")]
 public sealed class ScreenshotTests(BrowserFixture browser)
 {
-    private const int MaxBytes = 300_000; // every clone of the repository has to download them
+    private const int MaxBytes = 300_000; // keeps the committed images small
 
     internal static readonly string? Folder = Environment.GetEnvironmentVariable("PBFT_SCREENSHOTS")
         is { Length: > 0 } wanted
@@ -29,7 +29,7 @@ public sealed class ScreenshotTests(BrowserFixture browser)
         await TakeAsync(page, "dashboard-light.png");
     }
 
-    /// <summary>Sends a few requests, because the first ones are slow: everything is compiled.</summary>
+    /// <summary>Sends a few requests, because JIT compilation makes the first requests slow.</summary>
     private static async Task WarmUpAsync(DashboardPage page)
     {
         for (var i = 0; i < 30; i++)

@@ -5,7 +5,7 @@ using static Microsoft.Playwright.Assertions;
 
 namespace OrleansPbft.EndToEnd.Dashboard;
 
-/// <summary>Compares the message sequence diagram of a new request with figure 1 of the paper.</summary>
+/// <summary>Compares the message sequence diagram of a new request with figure 1 of the PBFT paper.</summary>
 [Collection(nameof(BrowserFixture))]
 [Trait("Category", "Nightly")]
 public sealed class SequenceTests(FaultySiloFixture fixture, BrowserFixture browser) : IClassFixture<FaultySiloFixture>
@@ -33,7 +33,7 @@ public sealed class SequenceTests(FaultySiloFixture fixture, BrowserFixture brow
     public async Task Every_arrow_points_forward_in_time_and_the_phases_begin_in_order()
     {
         await using var page = await OpenWithRequestAsync("forward", "only");
-        // The second of the two time axes.
+        // Switch to the other time axis, on which the phases are evenly spaced.
         await page.Page.GetByRole(AriaRole.Button, new() { Name = "Even phases" }).ClickAsync();
 
         var arrows = await page

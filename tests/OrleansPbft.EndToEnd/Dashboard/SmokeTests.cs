@@ -23,7 +23,7 @@ public sealed class SmokeTests(SharedSilos silos, BrowserFixture browser)
         await Expect(page.Page.Locator("#pips li[data-works=true]")).ToHaveCountAsync(4);
         await Expect(page.Page.Locator("#state-note")).ToContainTextAsync(" of 8.0 GiB.");
         await Expect(page.Diagram).ToBeVisibleAsync();
-        await Expect(page.Page.Locator("#ledger")).ToBeHiddenAsync(); // this cluster keeps none
+        await Expect(page.Page.Locator("#ledger")).ToBeHiddenAsync(); // this cluster has no ledger
         Assert.DoesNotContain(page.Requests, static url => url.Contains("/v1/history", StringComparison.Ordinal));
         Assert.Empty(page.Complaints);
     }
@@ -61,7 +61,7 @@ public sealed class SmokeTests(SharedSilos silos, BrowserFixture browser)
         await page.Page.ReloadAsync();
         await token.FillAsync(Token);
         await token.PressAsync("Enter");
-        await page.WaitUntilLiveAsync(); // only the stream of events makes it live
+        await page.WaitUntilLiveAsync(); // the page is live only once its event stream is connected
         await page.PutAsync("greeting", "hello");
         await page.ShowsTraceAsync(await page.AnsweredSequenceAsync());
         await page.Page.ReloadAsync();

@@ -13,7 +13,7 @@ internal sealed class BridgedNetwork : IAsyncDisposable
 
     public string AddressOf(int member) => $"{_subnet}.{(member % Hosts) + 1}";
 
-    /// <summary>The command that runs another one in a member's namespace.</summary>
+    /// <summary>The command prefix that runs a program in a member's network namespace.</summary>
     /// <remarks><c>ip netns exec</c> would also copy all mounts, and so keep the other members' disks in use.</remarks>
     public string[] Enter(int member) => ["nsenter", $"--net=/run/netns/{_name}-{member}"];
 
@@ -64,7 +64,9 @@ internal sealed class BridgedNetwork : IAsyncDisposable
 
     public Task HealAsync() => FilterAsync("flush chain bridge nemesis cuts");
 
-    /// <summary>Deletes the namespaces. Their devices go with them, and so does the clients' end.</summary>
+    /// <summary>
+    /// Deletes the namespaces, which also removes their devices and the clients' end of the bridge link.
+    /// </summary>
     public async ValueTask DisposeAsync()
     {
         while (_namespaces.TryPop(out var name))

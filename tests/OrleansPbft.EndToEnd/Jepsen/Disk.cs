@@ -21,7 +21,7 @@ internal sealed partial class Disk(string directory) : IAsyncDisposable
     /// <summary>True from <see cref="Fail"/> until the disk is mounted again.</summary>
     public bool HasFailed { get; private set; }
 
-    /// <summary>Makes the file system, and moves into it what the directory has.</summary>
+    /// <summary>Creates the file system, and moves the directory's contents into it.</summary>
     public Task CreateAsync() => MountAsync(first: Format + """find "$1" -mindepth 1 -delete""");
 
     /// <summary>Lets every read, write and flush fail with EIO. What was not flushed is lost, as in a power failure.</summary>
@@ -51,7 +51,7 @@ internal sealed partial class Disk(string directory) : IAsyncDisposable
         await MountAsync(first: Format);
     }
 
-    /// <summary>Lets every write hang. A process that waits for one cannot even be killed.</summary>
+    /// <summary>Makes every write hang. A process that waits for such a write cannot even be killed.</summary>
     public async Task FreezeAsync()
     {
         await Shell.RunAsync("""fsfreeze --freeze "$1" """, directory);

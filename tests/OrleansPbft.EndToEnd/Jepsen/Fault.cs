@@ -1,6 +1,9 @@
 namespace OrleansPbft.EndToEnd.Jepsen;
 
-/// <summary>What the nemesis can do. docs/internals/testing.md describes each.</summary>
+/// <summary>
+/// The faults that the nemesis (Jepsen's term for the fault injector) can cause. docs/internals/testing.md describes
+/// each.
+/// </summary>
 internal enum FaultKind
 {
     Isolate,
@@ -26,9 +29,11 @@ internal enum FaultKind
 
 /// <summary>One fault of a <see cref="Round"/>.</summary>
 /// <param name="Kind">What happens.</param>
-/// <param name="Targets">To which members. A change of members names the one that leaves, if any.</param>
-/// <param name="Delay">When it begins, after the round has.</param>
-/// <param name="Duration">How long it lasts. A procedure takes as long as it needs.</param>
+/// <param name="Targets">The affected members. For a change of members, the member that leaves, if any.</param>
+/// <param name="Delay">The time from the start of the round until the fault begins.</param>
+/// <param name="Duration">
+/// How long the fault lasts. An operator's procedure, such as an upgrade, takes as long as it needs.
+/// </param>
 internal sealed record Fault(FaultKind Kind, int[] Targets, TimeSpan Delay, TimeSpan Duration)
 {
     /// <summary>The links that a partition cuts.</summary>
@@ -86,11 +91,13 @@ internal static class FaultKinds
     public static bool EndsEpoch(this FaultKind kind) =>
         kind.ChangesMembers() || kind is FaultKind.LostDisk or FaultKind.Upgrade;
 
-    /// <summary>True if it makes a member lie or lack the state. The cluster tolerates one such member.</summary>
+    /// <summary>
+    /// True if the fault makes a member lie or lose its state. The cluster tolerates one such member.
+    /// </summary>
     public static bool CountsAsFaulty(this FaultKind kind) =>
         kind is FaultKind.Byzantine or FaultKind.DamagedState || kind.EndsEpoch();
 
-    /// <summary>True if it needs its target's process for itself.</summary>
+    /// <summary>True if the fault needs exclusive control of its target's process.</summary>
     public static bool OccupiesNode(this FaultKind kind) =>
         !kind.IsPartition() && kind is not (FaultKind.ClockStep or FaultKind.Backup or FaultKind.Upgrade);
 }

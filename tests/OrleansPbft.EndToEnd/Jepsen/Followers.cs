@@ -54,7 +54,9 @@ internal sealed class Followers : IAsyncObserver<KeyValuePair<string, long>>, IA
             .SubscribeAsync(this);
     }
 
-    /// <summary>Asserts that both have, or soon get, every transfer that a client has seen.</summary>
+    /// <summary>
+    /// Asserts that the subscriber and the projection have, or soon get, every transfer that a client has seen.
+    /// </summary>
     public async Task CheckAsync(Operation[] history)
     {
         await _host

@@ -2,17 +2,20 @@ using OrleansPbft.Services;
 
 namespace OrleansPbft.EndToEnd.Jepsen;
 
-/// <summary>Draws the rounds of the nemesis from a seed.</summary>
+/// <summary>Generates rounds of faults from a seed.</summary>
 /// <remarks>
-/// Any number of members may be down, cut off or paused. But only one lies or lacks the state, and one that has lied
-/// counts as that one until the epoch ends (docs/internals/threat-model.md).
+/// Any number of members may be down, cut off or paused. But only one member at a time may lie or lack its state. A
+/// member that has lied counts as faulty until the epoch ends (docs/internals/threat-model.md).
 /// </remarks>
 internal sealed class Generator(int seed, FaultKind[] kinds)
 {
     private const int MaxOverlap = 3;
-    private const int LongestSeconds = 40; // the checker of the probes needs more than 30
+    private const int LongestSeconds = 40; // ProbeChecker needs faults that last more than 30 s
 
-    /// <summary>These come first, each alone and long. So each rule of the <see cref="ProbeChecker"/> applies.</summary>
+    /// <summary>
+    /// The faults of the first rounds. Each runs alone and for a long time, so that every rule of the
+    /// <see cref="ProbeChecker"/> is exercised.
+    /// </summary>
     private static readonly FaultKind[] Opening =
     [
         FaultKind.Isolate,

@@ -4,7 +4,7 @@ namespace OrleansPbft.EndToEnd.Jepsen;
 
 public sealed class GeneratorTests
 {
-    private const int RoundsInAnHour = 50; // at least
+    private const int RoundsInAnHour = 50; // a lower bound
 
     private static readonly FaultKind[] Kinds = Enum.GetValues<FaultKind>();
 
@@ -41,7 +41,7 @@ public sealed class GeneratorTests
                 if (fault.Kind.EndsEpoch())
                     faulty.Clear();
                 else if (fault.Kind == FaultKind.DamagedState && round.Liar is null)
-                    faulty.Clear(); // it is repaired within its round
+                    faulty.Clear(); // the faulty member is repaired within the round
             }
         }
     }

@@ -29,7 +29,7 @@ internal sealed partial class Nemesis(Testbed testbed, History history, Workload
 
         if (Array.Find(round.Faults, static fault => fault.Kind == FaultKind.Byzantine) is { } byzantine)
         {
-            // The correct replicas must recover while the Byzantine one goes on.
+            // The correct replicas must recover while the Byzantine replica keeps misbehaving.
             await InflictAsync(round, byzantine, async () =>
             {
                 await Task.WhenAll(
@@ -144,7 +144,7 @@ internal sealed partial class Nemesis(Testbed testbed, History history, Workload
                 await EachAsync(static node => node.KillAsync());
                 await EachAsync(static async node => node.DamageState());
                 return () => EachAsync(static node => node.StartAsync());
-            default: // a procedure, whose effect stays
+            default: // an operator's procedure, which needs no healing
                 return static () => Task.CompletedTask;
         }
 
@@ -275,7 +275,7 @@ internal sealed partial class Nemesis(Testbed testbed, History history, Workload
                 var (exitCode, output) = await AdministerAsync($"replica-{node.Member}", "members", "declare-lost");
                 if (exitCode == 0)
                     return null;
-                await node.Disk.ReplaceAsync(); // the attempt may have left a key, which the next one does not replace
+                await node.Disk.ReplaceAsync(); // a failed attempt may leave a key that a retry would not replace
                 return $"Recovery: the journal of {node.Member} cannot be declared lost: {output}";
             },
             Testbed.RecoveryLimit

@@ -5,7 +5,7 @@ namespace OrleansPbft.EndToEnd.Jepsen;
 /// <summary>The machine of one member: its disk, its wall clock, and its silo under a supervisor.</summary>
 internal sealed class Node : IAsyncDisposable
 {
-    private const int Halted = 1; // exit codes
+    private const int Halted = 1; // this and the next constant are exit codes of the silo
     private const int Upgraded = 3;
 
     private static readonly TimeSpan RestartDelay = TimeSpan.FromSeconds(5);
@@ -35,7 +35,9 @@ internal sealed class Node : IAsyncDisposable
 
     public Disk Disk { get; }
 
-    /// <summary>The command that runs another one with this machine's wall clock. The monotonic clock stays right.</summary>
+    /// <summary>
+    /// The command prefix that runs a program with this member's fake wall clock. The monotonic clock is not affected.
+    /// </summary>
     public string[] WithClock =>
         [
             "env",
@@ -48,7 +50,7 @@ internal sealed class Node : IAsyncDisposable
 
     private string ClockFile => _federation.PathOf($"clock-{Member}");
 
-    /// <summary>Steps the wall clock, within a second.</summary>
+    /// <summary>Sets the offset of the wall clock, which takes effect within a second.</summary>
     public void SetClock(TimeSpan offset)
     {
         File.WriteAllText($"{ClockFile}.new", $"{offset.TotalSeconds:+0;-0}\n");
@@ -67,7 +69,7 @@ internal sealed class Node : IAsyncDisposable
                 _silo.Signal(signal);
         });
 
-    /// <summary>Flips bits all over the tables of its state. No process may use them.</summary>
+    /// <summary>Flips bits throughout the table files of the member's state. The silo must be stopped.</summary>
     public void DamageState()
     {
         foreach (var table in Directory.GetFiles(_federation.JournalOf(Member), "*.sst", SearchOption.AllDirectories))
@@ -79,7 +81,10 @@ internal sealed class Node : IAsyncDisposable
         }
     }
 
-    /// <summary>Restarts a silo that has ended. Only an upgrade may end one, or a failing disk with exit code 1.</summary>
+    /// <summary>
+    /// Restarts the silo if it has exited. A silo may exit only for an upgrade, or with code 1 because its disk has
+    /// failed.
+    /// </summary>
     public Task SuperviseAsync(Action onRestart) =>
         LockedAsync(async () =>
         {

@@ -23,10 +23,10 @@ internal enum Situation
 /// <remarks>Its limits are three times what the product promises, so that a busy machine does not fail it.</remarks>
 internal sealed class ProbeChecker(Probe[] probes, FaultSpan[] faults, Operation[] history)
 {
-    /// <summary>How long a replica may stay ready after it has lost its quorum. It promises 5 s.</summary>
+    /// <summary>How long a replica may stay ready after it has lost its quorum. The product promises 5 s.</summary>
     private static readonly TimeSpan Grace = TimeSpan.FromSeconds(15);
 
-    /// <summary>How long a quorum may be ready while no write succeeds. It promises 10 s.</summary>
+    /// <summary>How long a quorum may be ready while no write succeeds. The product promises 10 s.</summary>
     private static readonly TimeSpan Stall = TimeSpan.FromSeconds(30);
 
     private static readonly TimeSpan MaxTimestampSkew = TimeSpan.FromSeconds(30);
@@ -37,7 +37,7 @@ internal sealed class ProbeChecker(Probe[] probes, FaultSpan[] faults, Operation
     /// <summary>How often <see cref="Check"/> has met each situation.</summary>
     public IReadOnlyDictionary<Situation, int> Seen => _seen;
 
-    /// <summary>Returns the first lie of each kind.</summary>
+    /// <summary>Returns a description of the first wrong readiness answer of each kind.</summary>
     public IEnumerable<string> Check()
     {
         Dictionary<Situation, string> lies = [];

@@ -17,7 +17,7 @@ internal sealed class RegisterLoad(Federation cluster, History history, TimeSpan
     private const int IndeterminateWritesPerKey = 3;
 
     private readonly Lock _gate = new();
-    private readonly Random _random = new(seed); // under _gate, like all below
+    private readonly Random _random = new(seed); // _gate guards this field and those below
     private readonly List<Register> _registers = [new("0")];
 
     protected override TimeSpan Pause { get; } = TimeSpan.FromMilliseconds(100);
@@ -101,7 +101,7 @@ internal sealed class RegisterLoad(Federation cluster, History history, TimeSpan
             if (_registers[^1] is { Calls: >= CallsPerKey } or { IndeterminateWrites: >= IndeterminateWritesPerKey })
                 _registers.Add(new($"{_registers.Count}"));
             var register = _registers[^1];
-            var value = $"{++register.Calls}"; // so a read says which write it saw
+            var value = $"{++register.Calls}"; // values are unique, so a read identifies the write that it saw
             return (
                 register,
                 _random.Next(4) switch

@@ -99,7 +99,7 @@ internal sealed class Testbed(History history, string artifacts) : IAsyncDisposa
         foreach (var member in founders)
             await AddAsync(member);
         foreach (var member in founders)
-            await SaidAsync(member, "of epoch 1"); // which names the program
+            await SaidAsync(member, "of epoch 1"); // epoch 1 records the program in the configuration
     }
 
     /// <summary>Makes the keys of a future member, and starts its silo.</summary>
@@ -134,7 +134,7 @@ internal sealed class Testbed(History history, string artifacts) : IAsyncDisposa
     /// <summary>The newest answer of a member's readiness probe; null before the first.</summary>
     public Probe? NewestProbeOf(int member) => _newestProbes.GetValueOrDefault(member);
 
-    /// <summary>Throws what a supervisor has found.</summary>
+    /// <summary>Rethrows any failure of the loops that supervise and probe the members.</summary>
     public Task RethrowAsync() =>
         Task.WhenAll(_machines.Values.SelectMany(static one => one.Loops).Where(static loop => loop.IsFaulted));
 
@@ -175,7 +175,10 @@ internal sealed class Testbed(History history, string artifacts) : IAsyncDisposa
             .Configurations.Zip(file.Configurations.Skip(1))
             .Count(static two => two.First.DescribeDifference(two.Second.Program) is not null);
 
-    /// <summary>The build of the epoch that a member's journal is in, as the guide to upgrades advises after a power cut.</summary>
+    /// <summary>
+    /// Returns the build that belongs to the epoch of a member's journal. The upgrade guide advises starting that build
+    /// after a power cut.
+    /// </summary>
     private string ProgramOf(int member)
     {
         var own = Path.Combine(Federation.JournalOf(member), ConfigFolder.Cluster);
@@ -241,7 +244,7 @@ internal sealed class Testbed(History history, string artifacts) : IAsyncDisposa
         {
             _isOver = true;
             await Node.DisposeAsync();
-            // RethrowAsync has reported what they found, or the test has failed already.
+            // RethrowAsync has reported the loops' failures, or the test has failed already.
             await Task.WhenAll(Loops).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         }
 

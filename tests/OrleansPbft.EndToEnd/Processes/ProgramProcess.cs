@@ -18,8 +18,8 @@ internal sealed partial class ProgramProcess : IAsyncDisposable
     public const int Stop = 19;
 
     /// <summary>
-    /// The environment for programs that end with their test. To compile their busy methods a second time costs more
-    /// than it saves.
+    /// Environment variables for short-lived programs, for which recompiling hot methods (tiered compilation) costs
+    /// more time than it saves.
     /// </summary>
     public static readonly (string Name, string Value)[] ShortLived =
     [
@@ -188,7 +188,8 @@ internal sealed partial class ProgramProcess : IAsyncDisposable
     }
 
     /// <summary>
-    /// Asserts that it ends with this exit code, and gives this reason without a stack trace. Then disposes it.
+    /// Asserts that the process exits with this code, and prints this reason without a stack trace. Then disposes of
+    /// the process.
     /// </summary>
     public async Task AssertRefusesAsync(int exitCode, string reason)
     {
@@ -202,7 +203,7 @@ internal sealed partial class ProgramProcess : IAsyncDisposable
 
     public async ValueTask DisposeAsync()
     {
-        // If a test fails between two processes, it disposes the first one twice.
+        // A test that fails while it replaces one process with another disposes of the first process twice.
         if (Interlocked.Exchange(ref _isDisposed, 1) != 0)
             return;
         if (!_process.HasExited)

@@ -6,7 +6,7 @@ namespace OrleansPbft.EndToEnd;
 internal sealed class CheckedCounter(string key)
 {
     private readonly Lock _gate = new();
-    private readonly HashSet<long> _values = []; // under _gate, like all below
+    private readonly HashSet<long> _values = []; // _gate guards this field and those below
     private readonly List<string> _problems = [];
     private long _highest;
     private long _unknown;

@@ -11,8 +11,8 @@ namespace OrleansPbft.EndToEnd;
 /// Clients that load a federation as its users do. They remember what they are told, and check it at the end.
 /// </summary>
 /// <remarks>
-/// They increment shared counters, once for each increment. They also put values under their own keys, and repeat each
-/// put until it is acknowledged. An operation without an answer is remembered as unknown.
+/// The clients increment shared counters, and never retry an increment. They also put values under their own keys, and
+/// repeat each put until it is acknowledged. An operation without an answer is remembered as unknown.
 /// </remarks>
 internal sealed class CheckedLoad : IAsyncDisposable
 {
@@ -122,7 +122,7 @@ internal sealed class CheckedLoad : IAsyncDisposable
     {
         await _end.CancelAsync();
         await _connection.DisposeAsync(); // clients that still wait get an error
-        // Its result was checked before, or the test has failed already.
+        // EndAsync has checked the clients' result, or the test has failed already.
         await _running.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         _keys.Dispose();
         _end.Dispose();

@@ -194,14 +194,17 @@ internal sealed class Federation : IAsyncDisposable
             Environment
         );
 
-    /// <summary>Kills a silo, so that it can not say anything more.</summary>
+    /// <summary>Kills a silo without a graceful shutdown.</summary>
     public async Task KillAsync(int replica)
     {
         Assert.True(_silos.TryRemove(replica, out var silo));
         await silo.DisposeAsync();
     }
 
-    /// <summary>Kills a silo and wipes its journal, as if its disk were lost. Only its voting key is lost.</summary>
+    /// <summary>
+    /// Kills a silo and wipes its journal directory, as if its disk were lost. Of the member's keys, only the voting
+    /// key is lost.
+    /// </summary>
     public async Task LoseDiskAsync(int replica)
     {
         await KillAsync(replica);

@@ -101,7 +101,7 @@ internal sealed class OtlpReceiver : IAsyncDisposable
 
     private IEnumerable<JsonElement> Exports(string? signal)
     {
-        // Not the ports, nor the unfinished last line.
+        // Skip the first line, which has the ports, and the last line, which may be incomplete.
         foreach (var line in _process.Output.Split('\n').Skip(1).SkipLast(1))
         {
             var export = JsonDocument.Parse(line).RootElement;

@@ -24,7 +24,7 @@ internal sealed record OtlpSpan(
     (long Began, long Ended) Nanoseconds
 )
 {
-    /// <summary>The replica that did it; empty if none did.</summary>
+    /// <summary>The replica that the span belongs to; empty if there is none.</summary>
     public string Replica => Attributes.GetValueOrDefault("pbft.replica", "");
 
     public static OtlpSpan Read(JsonElement span, IReadOnlyDictionary<string, string> resource) =>

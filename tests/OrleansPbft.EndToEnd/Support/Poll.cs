@@ -5,7 +5,7 @@ namespace OrleansPbft.EndToEnd;
 /// <summary>Waits until other processes reach a state by themselves.</summary>
 internal static class Poll
 {
-    private static readonly TimeSpan Pause = TimeSpan.FromMilliseconds(50); // questions load the other process
+    private static readonly TimeSpan Pause = TimeSpan.FromMilliseconds(50); // limits the load of polling
 
     /// <summary>Asks until the answer is null. If that takes too long, the error has the last answer.</summary>
     /// <param name="obstacle">Says what is still missing; null if nothing is.</param>

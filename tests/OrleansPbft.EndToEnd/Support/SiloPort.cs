@@ -9,7 +9,8 @@ using OrleansPbft.Tests;
 namespace OrleansPbft.EndToEnd;
 
 /// <summary>
-/// The port where a silo of an Orleans cluster listens for the others. Orleans greets whoever it lets in.
+/// Probes the silo-to-silo port of an Orleans cluster. Orleans sends a greeting on every connection that it accepts,
+/// which shows whether a key was let in.
 /// </summary>
 internal static class SiloPort
 {

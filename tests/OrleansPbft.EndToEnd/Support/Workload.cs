@@ -62,7 +62,7 @@ internal abstract class Workload : IAsyncDisposable
     public async Task StopAsync()
     {
         await _end.CancelAsync();
-        // EndAsync throws what they have found. If it is not called, the test has failed already.
+        // EndAsync throws the clients' failures. If EndAsync is not called, the test has failed already.
         await Task.WhenAll(_processes).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
     }
 
@@ -116,7 +116,7 @@ internal abstract class Workload : IAsyncDisposable
     {
         public int Process => process;
 
-        /// <summary>Makes a call, and records it. Only an answer that no correct cluster gives is thrown.</summary>
+        /// <summary>Makes a call and records it. Throws only for an answer that no correct cluster gives.</summary>
         public async Task<Operation> InvokeAsync(Function function, object input, Func<PbftClient, Task<object>> call)
         {
             var invoked = workload._history.Now;

@@ -18,7 +18,7 @@ namespace OrleansPbft.Admin.Tests;
 [System.Diagnostics.CodeAnalysis.SuppressMessage("Naming", "CA1711", Justification = "It is one.")]
 public sealed class TelemetryExportTestCollection;
 
-/// <summary>Exports, also when no collector accepts them.</summary>
+/// <summary>Tests the export of telemetry, including when no collector accepts it.</summary>
 [Collection(nameof(TelemetryExportTests))]
 public sealed class TelemetryExportTests : IDisposable
 {
@@ -44,8 +44,8 @@ public sealed class TelemetryExportTests : IDisposable
         var received = ReceiveAsync(receiver, exports: 3);
         TraceSampling.Ratio = 1;
 
-        // On a busy machine, compiling the exporters can take longer than the export waits at its end. Then a later
-        // attempt is in time.
+        // On a busy machine, JIT-compiling the exporters can take longer than the final flush waits. A later attempt
+        // then succeeds.
         for (var i = 0; i < 10 && !received.IsCompleted; i++)
         {
             var (export, log) = Export(

@@ -3,7 +3,7 @@ using OrleansPbft.Client;
 
 namespace OrleansPbft.Admin.Tests;
 
-/// <summary>Requests of others for traces are only a hint.</summary>
+/// <summary>A trace context from another party is only a hint, and is not trusted.</summary>
 public sealed class TraceContextTests
 {
     [Theory]

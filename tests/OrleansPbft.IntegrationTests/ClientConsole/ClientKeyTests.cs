@@ -72,7 +72,7 @@ public sealed class ClientKeyTests : IDisposable
                 )
         );
 
-        using var kept = KeyFile.Load(path); // which refuses a file that others can read
+        using var kept = KeyFile.Load(path); // Load throws if other users can read the file
         Assert.All(ids, id => Assert.Equal(kept.ClientId, id));
         Assert.Equal([path], Directory.GetFiles(Path.GetDirectoryName(path)!));
     }

@@ -9,7 +9,9 @@ using OrleansPbft.Tests;
 
 namespace OrleansPbft.ClientConsole.Tests;
 
-/// <summary>The command cluster with real supervisors. Shell commands stand in for the silos, because they start at once.</summary>
+/// <summary>
+/// Tests <c>pbft cluster</c> with real supervisors. Shell commands stand in for the silos, because they start at once.
+/// </summary>
 public sealed class ClusterCommandTests : IAsyncDisposable
 {
     private const string Serve = """trap 'echo bye; exit 0' TERM; echo "Serving. $*";""" + Wait;
@@ -91,7 +93,8 @@ public sealed class ClusterCommandTests : IAsyncDisposable
     [Trait("Category", "Long")]
     public async Task If_one_silo_does_not_start_the_others_are_stopped_and_new_keys_are_deleted()
     {
-        // Replica 2 fails once the others run. Each of those notes its end outside the folder.
+        // Replica 2 fails once the other replicas run. Each of the others records its own exit outside the cluster's
+        // folder.
         var run = await StartAsync(
             $"""
             cd '{_temporary}'

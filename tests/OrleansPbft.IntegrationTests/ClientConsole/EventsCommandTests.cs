@@ -4,7 +4,7 @@ using OrleansPbft.ClientConsole.Tests.Support;
 
 namespace OrleansPbft.ClientConsole.Tests;
 
-/// <summary>The events in words, and the durations of the phases.</summary>
+/// <summary>Tests how the console prints protocol events and the durations of the phases.</summary>
 public sealed class EventsCommandTests(ScriptedSilo cluster) : IClassFixture<ScriptedSilo>
 {
     [Fact]

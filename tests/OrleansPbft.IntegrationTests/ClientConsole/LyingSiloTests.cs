@@ -80,7 +80,7 @@ public sealed partial class LyingSiloTests : IClassFixture<LyingSiloTests.Silo>
     public async Task Watched_output_of_a_lying_silo_cannot_control_the_terminal(string command)
     {
         using var stop = new CancellationTokenSource();
-        // The answers before this question have been shown.
+        // When this request arrives, the console has already shown the earlier answers.
         _cluster.Lies = new()
         {
             OnAsked = questions =>

@@ -7,8 +7,8 @@ using static OrleansPbft.ClientConsole.Tests.StatusDocuments;
 namespace OrleansPbft.ClientConsole.Tests;
 
 /// <summary>
-/// Watching a page, here the status: redrawn in place on a terminal, elsewhere one page or document for each change. It
-/// survives outages.
+/// Tests a continuously updated view, here of the status. A terminal is redrawn in place, and other outputs get one
+/// page or document for each change. The view survives outages.
 /// </summary>
 public sealed class PollingViewTests : IAsyncDisposable
 {
@@ -144,7 +144,7 @@ public sealed class PollingViewTests : IAsyncDisposable
         {
             await Task.Yield();
             if (_time.Armed == 0)
-                continue; // it has not begun to wait, and may still take an answer
+                continue; // the view is not waiting yet, and may still take an answer
             if (_answers.Count == 0)
                 await _stop.CancelAsync();
             else

@@ -7,7 +7,7 @@ using OrleansPbft.Tests;
 
 namespace OrleansPbft.ClientConsole.Tests;
 
-/// <summary>recover, from the backup of a cluster whose agreed time is in the year 3000.</summary>
+/// <summary>Tests the recover command with the backup of a cluster whose agreed time is in the year 3000.</summary>
 public sealed class RecoverCommandTests : IDisposable
 {
     private static readonly string[] Founders = ["e", "f", "g", "h"];

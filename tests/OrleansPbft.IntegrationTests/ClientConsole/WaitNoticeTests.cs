@@ -66,7 +66,7 @@ public sealed class WaitNoticeTests
                 async () =>
                 {
                     while (time.Armed == 0)
-                        await Task.Yield(); // until it waits again
+                        await Task.Yield(); // until the notice has set its next timer
                 },
                 TestContext.Current.CancellationToken
             )

@@ -8,7 +8,10 @@ using OrleansPbft.Server.Tests.Support;
 namespace OrleansPbft.Receipts.Tests;
 
 /// <summary>An audit copies the ledger, and notices if it has done anything but grow.</summary>
-/// <remarks>A late read gets ordered, and is then an entry too. So no test knows a size in advance.</remarks>
+/// <remarks>
+/// A read whose answers are late falls back to an ordered request, which adds a ledger entry. So no test can know the
+/// ledger's size in advance.
+/// </remarks>
 public sealed class AuditTests(LedgerSilo silo) : IClassFixture<LedgerSilo>
 {
     private const int BundledLeafBytes = 67;
@@ -301,7 +304,7 @@ public sealed class AuditTests(LedgerSilo silo) : IClassFixture<LedgerSilo>
     private long PinnedSize() =>
         File.Exists(Checkpoint) ? long.Parse(File.ReadLines(Checkpoint).ElementAt(1), CultureInfo.InvariantCulture) : 0;
 
-    /// <summary>Returns the size that it has pinned.</summary>
+    /// <summary>Runs an audit, and returns the ledger size of the checkpoint that the audit has pinned.</summary>
     private async Task<long> AuditAsync(LedgerSilo of, params string[] options) =>
         (await of.RunAsync(["ledger", "audit", _folder, "--json", .. options]).Json()).GetProperty("size").GetInt64();
 

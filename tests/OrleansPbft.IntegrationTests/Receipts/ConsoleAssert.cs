@@ -7,7 +7,7 @@ namespace OrleansPbft.Receipts.Tests;
 /// <summary>Asserts how a run of the console has ended.</summary>
 internal static class ConsoleAssert
 {
-    /// <summary>Asserts that it succeeds and says all of these.</summary>
+    /// <summary>Asserts that the command succeeds, and that its output contains all <paramref name="parts"/>.</summary>
     public static async Task<ConsoleRun> Says(this Task<ConsoleRun> running, params string[] parts)
     {
         var run = await running;

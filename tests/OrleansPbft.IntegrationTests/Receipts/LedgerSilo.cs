@@ -34,7 +34,9 @@ public sealed class LedgerSilo : IAsyncLifetime
     private static CancellationToken Cancelled => TestContext.Current.CancellationToken;
 
     /// <param name="ledgerMiB">The retention.</param>
-    /// <param name="keys">Two silos with the same keys are one cluster to a verifier: a fork.</param>
+    /// <param name="keys">
+    /// Names the replicas' keys. Two silos with the same keys look to a verifier like one cluster that has forked.
+    /// </param>
     public static async Task<LedgerSilo> StartAsync(int ledgerMiB = 64, string keys = "own")
     {
         var silo = new LedgerSilo();

@@ -11,7 +11,9 @@ using OrleansPbft.Tests;
 
 namespace OrleansPbft.Server.Tests;
 
-/// <summary>Activations come and go, and for a moment there are two. There is always only one node.</summary>
+/// <summary>
+/// Orleans may deactivate a grain, or briefly run two activations of it. Each replica must still have only one node.
+/// </summary>
 public sealed class ActivationTests
 {
     [Theory]

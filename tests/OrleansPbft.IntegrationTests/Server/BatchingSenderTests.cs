@@ -63,8 +63,8 @@ public sealed class BatchingSenderTests
     }
 
     /// <summary>
-    /// Adds the messages from 1 on while a first call is unanswered. Then answers all calls, and returns what they
-    /// brought.
+    /// Queues messages numbered from 1 while a first call is unanswered. Then answers all calls, and returns the
+    /// message numbers that each call carried.
     /// </summary>
     private async Task<List<int[]>> PileUpAsync(int count, int bytes)
     {

@@ -82,7 +82,7 @@ public sealed class DiagramTests
         {
             Assert.Equal(TraceMessageDocument.Missing, message.Mark);
             Assert.Null(message.ArrivedUs);
-            Assert.Equal(fault == "silent", message.SentUs is not null); // a silent replica still records it
+            Assert.Equal(fault == "silent", message.SentUs is not null); // a silent replica records suppressed sends
         });
         Assert.All(
             trace.Messages.Where(static message => IsBetweenReplicas(message) && message is { From: < 3, To: < 3 }),

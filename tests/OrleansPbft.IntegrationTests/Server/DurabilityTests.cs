@@ -36,7 +36,7 @@ public sealed class DurabilityTests : IDisposable
             Assert.True(start == 0 || cluster == silo.Cluster.Id);
 
             var client = silo.Connect();
-            // Up to a checkpoint, so the stop adds nothing.
+            // Stop exactly at a checkpoint, so that the shutdown adds no batches.
             for (var i = 0; i < 24; i++)
                 Assert.Equal(ReplyStatus.Executed, (await client.SubmitAsync([(byte)i])).Reply.Status);
             var after = await silo.Converge(silo.Cluster.Options.Cluster.All);
@@ -96,7 +96,7 @@ public sealed class DurabilityTests : IDisposable
         await (await StartAsync()).DisposeAsync();
 
         Assert.Empty(_directory.GetFiles(BootstrapMarker.Name, SearchOption.AllDirectories));
-        await (await StartAsync()).DisposeAsync(); // journals without a record are not lost
+        await (await StartAsync()).DisposeAsync(); // empty journals do not count as lost
     }
 
     [Theory]
@@ -138,7 +138,7 @@ public sealed class DurabilityTests : IDisposable
             (await Assert.ThrowsAsync<JournalLostException>(StartAsync)).Message,
             StringComparison.Ordinal
         );
-        // And again.
+        // A second start is refused too.
         Assert.Contains(
             "The journals of r2, r3 are lost",
             (await Assert.ThrowsAsync<JournalLostException>(StartAsync)).Message,

@@ -187,7 +187,7 @@ public sealed class FaultTests
     private static Task<TestSilo> StartAsync(int replicas) => TestSilo.StartAsync(replicas, static options =>
         {
             options.FaultInjection.Enabled = true;
-            // Above a slow replica's delay.
+            // The time-out must exceed a slow replica's delay.
             options.Protocol = options.Protocol with { RequestTimeout = TimeSpan.FromSeconds(1) };
         });
 

@@ -7,7 +7,8 @@ using OrleansPbft.Tests;
 namespace OrleansPbft.Server.Tests;
 
 /// <summary>
-/// How an Orleans client goes on through another silo. Each time, it sends all that is in flight to all replicas.
+/// Tests how an Orleans client fails over to another silo. After each failover, it sends all pending requests to all
+/// replicas.
 /// </summary>
 public sealed class GatewayTransportTests
 {

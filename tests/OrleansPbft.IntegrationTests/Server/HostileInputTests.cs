@@ -130,7 +130,7 @@ public sealed class HostileInputTests
         for (var length = 1; length < valid.Length; length += 7)
             yield return valid[..length];
         yield return [.. valid, 0];
-        var proven = valid.Length - EnvelopeEncoding.AuthenticatorBytes(4); // the MACs behind it decide nothing
+        var proven = valid.Length - EnvelopeEncoding.AuthenticatorBytes(4); // excludes the MACs, which are optional
         for (var i = 0; i < proven; i++)
         {
             var altered = valid.ToArray();

@@ -117,7 +117,7 @@ public sealed class MaintenanceTraceTests : IDisposable
 
     private Activity[] Named(string name) => [.. _spans.Where(span => span.OperationName == name)];
 
-    /// <summary>The same without the silent replica.</summary>
+    /// <summary>The spans with this name, except those of the silent replica 0.</summary>
     private Activity[] Others(string name) =>
         [.. Named(name).Where(static span => span.GetTagItem("pbft.replica") is not 0)];
 }

@@ -6,7 +6,7 @@ using OrleansPbft.Tests;
 
 namespace OrleansPbft.Server.Tests;
 
-/// <summary>They run alone, because one of them measures the heap.</summary>
+/// <summary>These tests run while no others do, because one of them measures the heap.</summary>
 [CollectionDefinition(nameof(MemoryBudgetTests), DisableParallelization = true)]
 [Collection(nameof(MemoryBudgetTests))]
 public sealed class MemoryBudgetTests

@@ -36,7 +36,7 @@ public sealed class MonitoringTests : IAsyncDisposable
         var store = new KeyValueClient(_silo.Services.GetRequiredService<IGrainFactory>().GetPbftClient("caller"));
         await store.PutAsync("secret", "secret"u8.ToArray(), cancellationToken: Cancelled);
         _http.DefaultRequestHeaders.Host = "silo-0.pbft.svc.cluster.local";
-        // As Prometheus 3 asks. The names must keep their underscores even so.
+        // This is the Accept header of Prometheus 3. Metric names must keep their underscores although it allows UTF-8.
         _http.DefaultRequestHeaders.Add("Accept", "application/openmetrics-text;version=1.0.0;escaping=allow-utf-8");
 
         var metrics = await _http.GetStringAsync("/metrics", Cancelled);
@@ -47,7 +47,7 @@ public sealed class MonitoringTests : IAsyncDisposable
         Assert.Equal(HttpStatusCode.OK, await StatusAsync("/health/live"));
         await UntilReadyAsync().InTime();
 
-        // No header makes one address into the other.
+        // Neither a token nor a Host header makes the monitoring address serve the HTTP API.
         _http.DefaultRequestHeaders.Authorization = new("Bearer", Token);
         _http.DefaultRequestHeaders.Host = new Uri(ours.Urls.Single()).Authority;
         foreach (var path in (string[])["/", "/v1/kv/secret", "/v1/status", "/v1/cluster", "/pbft/v1/client"])
@@ -59,7 +59,7 @@ public sealed class MonitoringTests : IAsyncDisposable
     [Fact]
     public async Task A_silo_without_a_replica_names_its_member_and_is_inactive()
     {
-        using (var key = KeyPair.Create()) // which no epoch has installed
+        using (var key = KeyPair.Create()) // a voting key that no epoch lists
             MemberDirectory.Create(new DirectoryStorage(Path.Combine(_folders[2], "journal")), key);
         await StartAsync(AnyPort, silo => silo.AddPbftFederationMember(_folders[2]).AddPbftEndpoints(AnyPort));
 
@@ -121,7 +121,10 @@ public sealed class MonitoringTests : IAsyncDisposable
         Assert.Contains("give Pbft:Monitoring:Urls another port", refused.Message, StringComparison.Ordinal);
     }
 
-    /// <summary>The exporter has other versions than the SDK, and uses its internals. Compiling fails if one is gone.</summary>
+    /// <summary>
+    /// The exporter is versioned separately from the OpenTelemetry SDK, but uses the SDK's internals. JIT-compiling all
+    /// its methods fails if one of those is missing.
+    /// </summary>
     [Fact]
     public void All_code_of_the_exporter_fits_the_version_of_the_sdk()
     {

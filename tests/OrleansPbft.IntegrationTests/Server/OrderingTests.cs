@@ -47,8 +47,8 @@ public sealed class OrderingTests
     }
 
     /// <summary>
-    /// Nobody sends a proposal to its own replica again, and others may have prepared it. So it does not wait in the
-    /// grain's queue, which peers can fill.
+    /// A proposal is never retransmitted to the primary's own replica, although backups may have prepared it. So the
+    /// proposal must bypass the replica's inbox, which peers can fill.
     /// </summary>
     [Fact]
     [Trait("Category", "Long")]
@@ -101,7 +101,7 @@ public sealed class OrderingTests
         {
             answers.AddRange(clients.Select(client => client.SubmitAsync([i])));
             if (i % 4 == 3)
-                await answers[^1]; // or a few batches could take them all, and reach no checkpoint
+                await answers[^1]; // otherwise a few large batches might not reach a checkpoint
         }
 
         var accepted = await Task.WhenAll(answers);

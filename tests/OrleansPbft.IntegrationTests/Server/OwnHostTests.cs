@@ -19,7 +19,8 @@ using OrleansPbft.Tests;
 namespace OrleansPbft.Server.Tests;
 
 /// <summary>
-/// An ASP.NET Core application with endpoints of its own gets ours beside them, in each of the three shapes.
+/// An ASP.NET Core application can host the PBFT endpoints beside its own, in a local cluster, an Orleans cluster and a
+/// federation.
 /// </summary>
 public sealed class OwnHostTests : IAsyncDisposable
 {
@@ -40,7 +41,7 @@ public sealed class OwnHostTests : IAsyncDisposable
         );
         var payment = new { value = "5" };
 
-        // Ours would refuse this JSON.
+        // The PBFT endpoints' JSON options would reject this body, so they must not apply to the application.
         using var own = await _http.PostAsJsonAsync(
             $"{app.Urls.Single()}/echo",
             new
@@ -90,7 +91,7 @@ public sealed class OwnHostTests : IAsyncDisposable
         );
     }
 
-    /// <summary>Otherwise a large proposal on a narrow link would close it at every attempt.</summary>
+    /// <summary>Otherwise a large proposal on a slow link would exceed the link's time-out at every attempt.</summary>
     [Fact]
     [Trait("Category", "Long")]
     public async Task A_longer_request_timeout_gives_the_links_more_time()
@@ -256,7 +257,7 @@ public sealed class OwnHostTests : IAsyncDisposable
 
     private async Task<WebApplication> StartAsync(Action<ISiloBuilder> configure, string token = Token)
     {
-        // Without the console's appsettings.json.
+        // Use another content root, so that the console's appsettings.json is not loaded.
         var builder = WebApplication.CreateBuilder(new WebApplicationOptions { ContentRootPath = _folder.FullName });
         builder.Configuration.AddInMemoryCollection([
             new("Pbft:Http:Token", token),
@@ -296,7 +297,7 @@ public sealed class OwnHostTests : IAsyncDisposable
                     (address, i) =>
                     {
                         var folder = Path.Combine(root, $"replica-{i}");
-                        // For our endpoints, not for the application's.
+                        // These settings apply to the PBFT endpoints, not to the application's.
                         File.WriteAllText(
                             Path.Combine(folder, ConfigFolder.Settings),
                             $$"""{ "Urls": "http://{{addresses[4 + i]}}" }"""

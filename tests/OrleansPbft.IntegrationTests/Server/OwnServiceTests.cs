@@ -114,7 +114,7 @@ public sealed class OwnServiceTests : IAsyncLifetime
             failure.Message,
             StringComparison.Ordinal
         );
-        // On a slow machine, messages were sent again before.
+        // Search by kind, because on a slow machine retransmission events may come first.
         var told = events.Items.First(static what => what.Kind == "AnsweredDifferently");
         Assert.Contains("answered operation 2 of a request at n 1", told.Text, StringComparison.Ordinal);
     }

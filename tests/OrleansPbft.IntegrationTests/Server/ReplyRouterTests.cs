@@ -12,7 +12,7 @@ public sealed class ReplyRouterTests
         var two = new Sink();
         var stranger = new Sink();
         router.Register(Client(1), one);
-        router.Register(Client(1), one); // again, but no second copy
+        router.Register(Client(1), one); // registering twice does not duplicate replies
         router.Register(Client(1), two);
         router.Register(Client(2), stranger);
 

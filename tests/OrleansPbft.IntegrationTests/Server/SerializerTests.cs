@@ -5,7 +5,10 @@ using OrleansPbft.Admin;
 
 namespace OrleansPbft.Server.Tests;
 
-/// <summary>Grains return types of the client library, which does not know Orleans.</summary>
+/// <summary>
+/// Grains return types of the client library. Orleans must be able to serialize them, although that library does not
+/// reference Orleans.
+/// </summary>
 public sealed class SerializerTests : IDisposable
 {
     private static readonly ImmutableArray<OperationResult> Results =

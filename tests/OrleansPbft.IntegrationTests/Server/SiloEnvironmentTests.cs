@@ -54,7 +54,9 @@ public sealed class SiloEnvironmentTests : IAsyncLifetime
         await _log.LineAsync("of epoch 1");
     }
 
-    /// <summary>Its journal may be the last one that leads to the state with which that epoch starts.</summary>
+    /// <summary>
+    /// The halted replica's journal may be the only remaining source of the state with which the next epoch starts.
+    /// </summary>
     [Fact]
     public async Task A_halted_replica_stays_with_its_journal_while_nobody_else_has_the_state()
     {
@@ -81,7 +83,7 @@ public sealed class SiloEnvironmentTests : IAsyncLifetime
         Assert.Equal(0, _silo.Services.GetRequiredService<ReplicaLinks>().Identity!.Membership.Epoch);
     }
 
-    /// <summary>The strangers even have the address of those who ask.</summary>
+    /// <summary>The strangers even connect from the same IP address as the legitimate caller.</summary>
     [Theory]
     [InlineData("b/identity")]
     [InlineData("b/client")]

@@ -4,7 +4,6 @@ using Microsoft.Extensions.Logging;
 using Orleans.Runtime.Placement;
 using Orleans.TestingHost;
 using OrleansPbft.Admin;
-using OrleansPbft.Node;
 using OrleansPbft.Server.Tests.Support;
 
 namespace OrleansPbft.Server.Tests;
@@ -20,7 +19,7 @@ public sealed class SilosTests : IAsyncLifetime
 
     private readonly MemberFolders _folders = new();
     private InProcessTestCluster _orleans = null!; // set by InitializeAsync
-    private int? _misplaced; // a replica that is made wherever it is called
+    private int? _misplaced; // the replica to activate wrongly, on whichever silo calls it
 
     public async ValueTask InitializeAsync()
     {
@@ -68,7 +67,7 @@ public sealed class SilosTests : IAsyncLifetime
                 Assert.Equal((other, "Normal"), (status.Id, status.State));
             }
 
-            // What else a silo asks of another one's replica.
+            // Check the other calls that a silo makes to another silo's replica.
             var next = silo.GetRequiredService<IGrainFactory>().GetGrain<IReplicaGrain>((hosted.Index + 1) % Replicas);
             Assert.Equal("lie", (await next.SetFault("lie")).Mode);
             Assert.Equal("lie", (await next.GetFault()).Mode);
@@ -81,8 +80,8 @@ public sealed class SilosTests : IAsyncLifetime
                 )
                 .ServiceProvider;
 
-            // Nothing of a trace is lost between silos. A complete one still grows by late votes, so two looks at it
-            // agree only once those have come.
+            // A trace must be the same when it is read from another silo. Late votes still extend a complete trace, so
+            // the two copies agree only eventually.
             var history = there.GetRequiredService<CurrentEpoch>().Value.History;
             await TestSilo.Eventually(async () =>
                 await next.GetTrace(id) is { Complete: true } trace && ToJson(trace) == ToJson(history.Find(id))
@@ -96,7 +95,7 @@ public sealed class SilosTests : IAsyncLifetime
     }
 
     /// <summary>
-    /// Whatever a silo calls of a replica is carried out on the silo that has it, also where that silo has just ended.
+    /// A replica's grain is activated only on the silo that owns the replica, even if that silo has just stopped.
     /// </summary>
     [Fact]
     public async Task A_replica_whose_silo_is_gone_is_not_made_elsewhere()
@@ -118,8 +117,8 @@ public sealed class SilosTests : IAsyncLifetime
     }
 
     /// <summary>
-    /// Placement alone decides where a replica is, because its directory accepts everything. Suppose that it errs while
-    /// the replica runs: a second activation has no machine, so it cannot vote.
+    /// Only placement decides where a replica is activated, because its grain directory accepts every registration. If
+    /// placement is wrong, the second activation has no state machine, so it cannot vote.
     /// </summary>
     [Fact]
     public async Task A_second_activation_of_a_replica_cannot_vote()
@@ -195,7 +194,7 @@ public sealed class SilosTests : IAsyncLifetime
         _folders.Dispose();
     }
 
-    /// <summary>Errs about one replica, as a director with a defect would.</summary>
+    /// <summary>A placement director with a deliberate defect: it puts one replica on the wrong silo.</summary>
     private sealed class Misplacing(ReplicaPlacement right, SilosTests test) : IPlacementDirector
     {
         public Task<SiloAddress> OnAddActivation(

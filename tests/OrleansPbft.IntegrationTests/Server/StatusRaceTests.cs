@@ -7,7 +7,7 @@ namespace OrleansPbft.Server.Tests;
 [Trait("Category", "Long")]
 public sealed class StatusRaceTests
 {
-    private const int Questions = 10_000; // when the race existed, a status was wrong after about a thousand questions
+    private const int Questions = 10_000; // a race here shows about once in a thousand status requests
 
     [Fact]
     public async Task A_replica_reports_its_status_while_it_accuses_a_Byzantine_replica()

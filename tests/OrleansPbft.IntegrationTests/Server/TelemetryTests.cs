@@ -13,7 +13,8 @@ namespace OrleansPbft.Server.Tests;
 public sealed class TelemetryTestCollection;
 
 /// <summary>
-/// A sampled request has one trace, written afterwards and joined by the context beside the signed bytes.
+/// A sampled request has one trace. Its spans are recorded after the fact, and linked by a trace context that travels
+/// outside the signed bytes.
 /// </summary>
 [Collection(nameof(TelemetryTests))]
 public sealed class TelemetryTests
@@ -53,7 +54,7 @@ public sealed class TelemetryTests
             );
         }
 
-        // A replica that q COMMITs reach first need not be prepared any more.
+        // A replica that gets a quorum of COMMITs first may skip the prepare phase.
         Assert.InRange(spans.Count(static span => span.OperationName == "prepare"), 3, 4);
         Assert.All(spans.Where(span => span != order), span => Assert.Equal(order.SpanId, span.ParentSpanId));
         Assert.All(spans, span =>
@@ -164,7 +165,7 @@ public sealed class TelemetryTests
         await client.SubmitAsync([1]);
         client.SendTo(0, new byte[] { 1, 2, 3 });
         await rejected.WaitForMeasurementsAsync(1, SafetyNet.Limit);
-        await Task.Yield(); // the collector resumes us on the thread that measures, which must go on
+        await Task.Yield(); // leaves the thread that recorded the measurement, so as not to block it
 
         Assert.Equal(1, Gauge("pbft.last_executed"));
         Assert.Equal(0, Gauge("pbft.view"));

@@ -65,7 +65,7 @@ public sealed class DamagedRecoveryTests : IDisposable
         Assert.Contains("damaged in all of these sources", refusal.Message, StringComparison.Ordinal);
     }
 
-    /// <summary>It is larger than a block of RocksDB.</summary>
+    /// <summary>Makes a value that is larger than a RocksDB block.</summary>
     private static byte[] MakeValue(int seed)
     {
         var value = new byte[5000];

@@ -79,7 +79,7 @@ public sealed class RocksEngineTests : IDisposable
             engine.Write([new(0, Rows), new(0, [Row.Removal(KeyOf(1))])]);
             engine.Flush();
             engine.Write([new(0, [Row.Removal(KeyOf(2))])]);
-            // What a kill would leave. Closing it would flush too.
+            // Copy the files while the engine is open, as a kill would leave them. Closing the engine would flush it.
             CopyFiles(State, Path.Combine(_directory.FullName, "killed", RocksEngine.DirectoryName));
         }
 
@@ -87,7 +87,10 @@ public sealed class RocksEngineTests : IDisposable
         Assert.Equal([1], Missing(again));
     }
 
-    /// <summary>No scan is the first to cross the tombstones, except after a restart.</summary>
+    /// <summary>
+    /// The engine notes a long run of tombstones when it writes them, so even the first scan skips the run. Only after
+    /// a restart must one scan step over the tombstones.
+    /// </summary>
     [Theory]
     [InlineData(40_000, false, false)]
     [InlineData(40_000, true, false)]
@@ -327,7 +330,7 @@ public sealed class RocksEngineTests : IDisposable
         Damage(1250, bytes: 1);
         using var engine = Open();
 
-        // Files that overlap get compacted. Nothing is read, so only that can find the damage.
+        // Overlapping files trigger a compaction. The test reads nothing, so only the compaction can find the damage.
         await Task.Run(
                 () =>
                 {
@@ -344,7 +347,9 @@ public sealed class RocksEngineTests : IDisposable
         Assert.InRange(Missing(engine).Length, 1, RowsPerRange);
     }
 
-    /// <summary>Rows that are simply missing would pass for deleted ones, so it must say that it has dropped some.</summary>
+    /// <summary>
+    /// Missing rows would look like deleted rows, so the engine must report that it has dropped damaged rows.
+    /// </summary>
     [Theory]
     [Trait("Category", "Long")]
     [InlineData("*.sst", "deleted")]
@@ -382,7 +387,10 @@ public sealed class RocksEngineTests : IDisposable
         Assert.Equal(files, Directory.GetFiles(Original, "*.sst").Length);
     }
 
-    /// <summary>Each case is what a crash leaves after one more step. The directory with all rows is named first.</summary>
+    /// <summary>
+    /// Each case lists the directories that a crash leaves after another step of a salvage. The directory with all rows
+    /// is named first.
+    /// </summary>
     [Theory]
     [InlineData("state", "state.salvage-copy")]
     [InlineData("state.salvage-original", "state.salvage-copy")]
@@ -466,7 +474,7 @@ public sealed class RocksEngineTests : IDisposable
         engine.Flush();
     }
 
-    /// <summary>Flips one byte of a row's value, or zeroes more from its beginning on.</summary>
+    /// <summary>Flips one byte of a row's value, or zeroes several bytes from the beginning of the value.</summary>
     private void Damage(int row, int bytes)
     {
         var file = Assert.Single(Directory.GetFiles(State, "*.sst"));

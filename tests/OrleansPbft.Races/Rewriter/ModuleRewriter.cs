@@ -76,7 +76,7 @@ internal sealed class ModuleRewriter(ModuleDefinition module, TypeDefinition sub
         {
             if (
                 instruction.Operand is MethodReference call
-                && call.DeclaringType.Scope != module // a type of ours may have the name of one of .NET
+                && call.DeclaringType.Scope != module // our own types may have the same names as .NET types
                 && _byOriginal.TryGetValue(NameOf(call), out var substitute)
             )
             {
@@ -93,7 +93,8 @@ internal sealed class ModuleRewriter(ModuleDefinition module, TypeDefinition sub
                     }
             )
             {
-                // Coyote writes invalid code unless such a result is stored at once (findings/coyote-value-task.sh).
+                // Coyote generates invalid code unless this call's result is stored in a local at once
+                // (findings/coyote-value-task.sh).
                 var local = new VariableDefinition(result);
                 body.Variables.Add(local);
                 body.GetILProcessor().InsertAfter(instruction, Instruction.Create(OpCodes.Ldloc, local));

@@ -10,7 +10,10 @@ public static class Substitutes
 {
     private static readonly Queue<Thread> Threads = [];
 
-    /// <summary>The deliberate race: a method without locks and atomics, such as <c>Inbox.TryAdd</c>.</summary>
+    /// <summary>
+    /// The method whose locks and atomic operations are disabled to cause a deliberate race, such as
+    /// <c>Inbox.TryAdd</c>; null for none.
+    /// </summary>
     public static string? Unlocked { get; set; }
 
     /// <summary>Runs work on a new thread. As in the thread pool, an exception there is fatal.</summary>
@@ -57,7 +60,7 @@ public static class Substitutes
             Monitor.Exit(gate);
     }
 
-    // Coyote's own take only classes, and no enums.
+    // Coyote's own replacements for the generic Interlocked methods accept only classes, not enums.
     [Replaces("Interlocked.CompareExchange(!!0&, !!0, !!0)")]
     public static T CompareExchange<T>(ref T location, T value, T expected, string caller)
     {
@@ -79,7 +82,9 @@ public static class Substitutes
     public static int Add(ref int location, int value, string caller) =>
         location = ReadToWrite(ref location, caller) + value;
 
-    /// <summary>So <c>SocketPoller</c> sleeps on an event, and not in a system call.</summary>
+    /// <summary>
+    /// Returns false, so that <c>SocketPoller</c> waits on an event that Coyote controls instead of in a system call.
+    /// </summary>
     [Replaces("OperatingSystem.IsLinux()")]
     public static bool IsLinux() => false;
 
@@ -104,7 +109,7 @@ public static class Substitutes
     [Replaces("SynchronizationContext..ctor()")]
     public static void Construct(SynchronizationContext context)
     {
-        // That constructor is empty.
+        // The original constructor is empty too.
     }
 
     [Replaces("SynchronizationContext.get_Current()")]
@@ -144,7 +149,7 @@ public static class Substitutes
     [Replaces("Thread.set_Name(String)")]
     public static void KeepName(Thread thread, string? name)
     {
-        // Coyote recognizes its threads by their names.
+        // The name is left unchanged, because Coyote recognizes its threads by their names.
     }
 
     [Replaces("Task.WhenAll(ReadOnlySpan`1)")]

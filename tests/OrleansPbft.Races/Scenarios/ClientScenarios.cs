@@ -40,7 +40,10 @@ internal static class ClientScenarios
         return string.Join(' ', outcomes);
     }
 
-    /// <summary>The epoch changes under two callers. Its old replicas are silent, and no timer helps.</summary>
+    /// <summary>
+    /// The epoch changes while two calls are in progress. The old epoch's replicas are silent, and no retransmission
+    /// timer fires.
+    /// </summary>
     public static string ChangeEpoch()
     {
         var world = new World(TransportState.Connected, firstAnswering: 1);
@@ -54,7 +57,7 @@ internal static class ClientScenarios
         return $"{world.Sends} sends";
     }
 
-    /// <summary>The client is disposed of under two callers.</summary>
+    /// <summary>The client is disposed of while two calls are in progress.</summary>
     public static string Dispose()
     {
         var world = new World(TransportState.Connected);
@@ -109,7 +112,7 @@ internal static class ClientScenarios
         public void OnSent(Request request, SignedReplicas epoch, IEnvelopeReceiver client)
         {
             Sends++;
-            // Each is one letter, after the number of its service.
+            // Each operation is one letter, preceded by the index of its service.
             string[] operations = [.. request.Operations.Select(static one => $"{(char)one.Span[^1]}")];
             foreach (var operation in operations)
                 Assert(

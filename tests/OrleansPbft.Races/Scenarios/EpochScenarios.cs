@@ -19,8 +19,8 @@ internal static class EpochScenarios
     private static readonly ClusterFile Second = First.After(epochs: 1);
 
     /// <summary>
-    /// Two threads learn of different epochs while the node starts to follow them. It enters the later one, although
-    /// the clock stands still, so that only a wake-up makes it poll.
+    /// Two threads learn of different epochs while the node starts to follow epochs. The node must enter the later
+    /// epoch. The clock stands still, so a lost wake-up would prevent that.
     /// </summary>
     public static string Learn()
     {

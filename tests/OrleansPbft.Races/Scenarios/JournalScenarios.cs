@@ -74,7 +74,7 @@ internal static class JournalScenarios
         return $"{flushed}";
     }
 
-    /// <summary>The journal is opened again while the old opening is in use, and saves a state.</summary>
+    /// <summary>The journal is opened again while the old instance is still in use and saving a state.</summary>
     public static string Fence() => Reopen<JournalFencedException>(static _ => { });
 
     /// <summary>The journal is closed while it is in use and saves a state, and then opened again.</summary>
@@ -85,7 +85,10 @@ internal static class JournalScenarios
     private static bool Has(IRowReader rows, int upTo) =>
         Enumerable.Range(1, upTo).All(number => rows.Get(StateHeader.MaxTables - 1, [(byte)number]) is not null);
 
-    /// <summary>Each flush of the old opening is confirmed or refused. The new one reads what was confirmed.</summary>
+    /// <summary>
+    /// Each flush of the old journal instance must succeed or be refused. The new instance must read everything that
+    /// was flushed successfully.
+    /// </summary>
     private static string Reopen<TRefusal>(Action<ReplicaJournal> before)
         where TRefusal : Exception
     {

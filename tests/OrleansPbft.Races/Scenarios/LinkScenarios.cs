@@ -8,7 +8,10 @@ using OrleansPbft.Tests;
 
 namespace OrleansPbft.Races;
 
-/// <summary><see cref="ClientPortConnection"/> with its two loops, its timers and its place.</summary>
+/// <summary>
+/// Races in <see cref="ClientPortConnection"/>, between its two loops, its timers and its entry in the connection
+/// limiter.
+/// </summary>
 internal static class LinkScenarios
 {
     private const int LargeBytes = 64 << 10;
@@ -25,8 +28,8 @@ internal static class LinkScenarios
     ).SignRequest(new(1), 1, [new byte[1]]);
 
     /// <summary>
-    /// Two replicas reply while a request arrives, and two threads close. Replies from before the close are sent, and
-    /// the client hears the cause that counts.
+    /// Two replicas reply while a request arrives, and two threads close the connection. Earlier replies must be sent,
+    /// and the client must be told the same cause that the port records.
     /// </summary>
     public static string Close()
     {
@@ -67,7 +70,7 @@ internal static class LinkScenarios
 
     /// <summary>
     /// The reader's buffer grows while large replies wait and the timer fires. Once the replies are sent and the timer
-    /// has fired again, the place is charged for the buffer and nothing else.
+    /// has fired again, the connection must be charged only for the buffer's memory.
     /// </summary>
     public static string Memory()
     {

@@ -73,7 +73,9 @@ internal static class NodeScenarios
         return $"{node.Activations}";
     }
 
-    /// <summary>The node is started, stopped and halted at once. Nothing runs after the stop has completed.</summary>
+    /// <summary>
+    /// The node is started, stopped and halted concurrently. Nothing runs after the stop has completed.
+    /// </summary>
     public static string Stop()
     {
         var node = new Backup();

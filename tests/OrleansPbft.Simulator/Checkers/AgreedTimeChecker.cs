@@ -38,7 +38,7 @@ internal sealed class AgreedTimeChecker(ProtocolOptions options, IReadOnlyList<L
         }
     }
 
-    /// <summary>Every amount by which somebody sets a clock wrong during the run, and zero.</summary>
+    /// <summary>The offsets of all planned changes of a wall clock, and zero for the unchanged clock.</summary>
     private static IEnumerable<TimeSpan> Steps(LoopOptions clock) =>
         clock.ClocksSet.Select(static set => set.By).Append(TimeSpan.Zero);
 }

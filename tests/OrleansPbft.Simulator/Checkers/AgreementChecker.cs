@@ -7,15 +7,15 @@ namespace OrleansPbft.Simulator.Checkers;
 /// </summary>
 internal sealed class AgreementChecker(SimulationReport report)
 {
-    private readonly List<Batch> _agreed = []; // at index n - 1
+    private readonly List<Batch> _agreed = []; // the index is the sequence number minus 1
     private readonly Dictionary<ReplicaId, SequenceNumber> _executed = [];
 
     /// <summary>All executed batches, in order.</summary>
     public IReadOnlyList<Batch> History => _agreed;
 
     /// <summary>
-    /// Notes that a replica has the state after <paramref name="sequence"/> without executing its way there. It fetched
-    /// the state, or restarted from its journal.
+    /// Notes that a replica has obtained the state after <paramref name="sequence"/> by a state transfer or by a
+    /// restart from its journal.
     /// </summary>
     /// <remarks>
     /// A journal can lead further than the replica had executed. A replica with a wrong state executes nothing, but

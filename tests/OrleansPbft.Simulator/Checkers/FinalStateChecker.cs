@@ -34,7 +34,7 @@ internal sealed class FinalStateChecker
             }
             catch (DamagedStateException) when (replica.WasSpoiled)
             {
-                return; // nobody had read that row yet. Its digest was compared, and the last reads follow
+                return; // the replica has not yet noticed the injected damage; its digest was already compared
             }
 
             Check(replica.Id, key, result.WrittenMemory);

@@ -2,22 +2,23 @@ using OrleansPbft.Core;
 
 namespace OrleansPbft.Simulator.Checkers;
 
-/// <summary>A model of sessions and store as the rules describe them, with the simplest data structures.</summary>
+/// <summary>A reference model of client sessions and the key-value store, with the simplest data structures.</summary>
 /// <remarks>
-/// It does not count work. In a simulation, either every request reaches its client's limit for a batch, or none does.
+/// The model does not measure the work of requests. In a simulation, <c>MaxClientWork</c> is either 1, which allows
+/// each client one request in a batch, or so high that no client reaches it.
 /// </remarks>
 internal sealed class HistoryModel(ProtocolOptions options)
 {
-    private readonly HashSet<ClientId> _served = []; // in the current batch
+    private readonly HashSet<ClientId> _served = []; // the clients served in the current batch
 
-    // Of every session that there ever was.
+    // The highest executed request number of each session. Sessions are never removed.
     private readonly Dictionary<(ClientId Client, SessionId Id), long> _highest = [];
     private readonly Dictionary<RequestId, (long Sequence, IReadOnlyList<ModelResult> Results)> _outcomes = [];
     private readonly HashSet<RequestId> _tooEarly = [];
     private readonly ModelStore _store = new();
-    private long _time; // agreed, in microseconds
+    private long _time; // the agreed time, in microseconds
 
-    /// <summary>How often a request was not executed, because its client had had enough of that batch.</summary>
+    /// <summary>How often a request was deferred because its client had reached its work limit for the batch.</summary>
     public int Deferred { get; private set; }
 
     public (long Sequence, IReadOnlyList<ModelResult> Results)? OutcomeOf(RequestId request) =>

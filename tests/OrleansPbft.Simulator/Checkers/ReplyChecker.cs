@@ -10,7 +10,7 @@ internal sealed class ReplyChecker(SimulationReport report)
 
     public void Accepted(Request request, AcceptedReply accepted)
     {
-        // By the request that the client sent, not by the one that the reply claims to answer.
+        // The key is the request that the client sent, not the request that the reply claims to answer.
         _accepted.Add(request.Id, accepted.Reply);
     }
 

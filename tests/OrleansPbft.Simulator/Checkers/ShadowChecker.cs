@@ -6,11 +6,15 @@ namespace OrleansPbft.Simulator.Checkers;
 /// <summary>
 /// A correct replica must be able to account for everything that it sent, even if it crashes at any moment.
 /// </summary>
-/// <remarks>To check this, a shadow of the replica starts from what is durable now.</remarks>
+/// <remarks>
+/// To check this, a second instance of the replica, its shadow, starts from a crashed copy of the disk.
+/// </remarks>
 /// <param name="options">The cluster's options.</param>
 /// <param name="cluster">The cluster's id.</param>
 /// <param name="accounts">Knows what each replica has sent.</param>
-/// <param name="storage">Checks the saved state. While that is damaged or being fetched, the disk alone leads nowhere.</param>
+/// <param name="storage">
+/// Checks the saved state. While that state is damaged or being fetched, a replica cannot recover from its disk alone.
+/// </param>
 /// <param name="report">Counts the shadows.</param>
 internal sealed class ShadowChecker(
     ProtocolOptions options,
@@ -21,11 +25,12 @@ internal sealed class ShadowChecker(
 )
 {
     private readonly Dictionary<ReplicaId, (SequenceNumber Sequence, string Said)> _vouched = [];
-    private readonly Dictionary<ReplicaId, Reply> _replied = []; // the last one in the order, since the replica has started
+    private readonly Dictionary<ReplicaId, Reply> _replied = []; // the newest reply not yet followed by a peer message
 
     /// <summary>
-    /// Notes a reply. It may precede the flush of its commit record, so it counts only from the replica's next message to
-    /// a peer. Until then the votes of a quorum keep its batch (ADR 0054).
+    /// Notes a reply. A reply may be sent before its commit record is flushed, so the replica's disk need only cover
+    /// the reply from the replica's next message to a peer. Until then, the journaled votes of a quorum preserve the
+    /// batch (ADR 0054).
     /// </summary>
     public void Replied(ReplicaId replica, Reply reply)
     {
@@ -84,7 +89,8 @@ internal sealed class ShadowChecker(
     }
 
     /// <summary>
-    /// Requires that a replica could execute far enough from its disk. It reached <paramref name="executed"/>.
+    /// Fails unless <paramref name="executed"/>, the sequence number that a replica recovered from its disk, covers
+    /// every state and result that the replica has vouched for.
     /// </summary>
     public void RequireRebuilt(ReplicaId replica, SequenceNumber executed)
     {

@@ -4,17 +4,23 @@ using OrleansPbft.Simulator.Cluster;
 namespace OrleansPbft.Simulator.Checkers;
 
 /// <summary>
-/// After any crash, the storage of a correct replica has a whole checkpoint that its journal proves, and that is not older
-/// than what it has saved or reported. Only a transfer or damage excuses it, and rows that pass for verified are right even
-/// then. No replica finds damage that the plan has not caused.
+/// Checks that, after any crash, the storage of a correct replica holds a complete checkpoint that its journal proves.
+/// The checkpoint must not be older than any state that the replica has saved or reported.
 /// </summary>
+/// <remarks>
+/// The only exceptions are a running state transfer and injected damage. Even then, rows that are marked as verified
+/// must be correct. No replica may find damage that the simulation did not inject.
+/// </remarks>
 internal sealed class StorageChecker(ProtocolOptions options, SimulationReport report)
 {
-    /// <summary>The states that a replica keeps for peers, one lease of each, and a few for its own work.</summary>
+    /// <summary>
+    /// How many snapshots a replica may keep for its own work, in addition to one lease for each peer and the
+    /// checkpoints of one log window.
+    /// </summary>
     private const int SpareSnapshots = 12;
 
     private readonly Dictionary<ReplicaId, SequenceNumber> _reported = [];
-    private readonly Dictionary<ReplicaId, int> _transfers = []; // that have begun since the last report of all
+    private readonly Dictionary<ReplicaId, int> _transfers = []; // transfers begun, but not yet reported as done
 
     public void BeganTransfer(SimulatedReplica replica, bool isRepair)
     {
@@ -25,7 +31,9 @@ internal sealed class StorageChecker(ProtocolOptions options, SimulationReport r
 
     public void Restarted(ReplicaId replica) => _transfers[replica] = 0;
 
-    /// <summary>Takes the report of a transfer or a repair as a promise, and checks what a crash would leave now.</summary>
+    /// <summary>
+    /// Checks that a state transfer or repair that the replica has just reported as done would survive a crash.
+    /// </summary>
     public void Reported(SimulatedReplica replica, in ProtocolEvent what)
     {
         _reported[replica.Id] = what.Sequence;
@@ -33,7 +41,10 @@ internal sealed class StorageChecker(ProtocolOptions options, SimulationReport r
         CheckSaved(replica, replica.Disk.ReadAfterCrash(), isReported: true);
     }
 
-    /// <summary>Checks the state with which a start begins. False if the disk alone leads nowhere.</summary>
+    /// <summary>
+    /// Checks the state from which the replica would restart. Returns false if the replica could not recover without
+    /// its peers.
+    /// </summary>
     public bool CheckSaved(SimulatedReplica replica, DiskContents disk, bool isReported = false)
     {
         var checkpoints = RecoveredCheckpoints.Read(disk.Records, default);
@@ -72,15 +83,17 @@ internal sealed class StorageChecker(ProtocolOptions options, SimulationReport r
             && (id is null || (state is not null && (checkpoints.Proves(state) || state.Id == checkpoints.Saved?.Id)));
     }
 
-    /// <summary>Checks both states at the end of a run.</summary>
+    /// <summary>Checks the stable state and the saved state at the end of a run.</summary>
     public void CheckAtEnd(SimulatedReplica replica)
     {
         IsWhole(replica, replica.Machine.StableState);
         CheckSaved(replica, replica.Disk.ReadAfterCrash());
     }
 
-    /// <summary>Checks that the engine keeps no more old states than are needed.</summary>
-    /// <param name="wait">Lets the cluster run. A replica frees them within a second, at its next heartbeat.</param>
+    /// <summary>Checks that the storage engine keeps no more snapshots than are needed.</summary>
+    /// <param name="wait">
+    /// Lets the cluster run. A replica frees unused snapshots within a second, at its next heartbeat.
+    /// </param>
     public void CheckSnapshots(SimulatedReplica replica, Action<TimeSpan> wait)
     {
         var limit = SpareSnapshots + options.Cluster.Replicas + (options.LogWindow / options.CheckpointInterval);
@@ -92,7 +105,10 @@ internal sealed class StorageChecker(ProtocolOptions options, SimulationReport r
         int Kept() => (replica.Disk as JournalDisk)?.Storage.Engine?.Snapshots ?? 0;
     }
 
-    /// <summary>False if a read fails. That must be the plan's work, and what can be read must be right.</summary>
+    /// <summary>
+    /// Verifies every range of a state against its digest. Returns false if a read fails because of injected damage.
+    /// Any other damage fails the run.
+    /// </summary>
     private bool IsWhole(SimulatedReplica replica, StateSnapshot? state)
     {
         try

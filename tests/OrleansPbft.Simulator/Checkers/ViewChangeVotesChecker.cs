@@ -5,9 +5,10 @@ namespace OrleansPbft.Simulator.Checkers;
 /// <summary>Records everything that an honest replica sends, across all crashes. Its later
 /// VIEW-CHANGEs must account for it.</summary>
 /// <remarks>
-/// Q must have each PREPARE, and each PRE-PREPARE of the replica itself. P must have everything that it prepared and
-/// sent a COMMIT for. The stable checkpoint accounts for everything up to itself. After a VIEW-CHANGE, the replica must
-/// not vote in any view that it has left.
+/// A VIEW-CHANGE has two sets, named as in the PBFT paper. Q, the pre-prepared set, must cover each PREPARE and
+/// PRE-PREPARE that the replica sent. P, the prepared set, must cover each batch that the replica prepared and sent a
+/// COMMIT for. Sequence numbers up to the stable checkpoint are exempt. After a VIEW-CHANGE, the replica must not vote
+/// in any view that it has left.
 /// </remarks>
 internal sealed class ViewChangeVotesChecker(SimulationReport report)
 {
@@ -20,11 +21,11 @@ internal sealed class ViewChangeVotesChecker(SimulationReport report)
         var account = Of(replica);
         account.Restarts++;
         account.KnowOwnProposals();
-        account.Proven.IntersectWith(account.Prepared.Keys); // it may have forgotten what it knew but had not sent
+        account.Proven.IntersectWith(account.Prepared.Keys); // it may forget prepared entries without a sent COMMIT
     }
 
     /// <summary>
-    /// Notes that the replica took in a proposal of its own leader. From now on it must account for it.
+    /// Notes when a replica processes a proposal of its own leader. Its later VIEW-CHANGEs must include that proposal.
     /// </summary>
     public void Stepped(ReplicaId replica, in Input input)
     {
@@ -32,11 +33,13 @@ internal sealed class ViewChangeVotesChecker(SimulationReport report)
             Of(replica).KnowOwnProposals(input.PrePrepare.View, input.PrePrepare.Sequence);
     }
 
-    /// <summary>Notes that a digest is prepared at (v, n), according to the replica's machine.</summary>
+    /// <summary>Notes that the replica reported a digest as prepared at a view and sequence number.</summary>
     public void Prepared(ReplicaId replica, View view, SequenceNumber sequence, Digest digest) =>
         Of(replica).Proven.Add(new(sequence, digest, view));
 
-    /// <summary>Notes a NEW-VIEW that was sent. Nobody's P needs to have what it disproves.</summary>
+    /// <summary>
+    /// Notes a NEW-VIEW. Later VIEW-CHANGEs may omit the prepared entries that this NEW-VIEW disproves.
+    /// </summary>
     public void Shown(NewView newView)
     {
         if (!_newViews.TryGetValue(newView.View, out var known))
@@ -78,7 +81,8 @@ internal sealed class ViewChangeVotesChecker(SimulationReport report)
     public void Made(ReplicaId replica, ViewChange viewChange)
     {
         var account = Of(replica);
-        // A repetition, or from its journal; it cannot have what was sent since.
+        // A VIEW-CHANGE that is repeated, or recovered from the journal, was checked before and cannot include later
+        // votes.
         if (account.Made.Exists(one => one.HasSameContent(viewChange)))
             return;
         account.Made.Add(viewChange);
@@ -176,7 +180,10 @@ internal sealed class ViewChangeVotesChecker(SimulationReport report)
         return account;
     }
 
-    /// <summary>What one replica sent. The numbers say after which restart it first sent it.</summary>
+    /// <summary>
+    /// The votes that one replica has sent. The dictionaries map each vote to the number of restarts before it was
+    /// first sent.
+    /// </summary>
     private sealed class Account
     {
         public int Restarts { get; set; }

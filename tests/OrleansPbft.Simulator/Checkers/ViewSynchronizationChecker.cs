@@ -3,8 +3,8 @@ using OrleansPbft.Core;
 namespace OrleansPbft.Simulator.Checkers;
 
 /// <summary>
-/// A correct replica leaves a view only when so many correct ones have given it up that they will bring all others
-/// along.
+/// Checks that a correct replica leaves a view only after a quorum can have given up that view. The correct members of
+/// that quorum are then enough to make all other replicas follow.
 /// </summary>
 /// <param name="cluster">The size of the cluster.</param>
 /// <param name="isHonest">
@@ -12,7 +12,7 @@ namespace OrleansPbft.Simulator.Checkers;
 /// </param>
 internal sealed class ViewSynchronizationChecker(ClusterSize cluster, Func<ReplicaId, bool> isHonest)
 {
-    // Each replica gave up the views before this one.
+    // For each replica, the lowest view that it has not given up.
     private readonly View[] _wanted = new View[cluster.Replicas];
 
     /// <summary>Checks a record that an honest replica writes to its journal.</summary>

@@ -108,8 +108,8 @@ internal sealed class Deceiver : Behaviour
     }
 
     /// <summary>
-    /// True if it favours a peer in some matter. It stays with its choice for a while, so that some peers are deceived
-    /// for long.
+    /// Returns true if the peer is among those chosen for a topic, such as a kind of message. The choice lasts for
+    /// several sequence numbers or views, so that some peers are deceived for a long time.
     /// </summary>
     private bool Favours(ReplicaId peer, int topic, long number) =>
         !_favours
@@ -184,8 +184,8 @@ internal sealed class Deceiver : Behaviour
     }
 
     /// <summary>
-    /// Before its NEW-VIEW, proposes other batches at the sequence numbers for which that will choose, and commits to
-    /// them.
+    /// Before sending its NEW-VIEW, proposes empty batches at the sequence numbers that the NEW-VIEW will re-propose,
+    /// and sends COMMITs for the empty batches.
     /// </summary>
     private void ProposeEarly(
         ReplicaSet to,
@@ -216,7 +216,7 @@ internal sealed class Deceiver : Behaviour
     }
 
     /// <summary>
-    /// What it claims about its past. For one view the claim never changes, just as the truth would not.
+    /// Falsifies the votes or the stable checkpoint in a VIEW-CHANGE. The lie is always the same for a given view.
     /// </summary>
     private ViewChange PastOf(ViewChange truth)
     {
@@ -286,7 +286,7 @@ internal sealed class Deceiver : Behaviour
         };
     }
 
-    /// <summary>Lies about where it stands.</summary>
+    /// <summary>Falsifies the view and the progress in a STATUS.</summary>
     private Status StatusFor(ReplicaId to, Status truth)
     {
         if (!Context.Random.Chance(_falseStatusPerMille))

@@ -3,8 +3,9 @@ using OrleansPbft.Storage;
 
 namespace OrleansPbft.Simulator.Cluster;
 
-/// <summary>How the replicas of a run keep their journals. Tests can put something between replica,
-/// journal and disk. By default there is nothing.</summary>
+/// <summary>
+/// The journal settings of a run. Tests can wrap the journal, the disk or the recovery to inject bugs.
+/// </summary>
 internal sealed record DiskConditions
 {
     /// <summary>The size of a segment in bytes.</summary>

@@ -89,7 +89,10 @@ internal sealed class FaultyClient
         Plan();
     }
 
-    /// <summary>Takes a session that has expired, is about to, lasts as long as it may, or longer.</summary>
+    /// <summary>
+    /// Switches to a session with a random expiry, which may be in the past, imminent, or at or beyond the allowed
+    /// lifetime.
+    /// </summary>
     private void ChangeSession()
     {
         var lifetime = _cluster.Options.MaxSessionLifetime;

@@ -3,8 +3,10 @@ using System.Globalization;
 
 namespace OrleansPbft.Simulator.Cluster;
 
-/// <summary>Runs a service as on a machine that differs from the others: its culture writes numbers in
-/// another way. Results are written as JSON writers do.</summary>
+/// <summary>
+/// Runs a service under a culture that formats numbers differently on different replicas, to expose nondeterminism. It
+/// also requests oversized result buffers, as JSON writers do.
+/// </summary>
 internal sealed class ForeignCultureService(IStateMachine service, int variant) : IStateMachine
 {
     private static readonly CultureInfo[] Cultures = [CultureInfo.InvariantCulture, Make("−", ","), Make("~", "'")];

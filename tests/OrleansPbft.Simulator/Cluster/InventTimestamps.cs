@@ -5,8 +5,9 @@ using OrleansPbft.Node;
 namespace OrleansPbft.Simulator.Cluster;
 
 /// <summary>
-/// As the primary, sends some peers its batches with an invented time, a microsecond later for each sequence number. In
-/// its VIEW-CHANGEs it claims that these prepared, so one correct replica that accepted them is enough.
+/// As the primary, sends some peers its batches with an invented timestamp, which grows by a microsecond for each
+/// sequence number. Its VIEW-CHANGEs claim that these batches prepared, to get them re-proposed with the support of as
+/// few correct replicas as possible.
 /// </summary>
 internal sealed class InventTimestamps : Behaviour
 {
@@ -18,7 +19,7 @@ internal sealed class InventTimestamps : Behaviour
     private readonly ReplicaSet _victims;
     private readonly Instant _origin;
     private readonly SequenceNumber _first; // where the invented times begin
-    private readonly bool _starvesVictims; // before that, so that they fetch a state and then accept any time below it
+    private readonly bool _starvesVictims; // sends victims nothing but lies, to force them into a state transfer
 
     public InventTimestamps(BehaviourContext context, ProtocolOptions options)
         : base(context)

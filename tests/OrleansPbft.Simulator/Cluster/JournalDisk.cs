@@ -28,7 +28,7 @@ internal sealed class JournalDisk(ClusterId cluster, ReplicaId replica, DiskCond
     public bool HasSnapshot { get; private set; }
 
     /// <summary>
-    /// What happens to unflushed data at the next crash. It is drawn at that time, unless it was set.
+    /// What happens to unflushed data at the next crash. The outcome is random unless it has been set.
     /// </summary>
     public CrashOutcome Outcome
     {

@@ -12,7 +12,7 @@ internal sealed record LoopOptions
     /// <summary>How long it takes to make the records of an iteration durable.</summary>
     public TimeSpan FlushTime { get; init; } = TimeSpan.Zero;
 
-    /// <summary>How long a job takes beside the node, such as the hashing of a checkpoint.</summary>
+    /// <summary>How long a background job takes, such as the hashing of a checkpoint.</summary>
     public TimeSpan JobTime { get; init; } = TimeSpan.Zero;
 
     /// <summary>In how many of 1,000 rounds the leader is replaced or doubled, or its answer is lost.</summary>
@@ -36,7 +36,9 @@ internal sealed record LoopOptions
     /// <summary>When the node's wall clock is wrong because somebody set it.</summary>
     public IReadOnlyList<ClockSet> ClocksSet { get; init; } = [];
 
-    /// <summary>When a process can run that should run at <paramref name="instant"/>.</summary>
+    /// <summary>
+    /// Returns <paramref name="instant"/>, or the end of the pause if the process is suspended at that instant.
+    /// </summary>
     public Instant GoesOnAt(Instant instant)
     {
         foreach (var pause in Pauses)

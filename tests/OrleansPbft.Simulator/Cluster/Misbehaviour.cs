@@ -115,7 +115,7 @@ internal static class Misbehaviour
         }
     }
 
-    /// <summary>Starts a view with one choice more than its VIEW-CHANGEs decide, or one less.</summary>
+    /// <summary>Sends a NEW-VIEW with one re-proposal more or fewer than its VIEW-CHANGEs justify.</summary>
     private sealed class WrongNewViews(BehaviourContext context) : Behaviour(context)
     {
         protected override void Distort(ReplicaSet to, in Effect effect, ICollection<PeerEnvelope> envelopes)

@@ -11,7 +11,7 @@ internal sealed class NodeDriver(VirtualTime time, LoopOptions options, HostCloc
     private PbftNode _node = null!; // set by Start
     private Instant _timerAt = Instant.Never;
     private bool _isIdle;
-    private bool _isWoken; // since the last step began
+    private bool _isWoken; // whether Wake was called since the last step began
     private bool _isStopped;
 
     public void Start(PbftNode node)
@@ -20,7 +20,7 @@ internal sealed class NodeDriver(VirtualTime time, LoopOptions options, HostCloc
         Step();
     }
 
-    /// <summary>Ends the process. Whatever was not done by now will never be.</summary>
+    /// <summary>Stops the node as a crash would: scheduled steps, flushes and jobs never run.</summary>
     public void Stop() => _isStopped = true;
 
     /// <inheritdoc cref="LoopContext.RunInBackground"/>
@@ -71,7 +71,10 @@ internal sealed class NodeDriver(VirtualTime time, LoopOptions options, HostCloc
             SetTimer(options.When(options.Shown(time.Now).Plus(due.Since(now))));
     }
 
-    /// <summary>An earlier timer stays. It causes a step that finds nothing to do, and sets the timer again.</summary>
+    /// <summary>
+    /// Schedules a wake-up, unless an earlier one is scheduled. The step after that earlier wake-up sets the timer
+    /// again.
+    /// </summary>
     private void SetTimer(Instant at)
     {
         if (at >= _timerAt)

@@ -10,7 +10,7 @@ internal sealed class ObservedService(IStateMachine service, ObservedService.App
     /// <summary>True while the state does not match the operations.</summary>
     public bool IsCorrupted { get; private set; }
 
-    /// <summary>How often it has taken over a state.</summary>
+    /// <summary>How often the service has restored a state.</summary>
     public int Restores { get; private set; }
 
     public string Name => service.Name;

@@ -47,7 +47,7 @@ internal abstract class OtherBatches(BehaviourContext context) : Behaviour(conte
 }
 
 /// <summary>
-/// Proposes requests with bad signatures. Only replicas for which it left the MACs good believe them.
+/// Proposes requests with invalid signatures. Only the replicas whose MACs are left intact accept these requests.
 /// </summary>
 internal sealed class SpoilRequests(BehaviourContext context) : OtherBatches(context)
 {

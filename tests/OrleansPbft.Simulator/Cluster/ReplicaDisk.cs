@@ -11,7 +11,10 @@ internal abstract class ReplicaDisk
     /// <returns>The journal for the records of this start.</returns>
     public abstract IReplicaJournal Open(out IEnumerable<JournalRecord> records);
 
-    /// <summary>Gives the storage for the rows of this start. By default, a saved state is copied into a new one.</summary>
+    /// <summary>
+    /// Opens the storage for the rows of the state. The default is an empty storage in memory, into which recovery
+    /// copies the saved state.
+    /// </summary>
     public virtual IStateStorage OpenState() => new MemoryStateStorage();
 
     /// <summary>Ends the use of the disk by a crash. What was not durable may be lost.</summary>
@@ -39,5 +42,5 @@ internal abstract class ReplicaDisk
     public virtual ulong Hash => 0;
 }
 
-/// <summary>What a replica starts from.</summary>
+/// <summary>The journal records and the stored state from which a replica recovers.</summary>
 internal sealed record DiskContents(IEnumerable<JournalRecord> Records, IStateStorage Storage);

@@ -97,7 +97,8 @@ internal sealed class SimulatedClient
     }
 
     /// <summary>
-    /// Sends what waits, as far as there is room. A new session begins once the last one has nothing in flight.
+    /// Sends waiting requests up to the in-flight limit. A lost or expiring session is replaced once it has no request
+    /// in flight.
     /// </summary>
     private void Pump()
     {

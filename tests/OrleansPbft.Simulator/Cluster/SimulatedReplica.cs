@@ -18,7 +18,7 @@ internal sealed class SimulatedReplica : IReplicaEpoch, IEnvelopeSink, ILoopObse
     private readonly NodeTime _clocks;
     private readonly FaultSwitch _faults;
     private IEnumerable<JournalRecord> _recovered;
-    private ReplicaHost _host; // this and the next are new after each start
+    private ReplicaHost _host; // each restart replaces the host and the driver
     private NodeDriver _driver;
 
     public SimulatedReplica(
@@ -50,7 +50,7 @@ internal sealed class SimulatedReplica : IReplicaEpoch, IEnvelopeSink, ILoopObse
 
     public LeaderSupervisor Leader => _host.Loop.Leader;
 
-    /// <summary>What it does wrong; null while it is correct.</summary>
+    /// <summary>The replica's faulty behaviour; null while the replica is correct.</summary>
     public Behaviour? Behaviour
     {
         get;
@@ -58,7 +58,7 @@ internal sealed class SimulatedReplica : IReplicaEpoch, IEnvelopeSink, ILoopObse
         {
             field = value;
             _faults.Set(value);
-            _driver.Wake(); // a paused loop goes on
+            _driver.Wake(); // resumes a loop that the previous behaviour paused
         }
     }
 
@@ -86,13 +86,15 @@ internal sealed class SimulatedReplica : IReplicaEpoch, IEnvelopeSink, ILoopObse
     /// <summary>Called when the replica crashed because its disk did, not because of <see cref="Crash"/>.</summary>
     public Action<SimulatedReplica> OnPowerLost { get; set; } = static _ => { };
 
-    /// <summary>Called when it has reported that a transfer or a repair is done.</summary>
+    /// <summary>Called when the replica reports that a state transfer or a repair is done.</summary>
     public Action OnStateReported { get; set; } = static () => { };
 
     /// <summary>True while something is being written to the disk.</summary>
     public bool IsFlushing => !IsCrashed && _host.Loop.NeedsFlush;
 
-    /// <summary>Why it sends nothing until there is room on its disk; null while it works.</summary>
+    /// <summary>
+    /// The reason why the replica waits for disk space and sends nothing; null if the disk is not full.
+    /// </summary>
     public string? DiskFullReason => _host.DiskFullReason;
 
     ClusterId IReplicaEpoch.Id => _cluster.Wire.Cluster;
@@ -109,7 +111,8 @@ internal sealed class SimulatedReplica : IReplicaEpoch, IEnvelopeSink, ILoopObse
     public void Start() => _driver.Start(new(_host));
 
     /// <summary>
-    /// Starts it again as a new process, from what is on its disk. It stays down if the disk crashes meanwhile.
+    /// Restarts the replica from its disk, as a new process. The replica stays down if the disk crashes during
+    /// recovery.
     /// </summary>
     public void Restart()
     {
@@ -126,7 +129,9 @@ internal sealed class SimulatedReplica : IReplicaEpoch, IEnvelopeSink, ILoopObse
         Resume();
     }
 
-    /// <summary>Continues from what is on the disk. It stays down if the disk crashes meanwhile.</summary>
+    /// <summary>
+    /// Recovers from the records on the disk and starts. The replica stays down if the disk crashes during recovery.
+    /// </summary>
     public void Resume()
     {
         IsCrashed = false;
@@ -146,7 +151,7 @@ internal sealed class SimulatedReplica : IReplicaEpoch, IEnvelopeSink, ILoopObse
             _cluster.Observer.OnRecovered(this);
     }
 
-    /// <summary>Stops it at once. What was not durable is lost.</summary>
+    /// <summary>Stops the replica at once. Data that was not durable may be lost.</summary>
     public void Crash()
     {
         if (IsFlushing)
@@ -156,7 +161,10 @@ internal sealed class SimulatedReplica : IReplicaEpoch, IEnvelopeSink, ILoopObse
         Disk.Crash();
     }
 
-    /// <summary>Damages some of the rows on its disk, while it runs. Only a real journal has rows that can be.</summary>
+    /// <summary>
+    /// Damages random rows on the disk of the running replica. Does nothing unless the disk is a
+    /// <see cref="JournalDisk"/>.
+    /// </summary>
     public void SpoilRows(int perMille, Prng random)
     {
         if (Disk is not JournalDisk { Storage.Engine: { } engine })
@@ -172,10 +180,10 @@ internal sealed class SimulatedReplica : IReplicaEpoch, IEnvelopeSink, ILoopObse
         }
     }
 
-    /// <summary>Tells it that its process is about to stop.</summary>
+    /// <summary>Tells the replica that its process is about to stop, so that a primary gives up its view.</summary>
     public void Resign() => _host.Resign();
 
-    /// <summary>Tells it that a peer refuses connections.</summary>
+    /// <summary>Tells the replica that a peer refuses connections.</summary>
     public void OnGone(ReplicaId peer) => _host.OnGone(peer);
 
     /// <summary>Receives an envelope from the network.</summary>

@@ -5,12 +5,12 @@ namespace OrleansPbft.Simulator.Cluster;
 /// <summary>Makes requests whose MACs are good for some replicas and bad for others.</summary>
 internal static class SpoiledRequest
 {
-    // From the type of the tag to the first MAC.
+    // The bytes between the tag's type and the first MAC.
     private const int TagFixedBytes = EnvelopeEncoding.SignatureBytes + sizeof(long) + sizeof(byte);
 
     /// <summary>
-    /// True if a client's envelope has MACs, or no real tag. In the latter case <see cref="Of"/> writes down whom it
-    /// convinces.
+    /// Returns true if a client's envelope has MACs, or no tag. In the latter case <see cref="Of"/> adds dummy MACs,
+    /// which record the replicas that must accept the request.
     /// </summary>
     public static bool CanBeSpoiled(ReadOnlySpan<byte> envelope) =>
         HasMacs(envelope) || envelope[SignedPart.BytesOf(envelope)] == (byte)TagType.None;
@@ -23,7 +23,9 @@ internal static class SpoiledRequest
     /// Makes the MACs bad for all replicas whose bit in <paramref name="good"/> is not set. Can also make the signature
     /// bad.
     /// </summary>
-    /// <remarks>An envelope without a real tag gets one with MACs of zeroes. A bad MAC ends with 1.</remarks>
+    /// <remarks>
+    /// An envelope without a tag gets dummy MACs of zeroes. An invalid dummy MAC begins with the byte 1.
+    /// </remarks>
     public static byte[] Of(ReadOnlySpan<byte> envelope, int replicas, ulong good, bool spoilSignature)
     {
         var tag = SignedPart.BytesOf(envelope);
@@ -49,7 +51,8 @@ internal static class SpoiledRequest
     }
 
     /// <summary>
-    /// True if a request convinces a replica. It must have no real tag, or one that <see cref="Of"/> made.
+    /// Returns true if the replica must treat the request as authentic. The request must have no tag, or the dummy MACs
+    /// that <see cref="Of"/> adds.
     /// </summary>
     public static bool Convinces(ReadOnlySpan<byte> envelope, ReplicaId replica) =>
         !HasMacs(envelope) || envelope[MacAt(SignedPart.BytesOf(envelope), replica.Index)] == 0;

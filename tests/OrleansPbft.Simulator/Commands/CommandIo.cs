@@ -47,7 +47,7 @@ internal sealed class CommandIo(TextWriter output, TextWriter errors, bool isTer
                     await output.WriteLineAsync(json?.ToJsonString(Indented) ?? result.Text);
                     return result.Passed ? ExitCode.Done : ExitCode.Failure;
                 }
-                catch (ArgumentException invalid) // plans refuse their values with it, too
+                catch (ArgumentException invalid) // also thrown for invalid values in a plan
                 {
                     await errors.WriteLineAsync(invalid.Message);
                     return ExitCode.Usage;

@@ -6,10 +6,10 @@ namespace OrleansPbft.Simulator.Commands;
 /// <summary>The clusters to measure.</summary>
 internal sealed record CostOptions
 {
-    /// <summary>The most batch sizes, because a plot cannot show more lines clearly.</summary>
+    /// <summary>The maximum number of batch sizes. A plot cannot show more lines clearly.</summary>
     public const int MaxBatches = 6;
 
-    /// <summary>The distance from one 3f + 1 to the next.</summary>
+    /// <summary>The difference between consecutive cluster sizes of the form 3f + 1.</summary>
     private const int Step = 3;
 
     /// <summary>The smallest n.</summary>

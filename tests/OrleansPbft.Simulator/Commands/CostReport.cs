@@ -10,7 +10,7 @@ internal sealed class CostReport(CostOptions options, IReadOnlyList<CostPoint> p
 {
     private const int ColumnsWithFormula = 124;
 
-    /// <summary>The default K. This many batches share the cost of one checkpoint.</summary>
+    /// <summary>The default checkpoint interval. This many batches share the cost of one checkpoint.</summary>
     private static readonly int DefaultInterval = new ProtocolOptions { Cluster = new(4) }.CheckpointInterval;
 
     private bool IsEqual => points.All(static point => point.Differences.Count == 0);
@@ -115,7 +115,7 @@ internal sealed class CostReport(CostOptions options, IReadOnlyList<CostPoint> p
         parts.Add("");
     }
 
-    /// <summary>Puts the formula beside a measurement, if there is room. The last line says if they differ.</summary>
+    /// <summary>Puts the formula's value beside a measurement, if the terminal is wide enough.</summary>
     private static string[] Beside(CommandIo io, string measured, string formula) =>
         io.Columns < ColumnsWithFormula ? [measured] : [measured, formula];
 

@@ -5,16 +5,16 @@ namespace OrleansPbft.Simulator.Costs;
 /// </summary>
 internal sealed record CostPlan
 {
-    /// <summary>The most requests in a batch here.</summary>
+    /// <summary>The largest batch size that can be measured.</summary>
     public const int MaxBatchSize = 256;
 
     /// <summary>The most requests that can be measured.</summary>
     public const int MaxRequests = 8192;
 
-    /// <summary>n.</summary>
+    /// <summary>The number of replicas.</summary>
     public required int Replicas { get; init; }
 
-    /// <summary>b, the number of requests in every batch. Each comes from another client.</summary>
+    /// <summary>The number of requests in every batch. Each request comes from a different client.</summary>
     /// <value>1 to <see cref="MaxBatchSize"/>.</value>
     public required int Batch { get; init; }
 

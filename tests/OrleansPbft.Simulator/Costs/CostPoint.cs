@@ -26,14 +26,14 @@ internal sealed record CostPoint
     /// <summary>The mean time from sending a request to accepting its answer, in message delays.</summary>
     public required double LatencyDelays { get; init; }
 
-    /// <summary>The same for the slowest request.</summary>
+    /// <summary>The latency of the slowest request, in message delays.</summary>
     public required double MaxLatencyDelays { get; init; }
 
     /// <summary>The measured cost of the protocol's normal case: requests, the three phases and replies.</summary>
     public KindCost NormalCase =>
         KindCost.Sum(Measured.Where(one => IsOfNormalCase(one.Key)).Select(static one => one.Value));
 
-    /// <summary>The same by the formula.</summary>
+    /// <summary>The cost of the normal case that the formula predicts.</summary>
     public KindCost NormalCaseFormula =>
         KindCost.Sum(Formula.Where(static one => one.Key != MessageKind.Checkpoint).Select(static one => one.Value));
 

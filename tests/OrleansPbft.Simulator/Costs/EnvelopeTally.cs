@@ -18,7 +18,7 @@ internal sealed class EnvelopeTally(WireLimits limits, int signaturesExpected = 
 {
     // By kind; an array, so that counting allocates nothing.
     private readonly KindCost[] _kinds = new KindCost[byte.MaxValue + 1];
-    private readonly HashSet<UInt128> _signatures = new(signaturesExpected); // their first halves, which never repeat
+    private readonly HashSet<UInt128> _signatures = new(signaturesExpected); // the first 128 bits identify each
 
     /// <summary>How many envelopes were sent. There are fewer than messages if some messages shared a PACK.</summary>
     public long Envelopes { get; private set; }

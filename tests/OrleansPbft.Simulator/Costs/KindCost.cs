@@ -12,7 +12,7 @@ internal readonly record struct KindCost(long Messages, long Bytes, long Signatu
     /// <summary>The sum of two costs.</summary>
     public static KindCost operator +(KindCost left, KindCost right) => Add(left, right);
 
-    /// <summary>A cost several times.</summary>
+    /// <summary>Multiplies each count of a cost.</summary>
     public static KindCost operator *(KindCost one, long times) => Multiply(one, times);
 
     /// <summary>The sum of two costs.</summary>
@@ -24,7 +24,7 @@ internal readonly record struct KindCost(long Messages, long Bytes, long Signatu
             left.Macs + right.Macs
         );
 
-    /// <summary>A cost several times.</summary>
+    /// <summary>Multiplies each count of a cost.</summary>
     public static KindCost Multiply(KindCost one, long times) =>
         new(one.Messages * times, one.Bytes * times, one.Signatures * times, one.Macs * times);
 

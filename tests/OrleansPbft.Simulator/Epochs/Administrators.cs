@@ -5,7 +5,9 @@ using OrleansPbft.Storage;
 
 namespace OrleansPbft.Simulator.Epochs;
 
-/// <summary>Carries out the changes of a plan. Each begins as soon as the one before is certified.</summary>
+/// <summary>
+/// Carries out the configuration changes of a plan. Each change begins as soon as the previous change has taken effect.
+/// </summary>
 internal sealed class Administrators(EpochRun run, EpochClient client)
 {
     private int _begun;
@@ -13,11 +15,11 @@ internal sealed class Administrators(EpochRun run, EpochClient client)
     private (string Proposer, ConfigurationChanges Changes, Dictionary<string, byte[]> Proofs)? _wanted;
     private (SimulatedSilo Member, PublicKey Key)? _replaced;
     private SimulatedSilo? _restored;
-    private int _confirmations; // that silos have sent for the wanted changes
+    private int _confirmations; // how many silos have confirmed that they are ready for the wanted changes
 
     public bool IsDone => _begun == run.Plan.Changes.Count && _hasTakenEffect();
 
-    /// <summary>The changes that they want to have approved now; null for none.</summary>
+    /// <summary>The changes for which the administrators currently seek approval; null for none.</summary>
     public ConfigurationChanges? Wanted => _wanted?.Changes;
 
     /// <summary>The replica that has got furthest in the current epoch; null if none works, or the epoch has ended.</summary>
@@ -46,7 +48,9 @@ internal sealed class Administrators(EpochRun run, EpochClient client)
             Pursue();
     }
 
-    /// <summary>Counts a silo's confirmation. True if the open proposal needs no further one.</summary>
+    /// <summary>
+    /// Counts a silo's confirmation of readiness. Returns true once a quorum has confirmed the open proposal.
+    /// </summary>
     public bool IsLastConfirmation() =>
         _wanted is var (_, changes, _)
         && !_hasTakenEffect()
@@ -112,7 +116,8 @@ internal sealed class Administrators(EpochRun run, EpochClient client)
 
     private bool TryReplaceKey(EpochChange change)
     {
-        // Only one journal is lost at a time, and only one that was in use.
+        // Only a member that runs in the current epoch may lose its journal, and only while no other member is
+        // recovering.
         var candidates = Array.FindAll(Members, one =>
             one.Renewals < RenewVotingKey.MaxPerDay
             && one.Replica?.Epoch == Current.Epoch
@@ -124,7 +129,7 @@ internal sealed class Administrators(EpochRun run, EpochClient client)
         var member = run.Random.Pick(candidates);
         if (change == EpochChange.RestoreOldCopy)
         {
-            // Often the one whose key was replaced since.
+            // Prefer a member that has renewed its voting key, because its old copy may contain a retired key.
             _restored = Array.Find(candidates, one => one.Renewals > 0 && run.Random.Chance(700)) ?? member;
             _restored.RestoreCopy();
             _hasTakenEffect = () => !_restored.IsRecovering;
@@ -139,7 +144,9 @@ internal sealed class Administrators(EpochRun run, EpochClient client)
         return true;
     }
 
-    /// <summary>Follows the advice of a silo whose directory has a retired key.</summary>
+    /// <summary>
+    /// Declares a member's directory lost, as its silo advises when the directory contains a retired voting key.
+    /// </summary>
     private void DeclareLost(SimulatedSilo member)
     {
         run.Report.Count(Slip.OldDirectoryWithRetiredKey);

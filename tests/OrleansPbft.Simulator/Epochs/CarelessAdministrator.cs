@@ -12,7 +12,9 @@ internal enum Slip
     /// <summary>A command of an earlier epoch is sent again.</summary>
     RepeatedLate,
 
-    /// <summary>An approval is signed, and first sent when its proposal may be decided, withdrawn or replaced.</summary>
+    /// <summary>
+    /// An approval is held back after signing, so its proposal may be decided, withdrawn or replaced before it is sent.
+    /// </summary>
     Late,
 
     /// <summary>An approval is sent for a proposal that is not made yet.</summary>
@@ -49,7 +51,10 @@ internal sealed class CarelessAdministrator(EpochRun run)
 
     private ClusterConfiguration Current => run.Checker.History.Current;
 
-    /// <summary>Is told of every answer to a command, also of a silo.</summary>
+    /// <summary>
+    /// Called for the result of every configuration command. Remembers successful commands to repeat them later, and
+    /// sometimes crashes all members.
+    /// </summary>
     public void OnAnswered(ConfigurationCommand command, OperationResult result)
     {
         if (result.Status != OperationStatus.Done || run.IsHealed)
@@ -113,13 +118,16 @@ internal sealed class CarelessAdministrator(EpochRun run)
         );
     }
 
-    /// <summary>Has a quorum approve it, and withdraws it if the silos stay unready, as their logs advise.</summary>
+    /// <summary>
+    /// Collects a quorum of approvals for the mistaken proposal, and withdraws the proposal if the silos do not become
+    /// ready in time.
+    /// </summary>
     private void Pursue(MemberRecord record, ConfigurationChanges changes, Instant until)
     {
         if (record.Open is not { } open || open.Changes.Digest != changes.Digest || Current.Find(record.Name) is null)
         {
             if (run.Time.Now < until && Current.FindRedundant(changes) is null)
-                return; // that replica may be behind
+                return; // the replica that supplied the record may be behind
             if (Current.FindRedundant(changes) is not null)
                 run.Report.Count(Slip.ValueTaken);
             _mistake = null;
@@ -136,7 +144,10 @@ internal sealed class CarelessAdministrator(EpochRun run)
         }
     }
 
-    /// <summary>Mostly an option with a value at or beyond a limit, and otherwise any setting with another one's value.</summary>
+    /// <summary>
+    /// Draws a wrong setting: usually an option with a value near or beyond a limit, otherwise a setting with the value
+    /// of a different setting.
+    /// </summary>
     private KeyValuePair<string, string?> DrawMistake()
     {
         if (run.Random.Chance(200))

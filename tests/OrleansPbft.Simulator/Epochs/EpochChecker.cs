@@ -7,7 +7,10 @@ using OrleansPbft.Simulator.Checkers;
 namespace OrleansPbft.Simulator.Epochs;
 
 /// <summary>Checks that all epochs together behave like one correct counter.</summary>
-/// <remarks>Each call adds another positive amount. So the amount names the call, and a value names a place in the history.</remarks>
+/// <remarks>
+/// Each call adds a unique positive amount. So the amount identifies the call, and a value of the counter identifies a
+/// point in the history.
+/// </remarks>
 internal sealed class EpochChecker(ClusterFile founding, VirtualTime time, EpochReport report)
 {
     private readonly Dictionary<SequenceNumber, (long Epoch, Digest Digest)> _batches = [];
@@ -28,7 +31,9 @@ internal sealed class EpochChecker(ClusterFile founding, VirtualTime time, Epoch
 
     private int Interval => History.Founding.Options.CheckpointInterval;
 
-    /// <summary>Ends the run, also if the caller is a replica that catches exceptions.</summary>
+    /// <summary>
+    /// Fails the run unless the condition holds, even if the caller is a replica that catches exceptions.
+    /// </summary>
     public void Require([DoesNotReturnIf(false)] bool holds, string problem)
     {
         if (holds)
@@ -81,7 +86,7 @@ internal sealed class EpochChecker(ClusterFile founding, VirtualTime time, Epoch
         _lastExecuted[epoch] = sequence;
     }
 
-    /// <summary>A replica fetches a state.</summary>
+    /// <summary>Checks that the state which a replica begins to fetch can exist.</summary>
     public void Fetches(string member, SequenceNumber sequence) =>
         Require(
             _batches.Keys.Any(one => one.RoundUp(Interval) >= sequence),
@@ -128,7 +133,7 @@ internal sealed class EpochChecker(ClusterFile founding, VirtualTime time, Epoch
         _votes[epoch].Sent(replica, message);
     }
 
-    /// <summary>Nothing records any more what this key has signed.</summary>
+    /// <summary>Notes that the journal with this key's votes is lost, so the key must never vote again.</summary>
     public void LostJournalOf(PublicKey key) => _withoutJournal.Add(key);
 
     public void Votes(string member, PublicKey key) =>

@@ -22,7 +22,7 @@ internal sealed class EpochClient : IEnvelopeSink
     private readonly KeyPair _key;
     private readonly int _address;
     private readonly List<ClientEffect> _effects = [];
-    private EpochFollower _follower = null!; // this and the next four are set when it connects
+    private EpochFollower _follower = null!; // Connect sets this field and the next four
     private ClientSession _session = null!;
     private EpochRoute _route = null!;
     private ClientSigner _signer = null!;
@@ -49,10 +49,15 @@ internal sealed class EpochClient : IEnvelopeSink
     /// <summary>False for a client with few calls, for which session keys cost more than signatures.</summary>
     public bool UsesMacs { get; init; }
 
-    /// <summary>The replies of this epoch and of earlier ones are lost.</summary>
+    /// <summary>
+    /// The client discards the replicas' replies to requests in all epochs up to this number; -1 for none.
+    /// </summary>
     public long DeafUpTo { get; set; } = -1;
 
-    /// <summary>True if it asks only the thief for later epochs, and gives up a read that it would have to order.</summary>
+    /// <summary>
+    /// True if the client stays in an old epoch: it asks only the <see cref="KeyThief"/> for later epochs, and abandons
+    /// a read that would have to be ordered.
+    /// </summary>
     public bool StaysBehind { get; set; }
 
     private Instant Now => _run.Time.Now;
@@ -93,12 +98,12 @@ internal sealed class EpochClient : IEnvelopeSink
                     (from, _) => Task.FromResult(from == known.Epoch ? page : []),
                     CancellationToken.None
                 );
-                following.GetAwaiter().GetResult(); // it has ended, because the page is there
+                following.GetAwaiter().GetResult(); // does not block, because the page is already available
             });
         }
     }
 
-    /// <param name="done">Gets the result; null if the sender looks at the state, and tries again.</param>
+    /// <param name="done">Receives the result. Null if the sender instead polls the state and retries.</param>
     public void Submit(ConfigurationCommand command, bool endsEpoch, Action<OperationResult>? done = null)
     {
         if (endsEpoch)
@@ -120,7 +125,10 @@ internal sealed class EpochClient : IEnvelopeSink
             result => _run.Checker.Acknowledged(Configuration.Epoch, amount, ValueOf(result))
         );
 
-    /// <summary>Asks each replica once, beside its call. It gives up the receipt that it asked for before.</summary>
+    /// <summary>
+    /// Asks each replica once for the receipt of a ledger entry, independently of any pending call. Abandons the
+    /// previous request for a receipt.
+    /// </summary>
     public void AskForReceipt(long index)
     {
         _poll = new(_run, _route.Cluster, _signer, ++_reads, index);

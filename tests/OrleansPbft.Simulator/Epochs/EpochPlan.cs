@@ -41,7 +41,7 @@ internal enum BoundaryFault
 }
 
 /// <summary>A crash in a handover, which lasts from closing the old journal to deleting it.</summary>
-/// <param name="Write">The handover's operation of the disk instead of which it happens, from 0.</param>
+/// <param name="Write">The zero-based index of the handover's disk operation that the crash prevents.</param>
 /// <param name="Outcome">What happens to unflushed data.</param>
 internal readonly record struct HandoverCrash(int Write, CrashOutcome Outcome);
 
@@ -53,7 +53,7 @@ internal sealed record EpochPlan(ulong Seed, IReadOnlyList<EpochChange> Changes)
     public const int MinMembers = 4;
     public const int MaxMembers = 7;
 
-    /// <summary>About how many operations of the disk a handover has.</summary>
+    /// <summary>The approximate number of disk operations in a handover.</summary>
     private const int HandoverWrites = 50;
 
     public static FaultMode[] AllModes { get; } = Enum.GetValues<FaultMode>()[1..];
@@ -80,13 +80,16 @@ internal sealed record EpochPlan(ulong Seed, IReadOnlyList<EpochChange> Changes)
     /// <summary>True if the cluster keeps a ledger, with a retention of a few tiles.</summary>
     public bool HasLedger { get; init; }
 
-    /// <summary>K; null if the seed decides it.</summary>
+    /// <summary>The number of batches between checkpoints; null if the seed decides.</summary>
     public int? CheckpointInterval { get; init; }
 
     /// <summary>True if there is a <see cref="CarelessAdministrator"/>.</summary>
     public bool HasSlips { get; init; }
 
-    /// <summary>With slips, after how many of a thousand accepted commands all members crash.</summary>
+    /// <summary>
+    /// The probability, in thousandths, that all members crash after an accepted command. Applies only with
+    /// <see cref="HasSlips"/>.
+    /// </summary>
     public int CrashOfAllPerMille { get; init; }
 
     public IEpochObserver? Observer { get; init; }
@@ -129,7 +132,10 @@ internal sealed record EpochPlan(ulong Seed, IReadOnlyList<EpochChange> Changes)
         };
     }
 
-    /// <summary>The member with the old copy is the faulty one, so nobody lies.</summary>
+    /// <summary>
+    /// Draws a plan with operator mistakes. The member that is restored from an old copy counts as faulty, so the plan
+    /// has no Byzantine members and no stolen keys.
+    /// </summary>
     public static EpochPlan DrawSlips(ulong seed)
     {
         var (plan, random) = (Draw(seed), new Prng(seed + 1));

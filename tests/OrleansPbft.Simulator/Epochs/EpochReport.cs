@@ -58,7 +58,7 @@ internal enum EpochWitness
     /// <summary>A replica entered a view while its stable checkpoint was the unsigned start of its epoch.</summary>
     ViewChangesAtStart,
 
-    /// <summary>A member entered an epoch without its first state, and fetched one.</summary>
+    /// <summary>A replica completed a state transfer in an epoch after the first.</summary>
     StatesFetched,
     ReplicasTwoEpochsBehind,
     ClientsTwoEpochsBehind,
@@ -78,7 +78,9 @@ internal enum EpochWitness
     BodiesErased,
     ReceiptsWithBody,
 
-    /// <summary>The body was another client's, or erased, or dropped.</summary>
+    /// <summary>
+    /// A receipt lacked the entry's body, because the body belonged to another client or had been erased or dropped.
+    /// </summary>
     ReceiptsWithoutBody,
 
     /// <summary>An entry was executed in one epoch, and its receipt signed in a later one.</summary>

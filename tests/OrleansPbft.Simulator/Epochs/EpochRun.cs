@@ -74,12 +74,14 @@ internal sealed class EpochRun : Observer, IDisposable
 
     public JournalOptions JournalOptions { get; }
 
-    /// <summary>The options of each silo. The agreed ones replace those of the same names.</summary>
+    /// <summary>
+    /// The protocol options of each silo. Options that the cluster has agreed on override these values.
+    /// </summary>
     public ProtocolOptions Options { get; }
 
     public Administrators Administrators { get; }
 
-    /// <summary>Null if the plan has no slips.</summary>
+    /// <summary>The administrator who makes mistakes; null if the plan has none.</summary>
     public CarelessAdministrator? Careless { get; }
 
     public FaultyMembers Faulty { get; }
@@ -91,7 +93,9 @@ internal sealed class EpochRun : Observer, IDisposable
     /// <summary>Null if the cluster keeps no ledger.</summary>
     public LedgerChecker? Ledger { get; }
 
-    /// <summary>Null if no keys are stolen, and after the faults have stopped.</summary>
+    /// <summary>
+    /// The attacker with stolen voting keys; null if no keys are stolen, and after the faults have stopped.
+    /// </summary>
     public KeyThief? Thief { get; private set; }
 
     public int ThiefAddress { get; }
@@ -176,7 +180,10 @@ internal sealed class EpochRun : Observer, IDisposable
             Every(interval, action);
         });
 
-    /// <summary>Those who answer a client that asks the members of an epoch for later ones.</summary>
+    /// <summary>
+    /// The sources that a client can ask for later epochs: the reachable members of its known epoch, and sometimes the
+    /// key thief.
+    /// </summary>
     public IEnumerable<Source> SourcesFor(ClusterConfiguration known, bool isOnlyThief)
     {
         if (Thief is { } thief && (isOnlyThief || Random.Chance(200)))
@@ -196,7 +203,9 @@ internal sealed class EpochRun : Observer, IDisposable
         Time.After(TimeSpan.FromMilliseconds(Random.Between(1, 10)), () => then(EpochCertificate.DecodePage(json)));
     }
 
-    /// <summary>A node knows this much of the cluster, from its own replica, a peer or its disk.</summary>
+    /// <summary>
+    /// Checks the history of epochs that a node has learned from its own replica, a peer or its disk.
+    /// </summary>
     public void OnLearned(SimulatedSilo member, ClusterFile file)
     {
         if (file.Current.Epoch <= Epoch)
@@ -234,7 +243,7 @@ internal sealed class EpochRun : Observer, IDisposable
         var delay = Random.Chance(300) ? TimeSpan.Zero : Random.Between(TimeSpan.Zero, 3 * Plan.Network.MaxDelay);
         var isCut = fault is BoundaryFault.CutOffPrimary or BoundaryFault.CutOffBackup or BoundaryFault.LoseProposal;
         if (isCut && _members.Exists(static one => one.IsCutOff))
-            return; // the others need a quorum to leave that member behind
+            return; // with a second member cut off, the rest might lack a quorum
         if (fault == BoundaryFault.LoseProposal)
             CutOff(primary, until: epoch + 2);
         else
@@ -339,7 +348,7 @@ internal sealed class EpochRun : Observer, IDisposable
         );
         RequireProgress();
         Checker.Require(RunUntil(HasSettled), $"Liveness: not all members reach the value {Checker.Value}.");
-        _members.ForEach(one => Faulty.Set(one, isFaulty: true)); // and they stay so
+        _members.ForEach(one => Faulty.Set(one, isFaulty: true)); // the last call must succeed despite the faults
         RequireProgress();
     }
 
@@ -394,14 +403,18 @@ internal sealed class EpochRun : Observer, IDisposable
 
     private void AskForReceipt() => _writers[Random.Between(0, Writers - 1)].AskForReceipt(DrawIndex());
 
-    /// <summary>Draws a retained entry, often the oldest or the newest, or the next one.</summary>
+    /// <summary>
+    /// Draws a ledger index: that of the oldest, the newest or a random retained entry, or the next unused index.
+    /// </summary>
     private long DrawIndex()
     {
         var (first, count) = Ledger!.Range;
         return Random.Pick(first, Random.Between((int)first, (int)count), Math.Max(0, count - 1), count);
     }
 
-    /// <summary>Reads in the reader's own epoch. It follows only after it has tried that two epochs behind.</summary>
+    /// <summary>
+    /// Reads in the epoch that the reader knows. The reader catches up only once it is at least two epochs behind.
+    /// </summary>
     private void Read()
     {
         if (_reader.IsBusy || IsHealed)
@@ -410,7 +423,9 @@ internal sealed class EpochRun : Observer, IDisposable
         _reader.Read();
     }
 
-    /// <summary>Cuts a member off until the cluster is in an epoch, but at most for 2 s.</summary>
+    /// <summary>
+    /// Disconnects a member until the cluster reaches epoch <paramref name="until"/>, but at most for 2 s.
+    /// </summary>
     private void CutOff(SimulatedSilo member, long until)
     {
         var end = Time.Now.Plus(TimeSpan.FromSeconds(2));

@@ -6,8 +6,8 @@ namespace OrleansPbft.Simulator.Epochs;
 
 /// <summary>Chooses the Byzantine members of each epoch, and gives their replicas the faults of the plan.</summary>
 /// <remarks>
-/// With the members that have lost a journal, they are at most f in each epoch. If there is a thief, only a member
-/// whose key it has is Byzantine.
+/// Byzantine members and members that have lost a journal are together at most f in each epoch. If the run has a
+/// <see cref="KeyThief"/>, only members with stolen keys are Byzantine.
 /// </remarks>
 /// <param name="censored">The client whose requests a censor drops.</param>
 internal sealed class FaultyMembers(EpochRun run, ClientId censored)
@@ -18,7 +18,9 @@ internal sealed class FaultyMembers(EpochRun run, ClientId censored)
 
     private ClusterConfiguration Current => run.Checker.History.Current;
 
-    /// <summary>Chooses those of a new epoch. Most stay Byzantine, and otherwise the first primary is preferred.</summary>
+    /// <summary>
+    /// Chooses the Byzantine members of a new epoch, preferring those of the previous epoch and the first primary.
+    /// </summary>
     public void OnEpoch()
     {
         var before = _byEpoch.LastOrDefault([]);
@@ -40,7 +42,10 @@ internal sealed class FaultyMembers(EpochRun run, ClientId censored)
 
     public bool Contains(long epoch, SimulatedSilo member) => _byEpoch[(int)epoch].Contains(member);
 
-    /// <summary>True if at most f are faulty when this member loses the journal, and no other one has lost it.</summary>
+    /// <summary>
+    /// Returns true if at most f members are faulty after this member loses its journal, assuming that no other member
+    /// has lost a journal.
+    /// </summary>
     public bool MayLoseJournal(SimulatedSilo member) =>
         _byEpoch[^1].Length < Current.Membership.Cluster.MaxFaulty || _byEpoch[^1].Contains(member);
 

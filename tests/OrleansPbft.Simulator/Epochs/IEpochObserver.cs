@@ -8,6 +8,9 @@ internal interface IEpochObserver
     /// <summary>A replica has read its journal, after a crash or a handover, and is about to start.</summary>
     void OnRecovered(ReplicaProbe replica, IEnumerable<JournalRecord> records);
 
-    /// <summary>A replica or its leader has finished a step. The input has no kind if it is not a replica's.</summary>
+    /// <summary>
+    /// Called after a step of a replica or its leader. The input's kind is <c>None</c> unless the replica processed an
+    /// input.
+    /// </summary>
     void OnStepped(ReplicaProbe replica, in Input input, ReadOnlySpan<Effect> effects);
 }

@@ -5,7 +5,10 @@ using OrleansPbft.Services;
 
 namespace OrleansPbft.Simulator.Epochs;
 
-/// <summary>Has up to f voting keys of each epoch, and lies with them. It stands for former members, and for their old disks.</summary>
+/// <summary>
+/// An attacker who holds up to f voting keys of each epoch and forges messages with them. This models former members
+/// and discarded disks.
+/// </summary>
 internal sealed class KeyThief(EpochRun run)
 {
     private readonly List<PublicKey> _stolen = [];
@@ -15,7 +18,7 @@ internal sealed class KeyThief(EpochRun run)
 
     public bool Has(PublicKey key) => _stolen.Contains(key);
 
-    /// <summary>Steals what the limit allows, retired keys first.</summary>
+    /// <summary>Steals more keys, retired keys first, without exceeding f stolen keys in any epoch.</summary>
     public void OnEpoch()
     {
         var current = KeysOf(History.Current);
@@ -23,7 +26,7 @@ internal sealed class KeyThief(EpochRun run)
         var all = History.Configurations.SelectMany(KeysOf).Distinct().Except(_stolen);
         foreach (var key in all.OrderBy(current.Contains).ThenBy(_ => run.Random.Next()).ToArray())
         {
-            // A later epoch may tolerate only one of the current keys.
+            // Steal at most one current key, because a later epoch that keeps these keys may have f = 1.
             var fits = !current.Contains(key) || !current.Any(_stolen.Contains);
             if (fits && History.Configurations.All(one => !KeysOf(one).Contains(key) || HasRoom(one)))
                 _stolen.Add(key);
@@ -40,7 +43,10 @@ internal sealed class KeyThief(EpochRun run)
             Answer(signer, read, ResultsOf(Counter.Add(_lastValues.GetValueOrDefault(epoch.Epoch))));
     }
 
-    /// <summary>Signs an entry that nobody has executed: in answers to a client, and with all its keys in a receipt.</summary>
+    /// <summary>
+    /// Forges a ledger entry that no replica has executed. Sends the client signed answers for the entry, and gives the
+    /// checker a receipt signed with all stolen keys.
+    /// </summary>
     public void ForgeEntry(ClusterConfiguration epoch, Read read, long index)
     {
         var leaf = new LedgerLeaf(new(1), run.Time.Now, read.Client, Digest.Zero);
@@ -59,7 +65,10 @@ internal sealed class KeyThief(EpochRun run)
         run.Ledger!.Forged(new(index, leaf, body: default, path, new(signed, [.. claimed.Certificates])));
     }
 
-    /// <summary>Answers a request with the same false result in every epoch, so that the replies would add up.</summary>
+    /// <summary>
+    /// Answers a request with the same false result in every epoch. A client that counted replies across epochs could
+    /// then reach f + 1.
+    /// </summary>
     public void Answer(ClusterConfiguration epoch, Request request)
     {
         var results = ResultsOf(Counter.Add(-1));
@@ -73,7 +82,9 @@ internal sealed class KeyThief(EpochRun run)
         }
     }
 
-    /// <summary>Makes a page that begins with a false end of an epoch, or has one after a true one.</summary>
+    /// <summary>
+    /// Makes a page of epoch certificates that ends with a forged certificate, which a genuine certificate may precede.
+    /// </summary>
     public EpochCertificate[] ForgePage(long from, bool mayBeginTrue)
     {
         var honest = History.PageFrom(from);
@@ -149,7 +160,10 @@ internal sealed class KeyThief(EpochRun run)
         run.Send(run.ThiefAddress, run.AddressOf(client), envelope);
     }
 
-    /// <summary>Claims a state far ahead: as the unsigned start of the epoch, and in everybody's name with a stolen key.</summary>
+    /// <summary>
+    /// Announces a false checkpoint far ahead, both as the unsigned start of the epoch and in CHECKPOINTs that use a
+    /// stolen key in every replica's name.
+    /// </summary>
     private void SendFalseCheckpoints()
     {
         var epoch = History.Current;

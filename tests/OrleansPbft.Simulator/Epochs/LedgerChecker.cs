@@ -11,13 +11,15 @@ internal sealed class LedgerChecker(EpochChecker epochs, EpochReport report)
 {
     private readonly ClusterInfo _founding = new(epochs.History.Founding);
     private readonly List<(LedgerEntry Entry, long Epoch, Digest Root)> _log = [];
-    private readonly Stack<Digest> _subtrees = []; // the roots of the complete ones, the smallest on top
+    private readonly Stack<Digest> _subtrees = []; // roots of the complete subtrees, the smallest on top
     private readonly HashSet<long> _acknowledged = [];
 
     /// <summary>What the most advanced replica retains.</summary>
     public LedgerRange Range { get; private set; } = new(0, 0);
 
-    /// <summary>A replica has taken a step.</summary>
+    /// <summary>
+    /// Copies the entries that a replica's step has added to the ledger, and computes the Merkle root after each entry.
+    /// </summary>
     public void Stepped(long epoch, LedgerService ledger)
     {
         while (_log.Count < ledger.Range.Count)
@@ -33,13 +35,16 @@ internal sealed class LedgerChecker(EpochChecker epochs, EpochReport report)
         }
     }
 
-    /// <summary>A client has accepted the result of an operation, which has its service's address.</summary>
+    /// <summary>
+    /// Checks that a result which a client has accepted matches its ledger entry. The operation's first byte addresses
+    /// its service.
+    /// </summary>
     public void Acknowledged(ClientId client, ReadOnlyMemory<byte> operation, OperationResult result)
     {
         var index = result.LedgerIndex ?? long.MaxValue;
         var service = _founding.Services[ServiceAddress.Find(operation.Span, _founding.Services.Count)!.Value];
         if (result.LedgerIndex is null && IsUnprivileged(service, operation.Span[1..], result))
-            return; // the allowance for such calls is used up
+            return; // the ledger records only a limited amount of unprivileged calls
         epochs.Require(
             index < _log.Count
                 && _acknowledged.Add(index)
@@ -60,7 +65,9 @@ internal sealed class LedgerChecker(EpochChecker epochs, EpochReport report)
             report.Count(EpochWitness.BodiesErased);
     }
 
-    /// <summary>A correct replica has signed the checkpoint that ends with an entry.</summary>
+    /// <summary>
+    /// Checks a correct replica's signature of the ledger root after the entry at <paramref name="index"/>.
+    /// </summary>
     public void Signed(Member member, long index, ReadOnlySpan<byte> signature)
     {
         epochs.Require(index < _log.Count, $"Ledger: {member.Name} signed entry {index}, which nobody has executed.");
@@ -73,7 +80,7 @@ internal sealed class LedgerChecker(EpochChecker epochs, EpochReport report)
             report.Count(EpochWitness.FirstEpochSignedByNewMember);
     }
 
-    /// <summary>A client has made a receipt of the answers.</summary>
+    /// <summary>Checks a receipt that a client has assembled from the replicas' answers.</summary>
     public void Collected(ClientId client, Receipt receipt)
     {
         var proven = Receipt.Verify(receipt.ToString(), _founding);
@@ -95,7 +102,7 @@ internal sealed class LedgerChecker(EpochChecker epochs, EpochReport report)
             report.Count(EpochWitness.ReceiptsAfterPruning);
     }
 
-    /// <summary>The thief has made a receipt.</summary>
+    /// <summary>Checks that a receipt which was forged with stolen keys does not verify.</summary>
     public void Forged(Receipt receipt)
     {
         try

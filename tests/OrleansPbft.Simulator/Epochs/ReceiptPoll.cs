@@ -5,7 +5,10 @@ using OrleansPbft.Services;
 
 namespace OrleansPbft.Simulator.Epochs;
 
-/// <summary>One attempt to get a receipt. The real <see cref="ReceiptCollector.Answers"/> makes it of the replies.</summary>
+/// <summary>
+/// One attempt to get a receipt. The real <see cref="ReceiptCollector.Answers"/> assembles the receipt from the
+/// replies.
+/// </summary>
 internal sealed class ReceiptPoll
 {
     private readonly EpochRun _run;

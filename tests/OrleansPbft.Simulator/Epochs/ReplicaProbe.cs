@@ -44,14 +44,14 @@ internal sealed class ReplicaProbe : IEnvelopeSink, ILoopObserver
 
     public ConfigurationService Configuration { get; }
 
-    public ReplicaHost Host { get; set; } = null!; // set once it is made, as is the next
+    public ReplicaHost Host { get; set; } = null!; // Host and Machine are set when the replica is created
 
     public Replica Machine { get; private set; } = null!;
 
     /// <summary>The value of its counter.</summary>
     public long Value => Counter.TryRead(_counter.State.Header, out var value) ? value : -1;
 
-    /// <summary>What it does wrong; null while it is correct.</summary>
+    /// <summary>The replica's injected fault; null while the replica is correct.</summary>
     public Fault? Fault
     {
         get;
@@ -88,7 +88,7 @@ internal sealed class ReplicaProbe : IEnvelopeSink, ILoopObserver
         NoteState();
     }
 
-    /// <summary>Checks that the last journal stays until this one has a state.</summary>
+    /// <summary>Checks that the previous epoch's journal is kept until this replica has saved a state.</summary>
     public void RequireOldJournal(SimulatedStorage disk)
     {
         if (Machine.HasSavedState)
@@ -120,7 +120,8 @@ internal sealed class ReplicaProbe : IEnvelopeSink, ILoopObserver
             _run.Report.Count(EpochWitness.StaleReadsAtEndedReplica);
         var (output, key) = (new EffectBuffer(), _run.Keys[Key]); // the node has erased its own copy
         _ledger?.Signer = (_cluster.Id, key);
-        // Its time stands still. Its timers would scrub and release the storage, which the next epoch's replica now owns.
+        // Keep the retired replica's clock at zero. Otherwise its timers would scrub and release the storage, which the
+        // next epoch's replica now owns.
         Machine.Step(now: default, input, output);
         foreach (ref readonly var effect in output.Effects)
         {

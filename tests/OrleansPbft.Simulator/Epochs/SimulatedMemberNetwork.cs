@@ -9,7 +9,9 @@ namespace OrleansPbft.Simulator.Epochs;
 /// <remarks>Its tasks complete in events of virtual time, and continue on the node's scheduler.</remarks>
 internal sealed class SimulatedMemberNetwork(EpochRun run, SimulatedSilo silo) : IMemberNetwork
 {
-    /// <remarks>Every third silo knows nothing of links, as in an Orleans cluster.</remarks>
+    /// <remarks>
+    /// Null for every third silo, which models an Orleans cluster, where silos have no links of their own.
+    /// </remarks>
     public ReplicaSet? Linked =>
         silo.Number % 3 == 0 || silo.Replica is not { } own
             ? null
@@ -46,7 +48,7 @@ internal sealed class SimulatedMemberNetwork(EpochRun run, SimulatedSilo silo) :
 
     public async Task SubmitAsync(ConfigurationCommand command)
     {
-        while (silo.Client.IsBusy) // with a command of the last process
+        while (silo.Client.IsBusy) // a command from before the last crash may still be pending
             await TravelAsync();
         var answered = new TaskCompletionSource<OperationResult>();
         silo.Client.Submit(command, run.Administrators.IsLastConfirmation(), answered.SetResult);

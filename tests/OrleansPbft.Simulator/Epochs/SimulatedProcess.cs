@@ -12,8 +12,8 @@ internal sealed class SimulatedProcess : INodeEnvironment, ILogger
 {
     private const int NotReady = 1306;
 
-    // The node's log messages that no correct node has a reason for here: it is not ready for a proposal, could not
-    // report that it is, or was shown another history.
+    // The ids of log events that fail the run: the node is not ready for a proposal, could not report its readiness, or
+    // was shown a conflicting history of epochs.
     private static readonly int[] Alarms = [NotReady, 1307, 1310];
 
     private readonly EpochRun _run;
@@ -21,7 +21,7 @@ internal sealed class SimulatedProcess : INodeEnvironment, ILogger
     private readonly SimulatedStorage _disk;
     private readonly HostClock _clock;
     private readonly NodeDriver _driver;
-    private ReplicaProbe? _created; // of the replica that was made last
+    private ReplicaProbe? _created; // the probe of the most recently created replica
 
     public SimulatedProcess(EpochRun run, SimulatedSilo silo, SimulatedStorage disk)
     {
@@ -64,7 +64,7 @@ internal sealed class SimulatedProcess : INodeEnvironment, ILogger
         _driver.Start(Node);
     }
 
-    /// <summary>Ends it at once, also in the middle of a step.</summary>
+    /// <summary>Ends the process at once, even in the middle of a step.</summary>
     public void Kill()
     {
         _driver.Stop();
@@ -125,7 +125,10 @@ internal sealed class SimulatedProcess : INodeEnvironment, ILogger
 
     bool ILogger.IsEnabled(LogLevel logLevel) => logLevel >= LogLevel.Warning;
 
-    /// <summary>A node logs the exceptions of a handover and tries again. That must not hide one.</summary>
+    /// <summary>
+    /// Treats logged exceptions as failures. A node only logs an exception in a handover and retries, which would
+    /// otherwise hide bugs.
+    /// </summary>
     void ILogger.Log<TState>(
         LogLevel logLevel,
         EventId eventId,

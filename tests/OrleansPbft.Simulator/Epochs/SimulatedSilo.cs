@@ -10,7 +10,7 @@ namespace OrleansPbft.Simulator.Epochs;
 /// <remarks>It outlasts each <see cref="SimulatedProcess"/>, so it also checks what must survive a crash.</remarks>
 internal sealed class SimulatedSilo : IMemberFolder
 {
-    /// <summary>About how many operations of the disk the first start has.</summary>
+    /// <summary>The approximate number of disk operations in the first start.</summary>
     private const int StartWrites = 30;
 
     private static readonly TimeSpan OperatorDelay = TimeSpan.FromMilliseconds(100);
@@ -18,7 +18,7 @@ internal sealed class SimulatedSilo : IMemberFolder
     private readonly EpochRun _run;
     private readonly List<ReplicaProbe> _retired = [];
     private SimulatedStorage _disk;
-    private HandoverCrash? _crash; // what is left of the countdown to it
+    private HandoverCrash? _crash; // the planned crash, with the number of disk operations left before it
     private long _entered = -1; // the newest epoch that it has entered with this disk
     private long _lastLeft = -1; // the newest epoch that it has tried to leave
     private bool _isLost; // until its operator has made a new directory
@@ -47,21 +47,21 @@ internal sealed class SimulatedSilo : IMemberFolder
 
     public KeyPair Identity { get; }
 
-    /// <summary>What it publishes before it joins.</summary>
+    /// <summary>The member's name, address and public keys, which it publishes before it joins.</summary>
     public Member Entry { get; }
 
-    /// <summary>The copy in its folder, which survives a lost disk.</summary>
+    /// <summary>The cluster file in the member's configuration folder, which survives a lost disk.</summary>
     public ClusterFile File { get; private set; } = null!; // set by Install
 
     /// <summary>Submits the commands of its node.</summary>
     public EpochClient Client { get; }
 
-    /// <summary>Null while it is down.</summary>
+    /// <summary>The running process; null while the silo is down.</summary>
     public SimulatedProcess? Process { get; private set; }
 
     public ReplicaProbe? Replica => Process?.Replica;
 
-    /// <summary>The epochs up to the one that it has entered; null while it is down.</summary>
+    /// <summary>The history of epochs up to the silo's current epoch; null while the silo is down.</summary>
     public ClusterFile? Entered => Process?.Node.Epochs!.Cluster.File;
 
     public MemberStanding? Standing => Process?.Node.Epochs!.Standing;
@@ -89,7 +89,7 @@ internal sealed class SimulatedSilo : IMemberFolder
 
     string? IMemberFolder.RetiredIdentityProblem => null;
 
-    /// <summary>Starts it for the first time.</summary>
+    /// <summary>Starts the silo for the first time.</summary>
     public void Install(ClusterFile known)
     {
         File = known;
@@ -97,7 +97,7 @@ internal sealed class SimulatedSilo : IMemberFolder
         Boot();
     }
 
-    /// <summary>Cuts its power, and starts it again a little later.</summary>
+    /// <summary>Cuts the machine's power, and restarts the silo a little later.</summary>
     public void Crash()
     {
         if (Process is null)
@@ -111,7 +111,7 @@ internal sealed class SimulatedSilo : IMemberFolder
         _run.Time.After(TimeSpan.FromMilliseconds(_run.Random.Pick(5, 50, 500)), Boot);
     }
 
-    /// <summary>Stops it, and takes away its journals or its whole disk.</summary>
+    /// <summary>Crashes the silo, and deletes its journals or its whole disk.</summary>
     public void Lose(bool keepsKey)
     {
         _run.Checker.LostJournalOf(_run.Checker.History.Current.Find(Name)!.VotingKey);
@@ -125,10 +125,15 @@ internal sealed class SimulatedSilo : IMemberFolder
         _disk.FlushDirectory();
     }
 
-    /// <summary>Copies its directory and folder, as a snapshot of its machine does, unless it has a copy.</summary>
+    /// <summary>
+    /// Copies the disk and the cluster file, as a snapshot of the machine would. An existing copy is kept.
+    /// </summary>
     public void KeepCopy() => _copy ??= _isLost ? null : (_disk.CopyDurable(), File);
 
-    /// <summary>Stops it, and puts that copy in place. No guide allows this, and it is faulty from then on.</summary>
+    /// <summary>
+    /// Crashes the silo and restores the copy from <see cref="KeepCopy"/>. This operator mistake loses votes, so the
+    /// member counts as faulty in all epochs so far.
+    /// </summary>
     public void RestoreCopy()
     {
         KeepCopy();
@@ -142,13 +147,18 @@ internal sealed class SimulatedSilo : IMemberFolder
     /// <summary>Notes that its administrator replaces a voting key that works.</summary>
     public void Rotate() => (Renewals, _keyOfNewDirectory) = (Renewals + 1, null);
 
-    /// <summary>Gets the key that is to follow a voting key, as an administrator does. Null if it has none yet.</summary>
+    /// <summary>
+    /// Gets the successor of a voting key, as an administrator does. Returns null if no successor is available yet.
+    /// </summary>
     public ProvenKey? GetNextKey(PublicKey replaced) =>
         IsRecovering && (_isLost || _keyOfNewDirectory is not null)
             ? _keyOfNewDirectory
             : Process?.Node.Epochs!.PrepareVotingKey(replaced.Fingerprint);
 
-    /// <summary>Steps its node. Only a handover writes in a step, so only these writes bring its crash nearer.</summary>
+    /// <summary>
+    /// Steps the node. Only disk operations inside a step count towards the planned crash, because only an epoch
+    /// handover writes there.
+    /// </summary>
     public bool Step(PbftNode node, LeaderCall leader)
     {
         var disk = _disk;
@@ -169,7 +179,9 @@ internal sealed class SimulatedSilo : IMemberFolder
         return needsFlush;
     }
 
-    /// <summary>Its node knows a later epoch than the one that it is in, and will hand over.</summary>
+    /// <summary>
+    /// Plans a possible crash in the handover, when the node first learns of an epoch after <paramref name="epoch"/>.
+    /// </summary>
     public void OnLeaving(long epoch)
     {
         if (epoch <= _lastLeft || _run.IsHealed)
@@ -212,7 +224,7 @@ internal sealed class SimulatedSilo : IMemberFolder
 
     void IMemberFolder.UseIdentityOf(ClusterConfiguration configuration)
     {
-        // It has only one.
+        // A simulated member never changes its identity key.
     }
 
     KeyPair? IMemberFolder.LoadIdentityOf(ClusterConfiguration configuration) => KeyPair.FromPem(Identity.ToPem());
@@ -264,7 +276,7 @@ internal sealed class SimulatedSilo : IMemberFolder
         _run.Time.After(OperatorDelay, Boot);
     }
 
-    /// <summary>Starts it while its volume is not mounted. It must refuse, and leave nothing behind.</summary>
+    /// <summary>Starts the silo without its volume. The silo must refuse to start, and create no files.</summary>
     private void StartWithoutVolume()
     {
         var empty = new SimulatedStorage(Name);
@@ -281,7 +293,10 @@ internal sealed class SimulatedSilo : IMemberFolder
         _run.Checker.Require(empty.List().Count == 0, $"Lost disks: {Name} has acted without its operator.");
     }
 
-    /// <summary>Starts it with the directory of a member that votes. It must refuse, and change nothing there.</summary>
+    /// <summary>
+    /// Starts the silo with another active member's directory. The silo must refuse to start, and leave the directory
+    /// unchanged.
+    /// </summary>
     private void StartWithVolumeOf(SimulatedSilo other)
     {
         if (other == this || other.Replica is null)

@@ -28,6 +28,6 @@ internal sealed class PlainEnvelopes(PlainWire wire, IEnvelopeSink sink) : IOutg
 
     public void Flush()
     {
-        // Nothing waits.
+        // Messages are sent at once, so there is nothing to flush.
     }
 }

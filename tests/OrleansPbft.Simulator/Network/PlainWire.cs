@@ -243,8 +243,8 @@ internal sealed class PlainWire(ProtocolOptions options) : SimulatedWire
     }
 
     /// <summary>
-    /// Believes everything, except requests that a faulty primary has spoiled. Those convince only some of the
-    /// replicas.
+    /// Accepts every sender as authentic. A proposal is marked as unauthenticated if a faulty primary has invalidated
+    /// this replica's MAC in one of its requests.
     /// </summary>
     private sealed class Verifier(PlainWire wire, ReplicaId replica) : IEnvelopeVerifier
     {

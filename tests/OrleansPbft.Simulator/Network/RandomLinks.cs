@@ -11,7 +11,7 @@ internal sealed class RandomLinks : ILinks
     private readonly Prng _random;
     private readonly SimulationReport _report;
     private readonly int _addresses;
-    private readonly int[] _pacePercent; // the speed of each link
+    private readonly int[] _pacePercent; // scales the delays of each link, in percent
     private readonly List<Incident> _incidents = [];
     private NetworkConditions _conditions;
 

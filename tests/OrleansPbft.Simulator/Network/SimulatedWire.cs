@@ -28,7 +28,7 @@ internal abstract class SimulatedWire : IEnvelopeVerifier, IDisposable
     /// <summary>Authenticates a client's read.</summary>
     public abstract Read SignRead(int client, long number, ReadOnlySpan<ReadOnlyMemory<byte>> operations);
 
-    /// <summary>Authenticates a client's request. Without operations it opens a session.</summary>
+    /// <summary>Authenticates a client's request.</summary>
     public abstract Request SignRequest(
         int client,
         SessionId session,
@@ -39,7 +39,7 @@ internal abstract class SimulatedWire : IEnvelopeVerifier, IDisposable
     /// <summary>Authenticates a vote in its sender's name, but with the key of <paramref name="forger"/>.</summary>
     public abstract byte[] Forge(ReplicaId forger, in Vote vote);
 
-    /// <summary>The same for a reply.</summary>
+    /// <summary>Authenticates a reply in its sender's name, but with the key of <paramref name="forger"/>.</summary>
     public abstract byte[] Forge(ReplicaId forger, Reply reply);
 
     public abstract RejectReason TryVerify(ReadOnlyMemory<byte> envelope, out Input input);

@@ -8,8 +8,8 @@ namespace OrleansPbft.Simulator.Storage;
 
 /// <summary>A model of RocksDB on a simulated disk: rows in memory, and one file that each flush replaces.</summary>
 /// <remarks>
-/// So a flush can crash, fail or find no room. As with RocksDB, a full buffer is flushed without being asked, each row has a
-/// checksum, and a read fails if it touches a bad one.
+/// A flush writes to the simulated disk, so it can crash, fail or run out of space. As in RocksDB, a full write buffer
+/// is flushed automatically, and reading a row with a wrong checksum fails.
 /// </remarks>
 internal sealed class SimulatedEngine(IJournalStorage directory, bool isReadOnly = false) : IStorageEngine
 {
@@ -20,7 +20,7 @@ internal sealed class SimulatedEngine(IJournalStorage directory, bool isReadOnly
 
     private readonly Lock _gate = new();
     private MemoryRows? _rows;
-    private MemoryRows _bad = MemoryRows.Empty; // where reads fail
+    private MemoryRows _bad = MemoryRows.Empty; // the damaged rows, whose reads fail
     private ImmutableSortedSet<byte> _spaces = [];
     private bool _isDamaged;
     private int _salvages;
@@ -136,7 +136,10 @@ internal sealed class SimulatedEngine(IJournalStorage directory, bool isReadOnly
         }
     }
 
-    /// <summary>The mark must differ from all earlier ones, also if the last one is lost.</summary>
+    /// <summary>
+    /// Adds the marker row which records that damaged rows were dropped. Its value must differ from all earlier
+    /// markers, even if the previous marker was lost.
+    /// </summary>
     private MemoryRows WithSalvageMark(MemoryRows sound, MemoryRows before)
     {
         var version = before.Scan(StateStore.MarkSpace, KeyRange.All).Sum(static row => (long)Crc32C.Of(row.Encoded));

@@ -5,11 +5,11 @@ using OrleansPbft.Simulator.Cluster;
 namespace OrleansPbft.Simulator.Tracing;
 
 /// <summary>
-/// Writes what happens, in the words of the paper. If several nodes say or do the same at one instant, that is a single
-/// line.
+/// Writes a readable trace of a run, with the message names of the PBFT paper. Identical actions of several nodes at
+/// one instant share a line.
 /// </summary>
 /// <param name="time">The simulated time.</param>
-/// <param name="replicas">n.</param>
+/// <param name="replicas">The number of replicas.</param>
 /// <param name="write">Gets each line when its instant is over.</param>
 internal sealed class TraceObserver(VirtualTime time, int replicas, Action<string> write) : Observer
 {
@@ -20,7 +20,7 @@ internal sealed class TraceObserver(VirtualTime time, int replicas, Action<strin
     /// <summary>False to write nothing.</summary>
     public bool IsRecording { get; set; } = true;
 
-    /// <summary>True to write also what arrives, and every HEALTH, which no rule of the protocol reads.</summary>
+    /// <summary>True to also trace received messages and HEALTH messages.</summary>
     public bool ShowsArrivals { get; init; }
 
     public void Know(ClientId client, int number) => _wording.Know(client, number);

@@ -3,7 +3,7 @@ using OrleansPbft.Core;
 
 namespace OrleansPbft.Simulator.Tracing;
 
-/// <summary>Describes messages in the words of the paper, and names clients by their numbers.</summary>
+/// <summary>Describes messages in the terms of the PBFT paper, and names clients by their numbers.</summary>
 internal sealed class Wording
 {
     private readonly Dictionary<ClientId, int> _clients = [];

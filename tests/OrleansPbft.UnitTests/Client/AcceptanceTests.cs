@@ -3,12 +3,14 @@ using OrleansPbft.Tests;
 
 namespace OrleansPbft.Client.Tests;
 
-/// <summary>What a client believes, at n = 4 with one faulty replica.</summary>
+/// <summary>Tests which replies a client accepts from four replicas, of which one is faulty.</summary>
 public sealed class AcceptanceTests : IAsyncDisposable
 {
     private readonly ClientUnderTest _test = new();
 
-    /// <summary>The first request creates its session, so the first write takes one ordering.</summary>
+    /// <summary>
+    /// The first request also creates its session, so the first write needs only one round of agreement.
+    /// </summary>
     [Fact]
     public async Task The_first_request_carries_the_operation_and_goes_to_the_primary()
     {
@@ -41,7 +43,7 @@ public sealed class AcceptanceTests : IAsyncDisposable
         Assert.Equal(("r", "{0,1}"), (ClientUnderTest.Text(outcome), outcome.Replicas.ToString()));
     }
 
-    /// <summary>Equal means equal in sequence number, status and results.</summary>
+    /// <summary>Two replies match only if their sequence numbers, statuses and results are all equal.</summary>
     [Fact]
     public async Task Replies_that_differ_do_not_add_up()
     {
@@ -52,7 +54,7 @@ public sealed class AcceptanceTests : IAsyncDisposable
         _test.Reply(sent, ReplyStatus.ResultDropped, replicas: [2], sequence: 5);
         _test.Reply(sent, ReplyStatus.Executed, replicas: [3], SignedReplicas.Results("s"), sequence: 5);
 
-        await Assert.ThrowsAnyAsync<PbftException>(() => task.InTime()); // all have answered, so none can be accepted
+        await Assert.ThrowsAnyAsync<PbftException>(() => task.InTime()); // all have replied, and no two replies match
     }
 
     /// <summary>A reply does not count if its replica signs in another's name.</summary>
@@ -105,7 +107,9 @@ public sealed class AcceptanceTests : IAsyncDisposable
         Assert.Equal(verified + 2, _test.Verifier.Signatures.Count);
     }
 
-    /// <summary>The client believes in a newer view if f + 1 replicas name it, not if one does.</summary>
+    /// <summary>
+    /// The client adopts a newer view only when f + 1 replicas report it, because f replicas may lie.
+    /// </summary>
     [Fact]
     public async Task The_client_moves_to_a_newer_view_once_f_plus_1_replicas_report_it()
     {

@@ -5,7 +5,7 @@ using OrleansPbft.Tests;
 
 namespace OrleansPbft.Client.Tests;
 
-/// <summary>What a client is told about a cluster, and what it does not believe.</summary>
+/// <summary>Tests how a client reads a cluster's description, and which descriptions it rejects.</summary>
 public sealed class ClusterInfoTests : IDisposable
 {
     private readonly SignedReplicas _replicas = new();

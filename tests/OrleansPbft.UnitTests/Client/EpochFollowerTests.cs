@@ -5,7 +5,9 @@ using static OrleansPbft.Tests.TestMembers;
 
 namespace OrleansPbft.Client.Tests;
 
-/// <summary>A client moves to the epochs that are proven to it, and takes its calls along.</summary>
+/// <summary>
+/// A client moves to each later epoch for which it gets a valid certificate, and continues its pending calls there.
+/// </summary>
 public sealed class EpochFollowerTests : IAsyncDisposable
 {
     private static readonly ClusterFile Founded = Found();
@@ -36,12 +38,14 @@ public sealed class EpochFollowerTests : IAsyncDisposable
 
     public ValueTask DisposeAsync() => _follower.DisposeAsync();
 
-    /// <summary>Anybody may answer at a member's address, and so choose what HttpClient throws.</summary>
+    /// <summary>
+    /// An attacker who answers at a member's address can influence which exception HttpClient throws.
+    /// </summary>
     [Fact]
     public async Task Whatever_a_request_for_epochs_throws_counts_as_no_answer()
     {
         var handler = new SocketsHttpHandler();
-        handler.Dispose(); // so it throws a type that no failure of the network has
+        handler.Dispose(); // now it throws an exception that is not a network error
 
         Assert.Empty(
             await EpochSources.FetchAsync(handler, new("http://127.0.0.1:1"), 0, TestContext.Current.CancellationToken)
@@ -123,7 +127,10 @@ public sealed class EpochFollowerTests : IAsyncDisposable
         Assert.Equal([0], _entered);
     }
 
-    /// <summary>Otherwise the removed member d and one faulty member could give an answer together.</summary>
+    /// <summary>
+    /// If replies of different epochs added up, the removed member d and one faulty member could forge a result
+    /// together.
+    /// </summary>
     [Fact]
     public async Task A_request_keeps_its_number_and_only_replies_of_the_new_epoch_count()
     {

@@ -24,7 +24,7 @@ public sealed class FramePumpTests : IDisposable
 
         Add(pump, 0);
 
-        Assert.Equal("0 1 2 3", Frames(await _socket.NextAsync())); // asked once to wake it, and in at most two turns
+        Assert.Equal("0 1 2 3", Frames(await _socket.NextAsync())); // one frame for the wake-up, two for the turns
         await EndAsync(running);
     }
 
@@ -52,7 +52,7 @@ public sealed class FramePumpTests : IDisposable
         Assert.True(pump.TryAdd(ReplicaSet.Empty.With(new(1)), new byte[4 << 10]));
 
         await _socket.NextAsync();
-        Assert.Equal(1, asked); // only to choose the thread
+        Assert.Equal(1, asked); // isMoreLikely was called only to choose the thread
         await EndAsync(running);
     }
 

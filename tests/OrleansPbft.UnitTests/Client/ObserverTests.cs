@@ -18,7 +18,7 @@ public sealed class ObserverTests : IAsyncDisposable
         _notes.Seen.Clear();
 
         _test.Reply(sent, ReplyStatus.Executed, replicas: [3], SignedReplicas.Results("lie"));
-        _test.Reply(sent, ReplyStatus.Executed, replicas: [0, 1, 2]); // the last one comes too late
+        _test.Reply(sent, ReplyStatus.Executed, replicas: [0, 1, 2]); // the third reply is no longer needed
 
         var outcome = await task.InTime();
         Assert.Equal(("r", "{0,1}"), (ClientUnderTest.Text(outcome), outcome.Replicas.ToString()));

@@ -11,8 +11,8 @@ public sealed class OutageTests : IAsyncDisposable
     private readonly ClientUnderTest _test = new(new() { RequestTimeout = 10 * Second }, window: 4);
 
     /// <summary>
-    /// Calls that time out use up their numbers. If the cluster executed none of them, it would refuse the next
-    /// request, so that one gets a new session.
+    /// Calls that time out use up their request numbers. If the cluster executed none of them, the next number would be
+    /// beyond the session's window, so the client must open a new session.
     /// </summary>
     [Fact]
     public async Task The_client_opens_a_new_session_after_a_whole_window_of_requests_timed_out()
@@ -181,7 +181,9 @@ public sealed class OutageTests : IAsyncDisposable
         Assert.Equal((sent.Request, "{0}"), (again.Request, again.To.ToString()));
     }
 
-    /// <summary>Primaries take turns, and no request should wait for its retransmission because of that.</summary>
+    /// <summary>
+    /// The primary changes regularly, and such a change must not delay a request until its retransmission.
+    /// </summary>
     [Fact]
     public async Task A_request_goes_to_the_new_primary_at_once_when_the_old_one_names_it()
     {
@@ -223,8 +225,8 @@ public sealed class OutageTests : IAsyncDisposable
     }
 
     /// <summary>
-    /// If the primary was busy to the end, the error says so. It has the primary's advice, and says that the outcome is
-    /// unknown.
+    /// If the primary stays busy until the call times out, the error includes the primary's retry hint and says that
+    /// the outcome is unknown.
     /// </summary>
     [Fact]
     public async Task A_primary_that_stays_busy_is_reported_as_busy()

@@ -3,7 +3,7 @@ using OrleansPbft.Tests;
 
 namespace OrleansPbft.Client.Tests;
 
-/// <summary>How long a client waits, for what, and what it says when it gives up.</summary>
+/// <summary>Tests a client's retransmissions, time-outs and cancellation, and the errors that it reports.</summary>
 public sealed class PatienceTests : IAsyncDisposable
 {
     private static readonly TimeSpan Second = TimeSpan.FromSeconds(1);
@@ -90,7 +90,9 @@ public sealed class PatienceTests : IAsyncDisposable
         await task.InTime();
     }
 
-    /// <summary>If f + 1 replicas were busy to the end, the error says so, and has their advice.</summary>
+    /// <summary>
+    /// If f + 1 replicas stay busy until the call times out, the error says so and includes their retry hint.
+    /// </summary>
     [Fact]
     public async Task A_cluster_that_stays_busy_is_reported_as_busy_with_the_advised_wait()
     {

@@ -6,7 +6,9 @@ using OrleansPbft.Tests;
 
 namespace OrleansPbft.Client.Tests;
 
-/// <summary>A connection that a <see cref="SocketPoller"/> serves, and where its reader continues.</summary>
+/// <summary>
+/// Tests a connection that a <see cref="SocketPoller"/> serves, and on which thread its reads continue.
+/// </summary>
 public sealed class PolledStreamTests : IAsyncLifetime
 {
     private PolledStream _near = null!;
@@ -148,16 +150,19 @@ public sealed class PolledStreamTests : IAsyncLifetime
         async Task<bool> ReadTwiceAsync()
         {
             await _near.ReadExactlyAsync(new byte[1], Cancelled).ConfigureAwait(false);
-            Thread.Sleep(5); // its work, which takes at least that long
+            Thread.Sleep(5); // simulates the reader's work
             var second = _near.ReadAsync(new byte[1], Cancelled).AsTask();
             var hasWaited = !second.IsCompleted;
             await second.ConfigureAwait(false);
-            await Task.CompletedTask.ConfigureAwait(ConfigureAwaitOptions.ForceYielding); // the test must not stay there
+            await Task.CompletedTask.ConfigureAwait(ConfigureAwaitOptions.ForceYielding); // leaves the polling thread
             return hasWaited;
         }
     }
 
-    /// <summary>Each wake-up races with the thread's way into its next wait, which has no time-out.</summary>
+    /// <summary>
+    /// Each wake-up races with the polling thread entering its next wait. That wait has no time-out, so a lost wake-up
+    /// would block the thread for ever.
+    /// </summary>
     [Fact]
     public void A_wake_up_is_never_lost()
     {
@@ -184,14 +189,17 @@ public sealed class PolledStreamTests : IAsyncLifetime
         return default;
     }
 
-    /// <summary>Lets the reader wait, runs <paramref name="meanwhile"/>, and sends it a byte.</summary>
+    /// <summary>
+    /// Starts a read, runs <paramref name="meanwhile"/>, and sends a byte. Returns true if the read continues on
+    /// <paramref name="thread"/>.
+    /// </summary>
     private async Task<bool> ContinuesOnAsync(PollingThread thread, Action? meanwhile = null)
     {
         var reading = ReadAsync();
         meanwhile?.Invoke();
         await _far.WriteAsync(new byte[1], Cancelled);
         var isOnThread = await reading.InTime();
-        await Task.CompletedTask.ConfigureAwait(ConfigureAwaitOptions.ForceYielding); // the test must not stay there
+        await Task.CompletedTask.ConfigureAwait(ConfigureAwaitOptions.ForceYielding); // leaves the polling thread
         return isOnThread;
 
         async Task<bool> ReadAsync()

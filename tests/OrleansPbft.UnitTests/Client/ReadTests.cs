@@ -3,7 +3,10 @@ using OrleansPbft.Tests;
 
 namespace OrleansPbft.Client.Tests;
 
-/// <summary>Reads without ordering: what is sent, what is believed, and when the read is ordered instead.</summary>
+/// <summary>
+/// Tests unordered reads: which messages the client sends, which answers it accepts, and when it falls back to an
+/// ordered request.
+/// </summary>
 public sealed class ReadTests : IAsyncDisposable
 {
     private readonly ClientUnderTest _test = new();

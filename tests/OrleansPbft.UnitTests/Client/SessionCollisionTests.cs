@@ -3,7 +3,9 @@ using OrleansPbft.Tests;
 
 namespace OrleansPbft.Client.Tests;
 
-/// <summary>Two programs with one key may draw the same session. Neither takes the results of the other.</summary>
+/// <summary>
+/// Two programs with the same client key may choose the same session id. Neither may accept the other's results.
+/// </summary>
 public sealed class SessionCollisionTests
 {
     [Theory]

@@ -77,7 +77,9 @@ public sealed class SessionExpiryTests : IAsyncDisposable
         await call.InTime();
     }
 
-    /// <summary>Only the request that the cluster refused moves. The other one may have been executed.</summary>
+    /// <summary>
+    /// Only the refused request is sent again in a new session. The other request may have been executed.
+    /// </summary>
     [Fact]
     public async Task A_request_whose_session_expired_is_sent_again_in_a_new_one()
     {
@@ -151,7 +153,8 @@ public sealed class SessionExpiryTests : IAsyncDisposable
     }
 
     /// <summary>
-    /// The agreed time stands still in an idle cluster, so it says nothing about a clock that is ahead of it.
+    /// The agreed time does not advance in an idle cluster, so an old agreed time does not prove that the client's
+    /// clock is ahead.
     /// </summary>
     [Fact]
     public async Task An_old_agreed_time_does_not_set_the_client_back()

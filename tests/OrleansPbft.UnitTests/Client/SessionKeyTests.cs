@@ -56,7 +56,8 @@ public sealed class SessionKeyTests : IDisposable
     }
 
     /// <summary>
-    /// They share one mailbox, so that a MAC under many replies is checked once. Each gets its own replies.
+    /// The clients share one mailbox, so that a MAC that covers many replies is verified once. Each client still gets
+    /// only its own replies.
     /// </summary>
     [Fact]
     public async Task Clients_with_the_same_key_and_connection_share_one_mailbox()
@@ -91,17 +92,18 @@ public sealed class SessionKeyTests : IDisposable
         {
             Assert.Equal("r", ClientUnderTest.Text(await SubmitAsync(one)));
             Assert.Equal("r", ClientUnderTest.Text(await SubmitAsync(two)));
-            // Otherwise a replica that has just told one its key would not tell the other.
+            // Announcements of session keys are rate-limited. Without this pause, a replica would not announce its key
+            // to the second program.
             _replicas.Time.Advance(TimeSpan.FromSeconds(1));
         }
 
-        // Four for each program.
+        // The last answers are four replies for each program.
         Assert.All(_replicas.Answers.TakeLast(8), static tag => Assert.Equal(TagType.Mac, tag));
     }
 
     /// <summary>
-    /// A replica answers under the session key that a request names, for as long as the request is repeated. The client
-    /// drops it soon after a newer one.
+    /// A replica authenticates its reply with the session key that the request names, even for a retransmission. But
+    /// the client discards that key soon after it has made a newer key.
     /// </summary>
     [Fact]
     public async Task A_call_that_is_waiting_when_the_session_keys_change_is_answered()
@@ -111,7 +113,8 @@ public sealed class SessionKeyTests : IDisposable
         for (var i = 0; i < 3; i++)
             await SubmitAsync(client);
         Advance(TimeSpan.FromMinutes(59));
-        // Otherwise their keys would change at the same time, and the replies would be signed.
+        // Restarting gives the replicas fresh keys. Otherwise their keys would expire together with the client's, and
+        // they would fall back to signed replies.
         for (var i = 0; i < 4; i++)
             _replicas.Restart(i);
         for (var i = 0; i < 3; i++)
@@ -129,7 +132,7 @@ public sealed class SessionKeyTests : IDisposable
         for (var i = 0; i < 180; i++)
         {
             Advance(TimeSpan.FromSeconds(1));
-            // Makes the new key.
+            // A new request makes the client replace its expired session key.
             if (i == 90)
                 _ = client.SubmitAsync(ClientUnderTest.Bytes("op"), TestContext.Current.CancellationToken);
         }
@@ -148,8 +151,8 @@ public sealed class SessionKeyTests : IDisposable
     }
 
     /// <summary>
-    /// The new generation is lower than one that its key has signed. The replicas show that one, and the client
-    /// continues from there.
+    /// The generation of the new session key is lower than a generation that the client announced before. The replicas
+    /// send that earlier announcement back, and the client continues with a higher generation.
     /// </summary>
     [Fact]
     public async Task A_client_whose_clock_went_back_still_gets_session_keys()

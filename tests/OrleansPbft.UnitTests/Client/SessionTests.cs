@@ -8,9 +8,7 @@ public sealed class SessionTests : IAsyncDisposable
 {
     private readonly ClientUnderTest _test = new();
 
-    /// <summary>
-    /// At most W requests are in flight. Further requests wait for their turn, first come, first served.
-    /// </summary>
+    /// <summary>The session window limits the requests in flight. Further requests wait in order of arrival.</summary>
     [Fact]
     public async Task Requests_beyond_the_window_wait_for_their_turn()
     {
@@ -66,8 +64,8 @@ public sealed class SessionTests : IAsyncDisposable
     }
 
     /// <summary>
-    /// The outcome of this request is unknown, and the next one gets a new session. Other requests in flight may still
-    /// be answered.
+    /// The outcome of the refused request is unknown, and the next request gets a new session. Other requests in flight
+    /// may still be answered.
     /// </summary>
     [Theory]
     [InlineData(ReplyStatus.BelowWindow)]
@@ -91,7 +89,7 @@ public sealed class SessionTests : IAsyncDisposable
     }
 
     /// <summary>
-    /// f replicas cannot take a session away from a client, nor make it send an operation in a second one.
+    /// f faulty replicas cannot make a client give up its session, or repeat an operation in a second session.
     /// </summary>
     [Theory]
     [InlineData(ReplyStatus.SessionExpired)]
@@ -110,7 +108,7 @@ public sealed class SessionTests : IAsyncDisposable
         Assert.Equal(sent.Request with { Number = 2 }, (await _test.SubmitNextAsync()).Sent.Request);
     }
 
-    /// <summary>Executed, but the results are gone. The error says so.</summary>
+    /// <summary>The request was executed, but the replicas have dropped its results. The error must say so.</summary>
     [Fact]
     public async Task A_dropped_result_is_reported_as_executed()
     {
@@ -173,8 +171,8 @@ public sealed class SessionTests : IAsyncDisposable
     }
 
     /// <summary>
-    /// In a federation every replica has its own connection. If one keeps closing its own, the client must not repeat
-    /// its requests to the others, because they would slow it down for that.
+    /// In a federation the client has a connection to each replica. If a replica keeps closing its connection, the
+    /// client must not retransmit to the other replicas, because they would throttle the client.
     /// </summary>
     [Fact]
     public async Task After_a_new_connection_to_one_replica_only_that_one_is_asked_again()
@@ -253,7 +251,7 @@ public sealed class SessionTests : IAsyncDisposable
 
         _test.Reply(sent, ReplyStatus.NotListed, replicas: [1, 2], sequence: 0);
 
-        // It could be replayed later.
+        // The refused request could be replayed and executed later, so its outcome is unknown.
         Assert.True((await Assert.ThrowsAsync<PbftNotListedException>(task.InTime)).MayHaveExecuted);
         var (next, sentNext) = await _test.SubmitNextAsync();
         _test.Reply(sentNext, ReplyStatus.Executed, replicas: [1, 2]);

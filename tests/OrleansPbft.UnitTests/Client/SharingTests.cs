@@ -31,7 +31,10 @@ public sealed class SharingTests : IAsyncDisposable
         );
     }
 
-    /// <summary>Replicas keep the largest results of four requests. A fifth could push out one whose reply was lost.</summary>
+    /// <summary>
+    /// A session's reply cache has room for four results of the maximum size. A fifth request could evict a result
+    /// whose reply was lost.
+    /// </summary>
     [Fact]
     public async Task Calls_that_nearly_fill_a_request_do_not_wait_until_four_are_unanswered()
     {
@@ -209,7 +212,8 @@ public sealed class SharingTests : IAsyncDisposable
     }
 
     /// <summary>
-    /// If the request were given up instead, neighbours that end one after another could keep a call from ever leaving.
+    /// If the whole request were abandoned when one of its calls ends, repeated cancellations of other calls could keep
+    /// a call from ever being sent.
     /// </summary>
     [Fact]
     public void A_request_that_is_not_authenticated_yet_leaves_without_the_calls_that_have_ended()
@@ -234,7 +238,9 @@ public sealed class SharingTests : IAsyncDisposable
         Assert.Equal("ac"u8.ToArray(), request.Operations.Select(static one => one.Span[0]));
     }
 
-    /// <summary>Each of the large results needs most of a request. One is too large for any.</summary>
+    /// <summary>
+    /// Each large result needs most of a request's result limit, and one result exceeds the limit by itself.
+    /// </summary>
     [Fact]
     public async Task Every_call_has_the_whole_room_for_its_result_and_is_done_once()
     {
@@ -305,7 +311,7 @@ public sealed class SharingTests : IAsyncDisposable
 
     private Task<OperationOutcome> Submit(string operation) => _test.Submit(operation);
 
-    /// <summary>Returns the first of the two requests.</summary>
+    /// <summary>Sends two requests that stay unanswered, and returns the first.</summary>
     private async Task<Sent> TwoUnansweredAsync()
     {
         var (_, first) = await _test.SubmitNextAsync();
@@ -352,8 +358,8 @@ public sealed class SharingTests : IAsyncDisposable
     private void Answer(Sent sent) => _test.Reply(sent, ReplyStatus.Executed, [0, 1], Execute(sent, static _ => { }));
 
     /// <summary>
-    /// Makes results within the replicas' limits. An operation is its own result, but "#5" has five bytes, and one with
-    /// "!" is refused.
+    /// Makes results within the replicas' limits. Each operation is echoed as its result, except that "#5" yields five
+    /// bytes, and an operation with "!" is rejected.
     /// </summary>
     private byte[] Execute(Sent sent, Action<string> onDone)
     {

@@ -86,8 +86,8 @@ public sealed class TracingTests : IDisposable
     }
 
     /// <summary>
-    /// A web server makes an activity for every request that no listener can see. The span gets that activity's parent,
-    /// which is the caller's.
+    /// A web server creates an activity for every HTTP request, even if no listener records it. The client's span must
+    /// skip that activity, and become a child of the remote caller's span.
     /// </summary>
     [Fact]
     public async Task A_request_span_skips_an_activity_that_no_listener_sees()
@@ -163,7 +163,7 @@ public sealed class TracingTests : IDisposable
             (request.Status, request.GetTagItem("error.type"))
         );
         Assert.True(request.Recorded);
-        // Written afterwards, with the client's clock.
+        // The span of an unsampled request is created after the failure, with times from the client's manual clock.
         Assert.Equal(ratio == 0, request.Duration >= TimeSpan.FromSeconds(10));
     }
 

@@ -4,7 +4,7 @@ using static OrleansPbft.Tests.TestMembers;
 
 namespace OrleansPbft.Client.Tests;
 
-/// <summary>The administrator of b replaces its voting key, and d makes epochs meanwhile.</summary>
+/// <summary>The administrator of member b replaces b's voting key, while member d causes new epochs.</summary>
 public sealed class VotingKeyRenewalTests : IPbftClient
 {
     private readonly ConfigurationUnderTest _cluster = new(Found());
@@ -29,7 +29,7 @@ public sealed class VotingKeyRenewalTests : IPbftClient
             (await Assert.ThrowsAsync<PbftOperationException>(() => RenewAsync("a/voting"))).Message
         );
 
-    /// <summary>It would take the place of the key that the cluster has installed last.</summary>
+    /// <summary>A further key would overwrite the key that the cluster has installed last.</summary>
     [Fact]
     public async Task At_the_daily_limit_no_key_is_made()
     {

@@ -21,7 +21,7 @@ public sealed class ProtocolOptionsTests
         long? Most
     )[] Rows =
     [
-        // LogWindow limits it.
+        // CheckpointInterval has no maximum of its own, because LogWindow limits it.
         ("CheckpointInterval", Default, static (o, v) => o with { CheckpointInterval = (int)v }, 1, null),
         (
             "LogWindow",

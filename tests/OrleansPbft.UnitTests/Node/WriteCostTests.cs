@@ -75,7 +75,8 @@ public sealed class WriteCostTests(ITestOutputHelper output) : IDisposable
         WriteBatches(FullBatch);
 
         Assert.All(_replicas, static one => Assert.Equal(2 * Batches, one.Node.Replica!.Gauges.StableCheckpoint));
-        // For each replica. Each row is hashed as it was and as it is, and is stored again in the change set.
+        // The counts are per replica. Each changed row is hashed in its old and its new form, and is stored a second
+        // time in the change set.
         Assert.Equal(
             (1152, 138_368, 142_593), // rows hashed, their bytes, and bytes stored
             (
@@ -93,7 +94,7 @@ public sealed class WriteCostTests(ITestOutputHelper output) : IDisposable
         _keys.Dispose();
     }
 
-    /// <param name="writes">How many are in each batch.</param>
+    /// <param name="writes">The number of writes in each batch.</param>
     /// <param name="allocated">The bytes that the nodes and their simulated disks allocate for each write.</param>
     private void Require(int writes, Cost expected, int allocated)
     {

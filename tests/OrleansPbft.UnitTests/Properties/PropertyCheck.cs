@@ -41,7 +41,7 @@ internal static class PropertyCheck
         Check(input.ToArbitrary(), holds, tests);
 
     /// <summary>
-    /// The same for a sequence of steps. After a failure, it removes steps as long as the rest still fails.
+    /// Checks a property over generated sequences of steps. A failing sequence is shrunk by removing steps.
     /// </summary>
     public static void HoldsForSteps<T>(Gen<T> step, Action<T[]> holds, int tests = 300) =>
         Check(

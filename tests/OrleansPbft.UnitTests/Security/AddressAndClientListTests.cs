@@ -40,7 +40,7 @@ public sealed class AddressAndClientListTests
     [InlineData("bücher.example:7000")]
     public void An_invalid_address_does_not_parse(string? text) => Assert.False(ReplicaAddress.TryParse(text, out _));
 
-    /// <summary>Every silo and client makes one of each address when it enters an epoch.</summary>
+    /// <summary>Every silo and client converts each member's address to a URI when it enters an epoch.</summary>
     [Fact]
     public void Every_address_that_parses_is_the_same_host_in_a_Uri()
     {

@@ -61,8 +61,8 @@ public sealed class AuthenticatorTests : IDisposable
     }
 
     /// <summary>
-    /// Only a faulty primary proposes a bad signature. Replicas with a bad MAC keep the proposal without a vote. The
-    /// others know that the client asked.
+    /// Only a faulty primary proposes a request with a bad signature. Replicas whose MAC is also bad keep the proposal
+    /// without voting. For the other replicas, the MAC proves that the client sent the request.
     /// </summary>
     [Fact]
     public void A_proposed_request_is_unauthenticated_where_its_signature_and_mac_are_both_bad()

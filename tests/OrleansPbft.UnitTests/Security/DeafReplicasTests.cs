@@ -3,8 +3,8 @@ using OrleansPbft.Core;
 namespace OrleansPbft.Security.Tests;
 
 /// <summary>
-/// Two parties find each other without help. All replicas are correct. The clock of replica 1 was set back by 20 s,
-/// which is allowed, and it restarts twice in a row.
+/// Two correct replicas must agree on session keys again without an operator. The clock of replica 1 was set back by 20
+/// s, which is allowed, and the replica restarts twice in a row.
 /// </summary>
 public sealed class DeafReplicasTests
 {
@@ -20,19 +20,20 @@ public sealed class DeafReplicasTests
         using var cluster = new MacCluster();
         var random = new Random(1);
         cluster.Time.Advance(TimeSpan.FromMinutes(50));
-        cluster.Replicas[1].Restart(); // all know its generation, X
+        cluster.Replicas[1].Restart(); // all replicas learn the generation of its session key, called X below
         cluster.Deliver();
         cluster.Time.Advance(TimeSpan.FromSeconds(1));
         cluster.Replicas[1].Time.Offset = TimeSpan.FromSeconds(-20);
 
-        // 1. It restarts, is shown X, and continues with X + 1. Only replica 0 hears that. It stops again before it
-        // says more.
+        // 1. Replica 1 restarts, learns of generation X, and announces X + 1. Only replica 0 receives that announcement
+        // before replica 1 stops again.
         cluster.Passes = static sent => Are(sent, 0, 1);
         cluster.Replicas[1].Restart();
         cluster.Deliver();
         cluster.Time.Advance(TimeSpan.FromSeconds(1));
 
-        // 2. It restarts. The others show it X, and it makes a different key with the same generation X + 1.
+        // 2. Replica 1 restarts, learns of generation X again, and makes a different key with the same generation X +
+        // 1.
         cluster.Passes = sent => !isLost || !Are(sent, 0, 1);
         cluster.Replicas[1].Restart();
         cluster.Deliver();

@@ -147,7 +147,7 @@ public sealed class EnvelopeProperties : IDisposable
             var frame = frames[d.which];
             var body = frame.Body.ToArray();
             var start = d.at % (body.Length + 1);
-            // If nothing is cut, overwrites.
+            // If no bytes are cut, the inserted bytes overwrite existing bytes.
             var end = Math.Min(start + (d.cut == 0 ? d.inserted.Length : d.cut), body.Length);
             byte[] damaged = [.. body[..start], .. d.inserted, .. body[end..]];
             var envelope = frame.IsFromClient
@@ -228,7 +228,7 @@ public sealed class EnvelopeProperties : IDisposable
 
     private static SequenceNumber Checkpoint(long number) => new(((number >> 7) + 1) << 7);
 
-    /// <summary>The index, and one id for each different byte.</summary>
+    /// <summary>The chunk id of the index, and one chunk id for each distinct byte.</summary>
     private static IEnumerable<ChunkId> Ids(byte[] bytes) =>
         bytes
             .Distinct()
@@ -237,7 +237,8 @@ public sealed class EnvelopeProperties : IDisposable
             .Prepend(ChunkId.Index);
 
     /// <summary>
-    /// A valid one. The bytes choose the positions in P and Q. Each has at most four digests, from earlier views.
+    /// Makes a valid VIEW-CHANGE. The bytes choose the sequence numbers in its prepared and pre-prepared sets. Each
+    /// number has at most four digests, from earlier views.
     /// </summary>
     private static ViewChange ViewChange(long view, CheckpointCertificate certificate, byte[] bytes, ReplicaId sender)
     {

@@ -2,7 +2,9 @@ using OrleansPbft.Core;
 
 namespace OrleansPbft.Security.Tests;
 
-/// <summary>A few bytes that announce many items are refused before there is room for those.</summary>
+/// <summary>
+/// A short message that claims to contain many items is rejected before memory is allocated for them.
+/// </summary>
 public sealed class FalseCountTests : IDisposable
 {
     private readonly MacCluster _cluster = new();
@@ -37,7 +39,7 @@ public sealed class FalseCountTests : IDisposable
 
     private static void AssertRefusedCheaply(Func<bool> isRefused)
     {
-        Assert.True(isRefused()); // the first use allocates once for all
+        Assert.True(isRefused()); // warms up, so that one-time allocations are not measured
         var before = GC.GetAllocatedBytesForCurrentThread();
         isRefused();
         Assert.InRange(GC.GetAllocatedBytesForCurrentThread() - before, 0, 4096);

@@ -109,7 +109,8 @@ public sealed class LargestEnvelopeTests : IDisposable
     public void Dispose() => _cluster.Dispose();
 
     /// <summary>
-    /// Has a certificate, P at each n of the window, and in Q as many digests at each n as are allowed.
+    /// Makes the largest VIEW-CHANGE: a certificate, and for each sequence number of the window a prepared entry and
+    /// the maximum number of pre-prepared entries.
     /// </summary>
     private ViewChange Largest(ProtocolOptions options, ReplicaId sender)
     {

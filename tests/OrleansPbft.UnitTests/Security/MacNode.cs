@@ -26,7 +26,7 @@ internal sealed class MacNode(MacCluster cluster, SessionParty party, KeyPair ke
     /// <summary>The messages that it accepted.</summary>
     public List<Input> Inputs { get; } = [];
 
-    /// <summary>Its own proposals, which it need not open.</summary>
+    /// <summary>The node's own proposals, which it receives without verification.</summary>
     public List<PrePrepare> Proposed { get; } = [];
 
     public List<RejectReason> Rejected { get; } = [];

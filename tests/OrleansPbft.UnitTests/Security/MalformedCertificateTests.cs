@@ -4,8 +4,9 @@ using static OrleansPbft.Security.Tests.TestKeys;
 namespace OrleansPbft.Security.Tests;
 
 /// <summary>
-/// A certificate makes a replica drop its log, so only q signed CHECKPOINTs for one state pass for one. Each case is
-/// tried in a STABLE-CHECKPOINT, a VIEW-CHANGE and a NEW-VIEW. Here K = 128, n = 4.
+/// A certificate makes a replica drop its log, so it must consist of a quorum of signed CHECKPOINTs for one state. Each
+/// case is tried in a STABLE-CHECKPOINT, a VIEW-CHANGE and a NEW-VIEW. There are four replicas, and the checkpoint
+/// interval is 128.
 /// </summary>
 public sealed class MalformedCertificateTests : IDisposable
 {
@@ -149,7 +150,7 @@ public sealed class MalformedCertificateTests : IDisposable
             }
         );
 
-    /// <summary>The body of a VIEW-CHANGE for view 1, with nothing in P and Q.</summary>
+    /// <summary>The body of a VIEW-CHANGE for view 1, with empty prepared and pre-prepared sets.</summary>
     private static byte[] ViewChange(byte[] certificate) =>
         [1, .. new byte[7], .. certificate, .. new byte[2 * sizeof(uint)]];
 

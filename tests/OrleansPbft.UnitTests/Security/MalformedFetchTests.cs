@@ -4,7 +4,8 @@ using static OrleansPbft.Security.Tests.TestKeys;
 namespace OrleansPbft.Security.Tests;
 
 /// <summary>
-/// Requests for batches and chunks, the answers to them, and suspicions: signed, but malformed. Here K = 128.
+/// Tests signed but malformed suspicions, requests for batches and chunks, and their answers. The checkpoint interval
+/// is 128.
 /// </summary>
 public sealed class MalformedFetchTests : IDisposable
 {

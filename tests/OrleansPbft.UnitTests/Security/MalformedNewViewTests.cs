@@ -5,7 +5,8 @@ using static OrleansPbft.Security.Tests.TestKeys;
 namespace OrleansPbft.Security.Tests;
 
 /// <summary>
-/// A NEW-VIEW is proved by its VIEW-CHANGEs. Each of them must be acceptable on its own. Here K = 128, L = 256, n = 4.
+/// A NEW-VIEW is proved by its VIEW-CHANGEs, each of which must be valid by itself. There are four replicas, the
+/// checkpoint interval is 128, and the log window is 256.
 /// </summary>
 public sealed class MalformedNewViewTests : IDisposable
 {

@@ -6,7 +6,8 @@ using static OrleansPbft.Security.Tests.TestKeys;
 namespace OrleansPbft.Security.Tests;
 
 /// <summary>
-/// A faulty replica can sign any VIEW-CHANGE. One that no correct replica could send is dropped. Here K = 128, L = 256.
+/// A faulty replica can sign any VIEW-CHANGE, so those that no correct replica could send are rejected. The checkpoint
+/// interval is 128, and the log window is 256.
 /// </summary>
 public sealed class MalformedViewChangeTests : IDisposable
 {
@@ -154,7 +155,10 @@ public sealed class MalformedViewChangeTests : IDisposable
         ImmutableArray<(long Sequence, Digest Digest, long View)> entries
     ) => entries.IsDefault ? [] : [.. entries.Select(static e => new LogEntry(new(e.Sequence), e.Digest, new(e.View)))];
 
-    /// <summary>Entries of a VIEW-CHANGE for view 2 at h = 128. The digests are numbered in ascending order.</summary>
+    /// <summary>
+    /// Checks a VIEW-CHANGE for view 2 with these entries and the stable checkpoint 128. The digests are numbered in
+    /// ascending order.
+    /// </summary>
     private void ExpectEntries(RejectReason expected, bool inQ, params (long Sequence, int Digest, long View)[] entries)
     {
         ImmutableArray<(long, Digest, long)> list =

@@ -50,7 +50,10 @@ public sealed class NistCurveTests
             );
     }
 
-    /// <summary>No exception of the system's library is caught, so this fails if it gets a key that it refuses.</summary>
+    /// <summary>
+    /// The import catches no exception of the system's cryptography library, so this test fails if an invalid key
+    /// reaches that library.
+    /// </summary>
     [Theory]
     [InlineData("0", false)]
     [InlineData("1", false)]

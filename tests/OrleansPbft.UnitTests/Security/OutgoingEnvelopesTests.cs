@@ -62,7 +62,8 @@ public sealed class OutgoingEnvelopesTests : IDisposable
     }
 
     /// <summary>
-    /// This process has made the proposal, and has verified its requests. So its own replica need not open it.
+    /// This process has made the proposal and verified its requests, so its own replica need not decode and verify it
+    /// again.
     /// </summary>
     [Fact]
     public void A_leaders_own_replica_gets_its_proposal_as_it_was_made()
@@ -202,7 +203,8 @@ public sealed class OutgoingEnvelopesTests : IDisposable
     }
 
     /// <summary>
-    /// This also holds for a restarted program and its predecessor. Neither has to wait until the other is forgotten.
+    /// The programs may also be a restarted client and its predecessor. Neither has to wait until the replica forgets
+    /// the other's session key.
     /// </summary>
     [Fact]
     public void Programs_that_share_a_client_key_are_each_answered_with_their_own_macs()
@@ -274,7 +276,9 @@ public sealed class OutgoingEnvelopesTests : IDisposable
 
     private Reply ReplyTo(long number, long generation) => _cluster.Keys.Reply(number, keyGeneration: generation);
 
-    /// <summary>Lets a program ask replica 0. Returns the generation under which it can be answered.</summary>
+    /// <summary>
+    /// Sends a client's request to replica 0, and returns the generation of the session key for the reply.
+    /// </summary>
     private long AskBy(MacNode client)
     {
         Assert.Equal(

@@ -29,7 +29,8 @@ internal static class PeerMessages
             );
 
     /// <summary>
-    /// For view 2, at the stable checkpoint 128. 130 is prepared. 129 and, with two digests, 130 are pre-prepared.
+    /// A VIEW-CHANGE, by default for view 2, at the stable checkpoint 128. Sequence number 129 is pre-prepared. Number
+    /// 130 is prepared, and pre-prepared with two digests.
     /// </summary>
     public static ViewChange ViewChange(TestKeys cluster, ReplicaId sender, long view = 2)
     {
@@ -46,7 +47,7 @@ internal static class PeerMessages
     }
 
     /// <summary>
-    /// For view 2, with q VIEW-CHANGEs, each authenticated by its sender, and the decision that follows from them.
+    /// A NEW-VIEW for view 2, with a quorum of signed VIEW-CHANGEs and the decision that follows from them.
     /// </summary>
     public static NewView NewView(TestKeys cluster, ReplicaId sender)
     {

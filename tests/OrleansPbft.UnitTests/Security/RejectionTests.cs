@@ -303,7 +303,7 @@ public sealed class RejectionTests : IDisposable
 
         Assert.Equal(RejectReason.None, listed.TryVerify(request.Envelope, out _));
         Assert.Equal(RejectReason.ClientNotAllowed, notListed.TryVerify(request.Envelope, out _));
-        // The replicated list decides when it is executed.
+        // Inside a proposal the request passes, because the replicated list of clients is checked at execution.
         Assert.Equal(RejectReason.None, notListed.TryVerify(_cluster.Signer(R0).Sign(Proposal(request)), out _));
     }
 

@@ -237,8 +237,8 @@ public sealed class SessionKeyTests
     }
 
     /// <summary>
-    /// A client that is shown a newer key of its own makes a still newer one. Replica 0 shows each of two programs with
-    /// one key the other's.
+    /// A client that sees a newer session key under its own identity makes a still newer key. Two programs share a
+    /// client key, and replica 0 keeps sending each program the other's session key.
     /// </summary>
     [Fact]
     public void Two_programs_with_one_client_key_do_not_make_new_session_keys_forever()
@@ -285,7 +285,9 @@ public sealed class SessionKeyTests
         Assert.InRange(replica.Sessions.Clients, 1, 8);
     }
 
-    /// <summary>Only one thread at a time may use the hash that is kept for the next MAC.</summary>
+    /// <summary>
+    /// A key caches a hash instance for its next MAC, and only one thread at a time may use that instance.
+    /// </summary>
     [Fact]
     public void A_key_makes_the_same_macs_for_many_threads()
     {

@@ -4,7 +4,7 @@ using OrleansPbft.Tests;
 
 namespace OrleansPbft.Security.Tests;
 
-/// <summary>A certificate counts for its key only, whatever its name and dates are.</summary>
+/// <summary>Only a certificate's public key is checked, not its name or its validity dates.</summary>
 public sealed class TlsCertificateTests
 {
     private static readonly DateTimeOffset Now = new(2030, 1, 1, 12, 0, 0, TimeSpan.Zero);

@@ -55,7 +55,7 @@ public sealed class ClientRegisterTests
         Refuses("32 hexadecimal digits", new AllowClient($"{Alice}".ToUpperInvariant(), "alice"));
         Refuses("1 to 64 letters", new AllowClient($"{Alice}", ""));
         Refuses("1 to 64 letters", new AllowClient($"{Alice}", "a\nb"));
-        // Six bytes of JSON, so that a page would not fit into an answer.
+        // A non-ASCII letter takes six bytes in JSON, so a page of such names might not fit into a reply.
         Refuses("1 to 64 letters", new AllowClient($"{Alice}", "álice"));
 
         Assert.Equal(root, ((IStateMachine)_register).Root);

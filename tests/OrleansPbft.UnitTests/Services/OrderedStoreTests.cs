@@ -3,9 +3,7 @@ using OrleansPbft.Core;
 
 namespace OrleansPbft.Services.Tests;
 
-/// <summary>
-/// The content of a store, of which its root is a digest, through writes, transactions and restores.
-/// </summary>
+/// <summary>Tests a store's content and its root digest through writes, transactions and restores.</summary>
 public sealed class OrderedStoreTests
 {
     private readonly OrderedStore _store = new();

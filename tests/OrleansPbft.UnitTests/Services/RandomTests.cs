@@ -3,7 +3,7 @@ namespace OrleansPbft.Services.Tests;
 /// <summary>The random numbers of an operation.</summary>
 public sealed class RandomTests
 {
-    /// <summary>With a seed of 31 bits, about nine of these would repeat.</summary>
+    /// <summary>If the generator's seed had only 31 bits, about nine of these 200,000 ids would repeat.</summary>
     [Fact]
     public void Ids_do_not_repeat() => AssertDistinct(200_000);
 
@@ -47,7 +47,8 @@ public sealed class RandomTests
     }
 
     /// <summary>
-    /// All have the same <see cref="OperationContext.Seed"/>, which is the worst that a faulty primary could achieve.
+    /// Asserts that operations get distinct ids even if all have the same <see cref="OperationContext.Seed"/>, which is
+    /// the worst that a faulty primary could achieve.
     /// </summary>
     private static void AssertDistinct(int operations)
     {

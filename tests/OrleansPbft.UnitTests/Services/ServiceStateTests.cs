@@ -40,7 +40,7 @@ public sealed class ServiceStateTests
         );
         Assert.Equal(root, _store.State.Root);
 
-        // JSON has two quotes.
+        // Subtract 2 bytes for the quotes around a JSON string.
         foreach (var length in (int[])[Most - 2, 10, 300_000, (128 << 10) - 2, (256 << 10) - 2, 1])
         {
             _state.Put("a", new string('x', length));

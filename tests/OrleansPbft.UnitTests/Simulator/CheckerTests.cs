@@ -53,7 +53,8 @@ public sealed class CheckerTests
     }
 
     /// <summary>
-    /// Replica 1's clock is five minutes ahead. That excuses a timestamp only together with a Byzantine replica.
+    /// Replica 1's clock is five minutes ahead. That explains a wrong timestamp only if a Byzantine replica supplies
+    /// the second of the f + 1 votes.
     /// </summary>
     [Theory]
     [InlineData(4, 30, true)]
@@ -174,12 +175,12 @@ public sealed class CheckerTests
         LogEntry at7 = new(new(7), d, new(0));
         ViewChange whole = new(new(1), Stable(4), [at7], [at7, new(new(8), e, new(0))], R1);
 
-        // P lacks the prepared batch.
+        // The prepared set lacks the prepared batch.
         Fails("Vote account", () => Told().Made(R1, new(new(1), Stable(4), [], whole.PrePrepared, R1)));
         Fails("Vote account", () =>
             Told().Made(R1, new(new(1), Stable(4), [at7 with { Digest = e }], whole.PrePrepared, R1))
         );
-        // Q lacks the replica's own proposal.
+        // The pre-prepared set lacks the replica's own proposal.
         Fails("Vote account", () => Told().Made(R1, new(new(1), Stable(4), [at7], [at7], R1)));
         Fails("Vote account", () =>
             Told().Made(R1, new(new(1), Stable(4), [at7], [at7 with { Digest = e }, new(new(8), e, new(0))], R1))
@@ -190,10 +191,10 @@ public sealed class CheckerTests
         checker.Sent(R1, Input.Of(whole));
         // A vote in a view that it has left.
         Fails("Vote account", () => checker.Sent(R1, Input.Of(new Vote(VotePhase.Prepare, new(0), new(9), d, R1))));
-        // Returns to before its stable checkpoint.
+        // This VIEW-CHANGE has an older stable checkpoint than the previous one.
         Fails("Vote account", () => checker.Made(R1, new(new(2), Stable(2), [at7], whole.PrePrepared, R1)));
         checker.Shown(new(new(1), [], new(new(new(6), e), []), R2));
-        // Disproved, because nothing was chosen at n7.
+        // The prepared entry may now be omitted, because the NEW-VIEW re-proposed nothing at sequence number 7.
         checker.Made(R1, new(new(2), Stable(4), [], whole.PrePrepared, R1));
         Assert.True(_report[Occurrence.VotesAccountedForAfterRestart] > 0);
 

@@ -50,7 +50,7 @@ public sealed class HostLoopTests : IDisposable
             Put(new byte[1000]);
         var executed = replica.Machine.LastExecuted;
         for (var i = 0; i < 3; i++)
-            Put([1]); // the others are enough
+            Put([1]); // the other three replicas are a quorum
         Assert.Equal(executed, replica.Machine.LastExecuted);
 
         storage.MaxBytes = long.MaxValue;
@@ -62,8 +62,8 @@ public sealed class HostLoopTests : IDisposable
     }
 
     /// <summary>
-    /// The host used to read the time of day only when it started. Operations then got the old time for as long as it
-    /// led.
+    /// If the host read the wall clock only at its start, operations would get the old time for as long as its replica
+    /// is the primary.
     /// </summary>
     [Fact]
     public void Operations_are_told_the_new_time_after_clocks_were_set()

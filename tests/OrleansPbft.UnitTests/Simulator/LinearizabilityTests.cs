@@ -165,8 +165,8 @@ public sealed class LinearizabilityTests
     }
 
     /// <summary>
-    /// Many clients, an order of answers that says nothing, and wrong hints. The checker stays within its steps because
-    /// it remembers what it tried.
+    /// Many concurrent clients, with no useful order of answers and no useful hints. The search stays within its step
+    /// limit because it remembers the states that it has tried.
     /// </summary>
     [Theory]
     [Trait("Category", "Long")]

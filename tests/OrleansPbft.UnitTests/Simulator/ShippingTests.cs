@@ -5,7 +5,9 @@ namespace OrleansPbft.Simulator.Tests;
 
 public sealed class ShippingTests
 {
-    /// <summary>A package contains what its project refers to, so this keeps the simulator out of them.</summary>
+    /// <summary>
+    /// A package contains the projects that it references, so this test keeps the simulator out of all packages.
+    /// </summary>
     [Fact]
     public void No_shipped_project_refers_to_the_simulator_or_anything_else_in_tests()
     {

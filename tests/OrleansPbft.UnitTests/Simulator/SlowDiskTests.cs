@@ -4,7 +4,10 @@ using OrleansPbft.Simulator.Network;
 
 namespace OrleansPbft.Simulator.Tests;
 
-/// <summary>A quiet cluster misses no time-out, so only the HEALTH of its peers tells a primary that it is slow.</summary>
+/// <summary>
+/// In a lightly loaded cluster a slow disk causes no time-out, so a primary learns that it is slow only from its peers'
+/// HEALTH messages.
+/// </summary>
 public sealed class SlowDiskTests
 {
     [Theory]

@@ -4,8 +4,8 @@ namespace OrleansPbft.Spec.Tests;
 
 /// <summary>Writes down what the correct replicas of a simulated cluster do, as actions of spec/pbft.qnt.</summary>
 /// <remarks>
-/// In the model, an action and its journal record are one step. So where a crash has lost a record, the recorder takes
-/// back that action and the later ones of the replica. Nothing that relies on them can have left it.
+/// In the model, an action and its journal record are one atomic step. So if a crash has lost a record, the recorder
+/// removes that action and the replica's later actions. The replica cannot have sent any message that relies on them.
 /// </remarks>
 internal sealed class ActionRecorder(ClusterSize cluster, IReadOnlyCollection<ReplicaId> faulty)
 {
@@ -169,7 +169,9 @@ internal sealed class ActionRecorder(ClusterSize cluster, IReadOnlyCollection<Re
         $"{{ viewChanges: {SetOf(one.ViewChanges.Select(Text))}, decision: {{ view: {one.View.Number}, "
         + $"start: {one.Decision.Start.Sequence.Value}, reproposals: {ListOf(one.Decision.Reproposals)} }} }}";
 
-    /// <summary>Its text is made at the end of the run. Only then is it known which batches ended an epoch.</summary>
+    /// <summary>
+    /// A recorded action. Its text is produced at the end of the run, when it is known which batches ended an epoch.
+    /// </summary>
     private sealed record Action(Life By, Func<string> Text, JournalRecord? Record = null);
 
     /// <summary>A replica, from one start to the next.</summary>
@@ -181,7 +183,9 @@ internal sealed class ActionRecorder(ClusterSize cluster, IReadOnlyCollection<Re
 
         public bool IsStarting { get; set; }
 
-        /// <summary>What its last effect reported. That tells the kinds of PrePrepared records apart.</summary>
+        /// <summary>
+        /// The event that the replica's last effect reported, which distinguishes the causes of a PrePrepared record.
+        /// </summary>
         public ProtocolEventKind JustReported { get; set; }
 
         /// <summary>The state that it fetched last, until that is saved.</summary>

@@ -66,12 +66,12 @@ internal sealed class ModelReplay
                 break;
             case "Checkpoints":
                 foreach (var one in CertificateOf(member, input.As<string[]>().Length).Checkpoints)
-                    Step(member, Input.Of(one)); // it ignores its own
+                    Step(member, Input.Of(one)); // a replica ignores its own message
                 break;
             case "Certificate":
                 var certificate = CertificateOf(member, input.As<string[]>().Length);
                 Step(member, Input.Of(new StableCheckpoint(certificate, member.Others.First())));
-                member.Core.Now = member.Core.Now.Plus(StatusInterval); // it skips ahead once it has stalled
+                member.Core.Now = member.Core.Now.Plus(StatusInterval); // only a stalled replica skips ahead
                 Step(member, Input.Tick);
                 break;
             case "Chunks":
@@ -86,7 +86,7 @@ internal sealed class ModelReplay
                 break;
             case "ViewChanges":
                 foreach (var one in input.As<ModelTrace.ViewChange[]>())
-                    Step(member, Input.Of(ViewChangeOf(member, one))); // it ignores its own
+                    Step(member, Input.Of(ViewChangeOf(member, one))); // a replica ignores its own message
                 GiveMissingBatches(member);
                 break;
             case "NewViewArrives":
@@ -249,7 +249,10 @@ internal sealed class ModelReplay
             );
     }
 
-    /// <summary>A name has one request in each epoch. That of "end" is for the <see cref="EpochCounter"/>.</summary>
+    /// <summary>
+    /// Returns the batch for a name in the model, with one request for each name and epoch. The request of "end" goes
+    /// to the <see cref="EpochCounter"/>.
+    /// </summary>
     private Batch BatchOf(Member member, string name)
     {
         var operation = ServiceAddress.Add(Make.Bytes(name), service: name == "end" ? 1 : 0, services: 2);

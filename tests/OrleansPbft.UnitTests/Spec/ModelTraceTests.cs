@@ -2,7 +2,10 @@ using OrleansPbft.Tests;
 
 namespace OrleansPbft.Spec.Tests;
 
-/// <summary>The model drives the core (spec/README.md). <c>eng/check-spec</c> names a folder with new traces.</summary>
+/// <summary>
+/// Replays traces of the formal model against real replicas (spec/README.md). <c>eng/check-spec</c> supplies a folder
+/// with new traces.
+/// </summary>
 public sealed class ModelTraceTests
 {
     private static readonly string[] Files = Directory.GetFiles(

@@ -54,7 +54,7 @@ public sealed class CrashTests
             }
         }
 
-        // Enough cases of each kind.
+        // The run must have covered enough cases of each kind.
         Assert.True(
             torn > 50 && unconfirmed > 5 && snapshots > 200,
             $"{torn} torn, {unconfirmed} unconfirmed, {snapshots} with a snapshot"

@@ -41,7 +41,7 @@ public sealed class DamageTests
             {
                 if (at > 100 && at < 4090 && at % 50 != 0)
                     continue; // the unused bytes of a head all behave alike
-                // And so do bytes that were never used.
+                // Of the blank bytes after the records, test only a sample.
                 if (at > HeadBytes && IsBlank(bytes, at) && (bytes.Length - at) % 50 != 1)
                     continue;
                 var copy = storage.Copy();
@@ -106,8 +106,8 @@ public sealed class DamageTests
     }
 
     /// <summary>
-    /// The same bytes, but the flush had ended and another one had begun. So the journal knows that the record was
-    /// durable.
+    /// A record is damaged after its flush had ended and another flush had begun. So the journal knows that the record
+    /// was durable.
     /// </summary>
     [Fact]
     public void A_damaged_record_that_was_confirmed_is_reported_and_not_cut_off()
@@ -166,8 +166,8 @@ public sealed class DamageTests
             );
         }
 
-        Assert.Contains(80, segments); // exactly enough room for the mark and the seal was left,
-        // And records that would have left less got a larger segment.
+        Assert.Contains(80, segments); // one record left exactly enough room for the mark and the seal
+        // Records that would have left less room got a larger segment.
         Assert.Contains(segments, static left => left < 80);
     }
 
@@ -206,7 +206,9 @@ public sealed class DamageTests
         Assert.EndsWith(missing, damage.File, StringComparison.Ordinal);
     }
 
-    /// <summary>A crash may come between the name of a new segment and the seal of the one before it.</summary>
+    /// <summary>
+    /// A crash may come after a new segment gets its file name, but before the previous segment is sealed.
+    /// </summary>
     [Theory]
     [InlineData(nameof(CrashOutcome.Lost))]
     [InlineData(nameof(CrashOutcome.Torn))]
@@ -241,7 +243,9 @@ public sealed class DamageTests
         Assert.NotEqual(0, unsealed);
     }
 
-    /// <summary>The votes are intact, and the peers have the rows.</summary>
+    /// <summary>
+    /// The replica can still start, because its votes are intact and it can fetch the rows from its peers.
+    /// </summary>
     [Theory]
     [InlineData(true)]
     [InlineData(false)]
@@ -358,8 +362,8 @@ public sealed class DamageTests
     }
 
     /// <summary>
-    /// ADR 0027: this journal is not damaged. Moving it away at every replica, as after damage, would lose the data of
-    /// the cluster.
+    /// A journal in another format version must not be reported as damaged. If operators moved it away at every
+    /// replica, as they do after damage, the cluster would lose its data (ADR 0027).
     /// </summary>
     [Theory]
     [InlineData(1, "use the build that wrote it")]

@@ -1,6 +1,6 @@
 namespace OrleansPbft.Storage.Tests;
 
-/// <summary>The same tests on a real file system.</summary>
+/// <summary>Tests the journal's storage on a real file system.</summary>
 public sealed class DirectoryStorageTests : IDisposable
 {
     private readonly DirectoryInfo _temporary = Directory.CreateTempSubdirectory("pbft-journal-");

@@ -3,7 +3,7 @@ using OrleansPbft.Simulator.Storage;
 
 namespace OrleansPbft.Storage.Tests;
 
-/// <summary>A replica sets its data aside before it replaces it as diverged.</summary>
+/// <summary>A replica whose state has diverged keeps a copy of its data before it replaces that state.</summary>
 public sealed class DivergenceTests
 {
     private readonly SimulatedStorage _storage = new();

@@ -17,8 +17,8 @@ public sealed class FetchedStateTests
     private static readonly JournalRecord[] Solo = RecordsOfSolo(batches: 24);
 
     /// <summary>
-    /// Fills several segments: votes; the certificate at n = 4; more votes; the certificate at n = 16, votes above it,
-    /// and its state; then n = 20 is certified.
+    /// Records that fill several segments, in this order: votes, the certificate of checkpoint 4, more votes, the
+    /// certificate of checkpoint 16, later votes, the state at 16, and the certificate of checkpoint 20.
     /// </summary>
     private static readonly JournalRecord[] Script =
     [
@@ -69,7 +69,10 @@ public sealed class FetchedStateTests
         Assert.True(withState > 30, $"{withState}");
     }
 
-    /// <summary>The engine has only one state. Without its certificate, a start could use neither it nor the old one.</summary>
+    /// <summary>
+    /// The storage engine holds only one state. If a new state replaced it before the certificate was durable, a
+    /// restart could use neither state.
+    /// </summary>
     [Fact]
     public void A_state_is_stored_only_after_its_certificate()
     {
@@ -104,7 +107,7 @@ public sealed class FetchedStateTests
         Assert.Equal([new(Fetched)], kept);
         var read = Disk.Reread(ref storage);
         Assert.Equal(
-            // It covers the earlier vote.
+            // The saved state makes the earlier vote unnecessary.
             [
                 (JournalRecordKind.StableState, 16),
                 (JournalRecordKind.Certificate, 16),
@@ -119,12 +122,12 @@ public sealed class FetchedStateTests
     }
 
     /// <summary>
-    /// Until a fetched state is saved, the replica may be the only one that has the state at n = 4. So that is deleted
-    /// only afterwards.
+    /// The replica may be the only one that has the state at sequence number 4, so that state is deleted only after the
+    /// fetched state is saved.
     /// </summary>
     [Theory]
-    [InlineData(0)] // the state at n = 4 is saved
-    [InlineData(long.MaxValue)] // the records lead to it
+    [InlineData(0)] // the state at sequence number 4 is saved
+    [InlineData(long.MaxValue)] // that state must be rebuilt from the records
     public void A_crash_at_any_point_leaves_the_old_state_or_a_fetched_one(long snapshotLogBytes)
     {
         JournalRecord[] script =
@@ -181,7 +184,9 @@ public sealed class FetchedStateTests
         }
     }
 
-    /// <summary>When there is room, the replica gets the report without any later checkpoint.</summary>
+    /// <summary>
+    /// Once the disk has room again, the state is saved and reported without waiting for a later checkpoint.
+    /// </summary>
     [Theory]
     [Trait("Category", "Long")]
     [InlineData(true)]

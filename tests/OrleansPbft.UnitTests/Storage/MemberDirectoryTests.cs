@@ -6,7 +6,10 @@ using static OrleansPbft.Tests.TestMembers;
 
 namespace OrleansPbft.Storage.Tests;
 
-/// <summary>A voting key signs in an epoch only beside the one journal of that epoch. These are the files of member d.</summary>
+/// <summary>
+/// A voting key may sign in an epoch only while that epoch's journal is in the same directory. These tests use the
+/// files of member d.
+/// </summary>
 public sealed class MemberDirectoryTests : IDisposable
 {
     private static readonly ClusterFile Founded = Found();
@@ -169,7 +172,9 @@ public sealed class MemberDirectoryTests : IDisposable
         Assert.Equal([JournalRecordKind.Prepared], RecordsOf(directory));
     }
 
-    /// <summary>A member that has missed an epoch has a state at which the newest one does not start.</summary>
+    /// <summary>
+    /// If a member has missed an epoch, its last state is not the state at which the newest epoch starts.
+    /// </summary>
     [Theory]
     [InlineData(0, true)]
     [InlineData(1, false)]
@@ -225,7 +230,7 @@ public sealed class MemberDirectoryTests : IDisposable
         );
     }
 
-    /// <summary>Here this build takes the step that only a newer release would.</summary>
+    /// <summary>The test makes this build perform a format upgrade that only a newer release would perform.</summary>
     [Fact]
     public void After_a_crash_on_the_way_to_a_newer_format_the_directory_is_refused_and_untouched()
     {

@@ -10,8 +10,8 @@ namespace OrleansPbft.Storage.Tests;
 public sealed class RecoveryTests
 {
     /// <summary>
-    /// Compares after every step of every replica, through view changes and state transfers: view, window, state, P and
-    /// Q, and the VIEW-CHANGE that was sent.
+    /// After every step of every replica, through view changes and state transfers, compares the view, the window, the
+    /// state, the prepared and pre-prepared sets, and the VIEW-CHANGE that was sent.
     /// </summary>
     [Theory]
     [InlineData(0)] // a snapshot at every checkpoint
@@ -62,7 +62,8 @@ public sealed class RecoveryTests
     }
 
     /// <summary>
-    /// 1 if batches were executed again from a state before the window, -1 if nothing leads to the window.
+    /// Compares the two recoveries. Returns 1 if batches were replayed from a state before the window, and -1 if the
+    /// state at the window's start could not be rebuilt.
     /// </summary>
     private static int AssertSame(
         int self,

@@ -18,7 +18,10 @@ public sealed class ReplicaJournalTests
         Assert.Equal((1, JournalState.Healthy), (recovered.Journal.FencingToken, recovered.Journal.State));
     }
 
-    /// <summary>Its reply may have left before the commit record was flushed, so other code must not execute it.</summary>
+    /// <summary>
+    /// A batch's reply may have been sent before its commit record was flushed, so a different version of the program
+    /// must not execute that batch.
+    /// </summary>
     [Theory]
     [InlineData(false)]
     [InlineData(true)]
@@ -41,7 +44,7 @@ public sealed class ReplicaJournalTests
         {
             var recovered = Disk.Open(storage);
             Assert.Equal((true, start), (recovered.IsNew, recovered.Journal.FencingToken));
-            // And starting takes no additional room.
+            // Repeated starts use no additional segments.
             Assert.Single(storage.List(), static name => name.EndsWith(".segment", StringComparison.Ordinal));
             storage = storage.AfterKill();
         }
@@ -60,7 +63,7 @@ public sealed class ReplicaJournalTests
         var cluster = ClusterRuns.ThroughViewChanges();
         foreach (var kind in Enum.GetValues<JournalRecordKind>())
         {
-            // Rare.
+            // This run need not produce these rare kinds of records.
             if (kind is JournalRecordKind.None or JournalRecordKind.StateFetched or JournalRecordKind.StateDiverged)
                 continue;
             Assert.Contains(cluster.Records.SelectMany(static one => one), one => one.Kind == kind);

@@ -307,7 +307,7 @@ public sealed class SpaceTests
 
         Disk.Open(storage).Journal.Save(Make.Prepared(1));
 
-        // The file stays open under its first handle.
+        // The record's flush is listed under the temporary name, because the file stays open across the rename.
         Assert.Equal(["0000000001.segment.new", "", "0000000001.segment.new"], storage.Flushed);
     }
 }

@@ -5,7 +5,8 @@ using static OrleansPbft.Tests.TestMembers;
 
 namespace OrleansPbft.Storage.Tests;
 
-// A recovery believes only proofs. One member lies, usually d, and has no key but its own.
+// A recovery trusts only data that is proven. In these tests one member, usually d, supplies false data, and has only
+// its own keys.
 public sealed partial class StateRecoveryTests
 {
     [Theory]
@@ -20,7 +21,7 @@ public sealed partial class StateRecoveryTests
         AssertRefused("A state counts only with its certificate", () => Run([liar]));
     }
 
-    /// <summary>A replica that was fetching a state has it like that too.</summary>
+    /// <summary>A correct replica that was fetching a state also has a certificate without the rows.</summary>
     [Fact]
     public void A_certified_state_without_its_rows_gives_way_to_an_older_one()
     {
@@ -108,7 +109,7 @@ public sealed partial class StateRecoveryTests
         Assert.DoesNotContain("No acknowledged call is lost", _report, StringComparison.Ordinal);
     }
 
-    /// <summary>A faulty primary can have it acknowledged, by its MACs.</summary>
+    /// <summary>A faulty primary can get such a request executed and acknowledged if its MACs are valid.</summary>
     [Fact]
     public void A_request_with_a_wrong_signature_counts_if_the_journals_of_f_plus_1_members_have_it()
     {

@@ -74,7 +74,10 @@ public sealed partial class StateRecoveryTests : IDisposable
         AssertRefused("neither a state nor a batch", () => Run(journals[1..]));
     }
 
-    /// <summary>Others may have committed and answered it. One that is only proposed was answered by nobody.</summary>
+    /// <summary>
+    /// Other replicas may have committed and answered a prepared batch. A batch that was only proposed was never
+    /// answered.
+    /// </summary>
     [Fact]
     public void A_batch_that_was_prepared_in_the_latest_view_is_executed()
     {

@@ -2,8 +2,10 @@ using System.Collections.Immutable;
 
 namespace OrleansPbft.Core;
 
-/// <summary>Keys that have no rows, but deleted ones that a scan would have to step over.</summary>
-/// <param name="Tombstones">About how many deleted rows those are.</param>
+/// <summary>
+/// A key range without live rows, but with deleted rows (tombstones) that a scan would have to step over.
+/// </summary>
+/// <param name="Tombstones">The approximate number of deleted rows.</param>
 internal sealed record EmptyRange(KeyRange Keys, long Tombstones);
 
 /// <summary>The ranges of a table that scans jump over, because all their rows were deleted. Immutable.</summary>
@@ -113,7 +115,10 @@ internal sealed class EmptyRanges
     }
 
     /// <summary>If the cache is full, frees half of it, beginning with the ranges that save the least.</summary>
-    /// <remarks>The other ranges count half from then on, so that ranges which were compacted long ago leave too.</remarks>
+    /// <remarks>
+    /// The tombstone counts of the kept ranges are halved. So a range whose tombstones were compacted long ago is
+    /// eventually evicted too.
+    /// </remarks>
     /// <param name="tombstones">How many tombstones the evicted ranges had.</param>
     public EmptyRanges Evict(out long tombstones)
     {
@@ -132,7 +137,10 @@ internal sealed class EmptyRanges
         return kept;
     }
 
-    /// <param name="key">Null for the end of all keys.</param>
+    /// <summary>
+    /// Returns true if the end of <paramref name="keys"/> is at or above <paramref name="key"/>. A null key stands for
+    /// the end of all keys.
+    /// </summary>
     private static bool Reaches(KeyRange keys, byte[]? key) =>
         keys.To is null || (key is not null && key.SequenceCompareTo(keys.To) <= 0);
 

@@ -2,15 +2,15 @@ namespace OrleansPbft.Core;
 
 /// <summary>Rows as they were at one moment. Any thread may read them.</summary>
 /// <remarks>
-/// Keys are sorted within a space. The spaces below <see cref="StateHeader.MaxTables"/> are the state's tables, and
-/// <see cref="StateStore"/> uses some others.
+/// A space is a numbered, separately sorted set of keys. The spaces below <see cref="StateHeader.MaxTables"/> are the
+/// state's tables, and <see cref="StateStore"/> uses some higher spaces.
 /// </remarks>
 internal interface IRowReader
 {
-    /// <exception cref="DamagedStateException">It cannot be read.</exception>
+    /// <exception cref="DamagedStateException">The storage cannot read a row.</exception>
     Row? Get(byte space, ReadOnlySpan<byte> key);
 
-    /// <summary>Enumerates rows in order. Where it meets damage it throws, and never just ends.</summary>
+    /// <summary>Enumerates rows in key order. A scan that meets damage throws, and never ends silently.</summary>
     /// <inheritdoc cref="Get"/>
     IEnumerable<Row> Scan(byte space, KeyRange keys, bool isDescending = false);
 }
@@ -24,23 +24,39 @@ internal interface IStateStorage
     /// <summary>A number that grows whenever damage is found, whoever was reading.</summary>
     long Damage { get; }
 
-    /// <summary>What the disk has last reported of damage, for the operator; null if it has reported none.</summary>
+    /// <summary>The disk's last error message about damage, for the operator; null if there was none.</summary>
     string? DamageReport => null;
 
-    /// <summary>What <see cref="Damage"/> was when the last repair began that has ended.</summary>
+    /// <summary>
+    /// The value that <see cref="Damage"/> had at the start of the last completed repair. If the two differ, a repair
+    /// is needed.
+    /// </summary>
     long RepairedDamage { get; set; }
 
-    /// <summary>Counts damage that the storage could not see by itself.</summary>
+    /// <summary>
+    /// Raises <see cref="Damage"/> for a fault that the storage cannot detect itself, such as a readable row with wrong
+    /// contents.
+    /// </summary>
     void ReportDamage();
 
-    /// <summary>Makes these changes, in order. A crash loses all or none, and if it does, all later ones too.</summary>
-    /// <remarks>They may wait in memory until the host has made the replica's records durable.</remarks>
+    /// <summary>
+    /// Applies the batches in order, as one atomic write. If a crash loses this write, it loses all later writes too.
+    /// </summary>
+    /// <remarks>
+    /// The write may be buffered in memory until the host has made the replica's journal records durable.
+    /// </remarks>
     void Write(params IReadOnlyList<WriteBatch> batches);
 
-    /// <summary>Ends that wait now. It is for those who write without a running replica.</summary>
+    /// <summary>
+    /// Passes the buffered writes to the database now. It is for recovery and tools, which write without a running
+    /// replica.
+    /// </summary>
     void WriteOut();
 
-    /// <summary>Frees what only older readers need. They fail from now on, except for these.</summary>
+    /// <summary>
+    /// Frees the data that only older readers need. Older readers may fail from now on, unless they are among
+    /// <paramref name="readers"/>.
+    /// </summary>
     void Retain(IEnumerable<IRowReader> readers);
 }
 

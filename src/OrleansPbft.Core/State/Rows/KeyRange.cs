@@ -1,7 +1,9 @@
 namespace OrleansPbft.Core;
 
-/// <summary>The keys from one on, and below another, in the order of their bytes.</summary>
-/// <param name="To">The first key beyond it; null if it has no end.</param>
+/// <summary>
+/// The keys from <paramref name="From"/> (inclusive) to <paramref name="To"/> (exclusive), in byte order.
+/// </summary>
+/// <param name="To">The first key beyond the range; null if the range has no end.</param>
 internal readonly record struct KeyRange(byte[] From, byte[]? To)
 {
     public static KeyRange All { get; } = new([], null);
@@ -17,20 +19,20 @@ internal readonly record struct KeyRange(byte[] From, byte[]? To)
             prefix.TrimEnd(byte.MaxValue) is [.. var start, var last] ? [.. start, (byte)(last + 1)] : null
         );
 
-    /// <summary>The least key above this one.</summary>
+    /// <summary>Returns the least key above <paramref name="key"/>.</summary>
     public static byte[] After(ReadOnlySpan<byte> key) => [.. key, 0];
 
     public bool Contains(ReadOnlySpan<byte> key) => key.SequenceCompareTo(From) >= 0 && IsBelowEnd(key);
 
     public bool IsBelowEnd(ReadOnlySpan<byte> key) => To is null || key.SequenceCompareTo(To) < 0;
 
-    /// <summary>Its keys that are not below a key.</summary>
+    /// <summary>Returns the part of this range at or above <paramref name="key"/>.</summary>
     public KeyRange AtLeast(byte[] key) => key.SequenceCompareTo(From) > 0 ? this with { From = key } : this;
 
-    /// <summary>Its keys that are below a key.</summary>
+    /// <summary>Returns the part of this range below <paramref name="key"/>.</summary>
     public KeyRange Below(byte[] key) => IsBelowEnd(key) ? this with { To = key } : this;
 
-    /// <summary>Picks its rows from a sorted list.</summary>
+    /// <summary>Enumerates the rows of a sorted list whose keys are in this range.</summary>
     /// <param name="search">Gives the index of a row's key, or the complement of where it would be.</param>
     public IEnumerable<Row> Select(IReadOnlyList<Row> rows, Func<Row, int> search, bool isDescending)
     {

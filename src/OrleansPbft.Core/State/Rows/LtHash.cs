@@ -5,7 +5,10 @@ using Blake3;
 
 namespace OrleansPbft.Core;
 
-/// <summary>The lattice hash of a set. An element is added or removed without the others. Not thread-safe.</summary>
+/// <summary>
+/// The lattice hash of a set. Adding or removing an element updates the hash without reading the other elements. Not
+/// thread-safe.
+/// </summary>
 /// <remarks>
 /// LtHash16 (Lewi and others, "Securing Update Propagation with Homomorphic Hashing", 2019) with the parameters of
 /// Solana's SIMD-0215. An element's hash is the first 2,048 bytes of its BLAKE3 output, as 1,024 little-endian numbers
@@ -32,7 +35,7 @@ internal sealed class LtHash
 
     public ReadOnlySpan<byte> Encoded => _lanes;
 
-    /// <summary>The BLAKE3 digest of its bytes.</summary>
+    /// <summary>The BLAKE3 digest of <see cref="Encoded"/>, as a short stand-in for the 2,048 bytes.</summary>
     public Digest Checksum => ContentDescriptor.Of(_lanes).Digest;
 
     /// <summary>Adds the element table ‖ bytes.</summary>
@@ -40,7 +43,7 @@ internal sealed class LtHash
 
     public void Remove(byte table, ReadOnlySpan<byte> bytes) => Change(table, bytes, isRemoval: true);
 
-    /// <summary>Adds the elements of another set, of which it has none.</summary>
+    /// <summary>Adds the elements of another set. The two sets must be disjoint.</summary>
     public void Add(LtHash other) => Combine(other._lanes, isRemoval: false);
 
     /// <summary>Removes the elements of a subset.</summary>
@@ -50,7 +53,7 @@ internal sealed class LtHash
     {
         Span<byte> lanes = stackalloc byte[Bytes];
         var hasher = _hasher ??= Hasher.New();
-        var element = ArrayPool<byte>.Shared.Rent(1 + bytes.Length); // in one piece, a long one is hashed twice as fast
+        var element = ArrayPool<byte>.Shared.Rent(1 + bytes.Length); // one Update hashes a long element twice as fast
         element[0] = table;
         bytes.CopyTo(element.AsSpan(1));
         hasher.Reset();

@@ -22,7 +22,7 @@ internal sealed class MemoryStateStorage : IStateStorage
     public void Retain(IEnumerable<IRowReader> readers) { }
 }
 
-/// <summary>Rows in immutable sorted sets. Each version shares most of them with the one before.</summary>
+/// <summary>Rows in immutable sorted sets. Each version shares most of its memory with the previous version.</summary>
 internal sealed class MemoryRows(ImmutableDictionary<byte, ImmutableSortedSet<Row>> spaces) : IRowReader
 {
     private static readonly ImmutableSortedSet<Row> NoRows = ImmutableSortedSet.Create(Row.ByKey);
@@ -36,7 +36,7 @@ internal sealed class MemoryRows(ImmutableDictionary<byte, ImmutableSortedSet<Ro
         keys.Select(RowsOf(space), RowsOf(space).IndexOf, isDescending);
 
     public MemoryRows With(IEnumerable<WriteBatch> batches) =>
-        batches.Aggregate(this, static (rows, one) => rows.With(one));
+        batches.Aggregate(this, static (rows, batch) => rows.With(batch));
 
     private MemoryRows With(WriteBatch batch)
     {

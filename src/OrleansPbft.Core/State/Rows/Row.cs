@@ -44,13 +44,13 @@ internal readonly struct Row
 
     public bool IsRemoval => BinaryPrimitives.ReadUInt32LittleEndian(_bytes.AsSpan(2)) == NoValue;
 
-    /// <summary>What is at the key after this change.</summary>
+    /// <summary>The row that the key has after this change: this row, or null for a removal.</summary>
     public Row? Result => IsRemoval ? null : this;
 
-    /// <summary>How many rows it is: none for a removal.</summary>
+    /// <summary>This row's contribution to its table's row count: 1, or 0 for a removal.</summary>
     public int Count => IsRemoval ? 0 : 1;
 
-    /// <summary>How many bytes it adds to its table: none for a removal.</summary>
+    /// <summary>This row's contribution to its table's size in bytes; 0 for a removal.</summary>
     public int Size => IsRemoval ? 0 : _bytes.Length;
 
     private int KeyLength => BinaryPrimitives.ReadUInt16LittleEndian(_bytes);
@@ -72,7 +72,9 @@ internal readonly struct Row
         return !row.IsRemoval || row.Version == 0;
     }
 
-    /// <summary>Reads what <see cref="EncodeAll"/> writes. Null if it has anything else, or a removal.</summary>
+    /// <summary>
+    /// Decodes the output of <see cref="EncodeAll"/>. Returns null if the bytes are malformed or contain a removal.
+    /// </summary>
     public static List<Row>? DecodeAll(ReadOnlySpan<byte> bytes)
     {
         List<Row> rows = [];
@@ -95,7 +97,10 @@ internal readonly struct Row
         return bytes;
     }
 
-    /// <summary>Lays changes over rows. Both are in the same order, and so is the result. Removals stay in it.</summary>
+    /// <summary>
+    /// Merges two sequences that are sorted in the same direction. A change replaces the row with the same key.
+    /// Removals are included in the result.
+    /// </summary>
     public static IEnumerable<Row> Merge(IEnumerable<Row> changes, IEnumerable<Row> rows, bool isDescending)
     {
         using var change = changes.GetEnumerator();
@@ -115,7 +120,7 @@ internal readonly struct Row
         }
     }
 
-    public bool IsSameAs(Row? other) => other is { } one && Encoded.SequenceEqual(one.Encoded);
+    public bool IsSameAs(Row? other) => other is { } row && Encoded.SequenceEqual(row.Encoded);
 
     private sealed class KeyComparer : IComparer<Row>
     {

@@ -1,6 +1,8 @@
 namespace OrleansPbft.Core;
 
-/// <summary>Leads one scan around the known <see cref="EmptyRanges"/>, and finds further ones on the way.</summary>
+/// <summary>
+/// Lets one scan skip the known <see cref="EmptyRanges"/>, and reports the new empty ranges that the scan discovers.
+/// </summary>
 /// <param name="onFound">Gets each empty range that is worth remembering.</param>
 internal sealed class ScanCursor(EmptyRanges known, KeyRange keys, bool isDescending, Action<EmptyRange> onFound)
 {
@@ -37,7 +39,10 @@ internal sealed class ScanCursor(EmptyRanges known, KeyRange keys, bool isDescen
         _hasJumped = false;
     }
 
-    /// <summary>Reports the tombstones at the end of a part at once. A scan that has read ahead may never go on.</summary>
+    /// <summary>
+    /// Reports the tombstones at the end of a part without waiting for the next row, because the caller may stop the
+    /// scan before that row.
+    /// </summary>
     public void OnEndOf(KeyRange part)
     {
         ReportRange(part, null);

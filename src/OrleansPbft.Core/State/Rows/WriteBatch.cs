@@ -4,13 +4,19 @@ namespace OrleansPbft.Core;
 /// <param name="Rows">In ascending order, each key once.</param>
 internal sealed record WriteBatch(byte Space, Row[] Rows, KeyRange? Cleared = null)
 {
-    /// <summary>True to have the storage give back the room of all that was deleted, without waiting for writes.</summary>
+    /// <summary>
+    /// True to make the storage compact now, which frees the disk space of all deleted rows without waiting for further
+    /// writes.
+    /// </summary>
     public bool Compacts { get; init; }
 
-    /// <summary>True to have the storage make it durable as soon as the replica's records are.</summary>
+    /// <summary>True to make this batch durable as soon as the replica's journal records are durable.</summary>
     public bool Flushes { get; init; }
 
-    /// <summary>Finds what it leaves at a key. False if it does not touch that key.</summary>
+    /// <summary>
+    /// Finds the row that a key has after this batch, which is null if the batch deletes the key. Returns false if the
+    /// batch does not touch the key.
+    /// </summary>
     public bool TryGet(ReadOnlySpan<byte> key, out Row? row)
     {
         var index = Rows.AsSpan().BinarySearch(new Sought(key));
@@ -18,7 +24,10 @@ internal sealed record WriteBatch(byte Space, Row[] Rows, KeyRange? Cleared = nu
         return index >= 0 || Cleared?.Contains(key) == true;
     }
 
-    /// <summary>Scans what it makes of other rows, with its removals.</summary>
+    /// <summary>
+    /// Scans the rows of <paramref name="before"/> with this batch applied. The batch's removals are included in the
+    /// result.
+    /// </summary>
     public IEnumerable<Row> Scan(KeyRange keys, bool isDescending, Func<KeyRange, IEnumerable<Row>> before)
     {
         KeyRange[] parts =
@@ -41,19 +50,27 @@ internal sealed record WriteBatch(byte Space, Row[] Rows, KeyRange? Cleared = nu
     }
 }
 
-/// <summary>Rows with changes that are only in memory, until a storage has them.</summary>
+/// <summary>
+/// A reader that applies in-memory changes on top of another reader, until the storage has those changes.
+/// </summary>
 internal sealed class RowOverlay(IReadOnlyList<WriteBatch> batches, IRowReader below) : IRowReader
 {
     private volatile Layers _layers = new(batches, below);
 
-    /// <summary>Finds the reader of a storage on which a reader depends.</summary>
+    /// <summary>Returns the storage's reader that lies beneath all overlays of <paramref name="reader"/>.</summary>
     public static IRowReader BottomOf(IRowReader reader) =>
         reader is RowOverlay overlay ? BottomOf(overlay._layers.Below) : reader;
 
-    /// <summary>Forgets the changes, because another reader has the same rows.</summary>
+    /// <summary>
+    /// Drops the in-memory changes, and reads from <paramref name="same"/> from now on. That reader must have the same
+    /// rows.
+    /// </summary>
     public void ReplaceBy(IRowReader same) => _layers = new([], same);
 
-    /// <summary>Returns a reader of the same rows that keeps its <see cref="BottomOf"/>, whatever is replaced later.</summary>
+    /// <summary>
+    /// Returns a reader of the same rows that later calls of <see cref="ReplaceBy"/> do not affect, so its
+    /// <see cref="BottomOf"/> never changes.
+    /// </summary>
     public RowOverlay Pin()
     {
         var (changes, rest) = _layers;

@@ -3,8 +3,8 @@ using OrleansPbft.Core;
 namespace OrleansPbft.Node;
 
 /// <summary>
-/// <see cref="FaultMode.Censor"/>: its machines never see the client's requests and reads. Batches of other primaries
-/// stay complete, because nobody can vote for half a batch.
+/// <see cref="FaultMode.Censor"/>: hides one client's requests and reads from the replica. Batches from other primaries
+/// are not filtered, because a replica can only vote for a whole batch.
 /// </summary>
 internal sealed class Censor(BehaviourContext context, ClientId client) : Behaviour(context)
 {

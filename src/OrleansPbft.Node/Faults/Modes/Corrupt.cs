@@ -10,7 +10,7 @@ internal sealed class Corrupt(BehaviourContext context) : Behaviour(context)
         if (envelope.IsEmpty || !Context.Random.Chance(SomePerMille))
             return envelope;
         Act();
-        var damaged = envelope.ToArray(); // a copy, because the correct one may be on its way to others
+        var damaged = envelope.ToArray(); // a copy, because other receivers may share the original bytes
         damaged[Context.Random.Between(0, damaged.Length - 1)] ^= (byte)(1 << Context.Random.Between(0, 7));
         return damaged;
     }

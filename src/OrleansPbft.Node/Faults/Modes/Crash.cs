@@ -1,7 +1,7 @@
 namespace OrleansPbft.Node;
 
 /// <summary>
-/// <see cref="FaultMode.Crash"/>: the host stops driving the machines. What was about to leave is lost.
+/// <see cref="FaultMode.Crash"/>: the host stops stepping the replica. Messages that were about to be sent are lost.
 /// </summary>
 internal sealed class Crash(BehaviourContext context) : Silent(context)
 {

@@ -37,7 +37,7 @@ internal sealed class Equivocate(BehaviourContext context) : Behaviour(context)
         }
     }
 
-    private void Split(ReplicaSet to, byte[] one, byte[] another, ICollection<PeerEnvelope> envelopes)
+    private void Split(ReplicaSet to, byte[] original, byte[] another, ICollection<PeerEnvelope> envelopes)
     {
         foreach (var peer in to)
         {
@@ -45,7 +45,7 @@ internal sealed class Equivocate(BehaviourContext context) : Behaviour(context)
             var isOnOtherSide = DistanceTo(peer) % 2 == 1;
             if (isOnOtherSide)
                 Act();
-            Post(peer, isOnOtherSide ? another : one, envelopes);
+            Post(peer, isOnOtherSide ? another : original, envelopes);
         }
     }
 

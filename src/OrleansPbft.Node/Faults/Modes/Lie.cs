@@ -22,8 +22,8 @@ internal sealed class Lie(BehaviourContext context) : Behaviour(context)
         byte[]? truth = null;
         foreach (var peer in to)
         {
-            // The peers that are lied to change with every number, so that no quorum always agrees with the Byzantine
-            // replica.
+            // The peers that get the lie change with the sequence number or view, so that no fixed quorum always agrees
+            // with the faulty replica.
             var side = (DistanceTo(peer) + number) % 3;
             if (side != 0)
                 Post(peer, truth ??= Context.Signer.Sign(effect), envelopes);
@@ -73,8 +73,8 @@ internal sealed class Lie(BehaviourContext context) : Behaviour(context)
     }
 
     /// <summary>
-    /// Makes a VIEW-CHANGE with a false log. To every second peer the replica claims that it never prepared anything,
-    /// to the others something wrong.
+    /// Makes a VIEW-CHANGE with a false log. Every second peer is told that the replica has prepared nothing, and the
+    /// other peers get wrong digests.
     /// </summary>
     private ViewChange Falsify(ViewChange truth, ReplicaId peer)
     {

@@ -3,7 +3,8 @@ using OrleansPbft.Core;
 namespace OrleansPbft.Node;
 
 /// <summary>
-/// <see cref="FaultMode.Replay"/>: keeps some of what it sent and received, and sends it again now and then.
+/// <see cref="FaultMode.Replay"/>: keeps a sample of the envelopes that the replica sends and receives, and resends
+/// them at random.
 /// </summary>
 internal sealed class Replay(BehaviourContext context) : Behaviour(context)
 {
@@ -22,7 +23,7 @@ internal sealed class Replay(BehaviourContext context) : Behaviour(context)
         foreach (var peer in to)
         {
             Post(peer, honest, envelopes);
-            if (!Context.Random.Chance(SomePerMille))
+            if (_old.Count == 0 || !Context.Random.Chance(SomePerMille))
                 continue;
             Act();
             Post(peer, _old[Context.Random.Between(0, _old.Count - 1)], envelopes);

@@ -24,14 +24,18 @@ internal sealed class ArrowBuilder(DiagramScope scope)
         _arrows.Add(new(kind, from, to, sent, arrived, mark, note));
 
     /// <summary>
-    /// Adds a message from one replica to another, and marks it if it is missing, late or false. Adds nothing if
-    /// nothing is known about it.
+    /// Adds the arrow for a message between two replicas, and marks the arrow if the message was missing, resent or
+    /// false. Adds nothing if nothing is known about the message.
     /// </summary>
-    /// <param name="sender">What its sender recorded about such messages; null if that is not known here.</param>
-    /// <param name="receiver">What its receiver recorded; null if that is not known here.</param>
+    /// <param name="sender">The sender's record of such messages; null if this process does not have it.</param>
+    /// <param name="receiver">The receiver's record of such messages; null if this process does not have it.</param>
     /// <param name="view">The view that the message must be for.</param>
-    /// <param name="dueAt">When a correct sender would have sent it; 0 if it did not have to.</param>
-    /// <param name="findLie">Says what is false in a message that arrived; null if nothing is.</param>
+    /// <param name="dueAt">
+    /// When a correct sender would have sent the message; 0 if the message was not required.
+    /// </param>
+    /// <param name="findLie">
+    /// Describes what is false in a received message, or returns null if the message is correct.
+    /// </param>
     public void AddBetween(
         string kind,
         int from,
@@ -92,7 +96,7 @@ internal sealed class ArrowBuilder(DiagramScope scope)
             : isResent ? TraceMessageDocument.Resent
             : null;
         var note = lie ?? (arrival.From != from ? $"relayed by replica {arrival.From}" : null);
-        var sent = sentAt <= arrival.At ? sentAt : 0; // a later time belongs to another copy
+        var sent = sentAt <= arrival.At ? sentAt : 0; // a send after the arrival belongs to another copy
         Add(kind, from, to, isResent ? resentAt : sent, arrival.At, mark, note);
     }
 }

@@ -2,22 +2,26 @@ using OrleansPbft.Admin;
 
 namespace OrleansPbft.Node;
 
-/// <summary>Draws a checkpoint: PBFT 4.3.</summary>
+/// <summary>Draws the message sequence diagram of a checkpoint (section 4.3 of the PBFT paper).</summary>
 internal static class CheckpointDiagram
 {
     /// <summary>Draws the checkpoint at one sequence number from the timelines of all replicas.</summary>
-    /// <param name="timelines">By replica; null if it is in another process, or has no record of it.</param>
+    /// <param name="timelines">
+    /// Indexed by replica. An entry is null if that replica is in another process, or has no record of the checkpoint.
+    /// </param>
     public static Diagram Draw(DiagramScope scope, long sequence, CheckpointTimeline?[] timelines)
     {
         var known = timelines.OfType<CheckpointTimeline>().ToArray();
         var agreed = DiagramScope.MostCommon(
-            known.Where(static one => one.StableAt != 0).Select(static one => one.StableDigest)
+            known.Where(static timeline => timeline.StableAt != 0).Select(static timeline => timeline.StableDigest)
         );
         if (agreed == 0)
             agreed = DiagramScope.MostCommon(
-                known.Where(static one => one.Checkpoints.Own.At != 0).Select(static one => one.Checkpoints.Own.Content)
+                known
+                    .Where(static timeline => timeline.Checkpoints.Own.At != 0)
+                    .Select(static timeline => timeline.Checkpoints.Own.Content)
             );
-        var stableAt = known.Aggregate(0L, static (first, one) => DiagramScope.Earlier(first, one.StableAt));
+        var stableAt = known.Aggregate(0L, static (first, timeline) => DiagramScope.Earlier(first, timeline.StableAt));
         var diagram = new Diagram(scope)
         {
             Id = $"c{sequence}",
@@ -26,7 +30,7 @@ internal static class CheckpointDiagram
             Sequence = sequence,
             Title = $"checkpoint at n {sequence}",
             Digest = DigestStart.Show(agreed),
-            Complete = known.Count(static one => one.StableAt != 0) >= scope.CompletionQuorum,
+            Complete = known.Count(static timeline => timeline.StableAt != 0) >= scope.CompletionQuorum,
         };
         for (var from = 0; from < timelines.Length; from++)
         {

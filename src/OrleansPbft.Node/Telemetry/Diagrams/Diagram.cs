@@ -71,18 +71,18 @@ internal sealed class Diagram(DiagramScope scope)
             [
                 .. Arrows
                     .All.Select(arrow => Describe(arrow, start))
-                    .OrderBy(static one => one.SentUs ?? one.ArrivedUs ?? long.MaxValue)
-                    .ThenBy(static one => one.ArrivedUs ?? long.MaxValue)
-                    .ThenBy(static one => one.Kind, StringComparer.Ordinal)
-                    .ThenBy(static one => one.From)
-                    .ThenBy(static one => one.To),
+                    .OrderBy(static message => message.SentUs ?? message.ArrivedUs ?? long.MaxValue)
+                    .ThenBy(static message => message.ArrivedUs ?? long.MaxValue)
+                    .ThenBy(static message => message.Kind, StringComparer.Ordinal)
+                    .ThenBy(static message => message.From)
+                    .ThenBy(static message => message.To),
             ],
             Phases =
             [
                 .. _phases
-                    .OrderBy(static one => one.Replica)
-                    .ThenBy(static one => one.Began)
-                    .Select(one => Describe(one, start)),
+                    .OrderBy(static phase => phase.Replica)
+                    .ThenBy(static phase => phase.Began)
+                    .Select(phase => Describe(phase, start)),
             ],
             Events = [.. EventsIn(events, start, end).TakeLast(MaxEvents)],
         };
@@ -119,9 +119,9 @@ internal sealed class Diagram(DiagramScope scope)
             Include(phase.Began, phase.Ended);
         return end == 0 ? (scope.Now, scope.Now) : (start, end);
 
-        void Include(long one, long other)
+        void Include(long first, long other)
         {
-            foreach (var time in (ReadOnlySpan<long>)[one, other])
+            foreach (var time in (ReadOnlySpan<long>)[first, other])
             {
                 if (time != 0)
                     (start, end) = (Math.Min(start, time), Math.Max(end, time));

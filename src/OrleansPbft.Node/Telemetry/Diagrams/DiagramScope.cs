@@ -12,23 +12,24 @@ internal sealed record DiagramScope(ClusterSize Cluster, ReplicaSet Hosted, long
     /// </summary>
     public const long GraceUs = 100_000;
 
-    /// <summary>How many replicas here must have finished before a diagram is complete.</summary>
+    /// <summary>How many of this process's replicas must have finished before a diagram is complete.</summary>
     public int CompletionQuorum => Math.Min(Cluster.Quorum, Hosted.Count);
 
-    /// <summary>True if the timelines of a replica are here.</summary>
+    /// <summary>True if the replica runs in this process, so that its timelines are available.</summary>
     public bool IsHosted(int replica) => Hosted.Contains(new(replica));
 
     /// <summary>True if <see cref="GraceUs"/> has passed since a due time. False for 0, which means never.</summary>
     public bool IsOverdue(long dueAt) => dueAt != 0 && Now - dueAt > GraceUs;
 
     /// <summary>The earlier of two times, where 0 means never.</summary>
-    public static long Earlier(long one, long other) =>
-        one == 0 ? other
-        : other == 0 ? one
-        : Math.Min(one, other);
+    public static long Earlier(long first, long other) =>
+        first == 0 ? other
+        : other == 0 ? first
+        : Math.Min(first, other);
 
     /// <summary>
-    /// The most frequent value. Among equally frequent ones it is the first. The default if there are no values.
+    /// Returns the most frequent value, or the default if there are no values. A tie goes to the value that occurs
+    /// first.
     /// </summary>
     public static T MostCommon<T>(IEnumerable<T> values)
         where T : struct =>

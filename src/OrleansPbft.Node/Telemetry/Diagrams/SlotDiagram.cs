@@ -53,7 +53,9 @@ internal sealed class SlotDiagram
     private SlotTimeline? Batch { get; }
 
     /// <summary>Draws one sequence number from the timelines of all replicas.</summary>
-    /// <param name="slots">By replica; null if it is in another process, or has no record of it.</param>
+    /// <param name="slots">
+    /// Indexed by replica. An entry is null if that replica is in another process, or has no record of the slot.
+    /// </param>
     /// <param name="findRequest">Finds how a request reached a replica.</param>
     /// <param name="viewsOf">Finds what each replica knows about the change to a view.</param>
     public static Diagram Draw(
@@ -120,8 +122,8 @@ internal sealed class SlotDiagram
     }
 
     /// <summary>
-    /// Finds the last view in which a replica here accepted or committed the slot. If none did, finds the view of its
-    /// proposal.
+    /// Finds the last view in which a replica of this process accepted or committed the slot. If no replica did,
+    /// returns the view in which the slot was proposed.
     /// </summary>
     private View FindView()
     {
@@ -135,8 +137,8 @@ internal sealed class SlotDiagram
     }
 
     /// <summary>
-    /// Finds the digest that was committed. If none was, finds the one that most replicas accepted, or at least
-    /// received.
+    /// Finds the committed digest. Falls back to the digest that most replicas accepted, and then to the digest that
+    /// most replicas received.
     /// </summary>
     private ulong FindDigest()
     {
@@ -169,7 +171,10 @@ internal sealed class SlotDiagram
             _ => $"{Batch.Requests} requests, the first of {client}{Called}",
         };
 
-    /// <summary>The grain method that the first request calls, if any. The key may be confidential.</summary>
+    /// <summary>
+    /// The grain method that the first request calls, if any. The grain's key is omitted, because it may be
+    /// confidential.
+    /// </summary>
     private string Called => GrainCall.NameIn(Batch!.Operation, withKey: false) is { } name ? $": {name}" : "";
 
     private static string? SampledTraceOf(string? traceParent) =>
@@ -299,8 +304,8 @@ internal sealed class SlotDiagram
     }
 
     /// <summary>
-    /// Adds the replies. If one replica replied, all replicas here should. All correct replies are equal, so a
-    /// different one is false.
+    /// Adds the arrows of the replies. Once any replica has replied, a reply is expected from every replica of this
+    /// process. Correct replies are equal, so a reply that differs from the majority is marked as a lie.
     /// </summary>
     private void AddReplies(ArrowBuilder arrows)
     {
@@ -347,7 +352,7 @@ internal sealed class SlotDiagram
     {
         var proposal = slot.Proposals.Peers[_scope.Cluster.PrimaryOf(new(slot.View)).Index];
         var began = proposal.At != 0 && proposal.View == slot.View ? proposal.At : slot.PrePreparedAt;
-        // At the primary, the phase includes the wait to be ordered.
+        // At the primary, this phase includes the time that the request waited to be ordered.
         if (replica == _primary)
             began = DiagramScope.Earlier(began, _requests[replica].ArrivedAt);
         diagram.AddPhase(replica, "pre-prepare", began, slot.PrePreparedAt);

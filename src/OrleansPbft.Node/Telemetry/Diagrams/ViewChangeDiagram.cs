@@ -3,11 +3,13 @@ using OrleansPbft.Core;
 
 namespace OrleansPbft.Node;
 
-/// <summary>Draws the change to a view: PBFT 4.4.</summary>
+/// <summary>Draws the message sequence diagram of a view change (section 4.4 of the PBFT paper).</summary>
 internal static class ViewChangeDiagram
 {
     /// <summary>Draws the change to one view from the timelines of all replicas.</summary>
-    /// <param name="timelines">By replica; null if it is in another process, or has no record of it.</param>
+    /// <param name="timelines">
+    /// Indexed by replica. An entry is null if that replica is in another process, or has no record of the view change.
+    /// </param>
     public static Diagram Draw(DiagramScope scope, View view, ViewTimeline?[] timelines)
     {
         var known = timelines.OfType<ViewTimeline>().ToArray();
@@ -20,9 +22,11 @@ internal static class ViewChangeDiagram
             Sequence = 0,
             Title = TitleOf(view, primary, known),
             Primary = primary,
-            Complete = known.Count(static one => one.EnteredAt != 0) >= scope.CompletionQuorum,
+            Complete = known.Count(static timeline => timeline.EnteredAt != 0) >= scope.CompletionQuorum,
         };
-        var enteredAt = known.Aggregate(0L, static (first, one) => DiagramScope.Earlier(first, one.EnteredAt));
+        var enteredAt = known.Aggregate(0L, static (first, timeline) =>
+            DiagramScope.Earlier(first, timeline.EnteredAt)
+        );
         for (var from = 0; from < timelines.Length; from++)
         {
             var own = timelines[from];
@@ -30,9 +34,9 @@ internal static class ViewChangeDiagram
             if (content == 0)
                 content = DiagramScope.MostCommon(
                     known
-                        .Select(one => one.ViewChanges.Peers[from])
-                        .Where(static one => one.At != 0)
-                        .Select(static one => one.Content)
+                        .Select(timeline => timeline.ViewChanges.Peers[from])
+                        .Where(static message => message.At != 0)
+                        .Select(static message => message.Content)
                 );
             for (var to = 0; to < timelines.Length; to++)
             {
@@ -66,7 +70,7 @@ internal static class ViewChangeDiagram
         return diagram;
     }
 
-    /// <summary>Adds the NEW-VIEW to one replica.</summary>
+    /// <summary>Adds the arrow of the NEW-VIEW from the primary to one replica.</summary>
     /// <param name="note">A remark if the message arrived normally; null for none.</param>
     public static void AddNewView(ArrowBuilder arrows, int primary, int to, ViewTimeline?[] timelines, string? note)
     {
@@ -88,10 +92,12 @@ internal static class ViewChangeDiagram
 
     private static string TitleOf(View view, int primary, ViewTimeline[] known)
     {
-        if (known.All(static one => one.StartedAt == 0))
+        if (known.All(static timeline => timeline.StartedAt == 0))
             return $"view {view.Number - 1} suspected, but not left so far";
         var cause = DiagramScope.MostCommon(
-            known.Where(static one => one.Suspicion.At != 0).Select(static one => one.Suspicion.Cause)
+            known
+                .Where(static timeline => timeline.Suspicion.At != 0)
+                .Select(static timeline => timeline.Suspicion.Cause)
         );
         var why = cause == SuspicionCause.None ? "" : $": {EventFormatter.Say(cause)}";
         return $"change to view {view.Number}, led by replica {primary}{why}";

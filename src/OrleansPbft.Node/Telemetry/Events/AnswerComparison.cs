@@ -7,15 +7,18 @@ namespace OrleansPbft.Node;
 internal sealed class AnswerComparison
 {
     private const int RequestsKept = 4096; // several full batches
-    private const int MaxResultBytes = 8 << 10; // a larger difference shows only at the next checkpoint
+    private const int MaxResultBytes = 8 << 10; // larger results are not compared
 
     private readonly Lock _gate = new();
     private readonly GenerationalMap<RequestId, (ReplicaId By, ReadOnlyMemory<byte> Results)> _first = new(
         RequestsKept
     );
 
-    /// <summary>Remembers the first answer to a request, and compares the others with it.</summary>
-    /// <returns>The first operation that differs, from 1, and who answered first; null if none differs.</returns>
+    /// <summary>Remembers the first reply to a request, and compares later replies with that reply.</summary>
+    /// <returns>
+    /// The number of the first operation whose result differs, counted from 1, and the replica that replied first; null
+    /// if no result differs.
+    /// </returns>
     public (int Operation, ReplicaId Other)? Compare(Reply reply)
     {
         if (reply.Status != ReplyStatus.Executed || reply.Results.Length > MaxResultBytes)

@@ -3,7 +3,9 @@ namespace OrleansPbft.Node;
 /// <summary>Keeps the newest events of all replicas of this process, in order of time. Thread-safe.</summary>
 internal sealed class EventLog(int capacity)
 {
-    /// <summary>Retransmissions to one replica are one event, until there has been none for 10 s.</summary>
+    /// <summary>
+    /// Retransmissions to the same replica count as one event, unless there is a pause of 10 s between them.
+    /// </summary>
     private const long RetransmissionPauseUs = 10_000_000;
 
     private readonly Lock _gate = new(); // guards everything below
@@ -13,8 +15,9 @@ internal sealed class EventLog(int capacity)
 
     /// <summary>Adds an event and gives it a number.</summary>
     /// <remarks>
-    /// A loop reads the clock before it reports, so another thread may add a later event in between. This event then
-    /// gets that one's time. So numbers and times have the same order, also for those who follow the log as a stream.
+    /// A caller reads the clock before it calls this method, so another thread may add a later event in between. The
+    /// new event's time is then raised to the time of the previous event. So numbers and times always have the same
+    /// order, also for readers that stream the log.
     /// </remarks>
     public void Add(in RecordedEvent what)
     {
@@ -35,8 +38,7 @@ internal sealed class EventLog(int capacity)
     }
 
     /// <summary>
-    /// Gets the events after a number, oldest first. If there are more than the limit, these are the oldest that are
-    /// still kept.
+    /// Gets the retained events whose numbers are above <paramref name="id"/>, oldest first, up to the limit.
     /// </summary>
     public RecordedEvent[] After(long id, int limit)
     {
@@ -78,7 +80,7 @@ internal sealed class EventLog(int capacity)
 
 /// <summary>
 /// Adds the events of one replica to the log. Frequent kinds of events are added at most once a second, with a count,
-/// so that they do not push out rare ones.
+/// so that they do not displace rare events.
 /// </summary>
 internal sealed class ReplicaEvents(ReplicaId replica, EventLog log)
 {
@@ -89,9 +91,9 @@ internal sealed class ReplicaEvents(ReplicaId replica, EventLog log)
     private readonly long[] _suppressed = new long[(int)EventKind.Halted + 1]; // by kind; guarded by _gate
 
     /// <summary>
-    /// Adds an event, or only counts it if its kind is frequent and one was added less than a second ago.
+    /// Adds an event. An event of a frequent kind is only counted if the same kind was added less than a second ago.
     /// </summary>
-    /// <returns>False if it was only counted.</returns>
+    /// <returns>False if the event was only counted.</returns>
     public bool Add(
         EventKind kind,
         Instant at,
@@ -111,7 +113,10 @@ internal sealed class ReplicaEvents(ReplicaId replica, EventLog log)
         }
     }
 
-    /// <summary>Decides whether to add an event now, and says how many were only counted before it.</summary>
+    /// <summary>
+    /// Decides whether to add an event now, and returns how many events of its kind were suppressed since the last
+    /// addition.
+    /// </summary>
     private bool TryAdmit(EventKind kind, long at, out long suppressed)
     {
         suppressed = 0;
@@ -123,7 +128,9 @@ internal sealed class ReplicaEvents(ReplicaId replica, EventLog log)
             return false;
         }
 
-        (suppressed, _suppressed[(int)kind], _recordedAt[(int)kind]) = (_suppressed[(int)kind], 0, at);
+        suppressed = _suppressed[(int)kind];
+        _suppressed[(int)kind] = 0;
+        _recordedAt[(int)kind] = at;
         return true;
     }
 

@@ -3,8 +3,8 @@ using OrleansPbft.Core;
 namespace OrleansPbft.Node;
 
 /// <summary>
-/// The kinds of events. Those of <see cref="ProtocolEventKind"/> that are shown have the same names and numbers
-/// here. The host adds the rest.
+/// The kinds of recorded events. Kinds that come from <see cref="ProtocolEventKind"/> keep their names and numbers. The
+/// remaining kinds are reported by the replica's host.
 /// </summary>
 internal enum EventKind : byte
 {
@@ -31,18 +31,23 @@ internal enum EventKind : byte
     MadeFaulty,
     Healed,
     AnsweredDifferently,
-    Halted, // must stay the last: it sizes arrays
+    Halted, // must stay last, because arrays are sized by its value
 }
 
 /// <summary>
 /// Something that happened at a replica. <see cref="EventFormatter"/> makes a sentence of it when somebody reads it.
 /// </summary>
-/// <param name="Id">Its number, from 1. The log sets it.</param>
-/// <param name="At">When it happened, in microseconds since 1970.</param>
-/// <param name="Sequence">n, or 0.</param>
-/// <param name="About">The replica it concerns.</param>
-/// <param name="Amount">As in <see cref="ProtocolEvent"/>, the <see cref="EvidenceKind"/>, or an operation.</param>
-/// <param name="Suppressed">How many more of this kind happened here since the last one in the log.</param>
+/// <param name="Id">The event's number, from 1, assigned by the log.</param>
+/// <param name="At">When the event happened, in microseconds since 1970.</param>
+/// <param name="Sequence">The sequence number that the event concerns, or 0.</param>
+/// <param name="About">The other replica that the event concerns, if any.</param>
+/// <param name="Amount">
+/// Depends on the kind: the value of a <see cref="ProtocolEvent"/>, an <see cref="EvidenceKind"/>, or the number of an
+/// operation in its request.
+/// </param>
+/// <param name="Suppressed">
+/// How many events of this kind the replica has left out of the log since it last logged the kind.
+/// </param>
 internal readonly record struct RecordedEvent(
     long Id,
     long At,

@@ -14,15 +14,19 @@ internal readonly record struct ReplicaProgress(
 
 /// <summary>Derives one replica's health from the HEALTH messages of its peers (ADR 0051).</summary>
 /// <remarks>
-/// Invariant: while a quorum of correct replicas works, each of them is ready, whatever the others send. That holds
-/// because a peer can only add itself to the available ones, and cannot take another away. Thread-safe.
+/// Invariant: while a quorum of correct replicas works, each of them is ready, whatever the other replicas send. That
+/// holds because a peer's message decides only whether that peer counts as available, and cannot make another peer
+/// unavailable. Thread-safe.
 /// </remarks>
 internal sealed class HealthTracker(ReplicaId self, ProtocolOptions options, HostClock clock)
 {
     /// <summary>How often a replica sends its HEALTH.</summary>
     public static readonly TimeSpan Interval = TimeSpan.FromSeconds(1);
 
-    /// <summary>How long a peer's HEALTH counts. It also covers view changes and short lags.</summary>
+    /// <summary>
+    /// How long a peer's HEALTH stays valid. A peer may also be out of sync for this long, as in a view change, and
+    /// still count as available.
+    /// </summary>
     public static readonly TimeSpan Timeout = TimeSpan.FromSeconds(5);
 
     /// <summary>How long requests may wait while nothing is executed.</summary>
@@ -33,7 +37,9 @@ internal sealed class HealthTracker(ReplicaId self, ProtocolOptions options, Hos
 
     private const int KeptFlushes = 9;
 
-    /// <summary>A disk is slow beside another if its flushes take more than this many times as long.</summary>
+    /// <summary>
+    /// A disk counts as slow if its flushes take more than this many times as long as a peer's flushes.
+    /// </summary>
     private const int SlowFlushFactor = 4;
 
     /// <summary>Flushes up to this time are never slow, because the differences may be noise.</summary>
@@ -46,8 +52,8 @@ internal sealed class HealthTracker(ReplicaId self, ProtocolOptions options, Hos
     private long _flushCount;
     private long _medianFlush;
     private ReplicaProgress _own;
-    private Instant _progressAt = clock.Now; // when it last executed something, or had nothing to execute
-    private Instant _executedAt = clock.Now; // when it last executed something
+    private Instant _progressAt = clock.Now; // when this replica last executed a batch, or had no requests
+    private Instant _executedAt = clock.Now; // when this replica last executed a batch
     private ReplicaSet _accused;
     private Instant _sendAt = clock.Now;
 
@@ -61,7 +67,10 @@ internal sealed class HealthTracker(ReplicaId self, ProtocolOptions options, Hos
         }
     }
 
-    /// <summary>The median time of the recent flushes; zero until there are five, because the first are slow.</summary>
+    /// <summary>
+    /// The median duration of recent flushes. It is zero until five were measured, because the first flushes are
+    /// unusually slow.
+    /// </summary>
     public TimeSpan FlushTime
     {
         get
@@ -72,11 +81,13 @@ internal sealed class HealthTracker(ReplicaId self, ProtocolOptions options, Hos
     }
 
     /// <summary>
-    /// True if q - 1 available peers flush much faster, so that this replica should not be the primary (ADR 0042).
+    /// True if enough available peers flush much faster that they form a quorum with this replica. This replica should
+    /// then not be the primary (ADR 0042).
     /// </summary>
     /// <remarks>
-    /// One of any q - 1 peers is correct. So whatever f liars say, this is false at the correct replica with the
-    /// fastest disk, and at any whose disk is about as fast. It does not allocate.
+    /// So many peers always include a correct peer. Whatever f faulty peers claim, the result is therefore false at the
+    /// correct replica with the fastest disk, and at any replica whose disk is about as fast. The property does not
+    /// allocate.
     /// </remarks>
     public bool HasSlowDisk
     {
@@ -144,13 +155,14 @@ internal sealed class HealthTracker(ReplicaId self, ProtocolOptions options, Hos
         {
             var before = Recent(peer, now);
             if (before is null)
-                _sendAt = now; // answer at once: the peer counts this replica only when it is heard
+                _sendAt = now; // answer at once, so that the peer learns that this replica hears it
             var isInSync =
                 health.View == view
                 && (health.Condition, _own.Condition) is (ReplicaCondition.Normal, ReplicaCondition.Normal)
                 && Math.Abs(health.LastExecuted.Value - lastExecuted.Value) <= options.CheckpointInterval;
             var ahead = SecondsBetween(clock.WallNow, health.At);
-            // Messages that have waited, as for a restart, look like a clock that is behind. But they come all at once.
+            // Messages that were queued, for example during a restart, make the sender's clock appear to be behind.
+            // Such messages arrive in a burst, so an offset counts only if two well-spaced messages agree on it.
             var isSteady =
                 before is not null
                 && now.Since(before.At) >= Interval / 2
@@ -164,7 +176,9 @@ internal sealed class HealthTracker(ReplicaId self, ProtocolOptions options, Hos
         }
     }
 
-    /// <summary>Records evidence against a peer. It may still vote, but counts as one of the f.</summary>
+    /// <summary>
+    /// Records evidence against a peer. The peer may still vote, but counts as one of the f tolerated faults.
+    /// </summary>
     public void OnAccused(ReplicaId peer)
     {
         lock (_gate)
@@ -179,7 +193,9 @@ internal sealed class HealthTracker(ReplicaId self, ProtocolOptions options, Hos
     }
 
     /// <summary>Describes the replica's health now.</summary>
-    /// <param name="obstacle">Why its host cannot let it vote, as the rest of a sentence; null if it can.</param>
+    /// <param name="obstacle">
+    /// Why the host keeps the replica from voting, as a phrase such as "has a full disk"; null if the replica can vote.
+    /// </param>
     public ReplicaHealthDocument Describe(string? obstacle)
     {
         var now = clock.Now;
@@ -215,7 +231,7 @@ internal sealed class HealthTracker(ReplicaId self, ProtocolOptions options, Hos
                 FaultTolerance = Math.Min(reserve, isSafeToStop ? Math.Max(0, reserve - accused) : 0),
                 IsSafeToStop = isSafeToStop,
                 IsAheadOfQuorum = isAhead,
-                ClockOffsetSeconds = 0 - median, // -median would be -0
+                ClockOffsetSeconds = 0 - median, // negating a zero median would give -0
                 MaxClockSkewSeconds = options.MaxTimestampSkew.TotalSeconds,
                 AgreedTimeOffsetSeconds = Math.Max(0, SecondsBetween(clock.WallNow, _own.AgreedTime)),
                 Peers =
@@ -235,10 +251,12 @@ internal sealed class HealthTracker(ReplicaId self, ProtocolOptions options, Hos
     private IEnumerable<ReplicaId> Others =>
         _cluster.All.Without(self).ToIndexes().Select(static index => new ReplicaId(index));
 
-    /// <summary>The median flush in microseconds; 0 until there are five, which three writes cause.</summary>
+    /// <summary>
+    /// The median flush duration in microseconds; 0 until five flushes were measured, which takes three write requests.
+    /// </summary>
     private long ReportedFlush => _flushCount > KeptFlushes / 2 ? _medianFlush : 0;
 
-    // Not a TimeSpan, which a liar's time would overflow.
+    // Uses a double, because a faulty peer's timestamp could overflow a TimeSpan.
     private static double SecondsBetween(Instant from, Instant to) =>
         ((double)to.Microseconds - from.Microseconds) / 1e6;
 
@@ -256,8 +274,8 @@ internal sealed class HealthTracker(ReplicaId self, ProtocolOptions options, Hos
         && heard.At.Since(Instant.Max(heard.ExecutedAt, _executedAt)) > StallTimeout;
 
     /// <remarks>
-    /// This replica must have been slow already when the report came. Otherwise, if all disks slow down together, each
-    /// would compare its new time with the old times of the others.
+    /// This replica's disk must already have been slow when the peer's report arrived. Otherwise, if all disks slowed
+    /// down together, each replica would compare its new flush time with its peers' old flush times.
     /// </remarks>
     private bool FlushesMuchFaster(ReplicaId peer, Instant now) =>
         IsInSync(peer, now)
@@ -270,18 +288,21 @@ internal sealed class HealthTracker(ReplicaId self, ProtocolOptions options, Hos
             is { InSyncAt: { } at, Health.Condition: not (ReplicaCondition.Behind or ReplicaCondition.Diverged) }
         && now.Since(at) <= Timeout;
 
-    /// <summary>True if a peer can vote with a quorum of these: they hear each other, and their clocks agree.</summary>
+    /// <summary>
+    /// True if <paramref name="peer"/> can form a quorum within <paramref name="peers"/>: it exchanges messages with
+    /// enough of them in both directions, and their clocks agree with its clock.
+    /// </summary>
     private bool HasQuorumIn(ReplicaSet peers, ReplicaId peer)
     {
-        var one = _peers[peer.Index]!;
+        var heard = _peers[peer.Index]!;
         return PeersWhere(other =>
                 other == peer || (peers.Contains(other) && VotesWith(other, _peers[other.Index]!))
             ).Count >= _cluster.Quorum;
 
         bool VotesWith(ReplicaId id, Heard other) =>
-            one.Health.Hears.Contains(id)
+            heard.Health.Hears.Contains(id)
             && other.Health.Hears.Contains(peer)
-            && Math.Abs(one.ClockAhead - other.ClockAhead) <= options.MaxTimestampSkew.TotalSeconds;
+            && Math.Abs(heard.ClockAhead - other.ClockAhead) <= options.MaxTimestampSkew.TotalSeconds;
     }
 
     private string StateOf(ReplicaId peer, Instant now) =>
@@ -306,7 +327,9 @@ internal sealed class HealthTracker(ReplicaId self, ProtocolOptions options, Hos
         return $"{available} of {_cluster.Replicas} replicas are available, and {_cluster.Quorum} are needed{string.Concat(others)}";
     }
 
-    /// <summary>How many seconds the median of the known clocks, with this one, is ahead of this one.</summary>
+    /// <summary>
+    /// Returns how many seconds the median of all known clocks, including the local clock, is ahead of the local clock.
+    /// </summary>
     private double MedianClock(Instant now)
     {
         double[] clocks =
@@ -317,17 +340,22 @@ internal sealed class HealthTracker(ReplicaId self, ProtocolOptions options, Hos
     }
 
     /// <summary>A peer's last HEALTH, and when it arrived.</summary>
-    /// <param name="InSyncAt">When it was last in this replica's view, and at most K away; null for never.</param>
-    /// <param name="ClockAhead">How many seconds its clock was ahead of this one.</param>
+    /// <param name="InSyncAt">
+    /// When the peer was last in this replica's view and within one checkpoint interval of its progress; null for
+    /// never.
+    /// </param>
+    /// <param name="ClockAhead">How many seconds the peer's clock was ahead of the local clock.</param>
     private sealed record Heard(HealthMessage Health, Instant At, Instant? InSyncAt, double ClockAhead)
     {
-        /// <summary>The last <see cref="ClockAhead"/> that the one before it has confirmed; null if none has.</summary>
+        /// <summary>
+        /// The last <see cref="ClockAhead"/> that agreed with the preceding measurement; null if no two have agreed.
+        /// </summary>
         public double? SteadyClockAhead { get; init; }
 
-        /// <summary>When its last executed sequence number changed.</summary>
+        /// <summary>When the peer's last executed sequence number last changed.</summary>
         public Instant ExecutedAt { get; init; }
 
-        /// <summary>This replica's <see cref="ReportedFlush"/> when it arrived.</summary>
+        /// <summary>This replica's <see cref="ReportedFlush"/> when the message arrived.</summary>
         public long OwnFlush { get; init; }
     }
 }

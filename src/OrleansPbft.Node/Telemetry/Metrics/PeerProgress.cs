@@ -11,7 +11,7 @@ internal sealed class PeerProgress(int replicas)
 {
     private readonly long[] _heard = new long[replicas];
 
-    /// <summary>n.</summary>
+    /// <summary>The number of replicas.</summary>
     public int Count => _heard.Length;
 
     public void OnInput(in Input input)
@@ -33,7 +33,8 @@ internal sealed class PeerProgress(int replicas)
     /// <summary>How many sequence numbers a peer is behind; 0 if it is ahead.</summary>
     public long LagOf(int peer, long lastExecuted) => Math.Max(0, lastExecuted - Volatile.Read(ref _heard[peer]));
 
-    // Only a STATUS may lower the number. The peer may have lost its disk, or may have lied before.
+    // Only a STATUS may lower a peer's recorded progress. That is needed if the peer has lost its disk, or has lied
+    // before.
     private void Record(ReplicaId sender, SequenceNumber sequence, bool isStatus = false)
     {
         if ((uint)sender.Index >= (uint)_heard.Length)

@@ -6,8 +6,8 @@ using OrleansPbft.Core;
 namespace OrleansPbft.Node;
 
 /// <summary>
-/// The values of one replica's gauges. They are not read from its status, because that waits for the replica's loop and
-/// hashes its state. They are as of the last iteration of that loop.
+/// The values of one replica's gauges, as of the last iteration of its loop. Gauges do not use the replica's status,
+/// because reading the status waits for the loop and hashes the state.
 /// </summary>
 /// <param name="Pending">Requests that wait to be executed.</param>
 /// <param name="InFlight">Sequence numbers that were proposed or voted on, and are not executed yet.</param>
@@ -107,7 +107,7 @@ internal sealed class ReplicaMetrics : IDisposable
         );
     }
 
-    /// <summary>The meter that publishes them.</summary>
+    /// <summary>The meter that publishes the metrics.</summary>
     public Meter Meter { get; } = new(PbftTelemetry.Name);
 
     /// <summary>True if somebody listens to the durations of phases.</summary>
@@ -182,75 +182,78 @@ internal sealed class ReplicaMetrics : IDisposable
     /// <summary>Adds the gauges of health, which are read on demand.</summary>
     public void ObserveHealth(Func<IEnumerable<(int Replica, ReplicaHealthDocument Health)>> replicas)
     {
-        Gauge("pbft.replica.ready", "{replica}", "1 while a replica can vote and has a quorum, else 0.", static one =>
-            one.IsReady ? 1 : 0
+        Gauge(
+            "pbft.replica.ready",
+            "{replica}",
+            "1 while a replica can vote and has a quorum, else 0.",
+            static health => health.IsReady ? 1 : 0
         );
         Gauge(
             "pbft.fault_tolerance",
             "{replica}",
             "How many more replicas may fail. Negative without a quorum.",
-            static one => one.FaultTolerance
+            static health => health.FaultTolerance
         );
         Gauge(
             "pbft.clock.offset",
             "s",
             "How far a replica's clock is ahead of the median of all. Negative if it is behind.",
-            static one => one.ClockOffsetSeconds
+            static health => health.ClockOffsetSeconds
         );
         Gauge(
             "pbft.agreed_time.offset",
             "s",
             "How far the agreed time is ahead of a replica's clock, or 0.",
-            static one => one.AgreedTimeOffsetSeconds
+            static health => health.AgreedTimeOffsetSeconds
         );
-        Gauge("pbft.state.size", "By", "The size of the state, as it counts against the quota.", static one =>
-            one.Storage?.SizeBytes
+        Gauge("pbft.state.size", "By", "The size of the state, as it counts against the quota.", static health =>
+            health.Storage?.SizeBytes
         );
-        Gauge("pbft.state.quota", "By", "The size from which the state may not grow.", static one =>
-            one.Storage?.QuotaBytes
+        Gauge("pbft.state.quota", "By", "The size from which the state may not grow.", static health =>
+            health.Storage?.QuotaBytes
         );
-        Gauge("pbft.ledger.size", "By", "The size of the ledger's retained entries.", static one =>
-            one.Storage?.Ledger?.SizeBytes
+        Gauge("pbft.ledger.size", "By", "The size of the ledger's retained entries.", static health =>
+            health.Storage?.Ledger?.SizeBytes
         );
-        Gauge("pbft.ledger.retention", "By", "The size beyond which the oldest entries are dropped.", static one =>
-            one.Storage?.Ledger?.RetentionBytes
+        Gauge("pbft.ledger.retention", "By", "The size beyond which the oldest entries are dropped.", static health =>
+            health.Storage?.Ledger?.RetentionBytes
         );
-        Gauge("pbft.ledger.appended", "{entry}", "How many entries the ledger has ever had.", static one =>
-            one.Storage?.Ledger?.Count
+        Gauge("pbft.ledger.appended", "{entry}", "How many entries the ledger has ever had.", static health =>
+            health.Storage?.Ledger?.Count
         );
-        Gauge("pbft.ledger.dropped", "{entry}", "How many of them are no longer retained.", static one =>
-            one.Storage?.Ledger?.First
+        Gauge("pbft.ledger.dropped", "{entry}", "How many of them are no longer retained.", static health =>
+            health.Storage?.Ledger?.First
         );
         Gauge(
             "pbft.state.repairs",
             "{repair}",
             "How often damage to the state was found in this epoch, counting a repair under way.",
-            static one => one.Storage is { } storage ? storage.Repairs + (storage.IsDamaged ? 1 : 0) : null
+            static health => health.Storage is { } storage ? storage.Repairs + (storage.IsDamaged ? 1 : 0) : null
         );
         Gauge(
             "pbft.state.transfer.remaining",
             "By",
             "How much of the state is still to be fetched or verified, or 0.",
-            static one => one.Storage?.TransferBytes - one.Storage?.TransferredBytes ?? 0
+            static health => health.Storage?.TransferBytes - health.Storage?.TransferredBytes ?? 0
         );
-        Gauge("pbft.journal.disk.available", "By", "Free space on the journal's disk.", static one =>
-            one.Disk?.AvailableBytes
+        Gauge("pbft.journal.disk.available", "By", "Free space on the journal's disk.", static health =>
+            health.Disk?.AvailableBytes
         );
-        Gauge("pbft.journal.disk.capacity", "By", "The size of the journal's disk.", static one =>
-            one.Disk?.CapacityBytes
+        Gauge("pbft.journal.disk.capacity", "By", "The size of the journal's disk.", static health =>
+            health.Disk?.CapacityBytes
         );
-        Gauge("pbft.journal.flush.wait", "s", "How long the flush under way has lasted, or 0.", static one =>
-            one.Disk?.FlushWaitSeconds
+        Gauge("pbft.journal.flush.wait", "s", "How long the flush under way has lasted, or 0.", static health =>
+            health.Disk?.FlushWaitSeconds
         );
         Meter.CreateObservableGauge(
             "pbft.outbox.waiting",
             () =>
                 replicas()
-                    .SelectMany(one =>
-                        (one.Health.Storage?.Outbox ?? Enumerable.Empty<KeyValuePair<string, int>>()).Select(
+                    .SelectMany(replica =>
+                        (replica.Health.Storage?.Outbox ?? Enumerable.Empty<KeyValuePair<string, int>>()).Select(
                             member => new Measurement<long>(
                                 member.Value,
-                                ReplicaTags[one.Replica],
+                                ReplicaTags[replica.Replica],
                                 new("pbft.member", member.Key)
                             )
                         )
@@ -261,11 +264,11 @@ internal sealed class ReplicaMetrics : IDisposable
         Meter.CreateObservableGauge(
             "pbft.peer.available",
             () =>
-                from one in replicas()
-                from peer in one.Health.Peers
+                from replica in replicas()
+                from peer in replica.Health.Peers
                 select new Measurement<long>(
                     peer.State == PeerHealthDocument.Available ? 1 : 0,
-                    ReplicaTags[one.Replica],
+                    ReplicaTags[replica.Replica],
                     PeerTags[peer.Id]
                 ),
             "{replica}",
@@ -276,10 +279,10 @@ internal sealed class ReplicaMetrics : IDisposable
             Meter.CreateObservableGauge(
                 name,
                 () =>
-                    from one in replicas()
-                    let value = read(one.Health)
+                    from replica in replicas()
+                    let value = read(replica.Health)
                     where value is not null
-                    select new Measurement<double>(value.Value, ReplicaTags[one.Replica]),
+                    select new Measurement<double>(value.Value, ReplicaTags[replica.Replica]),
                 unit,
                 description
             );

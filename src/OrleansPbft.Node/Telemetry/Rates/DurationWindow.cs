@@ -2,15 +2,17 @@ using HdrHistogram;
 
 namespace OrleansPbft.Node;
 
-/// <summary>Counts durations for each of the last seconds, with an error of at most 1/16. Not thread-safe.</summary>
+/// <summary>
+/// Keeps a histogram of durations for each recent second, with a relative error of at most 1/16. Not thread-safe.
+/// </summary>
 internal sealed class DurationWindow
 {
-    // Longer durations count as this one: two hours.
+    // Durations are capped at two hours.
     private const long LongestUs = 7_200_000_000;
 
     private readonly (long Second, IntHistogram Durations)[] _seconds;
 
-    /// <param name="seconds">How many seconds to keep, including the current one.</param>
+    /// <param name="seconds">How many seconds to keep, including the current second.</param>
     public DurationWindow(int seconds)
     {
         _seconds = new (long, IntHistogram)[seconds];
@@ -18,7 +20,7 @@ internal sealed class DurationWindow
             _seconds[i].Durations = new(LongestUs, numberOfSignificantValueDigits: 1);
     }
 
-    /// <summary>Makes a sum without any durations.</summary>
+    /// <summary>Creates an empty histogram for use with <see cref="SumTo"/>.</summary>
     public static LongHistogram MakeSum() => new(LongestUs, numberOfSignificantValueDigits: 1);
 
     /// <summary>Counts a duration.</summary>
@@ -35,7 +37,10 @@ internal sealed class DurationWindow
         kept.Durations.RecordValue(Math.Clamp(tookUs, 0, LongestUs));
     }
 
-    /// <summary>Adds the durations of an inclusive range of seconds to a sum, as far as they are kept.</summary>
+    /// <summary>
+    /// Adds the histograms of an inclusive range of seconds to <paramref name="sum"/>. Seconds that are no longer kept
+    /// are skipped.
+    /// </summary>
     public void SumTo(LongHistogram sum, long first, long last)
     {
         for (var second = first; second <= last; second++)

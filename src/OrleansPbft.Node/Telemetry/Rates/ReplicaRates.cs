@@ -8,13 +8,13 @@ namespace OrleansPbft.Node;
 /// took. It allocates only at the start.
 /// </summary>
 /// <param name="gate">
-/// The lock of its timelines. Callers of the Add methods must hold it, except for flushes. All other members take it
-/// themselves.
+/// The lock of the replica's timelines. Callers of the Add methods must hold the lock, except for
+/// <see cref="AddFlush"/>. All other members take the lock themselves.
 /// </param>
 internal sealed class ReplicaRates(ReplicaId replica, Lock gate)
 {
-    // How many seconds are kept, including the current one: two minutes of work and latencies, but less of phases and
-    // flushes.
+    // How many seconds of data are kept, including the current second. Throughput and request latencies are kept longer
+    // than the durations of phases and flushes.
     private const int SecondsKept = 128;
     private const int PhaseSecondsKept = 16;
 
@@ -75,7 +75,7 @@ internal sealed class ReplicaRates(ReplicaId replica, Lock gate)
         }
     }
 
-    /// <summary>Adds the latencies of requests in some seconds to a sum.</summary>
+    /// <summary>Adds the request latencies of an inclusive range of seconds to a histogram.</summary>
     public void SumLatenciesTo(LongHistogram sum, long first, long last)
     {
         lock (gate)
@@ -83,7 +83,8 @@ internal sealed class ReplicaRates(ReplicaId replica, Lock gate)
     }
 
     /// <summary>
-    /// Adds the durations of one of the <see cref="LivePhaseDocument.Phases"/> in some seconds to a sum.
+    /// Adds the durations of one of the <see cref="LivePhaseDocument.Phases"/>, for an inclusive range of seconds, to a
+    /// histogram.
     /// </summary>
     public void SumPhaseTo(LongHistogram sum, int phase, long first, long last)
     {
@@ -91,7 +92,7 @@ internal sealed class ReplicaRates(ReplicaId replica, Lock gate)
             _phases[phase].SumTo(sum, first, last);
     }
 
-    /// <summary>Adds the durations of flushes in some seconds to a sum.</summary>
+    /// <summary>Adds the flush durations of an inclusive range of seconds to a histogram.</summary>
     public void SumFlushesTo(LongHistogram sum, long first, long last)
     {
         lock (gate)
@@ -107,10 +108,10 @@ internal sealed class ReplicaRates(ReplicaId replica, Lock gate)
         /// <summary>Batches that held at least one request.</summary>
         public long Batches;
 
-        /// <summary>Requests in them.</summary>
+        /// <summary>The number of executed requests.</summary>
         public long Requests;
 
-        /// <summary>Operations in those requests.</summary>
+        /// <summary>The number of operations in the executed requests.</summary>
         public long Operations;
     }
 }

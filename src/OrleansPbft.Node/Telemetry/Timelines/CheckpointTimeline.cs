@@ -1,7 +1,7 @@
 namespace OrleansPbft.Node;
 
 /// <summary>The timeline of one checkpoint at one replica.</summary>
-/// <param name="replicas">n; 0 if no messages are recorded.</param>
+/// <param name="replicas">The number of replicas; 0 if no messages are recorded.</param>
 internal sealed class CheckpointTimeline(int replicas) : Timeline
 {
     public MessageExchange Checkpoints { get; private set; } = new(replicas);
@@ -24,7 +24,9 @@ internal sealed class CheckpointTimeline(int replicas) : Timeline
 
     protected override void Clear()
     {
-        (TakenAt, StableAt, StableDigest) = (0, 0, 0);
+        TakenAt = 0;
+        StableAt = 0;
+        StableDigest = 0;
         Checkpoints.Clear();
     }
 }

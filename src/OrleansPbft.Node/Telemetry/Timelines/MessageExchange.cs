@@ -6,13 +6,13 @@ namespace OrleansPbft.Node;
 /// The messages of one kind for one slot, view change or checkpoint: what the replica itself sent, and what its peers
 /// sent.
 /// </summary>
-/// <param name="replicas">n; 0 if no messages are recorded.</param>
+/// <param name="replicas">The number of replicas; 0 if no messages are recorded.</param>
 internal sealed class MessageExchange(int replicas)
 {
     /// <summary>What the replica itself sent to all others.</summary>
     public SentMessage Own;
 
-    /// <summary>What each replica sent to this one.</summary>
+    /// <summary>The message that this replica received from each replica, indexed by sender.</summary>
     public ReceivedMessage[] Peers { get; private init; } = new ReceivedMessage[replicas];
 
     public void Clear()
@@ -27,25 +27,35 @@ internal sealed class MessageExchange(int replicas)
 /// <summary>A message that a replica sent to all others. Times are in microseconds since 1970; 0 means never.</summary>
 internal struct SentMessage
 {
-    /// <summary>When it was sent, or would have been sent without an injected fault.</summary>
+    /// <summary>When the message was sent, or would have been sent without an injected fault.</summary>
     public long At;
 
-    /// <summary>The view it was for.</summary>
+    /// <summary>The message's view.</summary>
     public long View;
 
-    /// <summary>The beginning of the digest that it named, or a hash of its content.</summary>
+    /// <summary>The first bytes of the digest in the message, or a hash of the message's content.</summary>
     public ulong Content;
 
-    /// <summary>When it was sent to all again.</summary>
+    /// <summary>When the message was first broadcast again.</summary>
     public long ResentAt;
 
-    /// <summary>Records that it was sent. The first time counts, until a message of a later view replaces it.</summary>
+    /// <summary>
+    /// Records a broadcast. The first broadcast sets <see cref="At"/>, until a message of a later view replaces the
+    /// record.
+    /// </summary>
     public void OnSent(long at, long view, ulong content)
     {
         if (At == 0 || view > View)
-            (At, View, Content, ResentAt) = (at, view, content, 0);
+        {
+            At = at;
+            View = view;
+            Content = content;
+            ResentAt = 0;
+        }
         else if (view == View && ResentAt == 0)
+        {
             ResentAt = at;
+        }
     }
 }
 
@@ -54,13 +64,13 @@ internal struct SentMessage
 /// </summary>
 internal struct ReceivedMessage
 {
-    /// <summary>When it first arrived.</summary>
+    /// <summary>When the message first arrived.</summary>
     public long At;
 
-    /// <summary>The view it was for.</summary>
+    /// <summary>The message's view.</summary>
     public long View;
 
-    /// <summary>The beginning of the digest that it named, or a hash of its content.</summary>
+    /// <summary>The first bytes of the digest in the message, or a hash of the message's content.</summary>
     public ulong Content;
 
     /// <summary>
@@ -68,15 +78,15 @@ internal struct ReceivedMessage
     /// </summary>
     public long ResentAt;
 
-    /// <summary>Who delivered it: the peer itself, or another replica that relayed it.</summary>
+    /// <summary>The replica that delivered the message: its sender, or a replica that relayed it.</summary>
     public int From;
 
     /// <summary>True if the peer also sent a different message in the same view.</summary>
     public bool Contradicts;
 
     /// <summary>
-    /// Records that a message arrived. The first one of the latest view counts. A Byzantine peer affects only its
-    /// own entry.
+    /// Records an arrival. Only the first message of the latest view is kept. A Byzantine peer affects only its own
+    /// entry.
     /// </summary>
     public void OnArrived(long at, long view, ulong content, int from)
     {
@@ -84,7 +94,11 @@ internal struct ReceivedMessage
             Contradicts |= Content != content;
         if (At != 0 && View >= view)
             return;
-        (At, View, Content, From, Contradicts) = (at, view, content, from, false);
+        At = at;
+        View = view;
+        Content = content;
+        From = from;
+        Contradicts = false;
     }
 
     /// <summary>Records that this replica sent a message to the peer again.</summary>

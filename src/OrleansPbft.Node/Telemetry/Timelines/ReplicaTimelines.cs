@@ -10,9 +10,9 @@ namespace OrleansPbft.Node;
 /// diagrams come from them.
 /// </summary>
 /// <remarks>
-/// The replica's loop writes them, and so do the threads that send for it. The HTTP API reads copies. One lock guards
-/// them all, and is held only briefly. All memory is allocated at the start. Inputs are authentic but may be lies, so
-/// each is recorded under the name of its sender.
+/// The replica's loop writes the timelines, and the HTTP API reads copies. One lock guards all timelines, and is held
+/// only briefly. All memory is allocated at the start. Inputs are authentic but may be lies, so each input is recorded
+/// under its sender.
 /// </remarks>
 internal sealed class ReplicaTimelines
 {
@@ -112,7 +112,7 @@ internal sealed class ReplicaTimelines
         }
     }
 
-    /// <summary>Records a message that is being sent to all others or to one.</summary>
+    /// <summary>Records a message that is being broadcast, or sent to one replica.</summary>
     public void OnSent(in Effect effect, Instant now)
     {
         if (_requests is null)
@@ -130,7 +130,7 @@ internal sealed class ReplicaTimelines
             }
 
             var (exchange, sender, about, content) = Find(message);
-            // A later one renews a lease or gives the view up, and is no sign of a loss.
+            // A further SUSPECT renews the suspicion or gives up the view, so it is not recorded as a retransmission.
             if (message.Kind == InputKind.Suspect && exchange?.Own.At > 0)
                 return;
             if (effect.Kind == EffectKind.Broadcast)
@@ -151,8 +151,8 @@ internal sealed class ReplicaTimelines
             if (what.Kind == ProtocolEventKind.Executed)
                 _executed = Math.Max(_executed, what.Sequence.Value);
 
-            // A restarted replica executes again what its journal has. Nothing else is known here about these slots, so
-            // a diagram is better without them.
+            // A restarted replica executes the slots in its journal again. Nothing else is known about those slots, so
+            // they get no timeline.
             var known =
                 what.Kind == ProtocolEventKind.Executed
                     ? _slots.Find(what.Sequence.Value)
@@ -203,7 +203,7 @@ internal sealed class ReplicaTimelines
         lock (_gate)
         {
             _view = Math.Max(_view, what.View.Number);
-            // The view is so old that it has no timeline any more.
+            // Use a throwaway timeline if the view is too old to have one in the ring.
             var change = _views.At(key, _view) ?? new ViewTimeline(0);
             change.Touch(at);
             switch (what.Kind)
@@ -213,14 +213,15 @@ internal sealed class ReplicaTimelines
                     change.Suspicion = (what.View.Number, what.SuspicionCause, at);
                     break;
                 case ProtocolEventKind.ViewGivenUp:
-                    // This cause is final. Since it was first reported, the suspicion may have changed or expired.
+                    // This event has the final cause. The earlier suspicion may have changed or expired since it was
+                    // reported.
                     var cause = what.SuspicionCause;
                     var since = change.Suspicion.At != 0 ? change.Suspicion.At : at;
                     change.Suspicion = cause == SuspicionCause.None ? default : (what.View.Number, cause, since);
                     break;
                 case ProtocolEventKind.ViewChangeStarted:
-                    // If others are further, the replica may skip views. Its suspicion of the view that it left is
-                    // still the reason.
+                    // The replica may skip views to join peers that are further ahead. The cause is still its suspicion
+                    // of the view that it left.
                     if (_views.Find(_reportedView + 1) is { Suspicion.At: not 0 } suspected)
                         change.Suspicion = suspected.Suspicion;
                     if (change.StartedAt == 0)
@@ -250,7 +251,9 @@ internal sealed class ReplicaTimelines
     }
 
     /// <summary>Records that a checkpoint became stable.</summary>
-    /// <returns>When the replica took it; null if it has not, or if it was stable already.</returns>
+    /// <returns>
+    /// When the replica took the checkpoint; null if it has not taken it, or if the checkpoint was already stable.
+    /// </returns>
     public Instant? OnCheckpointStable(in ProtocolEvent what, Instant now)
     {
         lock (_gate)
@@ -340,8 +343,8 @@ internal sealed class ReplicaTimelines
                 or InputKind.NewView;
 
     /// <summary>
-    /// Records a proposal. Refuses it if it is for another view, or not from the primary. So the primary of a later
-    /// view cannot overwrite what is known.
+    /// Records a proposal. Returns false if the proposal is not from the primary of the current view, so that the
+    /// primary of a later view cannot overwrite the timeline.
     /// </summary>
     private bool OnProposed(PrePrepare proposal, string? traceParent, long at)
     {

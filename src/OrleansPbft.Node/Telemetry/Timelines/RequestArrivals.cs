@@ -7,22 +7,22 @@ internal struct RequestArrival
 {
     public RequestId Id;
 
-    /// <summary>When it came from its client.</summary>
+    /// <summary>When the request arrived from its client.</summary>
     public long FromClientAt;
 
     /// <summary>When the first copy came from another replica.</summary>
     public long ForwardedAt;
 
-    /// <summary>The replicas that forwarded it to this one.</summary>
+    /// <summary>The replicas that forwarded the request to this replica.</summary>
     public ReplicaSet ForwardedBy;
 
-    /// <summary>When this replica relayed it.</summary>
+    /// <summary>When this replica relayed the request.</summary>
     public long RelayedAt;
 
-    /// <summary>The replica that it relayed it to.</summary>
+    /// <summary>The replica to which this replica relayed the request.</summary>
     public int RelayedTo;
 
-    /// <summary>When it first came, from anyone; 0 if it did not.</summary>
+    /// <summary>When the request first arrived, from any sender; 0 if it has not arrived.</summary>
     public readonly long ArrivedAt =>
         FromClientAt == 0 ? ForwardedAt
         : ForwardedAt == 0 ? FromClientAt

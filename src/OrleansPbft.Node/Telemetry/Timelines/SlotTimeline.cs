@@ -4,10 +4,10 @@ using OrleansPbft.Core;
 namespace OrleansPbft.Node;
 
 /// <summary>
-/// The timeline of one sequence number at one replica. A later view replaces an earlier one, until the slot is
-/// executed.
+/// The timeline of one sequence number at one replica. Until the slot is executed, the records of a later view replace
+/// those of an earlier view.
 /// </summary>
-/// <param name="replicas">n; 0 if no messages are recorded.</param>
+/// <param name="replicas">The number of replicas; 0 if no messages are recorded.</param>
 internal sealed class SlotTimeline(int replicas) : Timeline
 {
     private const int MaxOperationBytes = 160;
@@ -16,8 +16,8 @@ internal sealed class SlotTimeline(int replicas) : Timeline
     private int _operationLength;
 
     /// <summary>
-    /// The PRE-PREPAREs. The primary records its own proposal as a received one too, because it comes from the leader
-    /// beside the replica.
+    /// The PRE-PREPAREs. The primary also records its own proposal as received, because the proposal reaches the
+    /// replica as a message from its leader.
     /// </summary>
     public MessageExchange Proposals { get; private set; } = new(replicas);
 
@@ -49,10 +49,12 @@ internal sealed class SlotTimeline(int replicas) : Timeline
     /// <summary>How many requests the batch holds; null if that is not known.</summary>
     public int? Requests { get; set; }
 
-    /// <summary>The first of the requests, and how it arrived.</summary>
+    /// <summary>The batch's first request, and how it arrived.</summary>
     public RequestArrival First;
 
-    /// <summary>The first bytes of the first operation, enough to say what it calls.</summary>
+    /// <summary>
+    /// The first bytes of the batch's first operation, which are enough to name the grain method that it calls.
+    /// </summary>
     public ReadOnlySpan<byte> Operation => _operation.AsSpan(0, _operationLength);
 
     /// <summary>A hash of the result in the first reply. It is comparable only within this process.</summary>
@@ -69,7 +71,9 @@ internal sealed class SlotTimeline(int replicas) : Timeline
     /// </summary>
     public ActivityContext Trace { get; set; }
 
-    /// <summary>True if the slot was executed before this view, so that nothing of this view counts.</summary>
+    /// <summary>
+    /// True if the slot was executed in a view before the given view, whose messages are then not recorded.
+    /// </summary>
     public bool IsOverBefore(long view) => ExecutedAt != 0 && view > View;
 
     /// <summary>
@@ -80,8 +84,13 @@ internal sealed class SlotTimeline(int replicas) : Timeline
     {
         if (ExecutedAt != 0 || (PhaseBeganAt != 0 && view <= View))
             return false;
-        (View, PhaseBeganAt, TraceParent, Trace) = (view, at, traceParent, default);
-        (PrePreparedAt, PreparedAt, CommittedAt) = (0, 0, 0);
+        View = view;
+        PhaseBeganAt = at;
+        TraceParent = traceParent;
+        Trace = default;
+        PrePreparedAt = 0;
+        PreparedAt = 0;
+        CommittedAt = 0;
         Touch(at);
         return true;
     }
@@ -91,7 +100,7 @@ internal sealed class SlotTimeline(int replicas) : Timeline
     /// <param name="now">When the report of the end was handled.</param>
     public SlotPhase OnPhaseEnded(in ProtocolEvent what, in (long Began, long Ended) execution, long now)
     {
-        // The phases before the execution ended when it began at the latest, even if they are reported later.
+        // The earlier phases cannot have ended after the execution began, even if they are reported later.
         var (began, ended) = (PhaseBeganAt, now);
         if (execution != default && what.Kind == ProtocolEventKind.Executed)
             (began, ended) = execution;
@@ -103,14 +112,16 @@ internal sealed class SlotTimeline(int replicas) : Timeline
         switch (what.Kind)
         {
             case ProtocolEventKind.PrePrepared:
-                (View, PrePreparedAt, PreparedAt) = (what.View.Number, ended, 0);
+                View = what.View.Number;
+                PrePreparedAt = ended;
+                PreparedAt = 0;
                 break;
             case ProtocolEventKind.Prepared:
                 PreparedAt = ended;
                 break;
             case ProtocolEventKind.Committed:
                 if (PrePreparedAt == 0)
-                    View = what.View.Number; // the votes of others alone committed it
+                    View = what.View.Number; // the slot was committed by the votes of peers alone
                 CommittedAt = ended;
                 break;
             case ProtocolEventKind.Executed:
@@ -125,7 +136,7 @@ internal sealed class SlotTimeline(int replicas) : Timeline
             {
                 if (First.Id != batch.Requests[0].Id)
                     First = new() { Id = batch.Requests[0].Id };
-                var operation = batch.Requests[0].Operations.FirstOrDefault().Span; // none if it opens a session
+                var operation = batch.Requests[0].Operations.FirstOrDefault().Span; // empty for a session's opening
                 _operationLength = Math.Min(MaxOperationBytes, operation.Length);
                 operation[.._operationLength].CopyTo(_operation);
             }
@@ -142,12 +153,10 @@ internal sealed class SlotTimeline(int replicas) : Timeline
     public override Timeline Copy()
     {
         var copy = (SlotTimeline)base.Copy();
-        (copy.Proposals, copy.Prepares, copy.Commits, copy._operation) = (
-            Proposals.Copy(),
-            Prepares.Copy(),
-            Commits.Copy(),
-            [.. _operation]
-        );
+        copy.Proposals = Proposals.Copy();
+        copy.Prepares = Prepares.Copy();
+        copy.Commits = Commits.Copy();
+        copy._operation = [.. _operation];
         return copy;
     }
 
@@ -156,9 +165,21 @@ internal sealed class SlotTimeline(int replicas) : Timeline
         Proposals.Clear();
         Prepares.Clear();
         Commits.Clear();
-        (View, PhaseBeganAt, PrePreparedAt, PreparedAt, CommittedAt, ExecutedAt, RepliedAt) = (0, 0, 0, 0, 0, 0, 0);
-        (Digest, Requests, First, ReplyHash, ReplyFate) = (0, null, default, 0, ReplyFate.Sent);
-        (TraceParent, Trace, _operationLength) = (null, default, 0);
+        View = 0;
+        PhaseBeganAt = 0;
+        PrePreparedAt = 0;
+        PreparedAt = 0;
+        CommittedAt = 0;
+        ExecutedAt = 0;
+        RepliedAt = 0;
+        Digest = 0;
+        Requests = null;
+        First = default;
+        ReplyHash = 0;
+        ReplyFate = ReplyFate.Sent;
+        TraceParent = null;
+        Trace = default;
+        _operationLength = 0;
     }
 }
 
@@ -167,7 +188,7 @@ internal sealed class SlotTimeline(int replicas) : Timeline
 /// The leader's span, which is the parent of the phase's span; default if it is not recorded.
 /// </param>
 /// <param name="Digest">The first bytes of the batch's digest.</param>
-/// <param name="Began">When it began, in microseconds since 1970; 0 if that is not known.</param>
+/// <param name="Began">When the phase began, in microseconds since 1970; 0 if that is not known.</param>
 internal readonly record struct SlotPhase(
     ActivityContext Trace,
     long View,

@@ -6,10 +6,12 @@ namespace OrleansPbft.Node;
 /// </summary>
 internal abstract class Timeline
 {
-    /// <summary>Its sequence number or view; 0 if the timeline is not in use.</summary>
+    /// <summary>The sequence number or view that the timeline is about; 0 if the timeline is not in use.</summary>
     public long Key { get; private set; }
 
-    /// <summary>When the replica itself first worked on it; 0 if only peers have mentioned it.</summary>
+    /// <summary>
+    /// When the replica itself first worked on this slot, view change or checkpoint; 0 if only peers have mentioned it.
+    /// </summary>
     public long BeganAt { get; private set; }
 
     /// <summary>Clears the timeline and uses it for another key.</summary>
@@ -19,7 +21,7 @@ internal abstract class Timeline
         Clear();
     }
 
-    /// <summary>Records that the replica itself worked on it.</summary>
+    /// <summary>Sets <see cref="BeganAt"/>, unless it is already set.</summary>
     public void Touch(long at)
     {
         if (BeganAt == 0)
@@ -34,10 +36,10 @@ internal abstract class Timeline
 
 /// <summary>Keeps the newest timelines of one kind. They are made at the start and reused.</summary>
 /// <remarks>
-/// Peers may send messages about far later keys, truthfully or not. These can use at most half of the ring, so that
-/// half of the past stays.
+/// Peers may send messages about keys far in the future, truthfully or not. Such keys may occupy at most half of the
+/// ring, so that they cannot evict all recent history.
 /// </remarks>
-/// <param name="capacity">How many are kept; a power of two.</param>
+/// <param name="capacity">How many timelines are kept; a power of two.</param>
 /// <param name="step">The distance from one key to the next.</param>
 internal sealed class TimelineRing<T>(int capacity, long step, Func<T> create)
     where T : Timeline

@@ -3,7 +3,7 @@ using OrleansPbft.Core;
 namespace OrleansPbft.Node;
 
 /// <summary>The timeline of the change to one view at one replica.</summary>
-/// <param name="replicas">n; 0 if no messages are recorded.</param>
+/// <param name="replicas">The number of replicas; 0 if no messages are recorded.</param>
 internal sealed class ViewTimeline(int replicas) : Timeline
 {
     /// <summary>The replica's suspicion of the view that it left: which view, why and when.</summary>
@@ -20,12 +20,12 @@ internal sealed class ViewTimeline(int replicas) : Timeline
 
     public MessageExchange ViewChanges { get; private set; } = new(replicas);
 
-    /// <summary>The NEW-VIEW, under its sender, and when this replica sent it to peers.</summary>
+    /// <summary>The NEW-VIEW messages that this replica has received or sent.</summary>
     public MessageExchange NewViews { get; private set; } = new(replicas);
 
     /// <summary>
-    /// Why the replica changed views, for metrics and spans. This is its own suspicion, or Joined if it followed f + 1
-    /// others. It is Shown if the replica missed the change and was shown the new view.
+    /// Why the replica changed views, for metrics and spans: the cause of its own suspicion, "Joined" if it followed f
+    /// + 1 peers, or "Shown" if it missed the view change and only received the NEW-VIEW.
     /// </summary>
     public string Cause =>
         StartedAt == 0 ? "Shown"
@@ -35,13 +35,17 @@ internal sealed class ViewTimeline(int replicas) : Timeline
     public override Timeline Copy()
     {
         var copy = (ViewTimeline)base.Copy();
-        (copy.Suspects, copy.ViewChanges, copy.NewViews) = (Suspects.Copy(), ViewChanges.Copy(), NewViews.Copy());
+        copy.Suspects = Suspects.Copy();
+        copy.ViewChanges = ViewChanges.Copy();
+        copy.NewViews = NewViews.Copy();
         return copy;
     }
 
     protected override void Clear()
     {
-        (Suspicion, StartedAt, EnteredAt) = (default, 0, 0);
+        Suspicion = default;
+        StartedAt = 0;
+        EnteredAt = 0;
         Suspects.Clear();
         ViewChanges.Clear();
         NewViews.Clear();

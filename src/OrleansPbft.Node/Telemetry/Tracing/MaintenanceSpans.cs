@@ -9,8 +9,8 @@ namespace OrleansPbft.Node;
 /// spans are in traces of their own, and link to the requests that they delay.
 /// </summary>
 /// <remarks>
-/// All but checkpoints are always recorded. All replicas share one trace for each view change or checkpoint, because
-/// they compute the same id for it.
+/// The spans of checkpoints are sampled, and all other spans are always recorded. All replicas share one trace for each
+/// view change or checkpoint, because they compute the same trace id.
 /// </remarks>
 internal sealed class MaintenanceSpans(
     ReplicaTimelines timelines,
@@ -23,7 +23,7 @@ internal sealed class MaintenanceSpans(
     private readonly ActivitySource _source = PbftTelemetry.SourceOf(timelines.Replica);
     private (ViewTimeline Timeline, List<ActivityLink> Delayed)? _viewChange; // null if no view change is under way
     private PendingSpan? _transfer;
-    private bool _isDiverged; // until the transfer that repairs it begins
+    private bool _isDiverged; // true from a divergence until the repairing state transfer begins
 
     /// <summary>Writes the span of a recovery from the journal.</summary>
     public void OnRecovered(Instant began, Instant ended, SequenceNumber lastExecuted, SequenceNumber stableCheckpoint)
@@ -95,7 +95,7 @@ internal sealed class MaintenanceSpans(
 
     private void OnViewLeft(in ProtocolEvent what, Instant now)
     {
-        // The replica gave this view up for the next.
+        // If a view change was still under way, the replica has abandoned it for a later view.
         if (_viewChange is { } before)
             WriteViewChange(before, before.Timeline.Key, now, error: "NoNewView");
         var change = timelines.OnViewChanging(what, now);
@@ -161,7 +161,7 @@ internal sealed class MaintenanceSpans(
     {
         if (_transfer is not null)
         {
-            // Its peers no longer have the state that it asked for.
+            // The transfer restarts at a newer checkpoint, because the peers no longer have the requested state.
             _transfer.Add("target-moved", now, (PbftTelemetry.Sequence, what.Sequence.Value));
             return;
         }

@@ -4,8 +4,8 @@ using OrleansPbft.Client;
 namespace OrleansPbft.Node;
 
 /// <summary>The root span of a long operation. It is written when the operation ends.</summary>
-/// <param name="cause">Why it began; null if that is not known.</param>
-/// <param name="links">The traced requests that wait for its end.</param>
+/// <param name="cause">Why the operation began; null if that is not known.</param>
+/// <param name="links">The traced requests that wait for the operation to end.</param>
 internal sealed class PendingSpan(
     ReplicaId replica,
     string name,

@@ -11,13 +11,15 @@ namespace OrleansPbft.Node;
 internal readonly record struct RequestTrace(ActivityContext Context, string? TraceParent, Instant Arrived);
 
 /// <summary>
-/// The traces of the requests that wait at one machine. It keeps at most 256, and limits their rate.
-/// Not thread-safe.
+/// Keeps the trace contexts of the requests that wait at a replica or its leader. Both the number of contexts and the
+/// rate at which they are added are limited. Not thread-safe.
 /// </summary>
-/// <param name="beginsTraces">Whether a request that comes without a trace may begin one here.</param>
+/// <param name="beginsTraces">
+/// Whether to begin a sampled trace for a request that arrives without a trace context.
+/// </param>
 internal sealed class RequestTraces(ActivitySource source, bool beginsTraces)
 {
-    // The most traces that are remembered. One more replaces the oldest.
+    // Beyond this many traces, each new trace evicts the oldest.
     private const int MaxCount = 256;
 
     private readonly OrderedDictionary<RequestId, RequestTrace> _traces = [];

@@ -39,8 +39,10 @@ internal static class SlotSpans
         return span;
     }
 
-    /// <summary>Writes a span for each call of a grain, below that of its caller or of the execution.</summary>
-    /// <remarks>They have neither keys nor messages, which may be personal data.</remarks>
+    /// <summary>
+    /// Writes a span for each call of a replicated grain, as a child of the caller's span or of the execution's span.
+    /// </summary>
+    /// <remarks>The spans contain neither grain keys nor error messages, which may be personal data.</remarks>
     public static void WriteCalls(ReplicaId replica, Activity execution, IEnumerable<GrainCallTrace> calls, Instant now)
     {
         List<ActivityContext> parents = [execution.Context];

@@ -28,7 +28,8 @@ internal sealed class ClientPort : IHostedLifecycleService
     private readonly TokenBucket _rejects;
     private readonly TokenBuckets<object> _offenders; // by the owner of the connection
 
-    // What all clients together may take of the replica's thread. Beyond that, the thread pool verifies their requests.
+    // The share of the replica's thread that all clients together may use. Beyond that share, the thread pool verifies
+    // their requests.
     private readonly TokenBucket _threadShare = PolledStream.CreateShare(0.25);
     private readonly TimeProvider _time;
     private readonly ILogger<ClientPort> _log;
@@ -58,7 +59,7 @@ internal sealed class ClientPort : IHostedLifecycleService
     /// <summary>How many connections are open.</summary>
     public int Connections => _connections.Count;
 
-    /// <summary>A connection verifies only while it has one of these.</summary>
+    /// <summary>Limits how many connections verify requests at the same time, to one for each processor.</summary>
     public SemaphoreSlim Turns { get; } = new(Environment.ProcessorCount);
 
     /// <summary>Serves one connection until it ends.</summary>
@@ -149,7 +150,7 @@ internal sealed class ClientPort : IHostedLifecycleService
         finally
         {
             _connections.TryRemove(connection, out _);
-            // Else the client would reconnect at once.
+            // Delay the offender's next connections, or it could reconnect at once and continue.
             if (cause.IsOffence() || caller.Connection.Place is { HeldTooMuch: true })
                 _offenders.Take(caller.Connection.Owner);
             _metrics.OnClosed(cause);

@@ -43,7 +43,7 @@ internal sealed class ClientPortConnection(
     );
     private readonly CancellationTokenSource _abort = new(Timeout.InfiniteTimeSpan, time);
 
-    // This and the fields below, up to the blank line: only for the reading loop.
+    // Only the reading loop uses the following group of fields.
     private readonly Queue<ClientId> _clients = [];
     private readonly HashSet<ClientId> _isClient = [];
     private IClientLink _link = null!; // set before anything is read
@@ -52,12 +52,12 @@ internal sealed class ClientPortConnection(
     private ReplicaSet _lastTo; // the replicas that got _lastEnvelope
     private MessageKind _lastKind;
     private TimeSpan _pause; // to wait before the next frame is read
-    private int _frames; // since others last got the thread
+    private int _frames; // frames handled since this connection last yielded its thread
     private int _rejects;
 
     private readonly Lock _gate = new();
-    private CloseCause? _cause; // gate
-    private bool _ended; // gate
+    private CloseCause? _cause; // guarded by _gate
+    private bool _ended; // guarded by _gate
     private long _lastRequestAt = time.GetTimestamp();
     private (long Number, long At) _message = (-1, 0); // only for the timer
     private volatile bool _hasRequested;
@@ -74,7 +74,7 @@ internal sealed class ClientPortConnection(
         if (caller.Client is not null)
         {
             Volatile.Write(ref _lastRequestAt, time.GetTimestamp());
-            caller.Connection.Place?.Use(isProven: false); // a use, but no new proof
+            caller.Connection.Place?.Use(isProven: false); // marks the connection as active
         }
 
         var dropped = _pump.AddDroppingOldest(from, envelope);
@@ -84,7 +84,7 @@ internal sealed class ClientPortConnection(
             HoldReplies();
     }
 
-    // A later epoch may allow more than the options did at the start.
+    // A later epoch may allow larger requests than the port was configured for at the start.
     private int MaxMessageBytes => Math.Max(options.MaxMessageBytes, LinkFrame.BytesOf(_limits.MaxRequestBytes));
 
     /// <summary>
@@ -121,7 +121,7 @@ internal sealed class ClientPortConnection(
                 LookEvery(),
                 LookEvery()
             );
-            metrics.OnOpened(); // now its limits hold
+            metrics.OnOpened(); // only now, when the timer enforces the connection's time-outs
             await ReceiveToTheEndAsync(reader);
         }
         finally
@@ -215,7 +215,7 @@ internal sealed class ClientPortConnection(
     private async Task WaitForTurnAsync()
     {
         await turns.WaitAsync(_abort.Token);
-        await Task.Yield(); // behind all other work of the pool, which a continuation would overtake
+        await Task.Yield(); // queue behind the pool's other work, which a plain continuation would overtake
         _frames = 0;
     }
 
@@ -301,8 +301,8 @@ internal sealed class ClientPortConnection(
         var began = time.GetTimestamp();
         IClientMessage? opened = null;
 
-        // A request or read for all replicas comes once for each of them. It is verified and copied only once. The
-        // others open it again, because each has a MAC of its own.
+        // A client sends the same envelope once for each replica that it addresses. The port verifies and copies only
+        // the first. The other replicas verify the envelope themselves, because each replica has its own MAC.
         if (_lastEnvelope.IsEmpty || _lastTo.Contains(to) || !envelope.Span.SequenceEqual(_lastEnvelope.Span))
         {
             var reason = EnvelopeFrame.TryRead(envelope, _limits, out var frame);
@@ -319,7 +319,7 @@ internal sealed class ClientPortConnection(
             var claimed = ClientId.Of(frame.ClientKey.Span);
             if (!caller.MaySpeakFor(claimed))
                 return RejectReason.WrongSender;
-            ReadOnlyMemory<byte> copy = envelope.ToArray(); // replicas keep it, but the buffer is reused
+            ReadOnlyMemory<byte> copy = envelope.ToArray(); // replicas keep the bytes, but the read buffer is reused
             reason = gateway.VerifierOf(to).TryVerifyOfClient(copy, out var client, out opened);
             if (reason == RejectReason.ClientNotAllowed)
                 SayNotListed(claimed);
@@ -393,7 +393,7 @@ internal sealed class ClientPortConnection(
     private void OnTimer()
     {
         if (Volatile.Read(ref _repliesHeld) != _pump.HeldBytes)
-            HoldReplies(); // the client may have read some meanwhile
+            HoldReplies(); // the client may have read replies meanwhile
         var limit = _hasRequested ? options.IdleTimeout : options.FirstRequestTimeout;
         if (time.GetElapsedTime(Volatile.Read(ref _lastRequestAt)) >= limit)
             BeginClose(CloseCause.Idle);

@@ -3,18 +3,26 @@ using OrleansPbft.Core;
 namespace OrleansPbft.Server;
 
 /// <summary>
-/// The limits of a client port. Together they bound how much memory and time strangers can take from a silo. They are
-/// no settings: tests lower them to reach them.
+/// The limits of a client port. Together they bound how much memory and time untrusted callers can take from a silo.
+/// Operators cannot configure them, but tests lower them.
 /// </summary>
 internal sealed class ClientPortOptions
 {
-    /// <summary>How many clients may get their replies over one connection. One more replaces the oldest.</summary>
+    /// <summary>
+    /// How many clients may get their replies over one connection. At the limit, a new client evicts the oldest client.
+    /// </summary>
     public int MaxClientsPerConnection { get; set; } = 256;
 
-    /// <summary>A longer message closes the connection, but the cluster's longest request always fits.</summary>
+    /// <summary>
+    /// The maximum size of a message. A larger message closes the connection. The cluster's largest request is always
+    /// allowed.
+    /// </summary>
     public int MaxMessageBytes { get; set; } = 1 << 20;
 
-    /// <summary>If more waits for one connection, the oldest replies are dropped. The longest always fits.</summary>
+    /// <summary>
+    /// How many bytes of replies may wait for one connection before the oldest are dropped. The largest possible reply
+    /// always fits.
+    /// </summary>
     public int MaxReplyBytes { get; set; } = 2 << 20;
 
     /// <summary>When many replies wait, they are packed into messages of about this size.</summary>
@@ -23,7 +31,9 @@ internal sealed class ClientPortOptions
     /// <summary>How long a new connection may take until its first authentic request.</summary>
     public TimeSpan FirstRequestTimeout { get; set; } = TimeSpan.FromSeconds(10);
 
-    /// <summary>How long it may then stay without one. Clients reconnect when they have a request.</summary>
+    /// <summary>
+    /// How long a connection may stay idle after its first request. Clients reconnect when they have a new request.
+    /// </summary>
     public TimeSpan IdleTimeout { get; set; } = TimeSpan.FromMinutes(5);
 
     /// <summary>How long a message may take from its first part to its last.</summary>
@@ -39,14 +49,14 @@ internal sealed class ClientPortOptions
     public int MaxRejects { get; set; } = 64;
 
     /// <summary>
-    /// How many invalid envelopes of all connections are checked per second. Each costs as much as a valid one, about
-    /// 0.1 ms. A connection that sends one more is not read until the limit allows it.
+    /// How many invalid envelopes are checked per second, over all connections. Checking an invalid envelope costs as
+    /// much as a valid envelope, about 0.1 ms. Beyond this rate, a connection that sends an invalid envelope is paused.
     /// </summary>
-    public int MaxRejectsPerSecond { get; set; } = 200;
+    public int MaxRejectsPerSecond { get; set; } = 100;
 
     /// <summary>
-    /// How many connections of one address may be closed per second for misconduct. Beyond that, its next connection
-    /// waits for up to 10 s, because a handshake costs more than the garbage that got the last one closed.
+    /// How many connections from one address may be closed for misconduct per second. Beyond this rate, new connections
+    /// from that address wait for up to 10 s, because repeated handshakes cost more than the invalid messages do.
     /// </summary>
     public int MaxOffencesPerSecond { get; set; } = 10;
 

@@ -6,9 +6,7 @@ namespace OrleansPbft.Server;
 /// <summary>What a client port needs from the node behind it. Thread-safe.</summary>
 internal interface IClientGateway
 {
-    /// <summary>
-    /// The gateway of the epoch that the node is in now. A connection stays with the one that it began with.
-    /// </summary>
+    /// <summary>The gateway of the node's current epoch. A connection keeps the gateway with which it began.</summary>
     IClientGateway Current => this;
 
     /// <summary>The cluster and the epoch that clients reach through this node.</summary>
@@ -23,17 +21,20 @@ internal interface IClientGateway
     /// <summary>Is cancelled when the node has left this epoch.</summary>
     CancellationToken Ended => CancellationToken.None;
 
-    /// <summary>Opens envelopes of this cluster. It shares the process's cache of verified
-    /// signatures, so the replicas need not verify them again.</summary>
+    /// <summary>
+    /// Verifies envelopes of this cluster. The verifier shares the process's cache of verified signatures, so the
+    /// replicas need not verify a signature again.
+    /// </summary>
     EnvelopeVerifier Verifier { get; }
 
     /// <summary>
-    /// Opens envelopes for one of the node's replicas, with that replica's session keys if it has any.
+    /// Returns the verifier for envelopes to one replica, which has that replica's session keys if they are available.
     /// </summary>
     EnvelopeVerifier VerifierOf(ReplicaId replica) => Verifier;
 
     /// <summary>
-    /// True if this replica runs on the node. Requests for other replicas must go to their own nodes.
+    /// True if this gateway can deliver to the replica. Clients must send requests for other replicas to those
+    /// replicas' own silos.
     /// </summary>
     bool Serves(ReplicaId replica);
 

@@ -16,12 +16,10 @@ internal interface IClientLink
     void Unregister(ClientId client);
 
     /// <summary>Hands over a client's request or read.</summary>
-    /// <param name="to">The replica it is for.</param>
-    /// <param name="envelope">An authentic REQUEST or READ. It no longer changes.</param>
-    /// <param name="traceParent">
-    /// The W3C trace context that came with it, or null. It is only a hint: never trust it.
-    /// </param>
-    /// <param name="opened">What the envelope says, if it was opened for this replica; else null.</param>
+    /// <param name="to">The receiving replica.</param>
+    /// <param name="envelope">An authentic REQUEST or READ. The caller does not modify the bytes afterwards.</param>
+    /// <param name="traceParent">The envelope's W3C trace context, or null. The context is not authenticated.</param>
+    /// <param name="opened">The decoded message, if the envelope was verified for this replica; otherwise null.</param>
     void Deliver(ReplicaId to, ReadOnlyMemory<byte> envelope, string? traceParent, IClientMessage? opened);
 
     /// <summary>Says that the connection has ended. Nothing is called afterwards.</summary>

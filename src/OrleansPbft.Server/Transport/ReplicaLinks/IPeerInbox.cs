@@ -8,18 +8,18 @@ internal interface IPeerInbox
     /// <summary>The poller of the replica's thread, where links should be read; null for the thread pool.</summary>
     SocketPoller? Poller => null;
 
-    /// <summary>True if there is room for more messages of this peer. Until then its link is not
-    /// read, so the messages wait in the peer's own queue.</summary>
+    /// <summary>
+    /// True if there is room for more messages from this peer. While there is no room, the peer's link is not read, so
+    /// the messages wait in the peer's own queue.
+    /// </summary>
     bool HasRoom(ReplicaId from);
 
     /// <summary>Takes an envelope that nobody has checked yet.</summary>
     /// <param name="from">
     /// The peer, proven by its certificate. The envelope itself may be authenticated by another replica.
     /// </param>
-    /// <param name="envelope">The envelope. It no longer changes.</param>
-    /// <param name="traceParent">
-    /// The W3C trace context that came with it, or null. It is only a hint: never trust it.
-    /// </param>
+    /// <param name="envelope">The envelope. The caller does not modify the bytes afterwards.</param>
+    /// <param name="traceParent">The envelope's W3C trace context, or null. The context is not authenticated.</param>
     void Deliver(ReplicaId from, ReadOnlyMemory<byte> envelope, string? traceParent);
 
     /// <summary>Notes that the link to this peer was lost, and that nobody listens at its address now.</summary>

@@ -9,10 +9,14 @@ using OrleansPbft.Core;
 
 namespace OrleansPbft.Server;
 
-/// <summary>One connection of a <see cref="ReplicaLink"/>, after the greeting: frames in both directions.</summary>
+/// <summary>
+/// One connection of a <see cref="ReplicaLink"/>. It carries frames in both directions, after the HTTP upgrade (the
+/// greeting).
+/// </summary>
 /// <remarks>
-/// The link calls <see cref="Send"/>, <see cref="Notify"/> and <see cref="Close"/> under its lock, and they do no
-/// work on the calling thread. Reads and writes have no token or timer: a tick closes the socket if they take too long.
+/// The link calls <see cref="Send"/>, <see cref="Notify"/> and <see cref="Close"/> under its lock, so these methods
+/// never block. Reads and writes have no cancellation token. Instead, a periodic timer closes the socket if they take
+/// too long.
 /// </remarks>
 internal sealed class LinkConnection
 {
@@ -23,8 +27,8 @@ internal sealed class LinkConnection
     private const int MaxNoticeBytes = 64;
     private const int TicksBeforeKeepAlive = 2;
 
-    // The inbox slows only the envelopes that it gets. So the reader pauses after 64 KiB of other frames in a row. Each
-    // counts as at least 1 KiB.
+    // The inbox's backpressure applies only to delivered envelopes. To limit floods of notices and discarded frames
+    // too, the reader pauses after each 64 KiB of such frames in a row. Every frame counts as at least 1 KiB.
     private const int IgnoredBytesPerPause = 64 << 10;
     private const int MinIgnoredBytes = 1 << 10;
 
@@ -48,12 +52,18 @@ internal sealed class LinkConnection
 
     public LinkConnection(ReplicaLink link, Stream tcp, SslStream tls, TimeSpan maxSilence, TimeProvider time)
     {
-        (_link, _tcp, _tls, _maxSilence, _time) = (link, tcp, tls, maxSilence, time);
+        _link = link;
+        _tcp = tcp;
+        _tls = tls;
+        _maxSilence = maxSilence;
+        _time = time;
         _tick = TimeSpans.Min(TimeSpan.FromSeconds(1), maxSilence / 5); // the peer may allow less silence than we do
         _timer = time.CreateTimer(static self => ((LinkConnection)self!).OnTick(), this, _tick, _tick);
     }
 
-    /// <summary>True for what a connection throws if it breaks, is closed, or the other side violates TLS.</summary>
+    /// <summary>
+    /// True for the exceptions that a connection throws when it breaks, is closed, or the other side violates TLS.
+    /// </summary>
     public static bool IsFailure(Exception exception) =>
         exception
             is IOException
@@ -62,7 +72,7 @@ internal sealed class LinkConnection
                 or CryptographicException
                 or InvalidOperationException;
 
-    /// <summary>Sends what still waits in the current pump, and then from <paramref name="next"/>.</summary>
+    /// <summary>Switches to another send queue. The frames in the current queue are sent first.</summary>
     public void Send(FramePump next, bool isLast = false)
     {
         _pump?.Complete();
@@ -70,7 +80,9 @@ internal sealed class LinkConnection
         _writing = WriteAllAsync(_writing, next, isLast);
     }
 
-    /// <summary>Sends what still waits, and then a notice. It has a pump of its own, so it is never dropped.</summary>
+    /// <summary>
+    /// Sends a notice after the frames that are already queued. The notice gets its own queue, so it is never dropped.
+    /// </summary>
     public void Notify(byte[] notice, bool isLast = false)
     {
         var pump = new FramePump(maxBytes: 4 << 10, MaxNoticeBytes);
@@ -78,7 +90,10 @@ internal sealed class LinkConnection
         Send(pump, isLast);
     }
 
-    /// <summary>Delivers nothing more. If the connection works, the peer gets what waits, and the cause.</summary>
+    /// <summary>
+    /// Stops delivering incoming envelopes. If the connection still works, the peer first gets the queued frames and
+    /// the reason for closing.
+    /// </summary>
     public void Close(LinkEnd end)
     {
         _timer.Change(CloseTimeout, Timeout.InfiniteTimeSpan);
@@ -90,8 +105,10 @@ internal sealed class LinkConnection
         _pump?.Complete();
     }
 
-    /// <summary>Reads until the connection has ended. It returns on the thread pool.</summary>
-    /// <param name="peerEpoch">The epoch of the greeting.</param>
+    /// <summary>
+    /// Reads until the connection has ended. The task completes on the thread pool, never on the replica's thread.
+    /// </summary>
+    /// <param name="peerEpoch">The epoch in which the connection was opened.</param>
     public async Task RunAsync(long peerEpoch)
     {
         try
@@ -106,7 +123,8 @@ internal sealed class LinkConnection
         }
         catch (Exception failure) when (IsFailure(failure))
         {
-            // Handled below. If the link has closed this connection, that cause counts.
+            // The finally block reports the connection as lost, unless the link has already closed it for another
+            // reason.
         }
         finally
         {
@@ -157,7 +175,7 @@ internal sealed class LinkConnection
             (traceParent, _ignoredBytes) = (null, 0);
             while (!route.Inbox.HasRoom(route.Peer) && route == _link.Route && !_isClosed)
             {
-                Volatile.Write(ref _ticksSinceRead, 0); // the peer is not silent: this side does not read
+                Volatile.Write(ref _ticksSinceRead, 0); // pausing our reads must not make the peer seem silent
                 await Task.Delay(Pause, _time);
             }
         }

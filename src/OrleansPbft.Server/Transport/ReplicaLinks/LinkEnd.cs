@@ -34,7 +34,7 @@ internal enum LinkEnd : byte
     TooManyRejects = 9,
 }
 
-/// <summary>What each cause means for the peer.</summary>
+/// <summary>Classifies and describes the reasons why a link ends.</summary>
 internal static class LinkEnds
 {
     /// <summary>True if the connection still works, so that the peer is told the cause.</summary>

@@ -12,7 +12,9 @@ internal enum LinkRefusal
     /// <summary>The peer belongs to another cluster: other keys, service or options.</summary>
     Cluster,
 
-    /// <summary>The peer expects another replica here, or does not say that it is one of the others.</summary>
+    /// <summary>
+    /// The caller expects another replica at this address, or does not name itself as one of this replica's peers.
+    /// </summary>
     Replica,
 
     /// <summary>The peer shows no certificate.</summary>
@@ -21,7 +23,7 @@ internal enum LinkRefusal
     /// <summary>The peer's certificate has another key than the cluster file.</summary>
     Key,
 
-    /// <summary>It is in another epoch, or this silo runs no replica.</summary>
+    /// <summary>The peer is in another epoch, or this silo runs no replica.</summary>
     Epoch,
 
     /// <summary>An earlier link of the peer was closed for misconduct, and it has to wait.</summary>
@@ -47,7 +49,9 @@ internal static class LinkRefusals
             _ => StatusCodes.Status403Forbidden,
         };
 
-    /// <summary>Says in a sentence why a peer refused this silo. Null if that is no problem.</summary>
+    /// <summary>
+    /// Describes why a peer refused this silo. Returns null for a duplicate connection, which is normal.
+    /// </summary>
     /// <param name="reason">The reason in the peer's header. It may be any text, so it is never logged.</param>
     public static string? Describe(int status, string? reason, LinkRoute route)
     {

@@ -6,9 +6,11 @@ namespace OrleansPbft.Server;
 /// <param name="IsOpen">True if there is a connection, whoever dialed it, and both sides are in the same epoch.</param>
 /// <param name="QueuedBytes">How many bytes wait to be sent.</param>
 /// <param name="Dropped">How many envelopes were dropped because the queue was full.</param>
-/// <param name="Problem">Why the link is not open, as a sentence. Null if it is, and before the first dial.</param>
+/// <param name="Problem">
+/// Why the link is not open. Null while the link is open, and before the first attempt to connect.
+/// </param>
 /// <param name="Refusal">
-/// Why this silo refused the peer's last dial, or that the peer runs twice, as a sentence. Null if neither is so.
+/// Why this silo refused the peer's last connection, or a warning that two processes run as that peer; otherwise null.
 /// </param>
 internal sealed record LinkStatus(
     int Peer,

@@ -8,13 +8,13 @@ internal sealed class RefusalLog(TimeProvider time)
 
     private readonly Lock _gate = new();
 
-    // Gate; there are few peers and reasons.
+    // Guarded by _gate. The size is bounded by the number of peers and reasons.
     private readonly Dictionary<(int Peer, LinkRefusal Reason), (long At, long Unsaid)> _said = [];
 
     /// <summary>True if a refusal should be logged now.</summary>
-    /// <param name="peer">The replica that the peer claims to be; null if it is no possible one.</param>
-    /// <param name="reason">Why it is refused.</param>
-    /// <param name="unsaid">How many refusals like this were not logged since the last one.</param>
+    /// <param name="peer">The replica that the caller claims to be; null if the caller names no valid peer.</param>
+    /// <param name="reason">Why the caller is refused.</param>
+    /// <param name="unsaid">How many such refusals were suppressed since the last log message.</param>
     public bool MaySay(ReplicaId? peer, LinkRefusal reason, out long unsaid)
     {
         var key = (peer?.Index ?? -1, reason);

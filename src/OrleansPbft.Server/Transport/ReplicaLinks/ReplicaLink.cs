@@ -11,15 +11,12 @@ namespace OrleansPbft.Server;
 
 /// <summary>The link with one peer: at most one connection, which either side dials. Thread-safe.</summary>
 /// <remarks>
-/// <para>
-/// Each side takes part in one greeting at a time, and asks for a connection only while it has none. So an accepted
-/// greeting always replaces the current connection. If two greetings cross, the lower replica refuses the other's, and
-/// the higher one waits for that answer before it accepts. Only one of them opens (ADR 0012).
-/// </para>
-/// <para>
-/// A link outlives an epoch if its keys and the peer's address stay. Envelopes flow only while both sides have
-/// announced the same epoch.
-/// </para>
+/// <para>A connection opens with a greeting, which is an HTTP upgrade. Each side takes part in one greeting at a time,
+/// and asks for a connection only while it has no connection. So an accepted greeting always replaces the current
+/// connection. If both sides greet at once, the replica with the lower id refuses the incoming greeting, and the
+/// replica with the higher id waits for that refusal before it accepts. So only one connection opens (ADR 0012).</para>
+/// <para>A link outlives an epoch if both identity keys and the peer's address stay the same. Envelopes flow only while
+/// both sides have announced the same epoch.</para>
 /// </remarks>
 [SuppressMessage("Design", "CA1001", Justification = "A semaphore holds nothing unless its wait handle is used.")]
 internal sealed class ReplicaLink(
@@ -30,16 +27,17 @@ internal sealed class ReplicaLink(
     ILogger log
 )
 {
-    // When a link that worked is lost, the waits begin this much shorter. A refusal then tells soon that the peer is
-    // gone.
+    // After a working link is lost, the initial reconnect delay is divided by this factor. A refused connection then
+    // shows quickly that the peer's process is gone.
     private const int FirstDialsSooner = 16;
 
-    // How many connections the peer may open per second, and how many at once. The next one has to wait.
+    // The rate and burst size at which the peer's connections are accepted. Further connections are delayed.
     private const int AcceptsPerSecond = 4;
     private static readonly TimeSpan MaxPaceWait = TimeSpan.FromSeconds(2);
 
-    // How long to wait for a peer in another epoch. Each attempt costs both sides a TLS handshake, during a handover
-    // for which all clients wait. Whoever is behind connects as soon as it has followed.
+    // How long to wait before redialling a peer that is in another epoch. Each attempt costs both sides a TLS
+    // handshake, while all clients wait for the change of epoch. The side that is behind dials as soon as it has caught
+    // up.
     private static readonly TimeSpan OtherEpochWait = TimeSpan.FromSeconds(2);
 
     private readonly TokenBucket _pace = new(AcceptsPerSecond, AcceptsPerSecond, time.TimestampFrequency);
@@ -69,10 +67,12 @@ internal sealed class ReplicaLink(
 
     public bool IsOpen => _isOpen;
 
-    /// <summary>What the peer may take of the replica's thread, over all its connections.</summary>
+    /// <summary>The share of the replica's thread that this peer may use, over all its connections.</summary>
     public TokenBucket ThreadShare { get; } = PolledStream.CreateShare(0.25);
 
-    /// <summary>The highest limit of all its epochs, because the peer may still be in an earlier one.</summary>
+    /// <summary>
+    /// The highest envelope size limit of all epochs of this link, because the peer may still be in an earlier epoch.
+    /// </summary>
     public int MaxEnvelopeBytes { get; private set; } = first.Self.Limits.MaxEnvelopeBytes;
 
     /// <summary>How much longer the peer is refused for misconduct; zero or less if it is not.</summary>
@@ -151,7 +151,10 @@ internal sealed class ReplicaLink(
         lock (_gate)
         {
             MaxEnvelopeBytes = Math.Max(MaxEnvelopeBytes, next.Self.Limits.MaxEnvelopeBytes);
-            (_route, _pump, _isOpen, _rejects) = (next, next.CreatePump(options), false, 0);
+            _route = next;
+            _pump = next.CreatePump(options);
+            _isOpen = false;
+            _rejects = 0;
             _connection?.Notify(ReplicaProtocol.NoticeOf(next.Epoch));
             OpenOrSuspend();
             (_dialAt, _backoff) = (Now, options.ReconnectAfter);
@@ -182,7 +185,7 @@ internal sealed class ReplicaLink(
     }
 
     /// <summary>Closes a connection, unless it is closed already.</summary>
-    /// <param name="why">The cause as a clause, with its numbers.</param>
+    /// <param name="why">The reason for the log, as a clause such as "this silo is stopping".</param>
     public void Close(LinkConnection? connection, LinkEnd end, string why)
     {
         lock (_gate)
@@ -194,7 +197,8 @@ internal sealed class ReplicaLink(
             connection.Close(end);
             _problem = $"The link to {_route.PeerName} ended: {why}.";
 
-            // A link that closed soon after it opened counts as a failure, so that the waits still grow.
+            // Reset the backoff only if the connection has lasted a while. A connection that closed at once counts as a
+            // failed attempt.
             if (Now - _openedAt > 5 * options.ReconnectAfter)
                 _backoff = options.ReconnectAfter / FirstDialsSooner;
             PostponeDial();
@@ -217,7 +221,10 @@ internal sealed class ReplicaLink(
 
     /// <summary>Accepts a valid greeting, and serves its connection to the end.</summary>
     /// <param name="epoch">The epoch of the greeting.</param>
-    /// <returns>False, without an answer, if a greeting of this silo goes first, or the peer has given up.</returns>
+    /// <returns>
+    /// False if this silo's own greeting has priority, or if the peer has hung up. No response has been sent in that
+    /// case.
+    /// </returns>
     public async Task<bool> TryAcceptAsync(HttpContext context, long epoch, Action onAccepted)
     {
         var now = time.GetTimestamp();
@@ -231,7 +238,7 @@ internal sealed class ReplicaLink(
         try
         {
             if (TlsConnection.HasHungUp(context))
-                return false; // its dial has timed out, and a later one may have opened the link
+                return false; // the peer's attempt has timed out, and a later attempt may have opened the link
             context.Response.Headers.Upgrade = ReplicaProtocol.Version;
             var (tcp, tls) = await TlsConnection.UpgradeAsync(context);
             NoteProcess(context.Request.Query["process"].ToString(), Caller.Of(context).Address);
@@ -296,7 +303,7 @@ internal sealed class ReplicaLink(
                 $"{route.PeerName} did not answer within {options.ConnectTimeout.TotalSeconds:0.#} s."
             );
         }
-        catch (Exception failure) // also an address that .NET refuses to dial: the link must keep trying
+        catch (Exception failure) // the link must keep trying, even if .NET rejects the address
         {
             var isRefused = failure is SocketException { SocketErrorCode: SocketError.ConnectionRefused };
             if (isRefused && _openedAt is not null && _connection is null)
@@ -314,7 +321,8 @@ internal sealed class ReplicaLink(
         await _greeting.WaitAsync(late);
         try
         {
-            // It greets also if it needs no link any more, or the peer would log that its certificate was refused.
+            // Send a greeting even if the connection is no longer needed. Otherwise the peer would log that its
+            // certificate was refused.
             var isWithdrawn = _connection is not null || _end is not null;
             var query = ReplicaProtocol.QueryOf(route.Self, route.Peer, isWithdrawn);
             var (status, refusal) = await ReplicaProtocol.GreetAsync(tls, route.Address, query, late);
@@ -340,7 +348,9 @@ internal sealed class ReplicaLink(
         }
     }
 
-    /// <param name="problem">Is logged if it is new. Null if the peer's own dial goes first.</param>
+    /// <param name="problem">
+    /// The reason, which is logged if it has changed; null if the peer's own connection has priority.
+    /// </param>
     private void OnDialFailed(LinkRoute route, LogLevel level, string? problem, TimeSpan atLeast = default)
     {
         lock (_gate)
@@ -356,7 +366,10 @@ internal sealed class ReplicaLink(
         }
     }
 
-    /// <summary>Waits vary by a factor of 0.5 to 1.5, so that peers that lost each other do not dial at once.</summary>
+    /// <summary>
+    /// Schedules the next attempt, with exponential backoff. A random factor of 0.5 to 1.5 keeps both sides from
+    /// dialling at the same time.
+    /// </summary>
     private void PostponeDial(TimeSpan atLeast = default)
     {
         _dialAt = Now + (TimeSpans.Max(_backoff, atLeast) * (0.5 + Random.Shared.NextDouble()));
@@ -370,20 +383,27 @@ internal sealed class ReplicaLink(
         lock (_gate)
         {
             Close(_connection, LinkEnd.Replaced, "the peer has opened a new one");
-            (_connection, _peerEpoch, _openedAt, _rejects, _refusal) = (connection, epoch, Now, 0, null);
+            _connection = connection;
+            _peerEpoch = epoch;
+            _openedAt = Now;
+            _rejects = 0;
+            _refusal = null;
             if (epoch != _route.Epoch)
                 connection.Notify(ReplicaProtocol.NoticeOf(_route.Epoch));
             OpenOrSuspend();
             metrics.OnOpened();
             log.LinkOpened(_route.PeerName);
             if (_end is { } end)
-                End(end); // it came during the greeting
+                End(end); // the link was ended during the greeting
         }
 
         return connection;
     }
 
-    /// <summary>Hands the queue to the connection if both sides are in one epoch, and else begins a new one.</summary>
+    /// <summary>
+    /// Starts sending the queue if both sides are connected and in the same epoch. When that stops being true, later
+    /// envelopes go into a new queue.
+    /// </summary>
     private void OpenOrSuspend()
     {
         var isOpen = _connection is not null && _peerEpoch == _route.Epoch;
@@ -394,7 +414,10 @@ internal sealed class ReplicaLink(
         _isOpen = isOpen;
     }
 
-    /// <summary>Reports a peer that runs twice: a process whose link another one has replaced connects again.</summary>
+    /// <summary>
+    /// Detects two processes that run as the same peer. The sign is that a process connects again after another process
+    /// has replaced its connection.
+    /// </summary>
     private void NoteProcess(string id, IPAddress address)
     {
         lock (_gate)
@@ -403,7 +426,7 @@ internal sealed class ReplicaLink(
                 return;
             if (id != _formerProcess)
             {
-                _twins = null; // a restart
+                _twins = null; // a new process id means that the peer has restarted
             }
             else if (_twins is null)
             {
@@ -436,7 +459,10 @@ internal sealed class LinkRoute(LinkIdentity self, ReplicaId peer, IPeerInbox in
 
     private PublicKey OwnKey => self.Membership.Identities[self.Replica.Index];
 
-    /// <summary>True if what a connection has proven in the earlier epoch holds in this one. Ids may differ.</summary>
+    /// <summary>
+    /// True if a connection of the earlier epoch stays valid, because both keys and the peer's address are unchanged.
+    /// The replica ids may differ.
+    /// </summary>
     public bool Continues(LinkRoute earlier) =>
         Epoch > earlier.Epoch
         && self.Membership.ClusterId == earlier.Self.Membership.ClusterId

@@ -48,16 +48,17 @@ internal static class ReplicaLinkExtensions
     }
 
     /// <summary>
-    /// Configures an endpoint as peers and clients expect it: TLS 1.3 with this replica's certificate. The handshake
-    /// accepts any certificate from the other side, which proves only that it has the key. Whose key that is, is
-    /// checked afterwards. Failed handshakes are logged, but not each of them.
+    /// Configures an endpoint for peers and clients: TLS 1.3 with this replica's certificate. The handshake accepts any
+    /// client certificate, and proves only that the caller holds the certificate's key. The key's owner is checked
+    /// afterwards. Failed handshakes are logged at a limited rate.
     /// </summary>
     /// <param name="listen">The endpoint.</param>
     /// <param name="certificate">
     /// Gets this replica's current certificate with its private key. The host disposes it.
     /// </param>
-    /// <param name="maxConnections">How many connections there may be, not counting those of peers. Each
-    /// peer has a few places that nobody else can take.</param>
+    /// <param name="maxConnections">
+    /// The maximum number of connections, not counting those of peers. Each peer has a few reserved connections.
+    /// </param>
     public static ListenOptions UsePbftTls(
         this ListenOptions listen,
         Func<X509Certificate2> certificate,
@@ -81,7 +82,9 @@ internal static class ReplicaLinkExtensions
         return listen;
     }
 
-    /// <summary>Shares the places of an endpoint without TLS fairly among all who connect.</summary>
+    /// <summary>
+    /// Limits the connections of an endpoint without TLS, and shares that limit fairly among the callers.
+    /// </summary>
     /// <remarks>
     /// Every endpoint needs this or <see cref="UsePbftTls"/>. Without them, a <see cref="Caller"/> is a stranger unless
     /// the request has the operator's token.
@@ -97,7 +100,7 @@ internal static class ReplicaLinkExtensions
 
     private static Func<SslServerAuthenticationOptions> TlsOptionsOf(Func<X509Certificate2> certificate)
     {
-        SslStreamCertificateContext? shown = null; // making it takes a millisecond
+        SslStreamCertificateContext? shown = null; // cached, because creating a context takes a millisecond
         return () =>
         {
             var (current, context) = (certificate(), shown);

@@ -3,18 +3,21 @@ using OrleansPbft.Core;
 namespace OrleansPbft.Server;
 
 /// <summary>
-/// The limits of the links between replicas. Together they bound what one peer can make a silo keep. They are no
-/// settings: tests lower them to reach them.
+/// The limits of the links between replicas. Together they bound how much memory one peer can take from a silo.
+/// Operators cannot configure them, but tests lower them.
 /// </summary>
 internal sealed class ReplicaLinkOptions
 {
     /// <summary>
-    /// If more waits for one peer, the oldest envelopes are dropped and counted. The protocol retransmits what still
-    /// matters. The cluster's largest envelope always fits.
+    /// How many bytes may wait for one peer before the oldest envelopes are dropped and counted. The protocol
+    /// retransmits messages that are still needed. The cluster's largest envelope always fits.
     /// </summary>
     public int MaxQueueBytes { get; set; } = 16 << 20;
 
-    /// <summary>The same without a connection. It is small, so that a peer that returns gets few old votes.</summary>
+    /// <summary>
+    /// How many bytes may wait for a peer whose link is not open. The limit is small, so that a returning peer gets few
+    /// outdated votes.
+    /// </summary>
     public int MaxOfflineQueueBytes { get; set; } = 256 << 10;
 
     /// <summary>When many envelopes wait, they are packed into writes of about this size.</summary>
@@ -31,14 +34,18 @@ internal sealed class ReplicaLinkOptions
     /// <summary>How long a peer may send nothing, or leave a write unread, before its link is closed.</summary>
     public TimeSpan MaxSilence { get; set; } = TimeSpan.FromSeconds(5);
 
-    /// <summary>How many envelopes that no correct peer sends a link may bring before it is closed.</summary>
+    /// <summary>How many invalid envelopes a peer may send before its link is closed for misconduct.</summary>
     public int MaxRejects { get; set; } = 64;
 
-    /// <summary>How long a peer is then refused. It doubles each time, up to <see cref="MaxPenalty"/>.</summary>
+    /// <summary>
+    /// How long a peer is refused after misconduct. The time doubles with each offence, up to <see cref="MaxPenalty"/>.
+    /// </summary>
     public TimeSpan Penalty { get; set; } = TimeSpan.FromSeconds(1);
 
     public TimeSpan MaxPenalty { get; set; } = TimeSpan.FromMinutes(1);
 
-    /// <summary>Gives a message at least as long as a request may take, for large requests on narrow links.</summary>
+    /// <summary>
+    /// Raises the transport's time-outs to at least the request time-out, so that large requests can pass slow links.
+    /// </summary>
     public void AllowFor(TimeSpan requestTimeout) => MaxSilence = TimeSpans.Max(MaxSilence, requestTimeout);
 }

@@ -19,11 +19,11 @@ internal sealed class ReplicaLinks : IHostedLifecycleService, IDisposable
     private readonly CancellationTokenRegistration _started;
     private readonly Lock _gate = new();
     private volatile OfEpoch? _current; // written under _gate
-    private Task _running = Task.CompletedTask; // gate
-    private bool _hasStarted; // gate
-    private bool _isStopping; // gate
+    private Task _running = Task.CompletedTask; // guarded by _gate
+    private bool _hasStarted; // guarded by _gate
+    private bool _isStopping; // guarded by _gate
 
-    /// <summary>Makes the links' service. There are none before <see cref="Connect"/>.</summary>
+    /// <summary>Creates the service. It has no links until <see cref="Connect"/> is called.</summary>
     public ReplicaLinks(
         IOptions<ReplicaLinkOptions> options,
         IMeterFactory meters,
@@ -32,11 +32,15 @@ internal sealed class ReplicaLinks : IHostedLifecycleService, IDisposable
         ILogger<ReplicaLinks> log
     )
     {
-        (_options, _metrics, _time, _log) = (options.Value, new(meters), time, log);
+        _options = options.Value;
+        _metrics = new(meters);
+        _time = time;
+        _log = log;
         _port = new(_metrics, time, log);
         _metrics.Observe(() => GetStatus().Select(static link => (link.Peer, link.QueuedBytes)));
 
-        // Not earlier: a peer that loses a link dials at once, and takes a refused connection for a crash.
+        // Dial only once this silo is listening. A peer that loses a link dials back at once, and would take a refused
+        // connection for a crash.
         _started = lifetime.ApplicationStarted.Register(OnStarted);
     }
 
@@ -70,8 +74,8 @@ internal sealed class ReplicaLinks : IHostedLifecycleService, IDisposable
         );
 
     /// <summary>
-    /// Moves to another epoch. A link stays if both keys and the peer's address do. The others are closed, after what
-    /// is waiting was sent. New ones connect once the host has started.
+    /// Moves to another epoch. A link is kept if both keys and the peer's address are unchanged. Other links are closed
+    /// after their queues have been sent. New links connect once the host has started.
     /// </summary>
     public void Connect(OfEpoch epoch)
     {
@@ -127,13 +131,14 @@ internal sealed class ReplicaLinks : IHostedLifecycleService, IDisposable
     }
 
     /// <summary>
-    /// Notes that an envelope from a peer was rejected. Too many that no correct peer sends end its link.
+    /// Records that an envelope from a peer was rejected. The peer's link is closed after too many rejections of a kind
+    /// that no correct peer causes.
     /// </summary>
     public void OnRejected(ReplicaId peer, RejectReason reason)
     {
-        // Correct peers cause these, too. A peer with a newer or older list of clients passes on requests that this
-        // replica refuses. And after either side restarted, session keys are unknown or old until both have announced
-        // theirs.
+        // Correct peers can cause the following rejections. A peer with a newer or older list of clients forwards
+        // requests that this replica refuses. After either side has restarted, session keys are unknown or outdated
+        // until both sides have announced their new keys.
         var isOfCorrectPeers =
             reason
             is RejectReason.ClientNotAllowed
@@ -180,7 +185,7 @@ internal sealed class ReplicaLinks : IHostedLifecycleService, IDisposable
 
     /// <inheritdoc/>
     public async Task StopAsync(CancellationToken cancellationToken) =>
-        // It does not wait for dials that nobody answers.
+        // The wait is limited, so that an unanswered connection attempt does not delay the shutdown.
         await await Task.WhenAny(Stop(), Task.Delay(LinkConnection.CloseTimeout, _time, cancellationToken));
 
     /// <inheritdoc/>
@@ -202,7 +207,7 @@ internal sealed class ReplicaLinks : IHostedLifecycleService, IDisposable
 
     private void Start(ReplicaLink link) => _running = Task.WhenAll(_running, Task.Run(link.RunAsync));
 
-    /// <returns>Completes when no dial is left, and no connection that one has opened.</returns>
+    /// <returns>A task that completes when all outgoing connections and connection attempts have ended.</returns>
     private Task Stop()
     {
         lock (_gate)
@@ -218,7 +223,7 @@ internal sealed class ReplicaLinks : IHostedLifecycleService, IDisposable
     /// <summary>The links of one epoch, indexed by the peers' ids; null for this replica.</summary>
     internal sealed record OfEpoch(LinkIdentity Self, IPeerInbox Inbox, ImmutableArray<ReplicaLink?> Links)
     {
-        /// <summary>Completes when the links of a later epoch are in its place.</summary>
+        /// <summary>Completes when the links of a later epoch have replaced these links.</summary>
         public TaskCompletionSource Replaced { get; } = new(TaskCreationOptions.RunContinuationsAsynchronously);
     }
 }

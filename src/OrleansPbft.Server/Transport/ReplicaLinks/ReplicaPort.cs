@@ -5,8 +5,8 @@ using OrleansPbft.Security;
 namespace OrleansPbft.Server;
 
 /// <summary>
-/// Answers the greetings of peers. It refuses, with a reason, whoever is not the replica it claims to be, or has
-/// another cluster, epoch or version. Thread-safe.
+/// Answers greetings, the HTTP upgrade requests with which peers open links. A caller is refused, with a reason, if it
+/// is not the replica that it claims to be, or has another cluster, epoch or protocol version. Thread-safe.
 /// </summary>
 internal sealed class ReplicaPort(ReplicaLinkMetrics metrics, TimeProvider time, ILogger log)
 {
@@ -45,7 +45,10 @@ internal sealed class ReplicaPort(ReplicaLinkMetrics metrics, TimeProvider time,
         }
     }
 
-    /// <summary>Quotes a value of the greeting. The log gets only short and harmless ones.</summary>
+    /// <summary>
+    /// Quotes a value from the greeting for the log. A value that is long or has special characters is replaced by a
+    /// placeholder.
+    /// </summary>
     private static string Quote(string? value) =>
         value is not { Length: > MaxQuotedLength }
         && $"{value}".All(static letter => char.IsAsciiLetterOrDigit(letter) || letter is '.' or '-')
@@ -117,7 +120,7 @@ internal sealed class ReplicaPort(ReplicaLinkMetrics metrics, TimeProvider time,
     {
         if (reason is LinkRefusal.Stopping or LinkRefusal.Duplicate)
             return;
-        var isItsKey = route is not null && caller.Client == route.PeerKey.ClientId; // or a stranger uses its name
+        var isItsKey = route is not null && caller.Client == route.PeerKey.ClientId; // false for an impostor
         if (isItsKey && reason != LinkRefusal.NotUpgrade)
             link!.OnRefused(detail);
         if (reason != LinkRefusal.Epoch && _refusals.MaySay(route?.Peer, reason, out var unsaid))

@@ -22,7 +22,7 @@ internal static class ReplicaProtocol
     /// <summary>The header with the reason for a refusal.</summary>
     public const string RefusedHeader = "Pbft-Refused";
 
-    // The kinds of notices. They continue those of LinkNotice.
+    // The kinds of notices. Their numbers continue after the kinds that LinkNotice defines.
     public const byte KeepAlive = 3;
     public const byte Epoch = 4;
     public const byte Close = 5;

@@ -8,7 +8,7 @@ internal static class FileNames
     /// <summary>The owner of the journal holds a lock on this file.</summary>
     public const string Lock = "lock";
 
-    /// <summary>This file says in words who the owner is.</summary>
+    /// <summary>This file describes the process that owns the journal, for error messages.</summary>
     public const string Owner = "owner";
 
     /// <summary>This file names the application code that executed the journal's requests.</summary>
@@ -20,7 +20,9 @@ internal static class FileNames
 
     public static string OfSegment(long number) => number.ToString("D10", CultureInfo.InvariantCulture) + SegmentSuffix;
 
-    /// <summary>The name of a file while it is incomplete. Nothing in such a file is needed.</summary>
+    /// <summary>
+    /// Returns the temporary name under which a file is written. After a crash, such a file can safely be deleted.
+    /// </summary>
     public static string Unfinished(string name) => name + UnfinishedSuffix;
 
     public static bool IsUnfinished(string name) => name.EndsWith(UnfinishedSuffix, StringComparison.Ordinal);

@@ -5,14 +5,16 @@ using OrleansPbft.Core;
 namespace OrleansPbft.Storage;
 
 /// <summary>
-/// The bodies of a replica's records: view (i64) ‖ sequence (i64) ‖ digest (32 bytes) ‖ the message, as its envelope
-/// (docs/reference/wire-format.md).
+/// Encodes and decodes the bodies of a replica's journal records: view (i64) ‖ sequence (i64) ‖ digest (32 bytes) ‖ the
+/// message's envelope (docs/reference/wire-format.md).
 /// </summary>
 /// <remarks>
-/// A message of this replica may have no tag yet. It is stored with tag type 0, and the replica authenticates it again
-/// when it sends it again. Everything in a journal was verified before it was written, so signatures are not verified
-/// again when it is read. Digests of batches are. A proposal without a tag whose batch is in an earlier record has only
-/// its sender (i32) in place of the envelope.
+/// <para>The replica's own messages may not have a signature or MAC yet. They are stored with tag type 0, and are
+/// authenticated when they are sent.</para>
+/// <para>Every message was verified before it was journaled, so reading verifies no signatures. Reading does verify the
+/// digest of each batch.</para>
+/// <para>If an earlier record already has the batch of an unsigned proposal, only the sender's id (i32) is stored
+/// instead of the envelope.</para>
 /// </remarks>
 internal sealed class RecordCodec(ClusterId cluster)
 {
@@ -24,7 +26,7 @@ internal sealed class RecordCodec(ClusterId cluster)
 
     private const int NoTagBytes = sizeof(byte);
 
-    // These limits admit whatever any options allowed when a record was written.
+    // These limits are the maximum values of the options, so a record is readable whatever options it was written with.
     private static readonly WireLimits Limits = new(
         new()
         {
@@ -78,7 +80,10 @@ internal sealed class RecordCodec(ClusterId cluster)
             WriteUnsigned(ref writer, message);
     }
 
-    /// <summary>Writes the body of a record whose batch an earlier record has, with the same n and d.</summary>
+    /// <summary>
+    /// Writes a record body that omits the batch, because an earlier record with the same sequence number and digest
+    /// has the batch.
+    /// </summary>
     public void WriteReference(Span<byte> destination, in JournalRecord record, ReplicaId proposer)
     {
         Write(destination, record, message: null);
@@ -100,7 +105,10 @@ internal sealed class RecordCodec(ClusterId cluster)
         return proposer.Index is >= 0 and < ClusterSize.MaxReplicas && TryReadHead(kind, body, out record);
     }
 
-    /// <summary>Returns true when the record of a proposal or a commit has the batch. Its length shows that.</summary>
+    /// <summary>
+    /// Returns true if the body of a PrePrepared or Committed record contains the batch itself, and not just a
+    /// reference.
+    /// </summary>
     public static bool HasBatch(ReadOnlyMemory<byte> body) => body.Length > ReferenceBytes;
 
     /// <summary>Reads view, sequence and digest.</summary>

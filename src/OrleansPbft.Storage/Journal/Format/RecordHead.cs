@@ -39,7 +39,9 @@ internal readonly record struct RecordHead(byte Kind, int Length, uint BodyCheck
         BinaryPrimitives.WriteUInt32LittleEndian(destination, Crc32C.Of(destination[4..Bytes]));
     }
 
-    /// <summary>Reads a head. Returns false if there is none that belongs to this file.</summary>
+    /// <summary>
+    /// Reads a record's head. Returns false if the checksum is wrong, or the nonce is not that of this file.
+    /// </summary>
     public static bool TryRead(ReadOnlySpan<byte> source, ulong nonce, out RecordHead head)
     {
         head = default;

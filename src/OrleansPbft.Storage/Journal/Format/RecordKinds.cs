@@ -7,16 +7,26 @@ namespace OrleansPbft.Storage;
 /// </summary>
 internal static class RecordKinds
 {
-    /// <summary>A state or a later one is durable, so what it covers can be deleted.</summary>
+    /// <summary>
+    /// Says that the state of a checkpoint, or a later state, is durable in the database. The records up to that
+    /// checkpoint can then be deleted.
+    /// </summary>
     public const byte Snapshot = 16;
 
-    /// <summary>A record without a body. Like every record, it says how far the journal is durable.</summary>
+    /// <summary>
+    /// A record without a body, whose only purpose is to state in its head that all earlier records are durable.
+    /// </summary>
     public const byte Mark = 17;
 
-    /// <summary>The last bytes of a segment, once the next one exists.</summary>
+    /// <summary>
+    /// Written at the very end of a segment once the next segment exists, so that the loss of the next segment can be
+    /// detected.
+    /// </summary>
     public const byte Seal = 18;
 
-    /// <summary>Set on a record that repeats one of an earlier segment, in case that segment is deleted.</summary>
+    /// <summary>
+    /// A flag on a record that was copied from an earlier segment, so that the earlier segment can be deleted.
+    /// </summary>
     public const byte Repeated = 0x80;
 
     /// <summary>Returns true for records that replicas append.</summary>
@@ -24,7 +34,8 @@ internal static class RecordKinds
         kind != (byte)JournalRecordKind.None && Enum.IsDefined((JournalRecordKind)kind);
 
     /// <summary>
-    /// Returns true for records about one sequence number. They are needed until a snapshot is there, or beyond.
+    /// Returns true for records that belong to one sequence number. Such a record is needed until a snapshot reaches
+    /// that number.
     /// </summary>
     public static bool IsOfSequence(byte kind) =>
         IsOfReplica(kind)
@@ -38,12 +49,13 @@ internal static class RecordKinds
             );
 
     /// <summary>
-    /// Returns true for records that replicas need not see: the journal's own, and repeated ones that were read before.
+    /// Returns true for the records that a replay skips: the journal's own records, and repeated copies of earlier
+    /// records.
     /// </summary>
     public static bool IsOfJournal(byte kind) =>
         kind is Snapshot or Mark || ((kind & Repeated) != 0 && IsOfReplica((byte)(kind & ~Repeated)));
 
-    /// <summary>Its name, for people.</summary>
+    /// <summary>Returns the display name of a record kind.</summary>
     public static string NameOf(byte kind) =>
         (byte)(kind & ~Repeated) switch
         {

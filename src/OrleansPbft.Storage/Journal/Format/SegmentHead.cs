@@ -4,22 +4,24 @@ using OrleansPbft.Core;
 namespace OrleansPbft.Storage;
 
 /// <summary>
-/// The first block of a segment (docs/reference/journal-format.md). It is durable before the segment gets its name, and
-/// never written in place.
+/// The first block of a segment file (docs/reference/journal-format.md). The head is flushed before the file gets its
+/// final name, and is never overwritten in place.
 /// </summary>
-/// <param name="FencingToken">The number of the last opening of the journal that wrote to the segment.</param>
-/// <param name="Segment">Its number: 1, 2, 3 ...</param>
-/// <param name="First">
-/// The number of its first record. Every record before it is durable. Whatever earlier segments hold from this number
-/// on is void.
+/// <param name="FencingToken">
+/// The fencing token of the segment's last writer. The token increases each time the journal is opened.
 /// </param>
-/// <param name="Length">The length of the file in bytes, which it has from the start.</param>
+/// <param name="Segment">The segment's number, from 1.</param>
+/// <param name="First">
+/// The number of the segment's first record. All earlier records are durable. Records with this or a higher number in
+/// earlier segments are ignored.
+/// </param>
+/// <param name="Length">The preallocated length of the file, in bytes.</param>
 /// <param name="Nonce">
-/// A random number that every record repeats. So nothing else that was ever stored in these places can pass for a
+/// A random number that every record of the segment repeats, so that stale data on the disk cannot be mistaken for a
 /// record.
 /// </param>
 /// <param name="Repeats">
-/// How many of its records repeat those of an earlier segment. They are durable before the segment gets its name.
+/// How many records at the start are copies from earlier segments. They are flushed together with the head.
 /// </param>
 internal readonly record struct SegmentHead(
     ClusterId Cluster,
@@ -32,19 +34,24 @@ internal readonly record struct SegmentHead(
     int Repeats
 )
 {
-    /// <summary>The head has a block of its own, so no later write touches a sector that it is in.</summary>
+    /// <summary>
+    /// The size of the head. The head fills a whole disk block, so a torn write of a record cannot damage the head.
+    /// </summary>
     public const int Bytes = 4096;
 
     /// <summary>The version of the format. Journals of other versions are refused.</summary>
     public const int Version = 9;
 
-    /// <summary>The room behind the last record: for a mark, and for the seal at the end of the file.</summary>
+    /// <summary>
+    /// The space reserved at the end of a segment for a <see cref="RecordKinds.Mark"/> and the
+    /// <see cref="RecordKinds.Seal"/>.
+    /// </summary>
     public const int ReservedBytes = 2 * RecordHead.Bytes;
 
     private const int Rc1Version = 8;
     private const int ChecksumOffset = Bytes - sizeof(uint);
 
-    /// <summary>Where the seal is, which says that the next segment exists.</summary>
+    /// <summary>The file offset of the seal, which is the record that says that the next segment exists.</summary>
     public long SealOffset => Length - RecordHead.Bytes;
 
     private static ReadOnlySpan<byte> Magic => "PBFTSEG\0"u8;
@@ -76,7 +83,9 @@ internal readonly record struct SegmentHead(
         return seal;
     }
 
-    /// <summary>Describes a sound head of another version; null for any other block.</summary>
+    /// <summary>
+    /// Returns an error message if the block is an intact head with another format version. Otherwise returns null.
+    /// </summary>
     public static string? FindOtherVersion(ReadOnlySpan<byte> block) =>
         FindDamage(block) is null && VersionOf(block) != Version
             ? FormatVersions.DescribeOther("It", VersionOf(block), Version, Rc1Version)

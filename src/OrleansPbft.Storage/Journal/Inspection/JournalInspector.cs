@@ -11,7 +11,10 @@ internal sealed class JournalInspector
     private readonly IJournalStorage _storage;
     private readonly IJournalStorage _stateStorage;
 
-    /// <summary>Inspects a directory. The state of a member's journal is in its parent directory.</summary>
+    /// <summary>
+    /// Inspects a journal directory. If the directory has no state database, the parent's database is used, because a
+    /// member's epochs share one database.
+    /// </summary>
     /// <exception cref="JournalMismatchException">The journal has another version.</exception>
     public JournalInspector(string path)
         : this(
@@ -21,14 +24,16 @@ internal sealed class JournalInspector
                 : new DirectoryStorage(Path.Combine(path, ".."))
         ) => JournalDirectory.RequireFormat(_storage);
 
-    /// <summary>Inspects any storage, whose state may be in another.</summary>
+    /// <summary>Inspects a journal in any storage. The state database may be in a separate storage.</summary>
     public JournalInspector(IJournalStorage storage, IJournalStorage? stateStorage = null)
     {
         (_storage, _stateStorage) = (storage, stateStorage ?? storage);
     }
 
-    /// <summary>Reads everything, including messages and rows of the state, and says whether it is sound.</summary>
-    /// <exception cref="IOException">It cannot be read, or its owner deleted a file meanwhile.</exception>
+    /// <summary>Reads all records and all rows of the state, and reports whether they are intact.</summary>
+    /// <exception cref="IOException">
+    /// A file cannot be read, or the running replica has deleted a file during the inspection.
+    /// </exception>
     public JournalReport Inspect()
     {
         // While the owner writes, a later part of a file may be newer than an earlier one, which looks like damage.
@@ -45,8 +50,12 @@ internal sealed class JournalInspector
         return report;
     }
 
-    /// <summary>All records that can be read, in order. Of a damaged segment, those before the damage.</summary>
-    /// <exception cref="IOException">It cannot be read, or its owner deleted a file meanwhile.</exception>
+    /// <summary>
+    /// Enumerates all readable records in order. A damaged segment yields the records that precede the damage.
+    /// </summary>
+    /// <exception cref="IOException">
+    /// A file cannot be read, or the running replica has deleted a file during the inspection.
+    /// </exception>
     public IEnumerable<InspectedRecord> Records()
     {
         var (segments, _) = ReadSegments();
@@ -115,7 +124,7 @@ internal sealed class JournalInspector
                 $"of {newView.ViewChanges.Length} VIEW-CHANGEs, start {newView.Decision.Start.Sequence}, {newView.Decision.Reproposals.Length} re-proposals, "
                     + $"from {newView.Sender}{OwnMessageNote(newView.Envelope)}",
             StableCheckpoint stable =>
-                $"signed by replicas {string.Join(", ", stable.Certificate.Checkpoints.Select(static one => one.Sender.Index))}",
+                $"signed by replicas {string.Join(", ", stable.Certificate.Checkpoints.Select(static vote => vote.Sender.Index))}",
             _ => "",
         };
 
@@ -195,7 +204,7 @@ internal sealed class JournalInspector
             Directory = _storage.Name,
             Health = health,
             Cluster = segments is [var first, ..] ? first.Head.Cluster : null,
-            Replica = segments is [var one, ..] ? one.Head.Replica : null,
+            Replica = segments is [var oldest, ..] ? oldest.Head.Replica : null,
             FencingToken = segments is [.., var last] ? last.Head.FencingToken : 0,
             Owner = owner,
             Segments = inspected,
@@ -203,7 +212,10 @@ internal sealed class JournalInspector
         };
     }
 
-    /// <summary>The segments that can be read: those of the layout, or all that exist.</summary>
+    /// <summary>
+    /// Reads the segments that the layout needs, or all segments if there is no layout. Damaged segments are skipped,
+    /// and the first problem is returned.
+    /// </summary>
     private (List<SegmentFile> Segments, string? Problem) ReadSegments(JournalLayout? layout = null)
     {
         var segments = new List<SegmentFile>();
@@ -225,7 +237,10 @@ internal sealed class JournalInspector
         return (segments, problem);
     }
 
-    /// <summary>Finds problems that show only when every message and every row is read that a start needs.</summary>
+    /// <summary>
+    /// Decodes every record and verifies every row that a restart needs, to find problems that the segments' checksums
+    /// do not show.
+    /// </summary>
     private string? FindProblem(JournalLayout layout)
     {
         using var rows = new BufferedStateStorage(_stateStorage.CreateEngine(isReadOnly: true));
@@ -237,7 +252,7 @@ internal sealed class JournalInspector
                 throw new DamagedStateException("It is missing, older than the journal, or was being fetched.");
             store.State?.Verify();
             if (store.State is not null)
-                StateStore.CountRows(rows.Current); // the change sets for peers are in no range
+                StateStore.CountRows(rows.Current); // also reads the change sets for peers, which Verify skips
             return null;
         }
         catch (JournalDamagedException damage)

@@ -10,31 +10,33 @@ internal sealed record JournalReport
     /// <summary>What is wrong, with file and offset; null if nothing is.</summary>
     public string? Problem { get; init; }
 
-    /// <summary>The cluster that it is for; null if that cannot be read.</summary>
+    /// <summary>The cluster that the journal belongs to. Null if no segment is readable.</summary>
     public ClusterId? Cluster { get; init; }
 
-    /// <summary>The replica that it is for; null if that cannot be read.</summary>
+    /// <summary>The replica that the journal belongs to. Null if no segment is readable.</summary>
     public ReplicaId? Replica { get; init; }
 
-    /// <summary>The number of the newest opening; 0 if there was none.</summary>
+    /// <summary>
+    /// The newest fencing token, which counts how often the journal was opened. 0 if no segment is readable.
+    /// </summary>
     public long FencingToken { get; init; }
 
-    /// <summary>Who has it, or had it last, in words; null if it does not say.</summary>
+    /// <summary>Describes the last process that locked the journal. Null if there is no owner file.</summary>
     public string? Owner { get; init; }
 
-    /// <summary>Its segments, as far as they can be read.</summary>
+    /// <summary>The journal's readable segments.</summary>
     public IReadOnlyList<InspectedSegment> Segments { get; init; } = [];
 
-    /// <summary>Its newest snapshot; null if it has none.</summary>
+    /// <summary>The journal's newest snapshot, or null.</summary>
     public InspectedSnapshot? Snapshot { get; init; }
 
-    /// <summary>Files that no longer belong to it, or were never complete.</summary>
+    /// <summary>Obsolete segments and incomplete temporary files.</summary>
     public IReadOnlyList<string> Leftovers { get; init; } = [];
 
     public long Records => Segments.Sum(static segment => segment.Records);
 }
 
-/// <summary>One segment, for people.</summary>
+/// <summary>Describes one segment file for display.</summary>
 internal sealed record InspectedSegment(
     string File,
     long FencingToken,
@@ -44,12 +46,12 @@ internal sealed record InspectedSegment(
     long UsedBytes
 );
 
-/// <summary>One record, for people.</summary>
-/// <param name="IsRepeated">True if it repeats a record of an earlier segment.</param>
-/// <param name="View">v; 0 if it has none.</param>
-/// <param name="Sequence">n; 0 if it has none.</param>
-/// <param name="Digest">d; zero if it has none.</param>
-/// <param name="Detail">What else it says, in words. May be empty.</param>
+/// <summary>Describes one record for display.</summary>
+/// <param name="IsRepeated">True if the record is a copy from an earlier segment.</param>
+/// <param name="View">The record's view, or 0 if the record has none.</param>
+/// <param name="Sequence">The record's sequence number, or 0 if the record has none.</param>
+/// <param name="Digest">The digest of the record's batch or state, or zero if the record has none.</param>
+/// <param name="Detail">A description of the record's other contents, which may be empty.</param>
 internal sealed record InspectedRecord(
     long Number,
     string File,
@@ -63,9 +65,9 @@ internal sealed record InspectedRecord(
     string Detail
 );
 
-/// <summary>The newest durable snapshot, for people.</summary>
-/// <param name="Sequence">n of the checkpoint.</param>
-/// <param name="Digest">The state's digest there.</param>
+/// <summary>Describes the newest durable snapshot for display.</summary>
+/// <param name="Sequence">The checkpoint's sequence number.</param>
+/// <param name="Digest">The digest of the state at that checkpoint.</param>
 internal sealed record InspectedSnapshot(SequenceNumber Sequence, Digest Digest);
 
 /// <summary>The condition of a journal.</summary>
@@ -74,12 +76,12 @@ internal enum JournalHealth
     /// <summary>There is no journal.</summary>
     Empty = 0,
 
-    /// <summary>Everything that was durable is there.</summary>
+    /// <summary>All records that were made durable are intact.</summary>
     Sound,
 
     /// <summary>
-    /// Sound, but something at its end is incomplete: a crash cut it short, or the owner is writing it now. The next
-    /// opening cuts it off.
+    /// The durable records are intact, but the last write is incomplete because of a crash, or is still in progress.
+    /// Opening the journal truncates the incomplete part.
     /// </summary>
     TornTail,
 

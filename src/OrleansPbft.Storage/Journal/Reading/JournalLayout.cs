@@ -3,15 +3,17 @@ using OrleansPbft.Core;
 namespace OrleansPbft.Storage;
 
 /// <summary>
-/// Finds out which files of a directory are the journal, and where it ends. Checks that nothing of it is missing or
-/// damaged.
+/// Determines which segment files make up a journal and where the journal ends, and checks for missing or damaged
+/// records.
 /// </summary>
 /// <remarks>
-/// A bad record is a torn tail, unless something proves that it was once durable: then it is damage. The head of a
-/// later segment proves this with the number that the segment begins with. Every later record proves it with the number
-/// below which everything was durable when it was written. So if a crash interrupts a flush, any of its records may be
-/// lost, but none that was confirmed before. A segment is sealed before a record goes into the next one, so the loss of
-/// the last segment is detected too.
+/// <para>An unreadable record has two possible causes. A crash during a flush leaves a torn tail. Truncating a torn
+/// tail is safe, because no vote that relies on those records was sent. Damage to a durable record must stop the
+/// replica, which could otherwise forget a vote.</para>
+/// <para>The record counts as damaged if later data proves that it was durable. The head of each segment says that all
+/// earlier records are durable, and each record says how many records were durable when it was written.</para>
+/// <para>A segment is sealed before any record is appended to the next segment, so the loss of the whole last segment
+/// is detected too.</para>
 /// </remarks>
 internal sealed class JournalLayout
 {
@@ -20,13 +22,13 @@ internal sealed class JournalLayout
     /// <summary>The segments that are needed, in order. Empty if there is no journal yet.</summary>
     public IReadOnlyList<SegmentHead> Segments { get; private init; } = [];
 
-    /// <summary>The number after the last record.</summary>
+    /// <summary>The number that the next appended record gets.</summary>
     public long Next { get; private init; }
 
     /// <summary>The newest durable snapshot, which names the segments that are needed. Null if there is none.</summary>
     public SnapshotReference? Snapshot { get; private init; }
 
-    /// <summary>What a crash left unfinished; null if there is nothing.</summary>
+    /// <summary>The incomplete write at the end of the journal, or null.</summary>
     public TornTail? Torn { get; private init; }
 
     /// <summary>Files that no longer belong to the journal, or were never complete.</summary>
@@ -38,7 +40,7 @@ internal sealed class JournalLayout
     /// <summary>The number after the last record of a segment.</summary>
     public long EndOf(int index) => index + 1 < Segments.Count ? Segments[index + 1].First : Next;
 
-    /// <summary>Reads a directory.</summary>
+    /// <summary>Scans and validates the segments in a directory.</summary>
     /// <exception cref="JournalDamagedException">Something that was durable is missing or damaged.</exception>
     public static JournalLayout Read(IJournalStorage storage)
     {
@@ -55,7 +57,7 @@ internal sealed class JournalLayout
             snapshot = found[i].SnapshotBelow(NextFirst(found, i)) ?? snapshot;
         var oldest = snapshot?.OldestSegment ?? 1;
         var leftovers = names.Where(name => IsLeftover(name, oldest)).ToList();
-        found.RemoveAll(one => one.Number < oldest);
+        found.RemoveAll(segment => segment.Number < oldest);
         if (found.Count == 0 && snapshot is null)
             return new() { Leftovers = leftovers };
 
@@ -64,7 +66,7 @@ internal sealed class JournalLayout
         Invariant.RequireEqual(found[^1].Number, oldest + found.Count - 1, "a journal opens without gaps");
         return new()
         {
-            Segments = [.. found.Select(static one => one.Head!.Value)],
+            Segments = [.. found.Select(static segment => segment.Head!.Value)],
             Next = found[^1].FirstMissing,
             Snapshot = snapshot,
             Torn = torn,
@@ -91,9 +93,9 @@ internal sealed class JournalLayout
     {
         if (found is [])
             throw Missing(oldest);
-        foreach (var one in found)
+        foreach (var segment in found)
         {
-            if (one.Problem is { } problem)
+            if (segment.Problem is { } problem)
                 throw problem;
         }
 
@@ -104,6 +106,7 @@ internal sealed class JournalLayout
         }
 
         var torn = CheckEnd(storage, found[^1]);
+        // A seal proves that a later segment existed, and that segment may have held votes.
         if (found[^1].IsSealed)
             throw Missing(found[^1].Number + 1);
         for (var i = 0; i < found.Count; i++)
@@ -119,12 +122,12 @@ internal sealed class JournalLayout
     }
 
     /// <summary>
-    /// Checks that a segment has everything before the first record of the next one: it was durable when that one
-    /// began.
+    /// Checks that a segment has all records up to the first record of the next segment. Those records were durable
+    /// when the next segment was created, so a gap cannot be a torn tail.
     /// </summary>
-    private static void CheckContinuity(IJournalStorage storage, ScannedSegment one, SegmentHead next)
+    private static void CheckContinuity(IJournalStorage storage, ScannedSegment segment, SegmentHead next)
     {
-        var head = one.Head!.Value;
+        var head = segment.Head!.Value;
         if (next.FencingToken < head.FencingToken || (next.Cluster, next.Replica) != (head.Cluster, head.Replica))
         {
             throw new JournalDamagedException(
@@ -134,16 +137,16 @@ internal sealed class JournalLayout
             );
         }
 
-        if (one.FirstMissing < next.First)
+        if (segment.FirstMissing < next.First)
         {
             throw new JournalDamagedException(
-                PathOf(storage, FileNames.OfSegment(one.Number)),
-                one.EndOffset,
-                $"record {one.FirstMissing} is missing, but segment {next.Segment} proves that it was durable"
+                PathOf(storage, FileNames.OfSegment(segment.Number)),
+                segment.EndOffset,
+                $"record {segment.FirstMissing} is missing, but segment {next.Segment} proves that it was durable"
             );
         }
 
-        one.FirstMissing = next.First; // what follows is void: it was cut off when the next segment began
+        segment.FirstMissing = next.First; // the next segment supersedes any later records in this segment
     }
 
     private static TornTail? CheckEnd(IJournalStorage storage, ScannedSegment last)
@@ -163,7 +166,7 @@ internal sealed class JournalLayout
         return last.IsBlankAfterEnd ? null : new TornTail(path, last.EndOffset, last.FirstMissing);
     }
 
-    /// <summary>What one segment shows, without regard to the others.</summary>
+    /// <summary>The result of scanning one segment on its own.</summary>
     private sealed class ScannedSegment
     {
         private readonly List<(long Number, SnapshotReference Reference)> _snapshots = [];
@@ -195,7 +198,7 @@ internal sealed class JournalLayout
             }
             catch (JournalDamagedException problem)
             {
-                // This does not matter if the segment is no longer needed.
+                // The damage is reported later, and only if the segment turns out to be needed.
                 return new() { Number = number, Problem = problem };
             }
 
@@ -221,10 +224,12 @@ internal sealed class JournalLayout
             return found;
         }
 
-        /// <summary>The last snapshot named by a record below a number.</summary>
+        /// <summary>
+        /// Returns the segment's last Snapshot record whose record number is below <paramref name="end"/>.
+        /// </summary>
         public SnapshotReference? SnapshotBelow(long end)
         {
-            var below = _snapshots.FindLastIndex(one => one.Number < end);
+            var below = _snapshots.FindLastIndex(snapshot => snapshot.Number < end);
             return below < 0 ? null : _snapshots[below].Reference;
         }
     }

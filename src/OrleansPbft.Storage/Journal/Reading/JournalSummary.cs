@@ -2,7 +2,9 @@ using OrleansPbft.Core;
 
 namespace OrleansPbft.Storage;
 
-/// <summary>What must be known of the existing records before new ones are appended.</summary>
+/// <summary>
+/// The facts about a journal's existing records that the writer needs in order to continue the journal.
+/// </summary>
 internal sealed class JournalSummary
 {
     private readonly List<(long Segment, long Highest)> _segments = [];
@@ -13,11 +15,11 @@ internal sealed class JournalSummary
     /// <summary>The records that say in which view the replica was.</summary>
     public ViewRecords Views { get; } = new();
 
-    /// <summary>How far the records lead from the newest snapshot on.</summary>
+    /// <summary>How far the batches after the newest snapshot can be replayed.</summary>
     public ReplayCoverage Coverage { get; } = new();
 
     /// <summary>
-    /// How many bytes of segments were in use when the checkpoint of the newest snapshot became stable.
+    /// The position in the journal, in bytes, at which the checkpoint of the newest snapshot became stable.
     /// </summary>
     public long SnapshotAt { get; private set; }
 

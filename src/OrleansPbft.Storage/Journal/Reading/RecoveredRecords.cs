@@ -4,13 +4,15 @@ using OrleansPbft.Core;
 namespace OrleansPbft.Storage;
 
 /// <summary>
-/// What a replica appended before it restarted, for <see cref="Replica.Recover"/>. Each enumeration reads the files
-/// again.
+/// Enumerates the records that a replica appended before a restart, for <see cref="Replica.Recover"/>. Each enumeration
+/// reads the files again.
 /// </summary>
 /// <remarks>
-/// The newest snapshot comes first, with its state if the storage still has that. Then the records follow in order, except those that it covers. A record that a segment
-/// repeats from an earlier one counts only in the first segment. In all others it was read before. A record that refers
-/// to the batch of an earlier one is returned with that batch.
+/// <para>The newest snapshot comes first, with its state if the database still has exactly that state. The records that
+/// the snapshot does not cover follow in order.</para>
+/// <para>Each segment begins with copies of some earlier records. Only the copies in the oldest segment are returned,
+/// because their originals are gone. A record that refers to the batch of an earlier record is returned with that
+/// batch.</para>
 /// </remarks>
 internal sealed class RecoveredRecords(
     IJournalStorage storage,
@@ -33,7 +35,8 @@ internal sealed class RecoveredRecords(
             foreach (var (offset, head, body) in file.Records(layout.EndOf(i)))
             {
                 var kind = i == 0 ? (byte)(head.Kind & ~RecordKinds.Repeated) : head.Kind;
-                // Its state came first, or was never kept.
+                // A StateFetched record is skipped too. Either the snapshot above covers the fetched state, or that
+                // state was never saved.
                 if (RecordKinds.IsOfJournal(kind) || kind == (byte)JournalRecordKind.StateFetched)
                     continue;
                 if (

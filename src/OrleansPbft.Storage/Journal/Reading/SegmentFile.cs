@@ -9,11 +9,11 @@ internal sealed class SegmentFile(string name, SegmentHead head, byte[] bytes)
 
     public SegmentHead Head { get; } = head;
 
-    /// <summary>True if it says that the next segment exists.</summary>
+    /// <summary>True if the segment ends with a seal, which proves that the next segment was created.</summary>
     public bool IsSealed => _bytes.AsSpan().EndsWith(Head.MakeSeal());
 
-    /// <summary>Reads the segment with a number.</summary>
-    /// <exception cref="JournalDamagedException">It has no valid head, or not its full length.</exception>
+    /// <summary>Reads a whole segment file into memory.</summary>
+    /// <exception cref="JournalDamagedException">The file has an invalid head, or the wrong length.</exception>
     public static SegmentFile Read(IJournalStorage storage, long number)
     {
         var name = FileNames.OfSegment(number);
@@ -31,7 +31,8 @@ internal sealed class SegmentFile(string name, SegmentHead head, byte[] bytes)
     }
 
     /// <summary>
-    /// The records up to number <paramref name="end"/> or the first invalid one, each with its offset.
+    /// Enumerates the records with their offsets. Stops before record number <paramref name="end"/>, or at the first
+    /// invalid record.
     /// </summary>
     public IEnumerable<(long Offset, RecordHead Head, ReadOnlyMemory<byte> Body)> Records(long end = long.MaxValue)
     {
@@ -54,8 +55,8 @@ internal sealed class SegmentFile(string name, SegmentHead head, byte[] bytes)
     }
 
     /// <summary>
-    /// Returns how far the journal was durable, as far as any record at or after <paramref name="offset"/> says. 0 if
-    /// there is no such record.
+    /// Returns the highest <see cref="RecordHead.Durable"/> of any intact record head at or after
+    /// <paramref name="offset"/>, or 0 if there is no such head.
     /// </summary>
     /// <remarks>
     /// Every place where a record can begin is checked, because a damaged record does not say where the next one
@@ -73,7 +74,7 @@ internal sealed class SegmentFile(string name, SegmentHead head, byte[] bytes)
         return durable;
     }
 
-    /// <summary>Returns true when only zeroes follow.</summary>
+    /// <summary>Returns true if the file has only zeroes from the offset to its end.</summary>
     public bool IsBlankFrom(long offset) => !_bytes.AsSpan((int)offset).ContainsAnyExcept((byte)0);
 
     private bool TryRead(long offset, long number, out RecordHead head, out ReadOnlyMemory<byte> body) =>

@@ -2,9 +2,12 @@ using OrleansPbft.Core;
 
 namespace OrleansPbft.Storage;
 
-/// <summary>A Snapshot record: the engine has made the state at n durable, or a later one. So records up to n can go.</summary>
-/// <remarks>Encoded: n (i64) ‖ digest (32 bytes) ‖ oldest needed segment (i64).</remarks>
-/// <param name="OldestSegment">All segments from this one on are needed. Those before it may be deleted.</param>
+/// <summary>
+/// The body of a Snapshot record. The record says that the database durably holds the state of a checkpoint, or a later
+/// state, so the records up to that checkpoint are obsolete.
+/// </summary>
+/// <remarks>Encoded: sequence number (i64) ‖ digest (32 bytes) ‖ oldest needed segment (i64).</remarks>
+/// <param name="OldestSegment">The oldest segment that is still needed. Earlier segments may be deleted.</param>
 internal readonly record struct SnapshotReference(SequenceNumber Sequence, Digest Digest, long OldestSegment = 0)
 {
     public const int Bytes = (2 * sizeof(long)) + OrleansPbft.Digest.Bytes;
@@ -32,7 +35,7 @@ internal readonly record struct SnapshotReference(SequenceNumber Sequence, Diges
         writer.WriteInt64(OldestSegment);
     }
 
-    /// <summary>That state; null if the store has another one, or none.</summary>
+    /// <summary>Returns the store's state if that is exactly this checkpoint. Otherwise returns null.</summary>
     public StateSnapshot? In(StateStore store) =>
         store.State?.Id == new CheckpointId(Sequence, Digest) ? store.State : null;
 }

@@ -1,17 +1,21 @@
 namespace OrleansPbft.Storage;
 
-/// <summary>Keeps a copy of a journal whose state is about to be replaced, because a quorum has another one.</summary>
+/// <summary>
+/// Saves a copy of the journal and the state before a diverged replica replaces its state with the quorum's state.
+/// </summary>
 /// <remarks>
-/// The quorum may be wrong, if more than f replicas lost their data. This journal can then be the only one that still
-/// has it. The first copy and the latest one are kept, so a service that diverges at every checkpoint does not fill the
-/// disk.
+/// The quorum may be wrong if more than f replicas have lost their data, and this replica may then have the only copy
+/// of that data. Only the first and the latest copy are kept, so a service that diverges at every checkpoint does not
+/// fill the disk.
 /// </remarks>
 internal static class DivergedCopy
 {
     /// <summary>The subdirectory of the first copy.</summary>
     public const string First = "diverged-first";
 
-    /// <summary>The subdirectory of the latest of all further copies.</summary>
+    /// <summary>
+    /// The subdirectory of the latest copy after the first. Each further divergence overwrites this copy.
+    /// </summary>
     public const string Last = "diverged-last";
 
     /// <summary>Written last, so a copy is complete if it has this file.</summary>
@@ -22,7 +26,9 @@ internal static class DivergedCopy
     /// <summary>
     /// Copies the journal, and makes the copy durable. Nothing may write to segments or delete files meanwhile.
     /// </summary>
-    /// <exception cref="StorageFullException">There is no room. The next call begins again.</exception>
+    /// <exception cref="StorageFullException">
+    /// The disk is full. The next call starts the copy from the beginning.
+    /// </exception>
     public static void Write(IJournalStorage journal, BufferedStateStorage state, long oldestSegment)
     {
         var copy = journal.Subdirectory(journal.Subdirectory(First).ReadText(Note) is null ? First : Last);

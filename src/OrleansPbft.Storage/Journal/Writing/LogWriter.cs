@@ -6,31 +6,32 @@ namespace OrleansPbft.Storage;
 /// Writes records into segments, flushes them, begins new segments and deletes old ones. One thread at a time.
 /// </summary>
 /// <remarks>
-/// If there is no room, it can be called again later, and continues where it stopped. After any other failure it must
-/// not be used any more.
+/// After a <see cref="StorageFullException"/>, the call can be repeated, and continues where it stopped. After any
+/// other failure, the writer must not be used again.
 /// </remarks>
 internal sealed class LogWriter : IDisposable
 {
     private readonly IJournalStorage _storage;
     private readonly SegmentAllocator _allocator;
 
-    // In order, each with its highest sequence number; the last is the one written to.
+    // The segments in order, each with the highest sequence number among its records. New records go to the last
+    // segment.
     private readonly List<(long Segment, long Highest)> _segments;
     private readonly ViewRecords _views;
     private IJournalFile _file;
     private SegmentHead _head;
     private long _offset;
-    private long _flushedOffset; // of the current segment
+    private long _flushedOffset; // how far the current segment is flushed
     private long _next; // the number of the next record
     private long _durable; // all records below this number are durable
-    private long _closedBytes; // of the segments before the current one
+    private long _closedBytes; // the total length of the segments before the current segment
     private Action<Exception> _onFailed = static _ => { };
-    private SnapshotReference? _snapshot; // the newest one written, and not returned yet
+    private SnapshotReference? _snapshot; // the newest Snapshot record that Write has yet to return
     private bool _isMarked; // the last record says that everything before it is durable
 
     /// <summary>
-    /// Continues the last segment, or begins the first one. So the journal's size does not depend on how often it is
-    /// opened.
+    /// Continues the last segment, or creates the first segment. Reusing the last segment keeps frequent restarts from
+    /// growing the journal.
     /// </summary>
     /// <exception cref="StorageFullException">There is no room for a segment.</exception>
     public LogWriter(
@@ -49,23 +50,32 @@ internal sealed class LogWriter : IDisposable
         _next = _durable = layout.Next;
         if (layout.Segments is [.., var last])
         {
-            // Only a record in the last segment proves that the seal before it was flushed.
+            // A crash may have come between creating the last segment and sealing the previous segment. Only a new
+            // record in the last segment proves that the seal was flushed, so without such a record the seal is written
+            // again.
             if (layout.Segments is [.., var previous, _] && _next == last.First + last.Repeats)
                 allocator.Seal(previous.Segment, last.First);
-            (_file, _head, _offset) = allocator.Reopen(last.Segment, FencingToken, _next);
-            _closedBytes = layout.Segments.Sum(static one => one.Length) - last.Length;
+            var reopened = allocator.Reopen(last.Segment, FencingToken, _next);
+            _file = reopened.File;
+            _head = reopened.Head;
+            _offset = reopened.Offset;
+            _closedBytes = layout.Segments.Sum(static segment => segment.Length) - last.Length;
             _flushedOffset = _offset;
             _isMarked = summary.EndsWithMark;
         }
         else
         {
-            (_file, _head, _offset) = allocator.Make(number: 1, FencingToken, _next, _views, bytes: 0);
+            var created = allocator.Make(number: 1, FencingToken, _next, _views, bytes: 0);
+            _file = created.File;
+            _head = created.Head;
+            _offset = created.Offset;
             OnSegmentBegun();
         }
     }
 
     /// <summary>
-    /// Begins the work in the background, whose failures go to <paramref name="onFailed"/> on any thread.
+    /// Starts to preallocate segments in the background. Failures are reported to <paramref name="onFailed"/>, on any
+    /// thread.
     /// </summary>
     public void Start(Action<Exception> onFailed)
     {
@@ -85,9 +95,11 @@ internal sealed class LogWriter : IDisposable
 
     public long Flushes { get; private set; }
 
-    /// <summary>Writes what is not written yet of <paramref name="buffer"/>, and makes all of it durable.</summary>
-    /// <returns>The newest snapshot that one of its records names; null if none does.</returns>
-    /// <exception cref="StorageFullException">There is no room. The rest is still to be written.</exception>
+    /// <summary>Writes the unwritten records of <paramref name="buffer"/>, and flushes them.</summary>
+    /// <returns>The newest Snapshot record in the buffer, or null if there is none.</returns>
+    /// <exception cref="StorageFullException">
+    /// The disk is full. The buffer keeps the unwritten records for a retry.
+    /// </exception>
     public SnapshotReference? Write(RecordBuffer buffer)
     {
         while (!buffer.IsDone)
@@ -126,10 +138,13 @@ internal sealed class LogWriter : IDisposable
     }
 
     /// <summary>
-    /// Adds a mark, which says that the last record is durable. Any later flush makes the mark durable too, so it costs
-    /// no flush.
+    /// Appends a mark, which is an empty record that says that all earlier records are durable. The mark itself becomes
+    /// durable with the next flush.
     /// </summary>
-    /// <remarks>If the last record is damaged one day, the mark shows that this is damage, and no torn tail.</remarks>
+    /// <remarks>
+    /// Without a mark, later damage to the last records would look like a torn tail. They would be truncated, and the
+    /// replica would forget votes that it has sent.
+    /// </remarks>
     public void Mark()
     {
         if (_isMarked)
@@ -156,7 +171,8 @@ internal sealed class LogWriter : IDisposable
     }
 
     /// <summary>
-    /// Deletes what a snapshot makes unnecessary. The snapshot and the record that names it must be durable.
+    /// Deletes the segments that a snapshot makes obsolete. The state and its Snapshot record must both be durable, or
+    /// a crash could leave neither the state nor the records to rebuild it.
     /// </summary>
     public void DeleteCovered(in SnapshotReference snapshot)
     {
@@ -175,7 +191,7 @@ internal sealed class LogWriter : IDisposable
     }
 
     /// <summary>Copies the journal as it is now into a subdirectory, where nothing deletes it.</summary>
-    /// <exception cref="StorageFullException">There is no room.</exception>
+    /// <exception cref="StorageFullException">The disk is full.</exception>
     public void WriteDivergedCopy(BufferedStateStorage state) =>
         DivergedCopy.Write(_storage, state, _segments[0].Segment);
 
@@ -186,8 +202,8 @@ internal sealed class LogWriter : IDisposable
     }
 
     /// <summary>
-    /// Where the records in the current segment must end. The room after that is for the seal, and for a mark: without
-    /// one, damage to the last record would pass for a torn tail.
+    /// The offset at which the records of the current segment must end. The rest is reserved for the seal and for a
+    /// final <see cref="Mark"/>.
     /// </summary>
     private long End => _head.Length - SegmentHead.ReservedBytes;
 
@@ -198,7 +214,8 @@ internal sealed class LogWriter : IDisposable
         var (file, head, offset) = _allocator.Make(_head.Segment + 1, FencingToken, _next, _views, bytes);
         try
         {
-            // After the next segment has its name, or a crash would leave a seal without it.
+            // The old segment is sealed only after the new segment has its durable name. In the opposite order, a crash
+            // would leave a seal without a successor, which looks like a lost segment.
             _file.Write(_head.SealOffset, _head.MakeSeal());
             _file.Flush();
         }
@@ -210,14 +227,16 @@ internal sealed class LogWriter : IDisposable
 
         _file.Dispose();
         _closedBytes += _head.Length;
-        (_file, _head, _offset) = (file, head, offset);
+        _file = file;
+        _head = head;
+        _offset = offset;
         OnSegmentBegun();
         BeginSpare();
     }
 
     /// <summary>
-    /// Preallocates the next segment. An epoch's short first segment does that only once it is half full, so that the
-    /// disk is free for the handover.
+    /// Preallocates the next segment. In the short first segment of an epoch, this waits until the segment is half
+    /// full, so that the preallocation does not slow down the epoch change.
     /// </summary>
     private void BeginSpare()
     {
@@ -243,8 +262,8 @@ internal sealed class LogWriter : IDisposable
     }
 
     /// <summary>
-    /// Fills in the oldest segment that is needed beside the snapshot: the first that has anything beyond what the
-    /// snapshot covers.
+    /// Completes a Snapshot record with the oldest segment that is still needed. That is the first segment with a
+    /// sequence number above the snapshot, or else the current segment.
     /// </summary>
     private SnapshotReference SetOldestSegment(SnapshotReference reference, RecordBuffer buffer, int index)
     {

@@ -3,8 +3,8 @@ using OrleansPbft.Core;
 namespace OrleansPbft.Storage;
 
 /// <summary>
-/// Records that wait to be written, one after another as in the file. Their heads are filled in when it is known where
-/// they go.
+/// Buffers records in their file layout until they are written. The heads are filled in last, because they depend on
+/// the segment that each record goes to.
 /// </summary>
 internal sealed class RecordBuffer
 {
@@ -20,7 +20,10 @@ internal sealed class RecordBuffer
     /// <summary>How many of the records are written.</summary>
     public int Written { get; set; }
 
-    /// <summary>True if the journal must be copied before any of these records is written.</summary>
+    /// <summary>
+    /// True if a record says that the replica's state has diverged. A <see cref="DivergedCopy"/> must then be saved
+    /// before these records are written.
+    /// </summary>
     public bool NeedsDivergedCopy { get; set; }
 
     /// <summary>True when all records are written.</summary>
@@ -31,7 +34,9 @@ internal sealed class RecordBuffer
     /// <summary>
     /// Adds a record. Write its body to the span that is returned, then call <see cref="ComputeChecksum()"/>.
     /// </summary>
-    /// <exception cref="ArgumentException">It is larger than a record can be.</exception>
+    /// <exception cref="ArgumentException">
+    /// The record would make the buffer exceed the maximum size of an array.
+    /// </exception>
     public Span<byte> Add(byte kind, int bodyBytes, long sequence)
     {
         Invariant.RequireEqual(Written, 0, "no record is added to a buffer that is being written");

@@ -7,12 +7,12 @@ namespace OrleansPbft.Storage;
 /// batch or its commit.
 /// </summary>
 /// <remarks>
-/// A replica that fetched its state skipped some. It then needs a snapshot at once, because the records lead only to
-/// where the gap begins.
+/// A state transfer skips sequence numbers, and leaves a gap in the journal. A replay would stop at the gap, so the
+/// replica then needs a new snapshot at once.
 /// </remarks>
 internal sealed class ReplayCoverage
 {
-    private readonly HashSet<(long Sequence, Digest Digest)> _batches = []; // all beyond the snapshot
+    private readonly HashSet<(long Sequence, Digest Digest)> _batches = []; // the journaled batches above the snapshot
     private readonly Dictionary<long, Digest> _committed = [];
 
     /// <summary>The sequence number of the newest snapshot.</summary>
@@ -21,10 +21,13 @@ internal sealed class ReplayCoverage
     /// <summary>The last sequence number that can be executed again, starting from the newest snapshot.</summary>
     public long ReplayableTo { get; private set; }
 
-    /// <summary>How many batches and commits it remembers.</summary>
+    /// <summary>The number of tracked batches and commits.</summary>
     public int Remembered => _batches.Count + _committed.Count;
 
-    /// <summary>True if an appended record has this batch. It stays until a snapshot covers it.</summary>
+    /// <summary>
+    /// Returns true if an appended record contains this batch. That record is kept until a snapshot covers its sequence
+    /// number.
+    /// </summary>
     public bool HasBatch(long sequence, in Digest digest) => _batches.Contains((sequence, digest));
 
     /// <summary>Notes a record that was appended.</summary>
@@ -46,8 +49,8 @@ internal sealed class ReplayCoverage
         if (sequence > ReplayableTo)
             ReplayableTo = sequence;
         Advance();
-        _batches.RemoveWhere(one => one.Sequence <= sequence);
-        foreach (var covered in _committed.Keys.Where(one => one <= ReplayableTo).ToList())
+        _batches.RemoveWhere(batch => batch.Sequence <= sequence);
+        foreach (var covered in _committed.Keys.Where(committed => committed <= ReplayableTo).ToList())
             _committed.Remove(covered);
     }
 

@@ -3,13 +3,13 @@ using OrleansPbft.Core;
 namespace OrleansPbft.Storage;
 
 /// <summary>
-/// Makes segments. A new file is filled with zeroes, gets its head and the repeated records, and is made durable. Only
-/// then does it get its name.
+/// Creates segment files. A new file is filled with zeroes, gets its head and the repeated records, and is flushed.
+/// Only then is the file renamed to its final name, so a crash never leaves a partial segment.
 /// </summary>
 /// <remarks>
-/// It is filled, and not only given its length, so that an append changes nothing but contents. Flushes are then
-/// several times faster, and never find the disk full (ADR 0011). With threads, the next file is filled while the
-/// current one is in use.
+/// Writing zeroes allocates the disk blocks, which merely setting the length would not do. An append then changes no
+/// allocation metadata, so flushes are several times faster and do not find the disk full (ADR 0011). Unless
+/// <see cref="JournalOptions.Inline"/> is set, a spare file for the next segment is filled in the background.
 /// </remarks>
 internal sealed class SegmentAllocator(
     IJournalStorage storage,
@@ -31,7 +31,7 @@ internal sealed class SegmentAllocator(
     /// them.
     /// </summary>
     /// <returns>The file, its head, and the offset of the first record that is not repeated.</returns>
-    /// <exception cref="StorageFullException">There is no room.</exception>
+    /// <exception cref="StorageFullException">The disk is full.</exception>
     public (IJournalFile File, SegmentHead Head, long Offset) Make(
         long number,
         long fencingToken,
@@ -76,11 +76,10 @@ internal sealed class SegmentAllocator(
     /// it.
     /// </summary>
     /// <remarks>
-    /// Flushing the file itself is not enough. If an earlier flush failed to write something, that can still be read
-    /// from memory, but Linux never writes it again. The copy also leaves a torn tail behind, and whatever an earlier
-    /// opening still writes.
+    /// Flushing the existing file is not enough. After a failed flush, Linux still serves the data from the page cache,
+    /// but never writes it again. The copy also drops a torn tail, and is out of reach of any handle to the old file.
     /// </remarks>
-    /// <returns>The file, its head, and the offset behind its last record.</returns>
+    /// <returns>The file, its head, and the offset after its last record.</returns>
     /// <exception cref="StorageFullException">There is no room for the copy.</exception>
     public (IJournalFile File, SegmentHead Head, long Offset) Reopen(long number, long fencingToken, long next)
     {
@@ -98,17 +97,20 @@ internal sealed class SegmentAllocator(
     public void Seal(long number, long end)
     {
         var segment = SegmentFile.Read(storage, number);
-        storage.FlushDirectory(); // the name of the next one
+        storage.FlushDirectory(); // the next segment's name must be durable before the seal is
         var bytes = segment.CopyUpTo(end, out _);
         segment.Head.MakeSeal().CopyTo(bytes, segment.Head.SealOffset);
         storage.Replace(segment.Name, bytes).Dispose();
     }
 
-    /// <summary>Begins to fill the file for the next segment, if there are threads.</summary>
+    /// <summary>
+    /// Starts to fill the spare file for the next segment in the background. Does nothing with
+    /// <see cref="JournalOptions.Inline"/>.
+    /// </summary>
     /// <param name="onFailed">Called on any thread if that file cannot be written or flushed.</param>
     public void BeginSpare(Action<Exception> onFailed)
     {
-        // The last spare is still there if this segment had another length.
+        // A spare file may already exist, for example because an oversized segment could not use it.
         if (!options.Inline)
             _spare ??= Task.Run(() => MakeSpare(onFailed));
     }
@@ -170,10 +172,10 @@ internal sealed class SegmentAllocator(
         }
     }
 
-    /// <summary>Takes the file that was filled meanwhile, and renames it. Null if there is none.</summary>
+    /// <summary>Waits for the spare file, and renames it. Returns null if there is no spare file.</summary>
     private IJournalFile? TakeSpare(string name)
     {
-        var spare = _spare?.GetAwaiter().GetResult(); // it was begun a whole segment ago
+        var spare = _spare?.GetAwaiter().GetResult(); // rarely blocks, because the task started long ago
         _spare = null;
         if (spare is not null)
             storage.Rename(FileNames.Unfinished(SpareName), name);
@@ -192,7 +194,7 @@ internal sealed class SegmentAllocator(
         catch (Exception failure) when (failure is IOException or UnauthorizedAccessException)
         {
             file?.Dispose();
-            storage.DeleteUnneeded([FileNames.Unfinished(SpareName)], replica); // the segment may need the room
+            storage.DeleteUnneeded([FileNames.Unfinished(SpareName)], replica); // frees the space of the partial file
             // A full disk is reported when the segment is needed.
             if (failure is not StorageFullException)
                 onFailed(failure);

@@ -4,12 +4,15 @@ using OrleansPbft.Core;
 namespace OrleansPbft.Storage;
 
 /// <summary>
-/// Decides when a state is saved, and saves one at a time beside the records. Thread-safe.
+/// Decides which checkpoints are saved as snapshots, and saves them one at a time while records are still appended.
+/// Thread-safe.
 /// </summary>
 /// <remarks>
-/// To save a state is to make the engine durable once it has that state, and then to append a record that names it. A fetched state is saved at
-/// once, because no records lead to it. The state of a stable checkpoint is saved if the records do not lead to it from
-/// the last snapshot, or after <see cref="JournalOptions.MinSnapshotLogBytes"/>.
+/// <para>Saving a snapshot means flushing the state database once it has the checkpoint's rows, and then appending a
+/// Snapshot record. In the opposite order, a crash could leave a record that names a lost state.</para>
+/// <para>A state that was fetched from peers is saved at once, because the journal cannot replay it. A stable
+/// checkpoint is saved if a replay from the last snapshot would not reach it, or after
+/// <see cref="JournalOptions.MinSnapshotLogBytes"/> of records.</para>
 /// </remarks>
 [SuppressMessage(
     "Design",
@@ -18,21 +21,21 @@ namespace OrleansPbft.Storage;
 )]
 internal sealed class SnapshotManager(BufferedStateStorage storage, JournalOptions options, JournalSummary summary)
 {
-    // After a full disk.
+    // The pause before another attempt while the disk is full.
     private static readonly TimeSpan RetryDelay = TimeSpan.FromSeconds(1);
 
-    private readonly Lock _gate = new(); // guards what is marked "gate"
-    private readonly ReplayCoverage _coverage = summary.Coverage; // gate
+    private readonly Lock _gate = new(); // guards _coverage, and the fields from _newestAt on
+    private readonly ReplayCoverage _coverage = summary.Coverage;
     private readonly CancellationTokenSource _stopping = new();
     private ReplicaJournal? _journal;
 
-    // Gate: how many bytes of segments were used when its checkpoint became stable.
+    // The position in the journal, in bytes, at which the checkpoint of the newest snapshot became stable.
     private long _newestAt = summary.SnapshotAt;
-    private PendingSnapshot? _current; // gate: the one being written, until a durable record names it
-    private bool _isWritten; // gate: the current one is durable, but its record is not
-    private PendingSnapshot? _next; // gate: to be written after the current one
-    private SnapshotReference? _durable; // gate: durable, but the segments that it covers are not deleted yet
-    private Task _task = Task.CompletedTask; // gate
+    private PendingSnapshot? _current; // the snapshot being saved, until its Snapshot record is durable
+    private bool _isWritten; // true once the state of _current is durable
+    private PendingSnapshot? _next; // the snapshot to save after _current
+    private SnapshotReference? _durable; // a saved snapshot whose obsolete segments are not deleted yet
+    private Task _task = Task.CompletedTask;
 
     /// <summary>How many snapshots became durable.</summary>
     public long Written { get; private set; }
@@ -40,7 +43,9 @@ internal sealed class SnapshotManager(BufferedStateStorage storage, JournalOptio
     /// <summary>Sets the journal, which is told of durable snapshots.</summary>
     public void Attach(ReplicaJournal journal) => _journal = journal;
 
-    /// <summary>Notes an appended record, and whether its state is due.</summary>
+    /// <summary>
+    /// Tracks an appended record. If the record carries a state, schedules a snapshot when one is due.
+    /// </summary>
     public void OnAppended(in JournalRecord record, long usedBytes)
     {
         lock (_gate)
@@ -62,10 +67,10 @@ internal sealed class SnapshotManager(BufferedStateStorage storage, JournalOptio
                 return;
         }
 
-        _journal!.OnStateSaved(record.Sequence); // that state, or a later one, is kept already
+        _journal!.OnStateSaved(record.Sequence); // the fetched state, or a later state, is already durable
     }
 
-    /// <summary>Begins to save the state that is due, if the engine has it now.</summary>
+    /// <summary>Starts the scheduled snapshot, if its rows have been released to the database.</summary>
     public void OnFlushed()
     {
         lock (_gate)
@@ -87,7 +92,8 @@ internal sealed class SnapshotManager(BufferedStateStorage storage, JournalOptio
     }
 
     /// <summary>
-    /// Writes a state, due or not. Nothing may be appended meanwhile. Only for journals with threads.
+    /// Saves a state even if no snapshot is due. Nothing may be appended in the meantime. Not supported with
+    /// <see cref="JournalOptions.Inline"/>.
     /// </summary>
     /// <returns>Completes when the state is durable, or could not be written.</returns>
     public async Task SaveAsync(StateSnapshot snapshot, long usedBytes)
@@ -104,8 +110,13 @@ internal sealed class SnapshotManager(BufferedStateStorage storage, JournalOptio
         await IdleAsync().ConfigureAwait(false);
     }
 
-    /// <summary>For journals without threads: saves the state that is due, after a flush.</summary>
-    /// <returns>True if a replica waits for it, so that the record that names it must be flushed at once.</returns>
+    /// <summary>
+    /// Saves the due snapshot on the calling thread. Called after a flush if <see cref="JournalOptions.Inline"/> is
+    /// set.
+    /// </summary>
+    /// <returns>
+    /// True if the Snapshot record must be flushed at once, because the replica or another snapshot is waiting for it.
+    /// </returns>
     public bool WriteInline() => Unwritten is { } due && !Write() && (due.IsFetched || _next is not null);
 
     /// <summary>Notes that the record that names a snapshot is durable.</summary>
@@ -148,7 +159,7 @@ internal sealed class SnapshotManager(BufferedStateStorage storage, JournalOptio
         await _stopping.CancelAsync().ConfigureAwait(false);
         Task task;
         lock (_gate)
-            task = _task; // no other begins from now on
+            task = _task; // no new task starts after the cancellation
         await task.ConfigureAwait(false);
     }
 
@@ -162,7 +173,9 @@ internal sealed class SnapshotManager(BufferedStateStorage storage, JournalOptio
         }
     }
 
-    /// <summary>Completes when no state is being written. One that ends may begin the next.</summary>
+    /// <summary>
+    /// Completes when no snapshot is being saved. The loop is needed because a finishing task may start the next task.
+    /// </summary>
     private async Task IdleAsync()
     {
         while (true)
@@ -193,7 +206,9 @@ internal sealed class SnapshotManager(BufferedStateStorage storage, JournalOptio
             || _stopping.IsCancellationRequested
         )
             return;
-        (_current, _next, _isWritten) = (_next, null, false);
+        _current = _next;
+        _next = null;
+        _isWritten = false;
         if (!options.Inline)
             _task = Task.Run(WriteAllAsync);
     }
@@ -203,8 +218,8 @@ internal sealed class SnapshotManager(BufferedStateStorage storage, JournalOptio
         while (!_stopping.IsCancellationRequested && Write())
             await Task.Delay(RetryDelay, _stopping.Token).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
 
-        // The record that names the snapshot needs a flush. A replica that waits for this very state may flush nothing
-        // else, so try until there is room.
+        // The Snapshot record still needs a flush. A replica that is waiting for this state may never flush on its own,
+        // so the flush is retried here until the disk has space.
         while (!_stopping.IsCancellationRequested)
         {
             if (_journal!.TryFlush() is not JournalOutOfSpaceException)
@@ -213,15 +228,16 @@ internal sealed class SnapshotManager(BufferedStateStorage storage, JournalOptio
         }
     }
 
-    /// <summary>Saves the state under way.</summary>
-    /// <returns>True if there was no room, and it must be tried again.</returns>
+    /// <summary>Flushes the state database, and appends the Snapshot record for the current snapshot.</summary>
+    /// <returns>True if the disk was full, and the caller must retry.</returns>
     private bool Write()
     {
         try
         {
             var (state, isFetched, _, _) = Unwritten!;
             storage.Flush();
-            // A salvage may have dropped rows. Its original is of use only with the records that a snapshot would delete.
+            // A damaged database may have been replaced by a salvaged copy that lacks rows. Falling back to the
+            // original database would need the records that this snapshot makes obsolete, so the snapshot is skipped.
             if (!isFetched && storage.IsDamaged)
                 return ShouldRetry();
             AppendRecord(new(state.Sequence, state.Digest));
@@ -246,10 +262,10 @@ internal sealed class SnapshotManager(BufferedStateStorage storage, JournalOptio
     }
 
     /// <summary>
-    /// Handles that a state was not saved. A replica waits for a fetched one, so that is tried until it is kept. For
-    /// others, a later checkpoint will do.
+    /// Decides whether to retry a snapshot that was not saved. A fetched state is retried, because the replica waits
+    /// for it. Any other snapshot is dropped in favour of a later checkpoint.
     /// </summary>
-    /// <remarks>What must be durable are the records. These still find room, or report that there is none.</remarks>
+    /// <remarks>Dropping a snapshot is safe, because the records remain. Their own flush reports a full disk.</remarks>
     private bool ShouldRetry()
     {
         lock (_gate)
@@ -267,9 +283,15 @@ internal sealed class SnapshotManager(BufferedStateStorage storage, JournalOptio
         }
     }
 
-    /// <summary>A state that is to be written.</summary>
-    /// <param name="IsFetched">True if it was fetched, so that the replica waits for it.</param>
-    /// <param name="UsedBytes">How many bytes of segments were used when it was appended.</param>
-    /// <param name="Writes">How many writes the engine must have got to have it.</param>
+    /// <summary>A checkpoint that is scheduled to be saved.</summary>
+    /// <param name="IsFetched">
+    /// True if the state was fetched from peers. The replica waits until such a state is saved.
+    /// </param>
+    /// <param name="UsedBytes">
+    /// The position in the journal, in bytes, when the checkpoint's record was appended.
+    /// </param>
+    /// <param name="Writes">
+    /// The value that <see cref="BufferedStateStorage.Released"/> must reach for a flush to include this state.
+    /// </param>
     private sealed record PendingSnapshot(CheckpointId State, bool IsFetched, long UsedBytes, long Writes);
 }

@@ -3,19 +3,19 @@ using OrleansPbft.Core;
 namespace OrleansPbft.Storage;
 
 /// <summary>
-/// The records that every segment begins with: the last checkpoint certificate, the last NEW-VIEW that the replica
-/// entered, the view that it left since, and the views that it gave up.
+/// Tracks the records that are repeated at the start of every segment: the last checkpoint certificate, the last
+/// accepted NEW-VIEW, any later VIEW-CHANGE of this replica, and the views that the replica gave up.
 /// </summary>
 /// <remarks>
-/// So old segments can be deleted without losing these. And the records of a kept segment are read in the view in which
-/// they were written.
+/// The copies let old segments be deleted. Without them, a restarted replica could forget that it has left a view, and
+/// vote in that view again. They also tell a replay in which view the segment's first records were written.
 /// </remarks>
 internal sealed class ViewRecords
 {
     // The body of the last record of each kind.
     private byte[]? _certificate;
     private byte[]? _entered;
-    private byte[]? _left; // null if a view was entered after it
+    private byte[]? _left; // null if the replica has entered a view since
     private byte[]? _givenUp;
 
     /// <summary>Notes a record that was written or read.</summary>

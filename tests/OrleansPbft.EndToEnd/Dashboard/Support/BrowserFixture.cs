@@ -5,7 +5,7 @@ using static Microsoft.Playwright.Assertions;
 namespace OrleansPbft.EndToEnd.Dashboard;
 
 /// <summary>
-/// Each test watches a page that redraws all the time. Beside other tests, it would only wait for the processor.
+/// Browser tests do not run in parallel with other tests, because their pages redraw constantly and need the processor.
 /// </summary>
 [CollectionDefinition(nameof(BrowserFixture), DisableParallelization = true)]
 public sealed class BrowserTests : ICollectionFixture<BrowserFixture>;
@@ -49,7 +49,7 @@ public sealed class BrowserFixture : IAsyncLifetime
     private IPlaywright? _playwright;
     private IBrowser? _browser;
 
-    /// <summary>Whether there is a browser to test with.</summary>
+    /// <summary>The path of the browser to test with; null if none is installed.</summary>
     internal static string? Executable =>
         Environment.GetEnvironmentVariable("PBFT_CHROMIUM") is { Length: > 0 } named
             ? named
@@ -61,7 +61,7 @@ public sealed class BrowserFixture : IAsyncLifetime
         {
             if (Environment.GetEnvironmentVariable("PBFT_REQUIRE_BROWSER") == "1")
                 throw new InvalidOperationException(Missing);
-            return; // each test reports it
+            return; // each test reports the missing browser
         }
 
         SetDefaultExpectTimeout((float)SafetyNet.Limit.TotalMilliseconds);

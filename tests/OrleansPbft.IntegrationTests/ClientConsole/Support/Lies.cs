@@ -7,11 +7,12 @@ using OrleansPbft.Admin;
 namespace OrleansPbft.ClientConsole.Tests.Support;
 
 /// <summary>
-/// Makes a silo lie in every text of every document that it answers with, even if the text is null or missing.
+/// Simulates a hostile silo, by replacing every string property of its JSON answers with <see cref="Text"/>, even if
+/// the property is null or missing.
 /// </summary>
 /// <remarks>
-/// Numbers and times stay true, so that the console continues. The texts are found by the documents' types, so texts
-/// that are added later lie too.
+/// By default numbers and times are unchanged, so that the console continues. The properties are found through the
+/// documents' types, so properties that are added in future are covered too.
 /// </remarks>
 internal sealed class Lies
 {
@@ -33,10 +34,10 @@ internal sealed class Lies
     /// <summary>Whether the silo also lies about its replicas' keys, so that no client can connect to them.</summary>
     public bool AboutKeys { get; init; }
 
-    /// <summary>The value of all whole numbers; null leaves them true.</summary>
+    /// <summary>The value that replaces all integers; null leaves them unchanged.</summary>
     public int? Number { get; init; }
 
-    /// <summary>Called before each question is answered, with the number of questions so far.</summary>
+    /// <summary>Called before each HTTP request is answered, with the number of requests so far.</summary>
     public Action<int> OnAsked { get; init; } = static _ => { };
 
     private int _asked;
@@ -75,7 +76,7 @@ internal sealed class Lies
         var document = DocumentAt(context.Request.Path);
         if (document != typeof(ClusterDocument) || AboutKeys)
             return About(Web.GetTypeInfo(document), truth)!.ToJsonString();
-        truth["service"] = $"KeyValueStore,{Text}"; // the first one is true, so that the console can use it
+        truth["service"] = $"KeyValueStore,{Text}"; // keeps one real service for the console to use
         return truth.ToJsonString();
     }
 
@@ -98,7 +99,10 @@ internal sealed class Lies
             _ => throw new InvalidOperationException($"The console asks for {path}: say here what document that is."),
         };
 
-    /// <summary>The same document with lies. An empty list gets an item, so that its texts lie too.</summary>
+    /// <summary>
+    /// Returns the document with its strings replaced. An empty list gets an item, so that the item's strings are
+    /// covered too.
+    /// </summary>
     private JsonNode? About(JsonTypeInfo type, JsonNode? truth)
     {
         if (type.Type == typeof(string))

@@ -3,8 +3,8 @@ using System.Buffers;
 namespace OrleansPbft.Server.Tests.Support;
 
 /// <summary>
-/// A service that, if told to, breaks the machine that applies the operation <see cref="Breaking"/>. This is no error
-/// of the operation, which every replica would answer alike. It is an exhausted stack, which only this replica has.
+/// A service that can be told to halt its replica on the operation <see cref="Breaking"/>. It simulates an exhausted
+/// stack, which is local to one replica, unlike an operation's error that all replicas would return alike.
 /// </summary>
 internal sealed class FragileService(bool breaks) : IStateMachine
 {

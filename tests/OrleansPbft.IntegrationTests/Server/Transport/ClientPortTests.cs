@@ -125,7 +125,7 @@ public sealed class ClientPortTests
 
         Assert.Contains(stranger.PublicKey.ClientId.ToString(), write.Message, StringComparison.Ordinal);
         Assert.Contains("keys allow", read.Message, StringComparison.Ordinal);
-        await port.Counted.Reach("envelopes.rejected/ClientNotAllowed", 2); // it counts after it has answered
+        await port.Counted.Reach("envelopes.rejected/ClientNotAllowed", 2); // counted after the reply is sent
         var written = await known.SubmitAsync("op"u8.ToArray(), TestContext.Current.CancellationToken).InTime();
         var answer = await known.QueryAsync("get"u8.ToArray(), TestContext.Current.CancellationToken).InTime();
         Assert.Equal("done"u8, written.Result.Data.Span);
@@ -133,8 +133,8 @@ public sealed class ClientPortTests
     }
 
     /// <summary>
-    /// Each replica has session keys of its own. So what the port opened counts only for the replica that it was opened
-    /// for.
+    /// Each replica has its own session keys. So the port's verification of a message counts only for the replica whose
+    /// keys it used.
     /// </summary>
     [Fact]
     public async Task A_read_for_all_replicas_is_opened_only_for_the_first()

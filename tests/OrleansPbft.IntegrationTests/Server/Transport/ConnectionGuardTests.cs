@@ -6,13 +6,15 @@ using OrleansPbft.Tests;
 
 namespace OrleansPbft.Server.Tests.Transport;
 
-/// <summary>Strangers can use up their own connections, but not those of peers.</summary>
+/// <summary>
+/// Unauthenticated callers ("strangers") can exhaust their own connection limit, but not that of peers.
+/// </summary>
 public sealed class ConnectionGuardTests : IDisposable
 {
     private readonly LinkedCluster _cluster = new();
     private readonly List<IDisposable> _open = [];
 
-    /// <summary>Strangers have a limited number of places. One more displaces another stranger, never a peer.</summary>
+    /// <summary>At the strangers' connection limit, a new stranger displaces another stranger, never a peer.</summary>
     [Fact]
     [Trait("Category", "Long")]
     public async Task Strangers_cannot_displace_a_peer()
@@ -77,7 +79,8 @@ public sealed class ConnectionGuardTests : IDisposable
     }
 
     /// <summary>
-    /// A peer has a few places of its own, and no more. Connections that were lost unnoticed do not keep it out.
+    /// Each peer has a small connection limit of its own. Connections that were lost unnoticed do not keep the peer
+    /// out.
     /// </summary>
     [Fact]
     [Trait("Category", "Long")]
@@ -115,8 +118,8 @@ public sealed class ConnectionGuardTests : IDisposable
     }
 
     /// <summary>
-    /// Most replicas of a federation only answer. A client that receives their replies is busy, even if it asks another
-    /// silo.
+    /// Backups in a federation mostly just send replies. A connection that receives replies is not idle, even if its
+    /// client sends its requests to another silo.
     /// </summary>
     [Fact]
     [Trait("Category", "Long")]

@@ -2,7 +2,10 @@ using OrleansPbft.Tests;
 
 namespace OrleansPbft.Server.Tests.Transport;
 
-/// <summary>Owners share the places, and the least useful connection makes room for a new one.</summary>
+/// <summary>
+/// The limiter has a fixed number of places, one for each connection, which the connections' owners share. The least
+/// useful connection makes room for a new connection.
+/// </summary>
 public sealed class ConnectionLimiterTests
 {
     private const int Max = 8;
@@ -114,7 +117,7 @@ public sealed class ConnectionLimiterTests
         {
             place.Hold(1000);
             place.Dispose();
-            place.Hold(1000); // no longer counts
+            place.Hold(1000); // ignored after Dispose
         }
 
         foreach (var place in Take("other", Max, isProven: true))

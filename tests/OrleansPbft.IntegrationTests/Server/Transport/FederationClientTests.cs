@@ -4,8 +4,8 @@ using OrleansPbft.Tests;
 namespace OrleansPbft.Server.Tests.Transport;
 
 /// <summary>
-/// A client of a federation talks to each replica at its own silo, over TLS that only its key opens. It trusts no
-/// single replica.
+/// A client of a federation connects to each replica's own silo over TLS, and authenticates the silo by its key. The
+/// client trusts no single replica.
 /// </summary>
 public sealed class FederationClientTests : IAsyncDisposable
 {
@@ -77,8 +77,8 @@ public sealed class FederationClientTests : IAsyncDisposable
     }
 
     /// <summary>
-    /// One replica may lie when it says that a client is not listed, and others may have yet to execute that it is. If
-    /// q say so, it is true.
+    /// A faulty replica may falsely claim that a client is not listed, and lagging replicas may not have executed the
+    /// client's addition yet. So the client believes the refusal only from a quorum.
     /// </summary>
     [Theory]
     [InlineData(2, true)]
@@ -154,8 +154,8 @@ public sealed class FederationClientTests : IAsyncDisposable
     }
 
     /// <summary>
-    /// A faulty replica has every client's signed messages. If it repeats them over its own connection, it does not get
-    /// the replies. Nor does a replica take them for the client's own: it accepts less of what a peer forwards.
+    /// A faulty replica has every client's signed messages. Replaying them at the client port must neither get it the
+    /// client's replies, nor bypass the lower limits on forwarded requests.
     /// </summary>
     [Theory]
     [InlineData(true, true)]

@@ -62,10 +62,10 @@ public sealed class FloodTests
         Assert.Equal(TokenBucket.MaxWait, pace.WaitOf(bad));
         for (var i = 0; i < MaxAddresses; i++)
             pace.Take(0x0B00_0000 + i);
-        Assert.Equal(TokenBucket.MaxWait, pace.WaitOf(bad)); // those that need not wait are forgotten first
+        Assert.Equal(TokenBucket.MaxWait, pace.WaitOf(bad)); // addresses without a wait are evicted first
         for (var i = 0; i < 20 * MaxAddresses; i++)
             pace.Take(0x0C00_0000 + (i / 20));
-        Assert.Equal(TimeSpan.Zero, pace.WaitOf(bad)); // if too many have to wait, these are forgotten too
+        Assert.Equal(TimeSpan.Zero, pace.WaitOf(bad)); // if too many addresses must wait, those are evicted too
     }
 
     /// <summary>A client that connects again and again and sends garbage has to wait before it is served.</summary>
@@ -107,8 +107,8 @@ public sealed class FloodTests
         foreach (var socket in sockets)
             await PortUnderTest.SendAsync(socket, Forged(port, count: 8));
 
-        // Ten, and one more for each connection that finds the budget used up. The last of these waits for its turn
-        // like the others.
+        // The budget allows ten rejections, and each connection that then finds it used up adds one more before it
+        // waits.
         await port.Counted.Reach("envelopes.rejected/BadSignature", 11);
         await port.AssertServesAsync();
         Assert.InRange(port.Counted["envelopes.rejected/BadSignature"], 11, 13);
@@ -166,7 +166,7 @@ public sealed class FloodTests
         await port.Counted.Reach("connections.closed/BadFrame", 1); // although the test's clock stands still
     }
 
-    /// <summary>Whoever only knows a client's public key cannot use up what that client may ask.</summary>
+    /// <summary>An attacker who knows only a client's public key cannot use up that client's allowance.</summary>
     [Fact]
     public async Task Forged_requests_do_not_hold_back_the_client_that_they_name()
     {
@@ -192,7 +192,9 @@ public sealed class FloodTests
         await port.Counted.Reach("requests", 1);
     }
 
-    /// <summary>Reading and verifying cost time too, so the requests stay in the client's TCP window.</summary>
+    /// <summary>
+    /// Reading and verifying also cost time, so the port stops reading and leaves the requests in the TCP buffers.
+    /// </summary>
     [Fact]
     public async Task A_client_beyond_its_share_is_not_read_until_it_has_waited()
     {

@@ -125,7 +125,7 @@ public sealed class HostileClientTests
             Enumerable.Range(0, 4).SelectMany(i => PortUnderTest.Frame(request, to: i)).ToArray()
         );
 
-        // The third is replica 3's, so all are handled.
+        // The third rejection is for the last frame, so by then all four frames are handled.
         await port.Counted.Reach("envelopes.rejected/SenderNotInCluster", 3);
         Assert.Equal(1, port.Counted["requests"]);
         var (to, _) = await port.Node.Delivered.Reader.ReadAsync(TestContext.Current.CancellationToken).InTime();

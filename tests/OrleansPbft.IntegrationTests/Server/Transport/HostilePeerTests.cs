@@ -157,7 +157,10 @@ public sealed class HostilePeerTests : IDisposable
         Assert.False(zero.TryNext(out _));
     }
 
-    /// <summary>The peer sends nothing either. That does not count, because this silo has no room to read.</summary>
+    /// <summary>
+    /// The peer also sends nothing. Its silence must not be the reported cause, because this silo's inbox is full and
+    /// the link is not being read.
+    /// </summary>
     [Fact]
     [Trait("Category", "Long")]
     public async Task A_peer_that_never_reads_loses_its_link()
@@ -167,7 +170,7 @@ public sealed class HostilePeerTests : IDisposable
         using var socket = await DialAsync();
         await socket.SendAsync(PortUnderTest.Frame(new byte[] { 1 }));
         await zero.NextAsync();
-        await socket.ReadAsync(); // a keep-alive: the silence has lasted longer than any write will have
+        await socket.ReadAsync(); // waits for a keep-alive, so that the silence is older than any blocked write
 
         var large = new byte[64 << 10];
         for (var i = 0; i < 1000; i++)

@@ -20,7 +20,7 @@ public sealed class LinkEpochTests : IDisposable
         zero.Links.Send(new(1), new byte[] { 1 });
         zero.Enter(_cluster.IdentityOf(0, membership: Next));
         zero.Links.Send(new(1), new byte[] { 2 });
-        one.Links.Send(new(0), new byte[] { 3 }); // of the epoch that its receiver has left
+        one.Links.Send(new(0), new byte[] { 3 }); // sent in the epoch that the receiver has left
 
         Assert.Equal([1], (await one.NextAsync()).Envelope);
         await one.UntilAsync(static links => links.Linked.Count == 0);
@@ -85,7 +85,10 @@ public sealed class LinkEpochTests : IDisposable
         Assert.Equal([2], (await zero.NextAsync()).Envelope);
     }
 
-    /// <summary>A greeting for the next epoch waits at the silo, so its dialer has time to give up.</summary>
+    /// <summary>
+    /// A silo holds back a link handshake for an epoch that it has not entered yet, so the dialing peer may give up
+    /// meanwhile.
+    /// </summary>
     [Fact]
     public async Task A_greeting_that_its_dialer_has_given_up_does_not_replace_the_link()
     {

@@ -79,7 +79,7 @@ public sealed class LinkIdentityTests : IDisposable
         Assert.Equal((1, 2), ((await one.NextAsync()).Envelope[0], (await zero.NextAsync()).Envelope[0]));
     }
 
-    /// <summary>A voting key signs votes. It opens no link.</summary>
+    /// <summary>A voting key only signs protocol messages. A link needs the member's identity key.</summary>
     [Fact]
     public async Task A_peer_that_shows_its_voting_key_is_refused()
     {
@@ -109,7 +109,10 @@ public sealed class LinkIdentityTests : IDisposable
         Assert.Equal((1, 2), ((await one.NextAsync()).Envelope[0], (await zero.NextAsync()).Envelope[0]));
     }
 
-    /// <summary>A restarted peer never comes back as the process that it was. Two that run at once do.</summary>
+    /// <summary>
+    /// Each letter is the id of a peer's process. After a restart the old id never returns, so a returning id shows
+    /// that two processes run at once.
+    /// </summary>
     [Theory]
     [Trait("Category", "Long")]
     [InlineData("x x y y z", 0, false)]

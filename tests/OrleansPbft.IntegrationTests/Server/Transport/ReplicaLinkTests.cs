@@ -80,7 +80,9 @@ public sealed class ReplicaLinkTests : IDisposable
         Assert.Equal([3], (await zero.NextAsync()).Envelope);
     }
 
-    /// <summary>Replicas 2 and 3 refuse too, but they never ran.</summary>
+    /// <summary>
+    /// Replicas 2 and 3 refuse connections too, but are not reported as gone, because they never had a link.
+    /// </summary>
     [Fact]
     public async Task A_peer_is_gone_when_its_link_is_lost_and_a_new_one_is_refused()
     {
@@ -123,7 +125,8 @@ public sealed class ReplicaLinkTests : IDisposable
     }
 
     /// <summary>
-    /// A proxy loses everything in one direction, but no connection breaks. The silence tells, and a new link opens.
+    /// A proxy discards everything in one direction, but no connection breaks. The silence time-out ends the link, and
+    /// a new link opens.
     /// </summary>
     [Fact]
     [Trait("Category", "Long")]

@@ -4,7 +4,8 @@ using OrleansPbft.Tests;
 namespace OrleansPbft.Server.Tests.Transport;
 
 /// <summary>
-/// Hundreds of connections that verify at once fill the thread pool, and the replica seems faulty.
+/// The client port limits concurrent verifications with a semaphore of "turns". Otherwise hundreds of connections could
+/// exhaust the thread pool, and make the replica seem faulty.
 /// </summary>
 public sealed class VerificationTurnsTests
 {
@@ -21,12 +22,12 @@ public sealed class VerificationTurnsTests
 
         for (var nonce = 2; nonce <= 3; nonce++)
             await PortUnderTest.SendAsync(socket, port.RequestFrame(nonce));
-        using var later = await port.ConnectAsync(); // the port goes on with what needs no turn
+        using var later = await port.ConnectAsync(); // work that needs no verification continues
         await PortUnderTest.SendAsync(later, new byte[1], WebSocketMessageType.Text);
         await PortUnderTest.ReadToCloseAsync(later);
         Assert.Single(port.Node.Opened);
 
-        port.Port.Turns.Release(); // one is enough, because it is given back
+        port.Port.Turns.Release(); // one turn is enough, because each verification releases it
         for (var i = 0; i < 2; i++)
             await port.Node.Delivered.Reader.ReadAsync(cancelled).AsTask().InTime();
     }

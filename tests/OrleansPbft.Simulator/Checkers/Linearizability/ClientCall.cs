@@ -32,8 +32,8 @@ internal sealed class ClientCall
     public IReadOnlyList<ModelResult>? Results { get; private set; }
 
     /// <summary>
-    /// Where a search should try the call first: at a suggested place, else by the first version that it wrote. This
-    /// only affects how fast a good history is recognised.
+    /// The priority of this call in the search for a linearization: the suggested position, and then the first version
+    /// that the call wrote. A wrong position only slows the search.
     /// </summary>
     public (long Place, long Version) Hint { get; private set; } = (StillOpen, StillOpen);
 

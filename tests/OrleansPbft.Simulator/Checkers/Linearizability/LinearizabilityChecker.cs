@@ -15,8 +15,8 @@ namespace OrleansPbft.Simulator.Checkers.Linearizability;
 internal sealed class LinearizabilityChecker(SimulationReport report)
 {
     /// <summary>
-    /// The most steps of a search. That is about a hundred times what a good history of the longest runs takes. A
-    /// search that takes longer fails the run.
+    /// The step limit of a search, about a hundred times what a linearizable history of the longest runs needs. A
+    /// search that exceeds the limit fails the run.
     /// </summary>
     public const long MaxSteps = 100_000_000;
 

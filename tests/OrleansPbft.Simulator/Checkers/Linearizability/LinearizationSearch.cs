@@ -98,7 +98,9 @@ internal sealed class LinearizationSearch
         return new(LinearizationVerdict.Impossible, longest, stuck);
     }
 
-    /// <summary>Takes all calls that need no choice, and collects those to choose from.</summary>
+    /// <summary>
+    /// Takes all calls that leave the state unchanged, and collects the state-changing calls that may come next.
+    /// </summary>
     private Level Enter(StoreState state, List<int> takenHere, long place)
     {
         var level = new Level(takenHere, place);
@@ -137,7 +139,8 @@ internal sealed class LinearizationSearch
             return level;
         for (var i = 0; i < next.Count; i++)
         {
-            // An open call whose place is already behind changed nothing there, so it is unlikely to come now.
+            // If the search has passed the suggested position of an unanswered call, the call probably changed nothing,
+            // so try it last.
             var hint = _calls[next[i].Index].Hint;
             level.Choices.Enqueue(next[i], (hint.Place < place ? long.MaxValue : hint.Place, hint.Version, i));
         }
@@ -189,7 +192,7 @@ internal sealed class LinearizationSearch
 
     private sealed class Level(List<int> takenHere, long place)
     {
-        /// <summary>The highest place of the calls taken so far.</summary>
+        /// <summary>The highest suggested position among the calls taken so far.</summary>
         public long Place => place;
 
         public List<int> TakenHere => takenHere;

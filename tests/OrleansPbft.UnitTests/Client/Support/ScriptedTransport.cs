@@ -41,7 +41,7 @@ internal sealed class ScriptedTransport(WireLimits limits) : IClientTransport
             return false;
         Assert.Equal(RejectReason.None, EnvelopeFrame.TryRead(envelope, limits, out var frame));
         if (frame.Kind == MessageKind.SessionKey)
-            return true; // these replicas never answer it, so they sign their replies
+            return true; // session keys are ignored, so these replicas sign their replies
         var sent = (frame.Kind == MessageKind.Read ? ReadOf(frame, to) : RequestOf(frame, to)) with
         {
             TraceParent = traceParent,

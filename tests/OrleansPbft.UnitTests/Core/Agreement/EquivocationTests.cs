@@ -1,6 +1,8 @@
 namespace OrleansPbft.Core.Tests;
 
-/// <summary>What a backup keeps if a primary proposes several batches at one (v, n).</summary>
+/// <summary>
+/// Tests what a backup keeps if a primary proposes several batches for the same view and sequence number.
+/// </summary>
 public sealed class EquivocationTests
 {
     /// <summary>
@@ -73,8 +75,8 @@ public sealed class EquivocationTests
     }
 
     /// <summary>
-    /// A Byzantine primary can make two valid NEW-VIEWs from different VIEW-CHANGEs. Only the one that this replica got
-    /// chose a batch.
+    /// A Byzantine primary can make two valid NEW-VIEWs from different VIEW-CHANGEs. This replica's NEW-VIEW
+    /// re-proposed a batch, while the other replicas commit the null batch.
     /// </summary>
     [Fact]
     public void Q_commits_for_a_null_batch_execute_it_even_if_another_batch_was_chosen_here()

@@ -1,6 +1,9 @@
 namespace OrleansPbft.Core.Tests;
 
-/// <summary>The log keeps slots for (h, h + 2L], and forgets them as soon as the window moves past them.</summary>
+/// <summary>
+/// The log keeps slots for two log windows above the stable checkpoint, and drops each slot when the stable checkpoint
+/// passes it.
+/// </summary>
 public sealed class MessageLogTests
 {
     private const int Window = 4;
@@ -28,7 +31,7 @@ public sealed class MessageLogTests
         Assert.Null(_log.Find(new(4)));
         _log.Truncate(new(3));
         Assert.Null(_log.Find(new(3)));
-        Assert.Null(_log.Find(new(11))); // it has the place of 3 in the ring
+        Assert.Null(_log.Find(new(11))); // 11 and 3 share an index in the ring buffer
         Assert.Same(_log.At(new(11)), _log.Find(new(11)));
     }
 
@@ -73,7 +76,7 @@ public sealed class MessageLogTests
         Assert.Equal(8, _log.HighestOpen.Value);
     }
 
-    /// <summary>Two checkpoints that share a place in the ring do not share votes.</summary>
+    /// <summary>Two checkpoints that share an index in the ring buffer do not share votes.</summary>
     [Fact]
     public void Checkpoint_votes_are_kept_for_every_multiple_of_k_in_two_windows()
     {
@@ -93,7 +96,8 @@ public sealed class MessageLogTests
             Assert.Equal(At(n), checkpoints.Find(new(n), new(1)));
 
         Assert.Null(checkpoints.Find(new(10), new(1)));
-        // It has the place of 2: there are five places, for four checkpoints and the one before.
+        // Checkpoints 12 and 2 share an index. The ring has five entries: for four checkpoints and the preceding
+        // checkpoint.
         checkpoints.Add(At(12));
         checkpoints.Add(At(2));
         Assert.Null(checkpoints.Find(new(2), new(1)));
@@ -103,7 +107,7 @@ public sealed class MessageLogTests
         Assert.Null(checkpoints.Find(new(8), new(1)));
     }
 
-    /// <summary>A Byzantine replica signs a far checkpoint that has the same place in the ring.</summary>
+    /// <summary>A Byzantine replica signs a much later checkpoint that has the same index in the ring buffer.</summary>
     [Fact]
     public void A_certificate_is_q_checkpoints_for_one_state_whatever_others_sign()
     {
@@ -121,7 +125,7 @@ public sealed class MessageLogTests
         checkpoints.Add(new(new(2), Make.Digest("other"), new(2)));
         Assert.Null(checkpoints.FindCertificate(new(2)));
 
-        checkpoints.Add(new(new(2), digest, new(2))); // it was repaired
+        checkpoints.Add(new(new(2), digest, new(2))); // replica 2 has repaired its state
 
         Assert.Equal(
             [0, 2, 3],

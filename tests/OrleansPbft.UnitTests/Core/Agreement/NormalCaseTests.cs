@@ -1,6 +1,8 @@
 namespace OrleansPbft.Core.Tests;
 
-/// <summary>The three phases: PBFT 4.2 sentence by sentence.</summary>
+/// <summary>
+/// Tests the three phases of agreement, following section 4.2 of the PBFT paper. q is the quorum size.
+/// </summary>
 public sealed class NormalCaseTests
 {
     /// <summary>
@@ -104,7 +106,9 @@ public sealed class NormalCaseTests
         Assert.Equal(new(1), only.Replica.LastExecuted);
     }
 
-    /// <summary>Only primary(v) may propose. A proposal of any other replica is evidence.</summary>
+    /// <summary>
+    /// Only the primary of the view may propose. A proposal of any other replica is evidence of a fault.
+    /// </summary>
     [Fact]
     public void A_proposal_by_a_backup_is_refused_and_accused()
     {
@@ -132,7 +136,8 @@ public sealed class NormalCaseTests
     }
 
     /// <summary>
-    /// Only one digest is accepted at (v, n). The first one stays, and the second is evidence, with both envelopes.
+    /// Only one digest is accepted for a view and sequence number. The first proposal stays, and both envelopes become
+    /// evidence against the primary.
     /// </summary>
     [Fact]
     public void A_second_proposal_at_one_sequence_is_evidence_and_changes_no_vote()
@@ -153,13 +158,13 @@ public sealed class NormalCaseTests
     }
 
     /// <summary>
-    /// h &lt; n &lt;= h + L. A proposal in the next window is kept, and gets its vote when the window moves. Nothing
-    /// beyond that is kept.
+    /// A replica votes only within one log window above its stable checkpoint. A proposal in the next window is kept,
+    /// and gets a vote when the window moves. Later proposals are dropped.
     /// </summary>
     [Fact]
     public void A_proposal_beyond_the_window_gets_no_vote()
     {
-        var backup = new ReplicaUnderTest(); // L = 8
+        var backup = new ReplicaUnderTest(); // the log window is 8
 
         backup.Step(Make.PrePrepare(8, Make.Ping()));
         Assert.Single(backup.Votes);
@@ -199,10 +204,9 @@ public sealed class NormalCaseTests
     }
 
     /// <summary>
-    /// q COMMITs and the batch are enough, even if this replica refused the proposal or missed every PREPARE. It also
-    /// votes itself after f + 1 others sent a COMMIT. Found by simulation, seeds 421732098448 and 965316627832:
-    /// Byzantine replicas sent their COMMITs only to some, and the vote of a replica whose clock had been wrong was
-    /// missing.
+    /// A quorum of COMMITs and the batch are enough to execute, even if this replica refused the proposal or missed
+    /// every PREPARE. The replica also votes once f + 1 others have sent a COMMIT. A peer may need that vote, because
+    /// Byzantine replicas can send their COMMITs to only some replicas.
     /// </summary>
     [Fact]
     public void Q_commits_execute_a_batch_this_replica_did_not_vote_for()
@@ -223,9 +227,8 @@ public sealed class NormalCaseTests
     }
 
     /// <summary>
-    /// Found by simulation, seed 235. A replica missed a PREPARE, executed the batch with q COMMITs, and sent no COMMIT
-    /// itself. Another one that had missed a COMMIT waited for it in vain, because the fourth replica was a Byzantine
-    /// replica.
+    /// A replica that missed a PREPARE but has a quorum of COMMITs must send its own COMMIT too. Otherwise a peer from
+    /// which a Byzantine replica withholds its COMMIT would never reach a quorum.
     /// </summary>
     [Fact]
     public void Q_commits_for_the_accepted_proposal_make_a_replica_commit_too()
@@ -311,7 +314,9 @@ public sealed class NormalCaseTests
         Assert.Equal((proposal.Digest, Make.Digest("other")), (evidence.First, evidence.Second));
     }
 
-    /// <summary>Only backups send PREPAREs. One of the primary would be its second vote.</summary>
+    /// <summary>
+    /// Only backups send PREPAREs. The PRE-PREPARE is the primary's vote, so its PREPARE would count twice.
+    /// </summary>
     [Fact]
     public void A_prepare_by_the_primary_does_not_count()
     {

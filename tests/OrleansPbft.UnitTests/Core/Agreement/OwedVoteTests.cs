@@ -12,12 +12,12 @@ public sealed class OwedVoteTests
     private static readonly int[] Correct = [0, 1, Lagging];
 
     /// <summary>
-    /// 2 is the faulty replica. It says COMMIT at 9 to 0 and 3 only, and is silent later. 3 hears no CHECKPOINT for a
-    /// while, so 9 is ahead of its window.
+    /// The Byzantine replica 2 sends its COMMIT for batch 9 only to replicas 0 and 3, and then falls silent. Replica 3
+    /// receives no CHECKPOINT for a while, so batch 9 is ahead of its window.
     /// </summary>
     /// <param name="crash">
-    /// When 3 dies: not at all, before its window moves, or during the flush in which it moves, right after the record
-    /// that says so.
+    /// When replica 3 crashes: never, before its window moves, or right after it has written the journal record that
+    /// moves the window.
     /// </param>
     [Theory]
     [InlineData("none")]
@@ -54,8 +54,8 @@ public sealed class OwedVoteTests
         Assert.All(Correct, i => Assert.Equal(View.Initial, cluster[i].Replica.View)); // the primary did nothing wrong
     }
 
-    /// <summary>Replica 3 has not executed the batch, and is down for longer than clocks may differ.</summary>
-    /// <param name="away">For how many seconds 3 is down.</param>
+    /// <summary>Replica 3 has not executed the batch, and is down for longer than the allowed clock skew.</summary>
+    /// <param name="away">How many seconds replica 3 is down.</param>
     [Theory]
     [InlineData(1)] // control
     [InlineData(60)]
@@ -69,7 +69,7 @@ public sealed class OwedVoteTests
         Assert.Contains(cluster[3].Journal, static r => r.Kind == JournalRecordKind.Committed && r.Sequence.Value == 9);
         Assert.Equal((8L, 8L), (cluster[1].Replica.LastExecuted.Value, cluster[1].Replica.StableCheckpoint.Value));
 
-        // 3 crashes, and comes back later. Until it has caught up, the votes of 0 do not reach it.
+        // Replica 3 crashes and restarts later. Until it has caught up, the votes of replica 0 do not reach it.
         cluster.Cut.Add(Lagging);
         cluster.AllowAll();
         cluster.DropVotes(from: Byzantine);
@@ -82,22 +82,22 @@ public sealed class OwedVoteTests
             $"{cluster}"
         );
 
-        // All is healed, except the faulty replica.
+        // The network works again. Only the Byzantine replica stays faulty.
         cluster.Allow(from: 0, to: Lagging);
         AssertCorrectReplicasReach(cluster, 9);
     }
 
-    /// <summary>3 hears no CHECKPOINT at first, so 9 and 10 are ahead of its window.</summary>
-    /// <param name="crash">True if 3 dies. Otherwise it is only cut off.</param>
-    /// <param name="seconds">For how long.</param>
+    /// <summary>Replica 3 receives no CHECKPOINT at first, so batches 9 and 10 are ahead of its window.</summary>
+    /// <param name="crash">True if replica 3 crashes. Otherwise it is only cut off.</param>
+    /// <param name="seconds">How long replica 3 is away.</param>
     [Theory]
     [InlineData(false, 40)]
     [InlineData(true, 5)]
     [InlineData(true, 40)]
     public void A_batch_committed_behind_a_gap_ahead_of_the_window_gets_its_vote_after_a_crash(bool crash, int seconds)
     {
-        // 1. The Byzantine replica says COMMIT at 9 to 0 and 1 only, and at 10 to 0 and 3 only. So 10 is committed at
-        // 3, but 9 is not.
+        // 1. The Byzantine replica sends its COMMIT for batch 9 only to replicas 0 and 1, and for batch 10 only to
+        // replicas 0 and 3. So replica 3 commits batch 10, but not batch 9.
         var cluster = new ClusterUnderTest();
         cluster.Drop(MessageKind.Commit, sequence: 9, from: Byzantine, to: Lagging);
         cluster.Drop(MessageKind.Commit, sequence: 10, from: Byzantine, to: 1);
@@ -110,7 +110,7 @@ public sealed class OwedVoteTests
             r.Kind == JournalRecordKind.Committed && r.Sequence.Value == 10
         );
 
-        // 2. 3 is away for a while. The Byzantine replica says nothing more to 0 and 1.
+        // 2. Replica 3 is away for a while. The Byzantine replica sends nothing more to replicas 0 and 1.
         cluster.AllowAll();
         cluster.Drop(from: Byzantine);
         cluster.Drop(from: Lagging);
@@ -125,14 +125,16 @@ public sealed class OwedVoteTests
         if (crash)
             cluster.Restart(Lagging);
 
-        // 3. It is back, except for the link to 0. 1 and the Byzantine replica bring it to 9, and so to 10.
+        // 3. Replica 3 is back, except for its link to replica 0. With the votes of replica 1 and the Byzantine
+        // replica, it executes batches 9 and 10.
         Assert.True(
             cluster.Pass(TimeSpan.FromSeconds(20), () => cluster[3].Replica.LastExecuted.Value == 10),
             cluster.ToString()
         );
         cluster.Pass(TimeSpan.FromSeconds(2));
 
-        // 4. The Byzantine replica falls silent, and all others hear each other again. 1 needs the COMMIT of 3 at 10.
+        // 4. The Byzantine replica falls silent, and all other links work. Replica 1 now needs replica 3's COMMIT for
+        // batch 10.
         cluster.AllowAll();
         cluster.Cut.Add(Byzantine);
         AssertCorrectReplicasReach(cluster, 10);

@@ -28,8 +28,8 @@ public sealed class PartlyAuthenticRequestTests
     }
 
     /// <summary>
-    /// q replicas committed it, so f + 1 correct replicas could authenticate it. This replica executes it too, and does
-    /// not fall behind.
+    /// A quorum has committed the proposal, so f + 1 correct replicas vouch for it. This replica executes the batch
+    /// too, and does not fall behind.
     /// </summary>
     [Fact]
     public void Q_commits_execute_a_proposal_that_this_replica_could_not_authenticate()
@@ -63,8 +63,8 @@ public sealed class PartlyAuthenticRequestTests
     }
 
     /// <summary>
-    /// A Byzantine primary invents a client's request, and waits. No replica could authenticate it, but all used to
-    /// vote for it as soon as the window moved.
+    /// A Byzantine primary proposes a forged request ahead of the window. The votes that a replica sends when its
+    /// window moves must not bypass authentication.
     /// </summary>
     [Fact]
     public void An_unauthenticated_proposal_gets_no_vote_when_the_window_moves()
@@ -104,8 +104,8 @@ public sealed class PartlyAuthenticRequestTests
     }
 
     /// <summary>
-    /// In the next view the re-proposal is what f + 1 replicas named. A replica that could not authenticate it fetches
-    /// it and accepts it like any other.
+    /// Q is the pre-prepared set of a VIEW-CHANGE. If f + 1 other replicas name the batch and it is re-proposed, this
+    /// replica fetches and accepts it like any other re-proposal.
     /// </summary>
     [Fact]
     public void An_unauthenticated_proposal_is_left_out_of_Q()

@@ -3,15 +3,21 @@ using static OrleansPbft.Core.Tests.Claims;
 namespace OrleansPbft.Core.Tests;
 
 /// <summary>
-/// A view change takes the Q entry of one correct replica as proof that a batch was timely. So no correct replica may
-/// accept a far timestamp where nothing has committed.
+/// A view change takes one correct replica's pre-prepared entry as proof that a batch's timestamp was plausible. So no
+/// correct replica may accept a far-off timestamp for a batch that has not committed.
 /// </summary>
+/// <remarks>
+/// The attacks first offer <c>Bait</c>, a batch with almost the largest timestamp, and then <c>Poison</c>, which is one
+/// microsecond later and would leave no valid time for later batches.
+/// </remarks>
 public sealed class PoisonedTimeTests
 {
     private static readonly Batch Bait = Make.Batch(new(WireLimits.MaxTimestamp - 1), Make.Ping());
     private static readonly Batch Poison = Make.Batch(new(WireLimits.MaxTimestamp), Make.Ping());
 
-    /// <summary>n = 4; 0 lies. No message between correct replicas is lost or late, and all clocks are right.</summary>
+    /// <summary>
+    /// Replica 0 of four is Byzantine. No message between correct replicas is lost or late, and all clocks are right.
+    /// </summary>
     [Theory]
     [InlineData(4, false)]
     [InlineData(4, true)]
@@ -20,7 +26,7 @@ public sealed class PoisonedTimeTests
     {
         var cluster = new ClusterUnderTest(configure: o => o with { CheckpointInterval = k, LogWindow = 2 * k });
 
-        // 0 tells 3 nothing up to the checkpoint. 3 fetches the state from 1 and 2.
+        // Replica 0 sends replica 3 nothing up to the checkpoint, so replica 3 fetches the state from replicas 1 and 2.
         cluster[3].KeepsStates = false;
         cluster.Drop(from: 0, to: 3);
         for (var n = 1; n <= k; n++)
@@ -36,13 +42,15 @@ public sealed class PoisonedTimeTests
         Assert.Equal(k, cluster[3].Replica.StableCheckpoint.Value);
         cluster.Cut.Add(0);
 
-        // Up to its fetched state, 3 once accepted any time. It restarts while that state is being written.
+        // Replica 3 is offered the bait at a sequence number that its fetched state covers. It restarts before that
+        // state is saved.
         if (baits)
             cluster.Give(3, Input.Of(Make.PrePrepare(k, Bait)));
         cluster[3].Journal.RemoveAll(static record => record.Kind == JournalRecordKind.StateFetched);
         cluster.Restart(3);
 
-        // The next proposal is a microsecond later. Then 0 resigns, and claims to have prepared it.
+        // The next proposal is dated a microsecond later. Then replica 0 resigns, and claims to have prepared that
+        // proposal.
         cluster.Give(3, Input.Of(Make.PrePrepare(k + 1, Poison)));
         Claim(cluster, faulty: [0], view: 1, new(new(k + 1), Poison.Digest, View.Initial), StateOf(cluster, 1));
 
@@ -50,14 +58,16 @@ public sealed class PoisonedTimeTests
     }
 
     /// <summary>
-    /// n = 7; 0 and 1 lie. Nobody restarts, and all clocks are right. Messages to 5 and 6 are lost or late for a while.
+    /// Replicas 0 and 1 of seven are Byzantine. No replica restarts, and all clocks are right. Messages to replicas 5
+    /// and 6 are lost or late for a while.
     /// </summary>
     [Theory]
     [InlineData(false)]
     [InlineData(true)]
     public void A_late_new_view_lets_no_Byzantine_replicas_end_time(bool baits)
     {
-        // View 1 does not begin. 0 to 4 execute four batches in view 2. 5 stays in view 0, and fetches that state.
+        // View 1 does not begin. Replicas 0 to 4 execute four batches in view 2. Replica 5 stays in view 0, and fetches
+        // their state.
         var cluster = new ClusterUnderTest(7);
         cluster.Drop(to: 5);
         cluster.Allow(MessageKind.StableCheckpoint, to: 5);
@@ -84,8 +94,8 @@ public sealed class PoisonedTimeTests
         );
         cluster.Cut.UnionWith([0, 1]);
 
-        // 5 is offered the bait at 4, and then hears that view 0 is over. With its VIEW-CHANGE, 1 makes a valid
-        // NEW-VIEW, in which it wants the bait.
+        // Replica 5 is offered the bait at sequence number 4, and then leaves view 0. Replica 1 uses that VIEW-CHANGE
+        // for a valid NEW-VIEW, in which it tries to re-propose the bait.
         if (baits)
             cluster.Give(5, Input.Of(Make.PrePrepare(4, Bait)));
         ViewChange Said(int i) => cluster.BroadcastBy<ViewChange>(i).First(static one => one.View.Number == 1);
@@ -95,12 +105,12 @@ public sealed class PoisonedTimeTests
         ViewChange OfByzantine(int i) => baits ? Lie(i, 1, bait, Held(0)) : Of(i, view: 1);
         cluster.Give(6, Input.Of(Claims.NewView(new(7), OfByzantine(0), OfByzantine(1), Said(2), Said(3), Said(5))));
 
-        // 6 is offered the bait too. The next proposal is a microsecond later.
+        // Replica 6 is offered the bait too. The next proposal is dated a microsecond later.
         cluster.Give(6, Input.Of(Make.PrePrepare(4, Bait, sender: 1, view: 1)));
         cluster.Give(6, Input.Of(Make.PrePrepare(5, Poison, sender: 1, view: 1)));
 
-        // All correct replicas meet in view 2. One of them waits in vain for a request, and the Byzantine replicas join
-        // in.
+        // All correct replicas reach view 2. One of them suspects the primary because a request is not executed, and
+        // the Byzantine replicas join the suspicion.
         cluster.AllowAll();
         cluster.Drop(MessageKind.Request, to: 2);
         cluster.Pass(TimeSpan.FromSeconds(3));
@@ -115,8 +125,9 @@ public sealed class PoisonedTimeTests
     }
 
     /// <summary>
-    /// n = 7; 0 and 6 lie. Like the test above, but the primary of the late view is correct. It must not date its own
-    /// proposal after the re-proposal, because its entry in Q would be the one that the Byzantine replicas need.
+    /// Replicas 0 and 6 of seven are Byzantine, and the primary of the delayed view is correct. That primary must not
+    /// derive its timestamp from the re-proposal's, because its pre-prepared entry would give the Byzantine replicas
+    /// the one correct witness that they need.
     /// </summary>
     [Fact]
     public void A_correct_primary_does_not_continue_an_invented_time()
@@ -138,8 +149,9 @@ public sealed class PoisonedTimeTests
     }
 
     /// <summary>
-    /// n = 4. The clock of 0 is a year ahead for one proposal, and 3 begins to lie after it was corrected. The threat
-    /// model counts 0 as faulty until a stable checkpoint has passed that proposal. The first row shows why.
+    /// The clock of replica 0 of four is a year ahead for one proposal. After the clock is corrected, replica 3 becomes
+    /// Byzantine. The threat model counts replica 0 as faulty until a stable checkpoint has passed that proposal. The
+    /// first test case shows why.
     /// </summary>
     [Theory]
     [InlineData(false, 365)]
@@ -189,8 +201,8 @@ public sealed class PoisonedTimeTests
     }
 
     /// <summary>
-    /// The Byzantine replicas are silent from now on. Only what the real decoder refuses is lost. After half an hour,
-    /// all correct replicas restart.
+    /// Asserts that the cluster keeps working while the Byzantine replicas are silent. Only messages that the real
+    /// decoder would reject are lost. After half an hour, all correct replicas restart.
     /// </summary>
     private static void AssertGoesOn(ClusterUnderTest cluster, Request request, int[] correct)
     {

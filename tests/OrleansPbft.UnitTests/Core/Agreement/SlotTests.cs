@@ -1,6 +1,6 @@
 namespace OrleansPbft.Core.Tests;
 
-/// <summary>What a slot keeps for Q, with the batches.</summary>
+/// <summary>Tests which digests and batches a slot keeps for Q, the pre-prepared set of a VIEW-CHANGE.</summary>
 public sealed class SlotTests
 {
     private readonly Slot _slot = new(new(4));
@@ -45,8 +45,8 @@ public sealed class SlotTests
     }
 
     /// <summary>
-    /// A proposal of the replica's own leader may arrive after later views. Only the latest NEW-VIEW disproves all that
-    /// Q has dropped.
+    /// A proposal of the replica's own leader may arrive after proposals of later views. The slot must keep the latest
+    /// NEW-VIEW, because only that one proves that none of the entries dropped from Q has committed.
     /// </summary>
     [Fact]
     public void The_latest_new_view_after_which_something_was_accepted_is_kept()

@@ -6,8 +6,8 @@ using static OrleansPbft.Core.Tests.ViewChangeTests;
 namespace OrleansPbft.Core.Tests;
 
 /// <summary>
-/// With f Byzantine replicas and a lost message, every correct replica is needed. If one of them does not repeat a
-/// message, nobody else will. Each of these cases stopped a simulated cluster, or one of its replicas, for good.
+/// With f Byzantine replicas, every correct replica is needed for a quorum. In each of these cases, the cluster or a
+/// replica would stall for ever if a correct replica did not make up for a lost message.
 /// </summary>
 public sealed class StragglerTests
 {
@@ -33,7 +33,7 @@ public sealed class StragglerTests
         Assert.True(backup.HasGivenUp);
     }
 
-    /// <summary>The same if the VIEW-CHANGE arrives last.</summary>
+    /// <summary>A VIEW-CHANGE also counts as a suspicion if it arrives after the SUSPECTs.</summary>
     [Fact]
     public void A_view_change_can_be_the_last_missing_suspicion()
     {
@@ -49,9 +49,9 @@ public sealed class StragglerTests
     }
 
     /// <summary>
-    /// If a replica knows that a batch is committed, it sends its COMMIT in the new view at once. The PREPAREs that it
-    /// lacks may never come, because their senders see that it has executed the batch. P does not list the batch for
-    /// this view, because there is no proof for that yet.
+    /// If a replica knows that a batch is committed, it sends its COMMIT in the new view at once. The missing PREPAREs
+    /// may never come, because their senders see that the replica has executed the batch. The replica's prepared set
+    /// does not list the batch for this view until the PREPAREs arrive.
     /// </summary>
     [Fact]
     public void A_batch_known_to_be_committed_gets_a_commit_without_prepares()
@@ -146,7 +146,10 @@ public sealed class StragglerTests
         Assert.Equal(ReplicaCondition.Normal, behind.Replica.Condition);
     }
 
-    /// <summary>Donors take turns, so those that stall are not asked first again.</summary>
+    /// <summary>
+    /// The peers that serve a state transfer (donors) are asked in rotation, so a stalled donor is not asked first
+    /// again.
+    /// </summary>
     [Fact]
     public void Donors_that_stalled_are_asked_after_the_others()
     {
@@ -183,7 +186,8 @@ public sealed class StragglerTests
     }
 
     /// <summary>
-    /// If targets change faster than a slow donor answers, others are asked first for the next target.
+    /// If the target checkpoint of a transfer changes before a slow donor answers, other donors are asked first for the
+    /// new target.
     /// </summary>
     [Fact]
     public void A_donor_that_owes_an_answer_is_not_the_first_to_be_asked_for_a_newer_target()

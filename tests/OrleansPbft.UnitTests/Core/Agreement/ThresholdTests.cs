@@ -5,8 +5,8 @@ using static OrleansPbft.Core.Tests.ViewChangeTests;
 namespace OrleansPbft.Core.Tests;
 
 /// <summary>
-/// What counts towards a threshold. More than enough is also enough. Without these tests, a broken variant
-/// (eng/mutants) was not found.
+/// Tests which messages count towards a threshold, and that exceeding a threshold works like reaching it. These tests
+/// detect deliberate bugs from eng/mutants that other tests miss.
 /// </summary>
 public sealed class ThresholdTests
 {
@@ -24,7 +24,7 @@ public sealed class ThresholdTests
         for (var i = 0; i < f; i++)
             backup.Step(Make.Prepare(other, 2 + i));
         for (var i = 0; i < (2 * f) - 2; i++)
-            backup.Step(Make.Prepare(proposal, 2 + f + i)); // 2f - 1 with its own
+            backup.Step(Make.Prepare(proposal, 2 + f + i)); // 2f - 1 PREPAREs, including the backup's own
         Assert.DoesNotContain(backup.Journal, static r => r.Kind == JournalRecordKind.Prepared);
 
         backup.Step(Make.Prepare(proposal, replicas - 1));
@@ -58,13 +58,13 @@ public sealed class ThresholdTests
         Assert.Equal((new View(1), true), (backup.Replica.View, backup.HasGivenUp));
     }
 
-    /// <summary>If q VIEW-CHANGEs cannot decide, one more can.</summary>
+    /// <summary>If a quorum of VIEW-CHANGEs allows no decision, one more VIEW-CHANGE may.</summary>
     [Fact]
     public void One_more_view_change_can_decide_what_q_could_not()
     {
         var primary = new ReplicaUnderTest();
         Leave(primary);
-        primary.StepAll(Of(0, "1:A@0", "1:A@0", view: 1), Of(2, view: 1)); // invented, as one more VIEW-CHANGE shows
+        primary.StepAll(Of(0, "1:A@0", "1:A@0", view: 1), Of(2, view: 1)); // replica 0 has invented its entry
         Assert.False(primary.Replica.IsActive);
 
         primary.Step(Of(3, view: 1));
@@ -101,7 +101,9 @@ public sealed class ThresholdTests
         Assert.Equal((new SequenceNumber(2), time), (backup.State.LastExecuted, backup.State.LastTimestamp));
     }
 
-    /// <summary>A batch with the wrong sequence number is our own mistake, and is not executed.</summary>
+    /// <summary>
+    /// Passing a batch with the wrong sequence number is a bug of the caller, so the batch is not executed.
+    /// </summary>
     [Theory]
     [InlineData(0)]
     [InlineData(1)]

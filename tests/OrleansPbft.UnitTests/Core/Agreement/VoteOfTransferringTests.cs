@@ -1,16 +1,17 @@
 namespace OrleansPbft.Core.Tests;
 
 /// <summary>
-/// 3 lies. 2 was away and fetches the state. Nothing commits at 1 without the vote of 2. 2 votes meanwhile if the
-/// others send it the proposals, however far these are beyond the stable checkpoint.
+/// Replica 3 is Byzantine, so replica 1 cannot commit without the votes of replica 2, which is fetching the state.
+/// Replica 2 must vote during the transfer, however far the proposals are beyond the stable checkpoint.
 /// </summary>
 [Trait("Category", "Long")]
 public sealed class VoteOfTransferringTests
 {
     /// <param name="ahead">
-    /// How far 1 is past the stable checkpoint when 3 begins to say COMMIT to 0 only. Up to 15, all is well (control).
+    /// How many batches replica 1 is past the stable checkpoint when replica 3 begins to send COMMITs only to replica
+    /// 0. Values up to 15 are control cases.
     /// </param>
-    /// <param name="away">For how many more seconds 2 is away then.</param>
+    /// <param name="away">How many more seconds replica 2 stays disconnected after that.</param>
     [Theory]
     [InlineData(10, 0)]
     [InlineData(20, 0)]
@@ -18,7 +19,7 @@ public sealed class VoteOfTransferringTests
     public void Requests_are_executed_while_a_replica_fetches_the_state(int ahead, int away)
     {
         const int Stable = 128;
-        // The defaults.
+        // These are the production defaults.
         var cluster = new ClusterUnderTest(configure: static o => o with { CheckpointInterval = 128, LogWindow = 256 });
         cluster.Cut.Add(2);
         cluster.Submit(Make.Ping());
@@ -35,7 +36,7 @@ public sealed class VoteOfTransferringTests
         cluster.AssertAllAt(Stable + ahead, 0, 1, 3);
         Assert.Equal(Stable, cluster[1].Replica.StableCheckpoint.Value);
 
-        // 3 says COMMIT to 0 only. The client gets the answers of 0 and 3, and accepts them.
+        // Replica 3 sends its COMMIT only to replica 0. The client accepts the replies of these two replicas.
         var isSilent = false;
         Chunks? little = null;
         cluster.Loses = (from, to, input) =>
@@ -54,7 +55,7 @@ public sealed class VoteOfTransferringTests
             (cluster[0].Replica.LastExecuted.Value, cluster[1].Replica.LastExecuted.Value)
         );
 
-        // From now on 3 only gives 2 one chunk a second. The chunks of 0 and 1 never reach 2.
+        // From now on replica 3 only sends replica 2 one chunk a second. The chunks of replicas 0 and 1 are lost.
         isSilent = true;
         cluster.Pass(TimeSpan.FromSeconds(away));
         cluster.Cut.Clear();
@@ -78,7 +79,7 @@ public sealed class VoteOfTransferringTests
             $"Nobody got an answer for {cluster.Now.Since(healed)}: {cluster}"
         );
 
-        // f + 1 correct replicas.
+        // True once f + 1 correct replicas can answer the request.
         bool IsAnswered() =>
             Enumerable.Range(0, 3).Count(i => cluster[i].State.Answer(request, View.Initial, new(i)) is not null) >= 2;
     }

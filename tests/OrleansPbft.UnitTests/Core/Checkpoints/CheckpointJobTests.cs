@@ -1,11 +1,14 @@
 namespace OrleansPbft.Core.Tests;
 
-/// <summary>A checkpoint's digest is computed beside the replica, so batches and certificates can overtake it.</summary>
+/// <summary>
+/// A checkpoint's digest is computed in a background job, so later batches and certificates can arrive before the
+/// digest is ready.
+/// </summary>
 public sealed class CheckpointJobTests
 {
     private readonly HeldJobs _jobs = new();
     private readonly ReplicaUnderTest _replica;
-    private readonly Digest _digest; // at 4, from a replica that computes it within the step
+    private readonly Digest _digest; // the expected digest of checkpoint 4, computed without a background job
 
     public CheckpointJobTests()
     {

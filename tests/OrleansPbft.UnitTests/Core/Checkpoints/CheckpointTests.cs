@@ -6,12 +6,13 @@ namespace OrleansPbft.Core.Tests;
 public sealed class CheckpointTests
 {
     /// <summary>
-    /// After executing a multiple of K, a replica sends the digest of its state. q equal digests move the window.
+    /// At each multiple of the checkpoint interval, a replica sends the digest of its state. A quorum of equal digests
+    /// moves the window.
     /// </summary>
     [Fact]
     public void Q_equal_checkpoints_become_stable_and_move_the_window()
     {
-        var backup = new ReplicaUnderTest(); // K = 4, L = 8
+        var backup = new ReplicaUnderTest(); // the checkpoint interval is 4, and the log window is 8
         var own = RunTo(backup, 4);
         Assert.Equal(new(4), own.Sequence);
         Assert.Equal(backup.State.ComputeDigest(), own.Digest);
@@ -59,7 +60,10 @@ public sealed class CheckpointTests
         Assert.Equal(1, backup.Replica.Snapshot().Evidence);
     }
 
-    /// <summary>f replicas may differ. If more do, the window cannot move, and the event says so.</summary>
+    /// <summary>
+    /// Up to f replicas may have a different state. If more differ, no checkpoint becomes stable, and an event reports
+    /// that.
+    /// </summary>
     [Fact]
     public void More_different_states_than_faulty_replicas_are_reported()
     {
@@ -71,7 +75,7 @@ public sealed class CheckpointTests
         backup.Step(Input.Of(own with { Sender = new(3), Digest = Make.Digest("y") }));
         Assert.Equal(new(4), Assert.Single(backup.Effects, IsReport).Event.Sequence);
         backup.Step(Input.Of(own with { Sender = new(3), Digest = Make.Digest("z") }));
-        Assert.DoesNotContain(backup.Effects, IsReport); // a Byzantine replica could fill the log
+        Assert.DoesNotContain(backup.Effects, IsReport); // repeated reports would let a Byzantine replica flood the log
 
         static bool IsReport(Effect effect) =>
             effect is { Kind: EffectKind.Report, Event.Kind: ProtocolEventKind.StatesDiffer };
@@ -111,11 +115,11 @@ public sealed class CheckpointTests
         Assert.Equal([new Vote(VotePhase.Prepare, View.Initial, new(9), ahead.Digest, new(1))], backup.Votes);
     }
 
-    /// <summary>When the window moves, votes go up to the new h + L and no further.</summary>
+    /// <summary>When the window moves, the replica votes up to the new high watermark and no further.</summary>
     [Fact]
     public void Proposals_ahead_get_their_vote_up_to_the_new_high_watermark()
     {
-        var backup = new ReplicaUnderTest(); // L = 8
+        var backup = new ReplicaUnderTest(); // the log window is 8
         var own = RunTo(backup, 4);
         foreach (var n in new[] { 12, 13 })
             backup.Step(Make.PrePrepare(n, Make.Ping(client: n)));
@@ -167,7 +171,9 @@ public sealed class CheckpointTests
         Assert.Empty(backup.Replies);
     }
 
-    /// <summary>It also notices if the others certified the checkpoint before it got there.</summary>
+    /// <summary>
+    /// A replica also notices its divergence if the others certified the checkpoint before it got there.
+    /// </summary>
     [Fact]
     public void A_late_replica_notices_that_its_state_differs_from_the_certified_one()
     {
@@ -187,7 +193,8 @@ public sealed class CheckpointTests
     }
 
     /// <summary>
-    /// Only multiples of K above the last stable checkpoint are checkpoints, and only replicas send them.
+    /// A CHECKPOINT must come from a replica, and be at a multiple of the checkpoint interval above the stable
+    /// checkpoint.
     /// </summary>
     [Fact]
     public void Invalid_checkpoints_are_ignored()
@@ -239,7 +246,7 @@ public sealed class CheckpointTests
         peer.Execute(proposal);
         peer.Step(Input.Of((Status)status));
 
-        Assert.DoesNotContain(peer.Effects, static e => e.Kind == EffectKind.Relay); // proposals are pulled
+        Assert.DoesNotContain(peer.Effects, static e => e.Kind == EffectKind.Relay); // proposals are sent on request
         Assert.Equal(
             [Make.Prepare(proposal, 2), Make.Commit(proposal, 2)],
             peer.Effects.Where(e => e is { Kind: EffectKind.Send, IsVote: true }).Select(e => e.Vote)
@@ -347,8 +354,8 @@ public sealed class CheckpointTests
     }
 
     /// <summary>
-    /// Replica 1 follows the others although its clock is an hour ahead. Replicas whose clocks are wrong in opposite
-    /// directions count for each other.
+    /// Replica 1 keeps up although its clock is an hour ahead. Replicas whose clocks are wrong in opposite directions
+    /// still accept each other's CHECKPOINTs.
     /// </summary>
     [Theory]
     [InlineData(3600, 0, -1, 0)]
@@ -385,7 +392,7 @@ public sealed class CheckpointTests
     public void A_certificate_within_the_log_moves_the_window_only_after_an_interval_without_progress()
     {
         var backup = new ReplicaUnderTest();
-        TransferTests.Certify(backup, Claims.Held(16)); // h + 2L
+        TransferTests.Certify(backup, Claims.Held(16)); // two log windows ahead: the end of the log
         for (var n = 1; n <= 3; n++)
         {
             backup.Tick(backup.Options.StatusInterval * 0.5); // longer waits would raise the time-out
@@ -427,7 +434,10 @@ public sealed class CheckpointTests
         Assert.Equal(new(8), backup.Replica.StableCheckpoint);
     }
 
-    /// <summary>Otherwise frequent checkpoints would leave a peer too little time to fetch any of them.</summary>
+    /// <summary>
+    /// If a replica kept only its newest states, frequent checkpoints would leave a peer too little time to fetch any
+    /// of them.
+    /// </summary>
     [Theory]
     [InlineData(8, false)]
     [InlineData(12, true)]
@@ -441,7 +451,9 @@ public sealed class CheckpointTests
         Assert.Equal(isKept, !chunks.Items.IsEmpty);
     }
 
-    /// <summary>The CHECKPOINTs were lost, and the peers have dropped them. Their certificate does the same.</summary>
+    /// <summary>
+    /// The CHECKPOINTs were lost, and the peers have dropped them. The certificate makes the checkpoint stable instead.
+    /// </summary>
     [Fact]
     public void A_peer_with_an_older_stable_checkpoint_is_sent_the_certificate()
     {
@@ -450,7 +462,7 @@ public sealed class CheckpointTests
         ahead.StepAll(own with { Sender = new(0) }, own with { Sender = new(3) });
         RunTo(behind, 4);
         behind.Tick(behind.Options.StatusInterval);
-        Assert.Single(behind.Broadcast<Checkpoint>()); // it repeats its own
+        Assert.Single(behind.Broadcast<Checkpoint>()); // the lagging replica repeats its own CHECKPOINT
 
         ahead.Step(Assert.Single(behind.Broadcast<Status>()));
         behind.Step(Assert.Single(ahead.Sent<StableCheckpoint>(2)));
@@ -482,8 +494,8 @@ public sealed class CheckpointTests
     }
 
     /// <summary>
-    /// The replica drops the log at the certificate. If it moved at each one, a download that outlasts a checkpoint
-    /// would never end.
+    /// Moving the window to a certificate drops the log before it. If the replica did that for every new certificate, a
+    /// transfer that takes longer than a checkpoint interval would never end.
     /// </summary>
     [Fact]
     public void A_later_certificate_does_not_interrupt_a_transfer()

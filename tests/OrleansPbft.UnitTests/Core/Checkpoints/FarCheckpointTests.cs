@@ -4,16 +4,16 @@ namespace OrleansPbft.Core.Tests;
 public sealed class FarCheckpointTests
 {
     /// <summary>
-    /// n = 7, and replicas 4 and 5 lie. Replica 6 was cut off for longer than the log holds, and is back. The Byzantine
-    /// replicas send it nothing. They send their COMMITs to 0, 1, 2 and 3 at different times, so no three of these are
-    /// ever at the same checkpoint. Each of the four sends every checkpoint to 6, but at different times.
+    /// Replicas 4 and 5 of seven are Byzantine. Replica 6 returns after missing more than the log holds, and the
+    /// Byzantine replicas send it nothing. They delay their COMMITs to replicas 0 to 3 differently, so no three of
+    /// these are ever at the same checkpoint. Replica 6 gets every CHECKPOINT of the four, but at different times.
     /// </summary>
     [Theory]
     [InlineData(false)]
     [InlineData(true)]
     public void A_replica_comes_back_though_the_others_reach_each_checkpoint_at_different_times(bool isStaggered)
     {
-        int[] lags = isStaggered ? [0, 1, 5, 9] : [0, 0, 0, 0]; // in batches; K = 4, L = 8
+        int[] lags = isStaggered ? [0, 1, 5, 9] : [0, 0, 0, 0]; // in batches, with a checkpoint every 4
         var cluster = new ClusterUnderTest(7, static o => o with { PrimaryTerm = TimeSpan.FromDays(1) });
         var held = new List<(int To, Input Input)>();
         var ordered = 1L;
@@ -55,7 +55,8 @@ public sealed class FarCheckpointTests
     }
 
     /// <summary>
-    /// The same at n = 4: 2 sends nothing to 3, and a message from 1 to 3 takes as long as two and a half checkpoints.
+    /// In a cluster of four, replica 2 sends nothing to the lagging replica 3, and messages from replica 1 to replica 3
+    /// are delayed by two and a half checkpoint intervals.
     /// </summary>
     [Theory]
     [InlineData(0)]
@@ -82,8 +83,8 @@ public sealed class FarCheckpointTests
     }
 
     /// <summary>
-    /// Such a replica gets no votes that it cannot keep, and no proposals. They would fill the link that its transfer
-    /// needs.
+    /// Peers send a replica that is this far behind neither proposals nor votes that it could not keep. They would use
+    /// the bandwidth that its state transfer needs.
     /// </summary>
     [Fact]
     public void A_replica_that_missed_more_than_its_log_holds_is_sent_only_the_certificate()

@@ -1,14 +1,14 @@
 namespace OrleansPbft.Core.Tests;
 
 /// <summary>
-/// The journal once had a digest that only this replica ever computed, as if q replicas had certified it.
+/// The journal must not record a digest that only this replica has computed as if a quorum had certified it.
 /// </summary>
 public sealed class UncertifiedDigestTests
 {
     /// <summary>
-    /// The replica's memory rotted before its checkpoint at 4. Nobody noticed, because it was cut off. It comes back,
-    /// is too far behind, and begins to fetch the state at 12. It dies before the journal keeps that state. The journal
-    /// is sound, but it was refused.
+    /// The replica's state is corrupted in memory before checkpoint 4, unnoticed because the replica is cut off. The
+    /// replica returns, begins to fetch the state at 12, and crashes before that state is saved. Its journal is intact,
+    /// so recovery must accept it.
     /// </summary>
     [Fact]
     public void A_replica_with_a_damaged_state_restarts_after_a_crash_during_its_transfer()

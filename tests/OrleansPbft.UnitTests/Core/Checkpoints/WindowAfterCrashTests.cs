@@ -3,8 +3,8 @@ using static OrleansPbft.Core.Tests.TransferTests;
 namespace OrleansPbft.Core.Tests;
 
 /// <summary>
-/// A window that a NEW-VIEW moved was once lost when a later view started at a lower checkpoint, and the earlier record
-/// was dropped.
+/// A window that a NEW-VIEW has moved must survive a crash, even if a later view starts at a lower checkpoint and the
+/// journal has dropped the earlier NEW-VIEW.
 /// </summary>
 public sealed class WindowAfterCrashTests
 {
@@ -18,8 +18,8 @@ public sealed class WindowAfterCrashTests
         CheckpointId four = new(new(4), VotesTests.Donor(0, 4, 4).State.ComputeDigest());
         CheckpointId eight = new(new(8), donors[0].State.ComputeDigest());
 
-        // 1. Replica 3 is at 4. The primary of view 1, a Byzantine replica, shows a NEW-VIEW that starts at 8 to 3
-        // alone. 3 dies in the middle of that flush.
+        // 1. Replica 3 is at checkpoint 4. The Byzantine primary of view 1 sends only replica 3 a NEW-VIEW that starts
+        // at checkpoint 8. Replica 3 crashes while it flushes the resulting records.
         var replica = VotesTests.Donor(3, replicas: 4, last: 4);
         static ViewChange Says(int sender, long view, CheckpointId held) => Claims.Of(sender, view: view, held: held);
         replica.Step(ViewChangeTests.NewView(replica, 1, Says(0, 1, four), Says(1, 1, eight), Says(2, 1, four)));
@@ -28,8 +28,8 @@ public sealed class WindowAfterCrashTests
         var again = new ReplicaUnderTest(self: 3, journal: replica.Journal.Take(entered + 1));
         Assert.Equal(8, again.Replica.StableCheckpoint.Value);
 
-        // 2. View 2 begins without the VIEW-CHANGE of 3. The Byzantine replica no longer shows the certificate of 8, so
-        // it starts at 4.
+        // 2. View 2 begins without replica 3's VIEW-CHANGE. The Byzantine replica withholds the certificate of
+        // checkpoint 8, so the view starts at checkpoint 4.
         ViewChangeTests.Leave(again, 0, 2);
         again.Step(ViewChangeTests.NewView(again, 2, Says(0, 2, four), Says(1, 2, four), Says(2, 2, four)));
         Assert.Equal(
@@ -38,7 +38,7 @@ public sealed class WindowAfterCrashTests
         );
         var restart = again.Journal.Count; // a segment ends here
 
-        // 3. It fetches the state at 8, and votes up to 16.
+        // 3. Replica 3 fetches the state at 8, and votes up to sequence number 16.
         again.Tick(TimeSpan.FromSeconds(1.5));
         VotesTests.ServeTo(again, donors, Fetches(again).ToArray(), self: 3);
         Assert.Equal(8, again.Replica.LastExecuted.Value);
@@ -55,8 +55,8 @@ public sealed class WindowAfterCrashTests
             Assert.Contains(again.Votes, v => v.Phase == VotePhase.Commit && v.Sequence.Value == n);
         }
 
-        // 4. It dies. Of the views before the first record that is kept, only the last is there. Replica.Recover allows
-        // that.
+        // 4. Replica 3 crashes again. Of the view records in deleted segments, only the last is kept, as
+        // Replica.Recover allows.
         var view = again.Journal.FindLastIndex(static r => r.Kind == JournalRecordKind.ViewEntered);
         JournalRecord[] kept =
         [

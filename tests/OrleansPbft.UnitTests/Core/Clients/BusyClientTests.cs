@@ -110,7 +110,7 @@ public sealed class BusyClientTests
         Assert.Equal([Options.Cluster.All], Sent);
     }
 
-    /// <summary>A busy backup says nothing about the primary.</summary>
+    /// <summary>A Busy reply from a backup does not show that the primary is busy.</summary>
     [Fact]
     public void Busy_backups_do_not_change_when_the_client_retries()
     {
@@ -125,7 +125,10 @@ public sealed class BusyClientTests
         Assert.Equal([Options.Cluster.All], Sent);
     }
 
-    /// <summary>Other calls may be waiting for the earlier request, whose wait has doubled to 8 s.</summary>
+    /// <summary>
+    /// The retransmission delay of the earlier request has grown to 8 s. An answer to a later request shows that the
+    /// cluster works again, and other calls may be waiting for the earlier request.
+    /// </summary>
     [Fact]
     public void An_answer_shortens_the_wait_of_earlier_requests()
     {
@@ -149,7 +152,8 @@ public sealed class BusyClientTests
     }
 
     /// <summary>
-    /// What waits goes to all replicas when the primary is lost, once. So do new requests, until it is reached again.
+    /// When the connection to the primary is lost, pending requests go to all replicas once. New requests also go to
+    /// all replicas until the primary is reachable again.
     /// </summary>
     [Fact]
     public void Requests_go_to_all_replicas_while_the_primary_cannot_be_reached()

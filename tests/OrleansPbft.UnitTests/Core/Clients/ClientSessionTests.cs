@@ -176,7 +176,7 @@ public sealed class ClientSessionTests
         Assert.Equal([0.01], Wakes()); // 10 ms is the shortest wait
         At(0.01);
         _session.Tick(_now, _effects);
-        Assert.Equal([3.0], Wakes()); // then it asks all
+        Assert.Equal([3.0], Wakes()); // the time at which the client asks all replicas
         Reply(number, sender: 0, RetryHint.Encode(TimeSpan.FromMilliseconds(1)), ReplyStatus.Busy, sequence: 0);
         Assert.Equal([0.03], Wakes()); // now the shortest wait is 20 ms
         Reply(number, sender: 0, RetryHint.Encode(TimeSpan.FromMilliseconds(1)), ReplyStatus.Busy, sequence: 0);
@@ -226,7 +226,9 @@ public sealed class ClientSessionTests
         Assert.False(_session.IsRefusedBusy(number + 1));
     }
 
-    /// <summary>At most W requests are in flight. The window moves when the oldest of them is answered.</summary>
+    /// <summary>
+    /// The session window limits the requests in flight, and moves when the oldest request is answered.
+    /// </summary>
     [Fact]
     public void The_window_waits_for_the_oldest_request()
     {

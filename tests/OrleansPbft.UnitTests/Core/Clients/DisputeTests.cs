@@ -9,7 +9,7 @@ public sealed class DisputeTests
     [Theory]
     [InlineData(0)]
     [InlineData(3)]
-    // One operation, done, one byte.
+    // The bytes encode one successful result of one byte, which differs for each replica.
     public void A_Byzantine_replica_cannot_hide_it(int faulty) =>
         Assert.Equal(0, Find(i => i == faulty ? [0xFF] : [1, 0, 0, 0, 0, 1, 0, 0, 0, (byte)i]));
 

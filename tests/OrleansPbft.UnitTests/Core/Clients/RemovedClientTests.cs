@@ -4,8 +4,8 @@ using OrleansPbft.Simulator;
 namespace OrleansPbft.Core.Tests;
 
 /// <summary>
-/// A client is taken off the list while its requests are on the way. The primary takes none of them any more, and is to
-/// blame for nothing.
+/// A client is removed from the list of allowed clients while its requests are in flight. The primary rejects these
+/// requests, and the backups must not suspect it for that.
 /// </summary>
 public sealed class RemovedClientTests
 {
@@ -62,8 +62,8 @@ public sealed class RemovedClientTests
     }
 
     /// <summary>
-    /// The refusal is not final, so the client must not be told that its session has expired. It would then do the same
-    /// in another one.
+    /// The refusal is not final, so the client must not be told that its session has expired. The client would then
+    /// repeat the operation in a new session, and both requests could execute.
     /// </summary>
     [Fact]
     public void A_request_that_was_refused_is_executed_at_most_once_when_its_client_is_allowed_again()
@@ -96,7 +96,9 @@ public sealed class RemovedClientTests
         }
     }
 
-    /// <summary>After a crash of all replicas, a removal that was acknowledged may be only prepared again.</summary>
+    /// <summary>
+    /// After a crash of all replicas, an acknowledged removal may be back in the prepared state, and not yet executed.
+    /// </summary>
     [Fact]
     public void A_read_that_waits_for_the_removal_of_its_client_is_not_answered()
     {
@@ -134,7 +136,7 @@ public sealed class RemovedClientTests
         var forwards = true;
         cluster.Loses = (from, to, input) =>
             input.Kind == InputKind.Request
-            // The verifier refuses those of strangers.
+            // The real verifier rejects the requests of clients that are not on the list.
             && (!_lists[to].Allows(input.Request.Id.Client) || (!forwards && from >= 0));
         cluster.Submit(Make.Ping(client: Operator));
         cluster.Submit(Allow(1));

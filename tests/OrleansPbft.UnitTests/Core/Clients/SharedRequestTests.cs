@@ -4,8 +4,8 @@ namespace OrleansPbft.Core.Tests;
 public sealed class SharedRequestTests
 {
     /// <summary>
-    /// The caller would lose the reason because of its neighbours. So the operation counts as too large, and is sent
-    /// again.
+    /// The other results in the request leave no room for the reason of a rejection. The operation's result counts as
+    /// too large, so that the client sends the operation again and learns the reason.
     /// </summary>
     [Fact]
     public void A_refusal_whose_reason_finds_no_room_beside_other_results_is_too_large()

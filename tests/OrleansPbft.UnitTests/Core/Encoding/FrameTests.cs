@@ -47,7 +47,7 @@ public sealed class FrameTests
         Assert.False(frames.TryAdd(new(3), new byte[10]));
 
         Assert.Equal(2, frames.AddDroppingOldest(new(3), new byte[20]));
-        // It can never fit, so no other frame is dropped for it.
+        // This frame can never fit, so no other frame is dropped for it.
         Assert.Equal(1, frames.AddDroppingOldest(new(4), new byte[1000]));
 
         var message = new byte[frames.NextMessageBytes(1000)];
@@ -135,7 +135,7 @@ public sealed class FrameTests
         Assert.False(frames.HasRoom(6));
         Assert.True(frames.HasRoom(5));
         Assert.Equal(0, frames.AddDroppingOldest(new(1), new byte[5]));
-        // Exactly as large as all the room.
+        // This frame is exactly as large as the queue's capacity.
         Assert.Equal(2, frames.AddDroppingOldest(new(2), new byte[15 + LinkFrame.HeaderBytes]));
         Assert.Equal((1, LinkFrame.BytesOf(10) + LinkFrame.BytesOf(5)), (frames.Count, frames.Bytes));
 
@@ -160,8 +160,8 @@ public sealed class FrameTests
     }
 
     /// <summary>
-    /// docs/reference/wire-format.md: 56, 0, 0, 0 ‖ 255 ‖ 2 ‖ the trace parent in ASCII. Bytes that control a terminal
-    /// are never accepted in one.
+    /// A trace notice is 56, 0, 0, 0 ‖ 255 ‖ 2 ‖ the trace parent in ASCII (docs/reference/wire-format.md). It must not
+    /// contain terminal control characters.
     /// </summary>
     [Fact]
     public void A_trace_is_read_as_a_trace_and_never_as_an_envelope()

@@ -1,6 +1,6 @@
 namespace OrleansPbft.Core.Tests;
 
-/// <summary>Sessions and exactly-once.</summary>
+/// <summary>Tests client sessions and the exactly-once execution of requests.</summary>
 public sealed class ExactlyOnceTests
 {
     /// <summary>A backup forwards a new request to the primary. The primary gives the request to its leader.</summary>
@@ -90,7 +90,7 @@ public sealed class ExactlyOnceTests
     public void Only_a_session_that_has_expired_is_refused_without_ordering_the_request()
     {
         var backup = new ReplicaUnderTest().WithFirstBatch();
-        backup.Now = Make.Session().Expiry; // its own clock does not count
+        backup.Now = Make.Session().Expiry; // only the agreed time expires a session, not the replica's clock
 
         backup.Step(Make.Request(1, session: 2));
         Assert.Empty(backup.Replies);
@@ -146,7 +146,8 @@ public sealed class ExactlyOnceTests
     }
 
     /// <summary>
-    /// Each copy of such a request is ordered and refused. None keeps waiting, or has a correct primary suspected.
+    /// Each copy of a request beyond the session window is ordered and refused. No copy stays pending, which would make
+    /// backups suspect a correct primary.
     /// </summary>
     [Fact]
     public void A_request_beyond_the_window_does_not_keep_waiting()
@@ -256,7 +257,7 @@ public sealed class ExactlyOnceTests
     public void Replies_of_one_step_are_limited_and_the_others_are_sent_on_request()
     {
         const string Large = "say 120000";
-        // As for many clients.
+        // Lift the per-client limits, so that one client can stand for many.
         var backup = new ReplicaUnderTest(configure: static o =>
             o with
             {
@@ -375,7 +376,7 @@ public sealed class ExactlyOnceTests
                 Make.Batch(Make.Noon.Plus(TimeSpan.FromSeconds(9)), Make.Request(1, operations: ["a", "b"]))
             )
         );
-        // This replica refused it, and the others committed it.
+        // This replica refuses the proposal's timestamp, but the other replicas commit the batch.
         var early = Make.PrePrepare(3, Make.Batch(Make.Noon, Make.Request(2, operations: "c")));
         backup.Execute(early);
 

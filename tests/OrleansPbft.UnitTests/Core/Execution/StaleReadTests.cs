@@ -8,9 +8,9 @@ namespace OrleansPbft.Core.Tests;
 /// the argument of <see cref="QuorumRead"/>.
 /// </summary>
 /// <remarks>
-/// The model follows the rules of a correct cluster. A correct replica executes s only if the correct replicas that
-/// prepared it, together with all faulty ones, are at least q. It reports everything that it prepared. The state after
-/// s has the value "s".
+/// The model follows the rules of a correct cluster. A correct replica executes a batch only if the correct replicas
+/// that prepared it, together with all faulty replicas, form a quorum. A correct replica reports everything that it
+/// prepared. The value of a state is its last executed sequence number.
 /// </remarks>
 public sealed class StaleReadTests
 {
@@ -51,7 +51,10 @@ public sealed class StaleReadTests
         );
     }
 
-    /// <summary>Shows that the model can find stale reads: without the rule's limit, it does.</summary>
+    /// <summary>
+    /// Shows that the model can find stale reads: it finds some if f + 1 equal answers are accepted without checking
+    /// their age.
+    /// </summary>
     [Fact]
     public void F_plus_1_equal_answers_alone_would_be_stale()
     {
@@ -129,7 +132,8 @@ public sealed class StaleReadTests
     }
 
     /// <summary>
-    /// Silence, and every lie about the progress, each with all plausible values and one impossible value.
+    /// The possible answers of a faulty replica: none, or any claimed progress with each plausible value and one
+    /// impossible value.
     /// </summary>
     private static ReadReply?[] Lies() =>
         [

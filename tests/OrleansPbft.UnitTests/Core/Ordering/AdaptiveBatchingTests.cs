@@ -1,14 +1,16 @@
 namespace OrleansPbft.Core.Tests;
 
 /// <summary>
-/// ADR 0017: the leader waits for a crowd of sessions while their requests stream in, and nobody can make much of that.
+/// The leader delays a batch while requests of many sessions keep arriving, and a faulty client can hardly exploit that
+/// delay (ADR 0017).
 /// </summary>
 public sealed class AdaptiveBatchingTests
 {
     private static readonly TimeSpan Step = TimeSpan.FromMicroseconds(250);
 
     /// <summary>
-    /// The primary takes in eight requests in a millisecond, as when it verifies their signatures. A batch takes three.
+    /// The primary admits eight requests per millisecond, as when it verifies their signatures. A batch takes three
+    /// milliseconds.
     /// </summary>
     [Fact]
     public void Requests_that_stream_in_from_many_sessions_share_one_batch()
@@ -34,8 +36,8 @@ public sealed class AdaptiveBatchingTests
     }
 
     /// <summary>
-    /// The faulty client invents sessions, and sends a request just before each wait would end. That slowed the others
-    /// almost sixfold.
+    /// The faulty client invents sessions, and sends a request just before each batching delay would end, to slow down
+    /// the other clients.
     /// </summary>
     [Fact]
     [Trait("Category", "Long")]

@@ -25,8 +25,8 @@ public sealed class BatchWaitTests : LeaderTestBase
     }
 
     /// <summary>
-    /// ADR 0017: the leader waits for them no longer than their batch took. It expects the next batch to be as large as
-    /// the requests that came.
+    /// The leader waits for returning clients no longer than their last batch took. It then expects as many requests
+    /// for the next batch as actually arrived (ADR 0017).
     /// </summary>
     [Theory]
     [InlineData(2, 2)]
@@ -56,7 +56,7 @@ public sealed class BatchWaitTests : LeaderTestBase
     }
 
     /// <summary>
-    /// ADR 0017: the first request that comes again then waits for the others as long as their batch took.
+    /// The wait for returning clients begins when the first of their new requests arrives (ADR 0017).
     /// </summary>
     [Fact]
     public void The_first_returning_request_waits_for_the_others_as_long_as_the_last_batch_took()

@@ -1,12 +1,12 @@
 namespace OrleansPbft.Core.Tests;
 
 /// <summary>
-/// The leader of a new view queues requests again that the view carries over. Once these are executed, the queued
-/// copies waste their client's turns.
+/// The leader of a new view may queue copies of requests that the view already re-proposes. Once those requests are
+/// executed, the copies must not use up their client's turns in the round-robin queue.
 /// </summary>
 public sealed class CarriedTurnsTests
 {
-    private const int Others = 10; // honest; each has one request at a time
+    private const int Others = 10; // the number of correct clients, each with one request at a time
     private const int Sessions = 300;
 
     [Theory]
@@ -62,10 +62,10 @@ public sealed class CarriedTurnsTests
         );
         Assert.True(isExecuted, cluster.ToString());
         cluster.Pass(TimeSpan.FromMilliseconds(300), others.AskAgain, step);
-        // Asked for by the clients, and forwarded by two backups.
+        // Each correct client's request can arrive three times: from the client, and forwarded by two backups.
         Assert.InRange(cluster.LeaderOf(1).Queued, 0, 3 * Others);
 
-        // 4. Then it sends a good request to all replicas.
+        // 4. Then the faulty client sends a valid new request to all replicas.
         for (var to = 1; to < 4; to++)
             cluster.Submit(Make.Request(1, session: Sessions + 1), to);
         var began = cluster.Now;

@@ -6,7 +6,7 @@ namespace OrleansPbft.Core.Tests;
 /// </summary>
 public sealed class DebtTests
 {
-    private const int Others = 900; // honest; each has one request at a time
+    private const int Others = 900; // the number of correct clients, each with one request at a time
 
     /// <param name="bytes">The size of the first of one client's two requests.</param>
     /// <param name="ofOthers">The size of the other clients' requests.</param>
@@ -40,7 +40,7 @@ public sealed class DebtTests
         var others = new HonestClients(cluster, first: 2, Others) { Makes = id => Of(id, ofOthers) };
         cluster.Forget();
         others.Ask();
-        cluster.Pass(TimeSpan.FromSeconds(0.5), others.AskAgain, step); // now it is busy
+        cluster.Pass(TimeSpan.FromSeconds(0.5), others.AskAgain, step); // now the primary is busy
         Assert.Equal(View.Initial, cluster[1].Replica.View);
 
         foreach (var request in new[] { Of(Make.Id(1), bytes), Of(Make.Id(2), bytes: 100) })

@@ -2,7 +2,10 @@ using System.Diagnostics;
 
 namespace OrleansPbft.Core.Tests;
 
-/// <summary>Whose turn it is at the primary (ADR 0015).</summary>
+/// <summary>
+/// Tests the primary's deficit round-robin queue, in which clients take turns (ADR 0015). A client's debt is the number
+/// of turns that it must skip after a large request.
+/// </summary>
 public sealed class FairQueueTests
 {
     private readonly RequestQueue _queue = new();
@@ -59,7 +62,7 @@ public sealed class FairQueueTests
     }
 
     /// <summary>
-    /// An operation takes time however short it is. So a request that a thousand calls share is not one turn.
+    /// Even a short operation takes time to execute, so a request with a thousand operations costs more than one turn.
     /// </summary>
     [Fact]
     public void A_request_with_many_operations_costs_several_turns()
@@ -127,8 +130,8 @@ public sealed class FairQueueTests
     }
 
     /// <summary>
-    /// ADR 0017: the others ask for one request at a time. A client that asks for much gets one too, plus 8 divided by
-    /// their number, because a batch by itself costs as much as 8 requests.
+    /// The other clients have one request at a time. The share of a client with many requests is then 1 plus 8 divided
+    /// by the number of other clients, because the overhead of a batch equals that of 8 requests (ADR 0017).
     /// </summary>
     [Theory]
     [InlineData(0, 100)]
@@ -154,7 +157,9 @@ public sealed class FairQueueTests
         Assert.Throws<UnreachableException>(() => _queue.Take());
     }
 
-    /// <summary>ADR 0017: clients that all ask for much get much, however unequal their numbers are.</summary>
+    /// <summary>
+    /// If all clients have many requests, all get large shares, even if their backlogs differ (ADR 0017).
+    /// </summary>
     [Fact]
     public void Clients_get_large_shares_if_all_of_them_have_many_requests()
     {
@@ -166,8 +171,8 @@ public sealed class FairQueueTests
 
         ComputeShares();
 
-        // Each gets 31. Above that, clients may let eight turns pass. Turns 32, 33 and 34 are let pass by 1, 2 and 3
-        // clients. Turn 35 would be by 4, which is too many.
+        // Every client can use 31 rounds. The share grows further until the clients would leave more than eight turns
+        // unused. Rounds 32, 33 and 34 leave 1 + 2 + 3 turns unused, and round 35 would add 4.
         Assert.Equal(34, _queue.Share);
         Assert.Equal(31 + 32 + 33 + (17 * 34), TakeAll().Count);
     }
@@ -185,18 +190,19 @@ public sealed class FairQueueTests
         ComputeShares();
         Assert.Equal(21, TakeAll().Count);
 
-        ComputeShares(); // all have one in flight, and only one has more to ask
+        ComputeShares(); // each client has one request in flight, and only client 99 has more
         Assert.Equal((0, Instant.Never), (_queue.Ready, _queue.ReadySince));
 
         for (var client = 1; client <= 20; client++)
             _queue.Finish(Make.Id(1, session: client, client), until: At(10));
         _queue.Finish(Make.Id(1, session: 9, client: 99), until: At(10));
         ComputeShares(at: 10);
-        // It has more than its share, so it goes along with others.
+        // Client 99 has more requests than its share, so its ready request starts no batch timer and joins the next
+        // batch of others.
         Assert.Equal((1, Instant.Never), (_queue.Ready, _queue.ReadySince));
 
         ComputeShares(at: 11);
-        Assert.Equal(99, _queue.Ready); // nobody else is here any more
+        Assert.Equal(99, _queue.Ready); // the other clients no longer count
     }
 
     /// <summary>

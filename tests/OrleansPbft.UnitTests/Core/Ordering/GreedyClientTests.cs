@@ -1,8 +1,8 @@
 namespace OrleansPbft.Core.Tests;
 
 /// <summary>
-/// One client asks for much at a time, beside others that ask for one thing. Its requests wait long, and that is not
-/// the primary's fault (ADR 0015, ADR 0017).
+/// One client sends many requests at once, while other clients send one at a time. The greedy client's requests wait
+/// long, and backups must not blame the primary for that (ADR 0015, ADR 0017).
 /// </summary>
 [Trait("Category", "Long")]
 public sealed class GreedyClientTests
@@ -27,7 +27,7 @@ public sealed class GreedyClientTests
         var others = new HonestClients(cluster, first: 2, Others);
         cluster.Forget();
         others.Ask();
-        cluster.Pass(TimeSpan.FromSeconds(0.5), others.AskAgain, step); // now it is busy
+        cluster.Pass(TimeSpan.FromSeconds(0.5), others.AskAgain, step); // now the primary is busy
 
         for (var number = 1; number <= 1300; number++)
         {
@@ -43,6 +43,6 @@ public sealed class GreedyClientTests
             ),
             cluster.ToString()
         );
-        Assert.NotEqual(0, cluster[1].Replica.Pending); // otherwise nothing waited for long
+        Assert.NotEqual(0, cluster[1].Replica.Pending); // shows that requests really waited that long
     }
 }

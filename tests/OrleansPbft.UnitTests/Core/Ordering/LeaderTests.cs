@@ -167,7 +167,7 @@ public sealed class LeaderTests : LeaderTestBase
         Assert.Equal(new(3), Assert.Single(Proposals).Sequence);
     }
 
-    /// <summary>Nothing is proposed beyond h + L.</summary>
+    /// <summary>Nothing is proposed more than one log window beyond the stable checkpoint.</summary>
     [Fact]
     public void The_leader_proposes_nothing_beyond_the_window()
     {
@@ -229,7 +229,7 @@ public sealed class LeaderTests : LeaderTestBase
         }
 
         Output.Clear();
-        // That was quick, so more may be in flight.
+        // The first batch executes quickly, which raises the limit on bytes in flight.
         leader.Step(Now, LeaderInput.Of(new LeaderUpdate(View.Initial, true, new(1), new(1), new(0))), Output);
 
         Assert.Equal(2, Proposals.First().Batch.Requests.Length);
@@ -306,8 +306,8 @@ public sealed class LeaderTests : LeaderTestBase
     }
 
     /// <summary>
-    /// A message of the replica from before it led arrives late. Whatever the leader is told about its own view, it
-    /// proposes no number twice.
+    /// An update from before the replica became the primary arrives late. No update about the current view may make the
+    /// leader propose a sequence number twice.
     /// </summary>
     [Fact]
     public void A_late_update_does_not_make_the_leader_propose_a_number_twice()

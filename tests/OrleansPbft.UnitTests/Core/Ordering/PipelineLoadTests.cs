@@ -27,7 +27,7 @@ public sealed class PipelineLoadTests
         Assert.Equal(isBusy, _load.IsBusy);
     }
 
-    /// <summary>Each period is counted from zero. Time in which nobody looked counts too.</summary>
+    /// <summary>Each period is measured separately, and includes the time between calls.</summary>
     [Fact]
     public void A_pipeline_is_no_longer_busy_after_an_idle_period()
     {

@@ -3,7 +3,9 @@ using OrleansPbft.Tests;
 
 namespace OrleansPbft.Core.Tests;
 
-/// <summary>One request takes a quiet cluster to its next checkpoint, and no client can have it do so all the time.</summary>
+/// <summary>
+/// A client can ask an idle cluster to advance to its next checkpoint, but cannot force checkpoints continuously.
+/// </summary>
 public sealed class RequestedCheckpointTests
 {
     private const int Interval = 16;

@@ -45,8 +45,8 @@ public sealed class WorkTests
     }
 
     /// <summary>
-    /// Otherwise a faulty primary could censor a request by what it puts before it, and backups would see nothing
-    /// wrong.
+    /// If one client's work deferred another client's request, a faulty primary could censor that request by ordering
+    /// costly requests before it, and backups would see nothing wrong.
     /// </summary>
     [Fact]
     public void The_work_of_another_client_defers_nothing()
@@ -89,7 +89,10 @@ public sealed class WorkTests
         Assert.All(Enumerable.Range(0, 4), i => Assert.Empty(cluster.Events(i, ProtocolEventKind.Suspected)));
     }
 
-    /// <summary>That bounds the memory of uncertified changes. Empty batches lead to the checkpoint.</summary>
+    /// <summary>
+    /// Deferring requests bounds the memory for uncertified changes. Empty batches then advance the cluster to the
+    /// checkpoint.
+    /// </summary>
     [Fact]
     public void Requests_wait_for_the_next_checkpoint_once_the_changes_since_the_last_weigh_too_much()
     {
@@ -157,7 +160,9 @@ public sealed class WorkTests
         Assert.Equal([1, 2, 3], backup.Replies.Select(static reply => reply.Request.Number));
     }
 
-    /// <summary>Otherwise the same request could be the second of its client in batch after batch.</summary>
+    /// <summary>
+    /// If newer requests of the same client could go first, a deferred request could be deferred again in every batch.
+    /// </summary>
     [Theory]
     [InlineData(0)]
     [InlineData(1)]
@@ -207,7 +212,8 @@ public sealed class WorkTests
     }
 
     /// <summary>
-    /// Each batch had all that was left of the client's requests, so a small upload kept the links full.
+    /// If every batch contained all of a client's deferred requests again, a little client traffic could saturate the
+    /// links between replicas.
     /// </summary>
     [Fact]
     public void What_was_deferred_does_not_fill_batch_after_batch()
@@ -243,7 +249,7 @@ public sealed class WorkTests
             .Select(static executed => executed.Requests)
             .ToArray();
         Assert.InRange(batches.Sum(), 541, 3 * 540);
-        Assert.InRange(batches.Length, 40, 100); // the cheap ones share batches again
+        Assert.InRange(batches.Length, 40, 100); // cheap requests share batches again
     }
 
     private static IEnumerable<Request> EnoughWork() =>

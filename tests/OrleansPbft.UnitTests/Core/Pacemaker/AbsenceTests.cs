@@ -1,6 +1,8 @@
 namespace OrleansPbft.Core.Tests;
 
-/// <summary>A primary that resigns, is gone or is silent is replaced quickly, and no other is.</summary>
+/// <summary>
+/// A primary that resigns, refuses connections or falls silent is replaced quickly. A working primary is not.
+/// </summary>
 public sealed class AbsenceTests
 {
     private static readonly TimeSpan Step = TimeSpan.FromMilliseconds(5);
@@ -134,7 +136,7 @@ public sealed class AbsenceTests
         Assert.InRange(TimeToReplace(cluster), TimeSpan.FromMilliseconds(745), TimeSpan.FromMilliseconds(760));
     }
 
-    /// <summary>The primary never gets the request, so it has nothing to say but that it is there.</summary>
+    /// <summary>The primary never gets the request, so it sends only heartbeats.</summary>
     [Fact]
     public void An_idle_primary_is_not_taken_for_a_silent_one()
     {
@@ -167,7 +169,8 @@ public sealed class AbsenceTests
     }
 
     /// <summary>
-    /// An idle backup does not notice that its machine stood still. The primary's words may be just behind the request.
+    /// An idle backup does not notice that its machine was paused. The primary's heartbeat may be queued right behind
+    /// the request.
     /// </summary>
     [Fact]
     public void A_request_that_ends_a_long_silence_waits_for_a_moment()
@@ -182,7 +185,7 @@ public sealed class AbsenceTests
         Assert.Single(backup.Broadcast<Suspect>());
     }
 
-    /// <summary>On any network, however slow, some view has time enough.</summary>
+    /// <summary>With a doubling time-out, some view eventually has enough time, however slow the network is.</summary>
     [Fact]
     public void Each_further_view_without_progress_doubles_the_silence_time_out()
     {

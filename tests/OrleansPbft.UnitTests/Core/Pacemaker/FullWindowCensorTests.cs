@@ -1,8 +1,8 @@
 namespace OrleansPbft.Core.Tests;
 
 /// <summary>
-/// A faulty primary keeps the window full. It orders what it likes at once, and lets one replica get everything from
-/// the others.
+/// A faulty primary censors a client while it keeps the log window full with other batches. It leaves one backup out,
+/// so that this backup depends on its peers.
 /// </summary>
 public sealed class FullWindowCensorTests
 {
@@ -22,7 +22,7 @@ public sealed class FullWindowCensorTests
         {
             Latency = Step,
         };
-        // The test speaks for it.
+        // Replica 0 is the faulty primary, whose messages the test makes itself.
         cluster.Drop(from: 0);
         cluster.Allow(MessageKind.PrePrepare);
         cluster.Allow(MessageKind.Prepare);

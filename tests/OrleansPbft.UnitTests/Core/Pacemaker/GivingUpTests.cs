@@ -1,8 +1,8 @@
 namespace OrleansPbft.Core.Tests;
 
 /// <summary>
-/// A replica gives a view up when f + 1 suspect it, and leaves it only when q have given it up. So nobody is
-/// left behind, and nobody has to follow a single replica.
+/// A replica gives up a view when f + 1 replicas suspect it, and leaves the view only when a quorum has given it up. So
+/// no correct replica changes views alone, and no single replica can force a view change.
 /// </summary>
 public sealed class GivingUpTests
 {
@@ -56,7 +56,9 @@ public sealed class GivingUpTests
         }
     }
 
-    /// <summary>The others may have begun a later view, and only its STATUS makes them send the NEW-VIEW.</summary>
+    /// <summary>
+    /// The other replicas may have begun a later view, and send the NEW-VIEW only in answer to this replica's STATUS.
+    /// </summary>
     [Fact]
     public void Progress_does_not_delay_the_status_in_a_view_that_f_plus_1_others_gave_up()
     {
@@ -70,14 +72,14 @@ public sealed class GivingUpTests
         Assert.Single(backup.Broadcast<Status>());
     }
 
-    /// <summary>Clocks play no part: what was given up stays so.</summary>
+    /// <summary>Unlike a suspicion, giving up a view never expires.</summary>
     [Fact]
     public void Giving_up_counts_however_old_it_is()
     {
         var backup = new ReplicaUnderTest();
         backup.Step(Claims.GivesUp(2) with { At = Make.Noon.Plus(-TimeSpan.FromDays(20)) });
         backup.Tick(TimeSpan.FromDays(1));
-        backup.Step(new Status(View.Initial, true, default, default, new(2))); // an older one, shown again
+        backup.Step(new Status(View.Initial, true, default, default, new(2))); // a replay of an older STATUS
 
         backup.Step(new Status(View.Initial, true, default, default, new(3)) { ViewsGivenUp = 1 });
 
@@ -85,8 +87,8 @@ public sealed class GivingUpTests
     }
 
     /// <summary>
-    /// n = 7. A Byzantine replica names a far view, so the third highest is the first that a correct replica stands
-    /// for.
+    /// With seven replicas, two may name false views. So the third highest view is the highest that a correct replica
+    /// certainly supports.
     /// </summary>
     [Fact]
     public void A_replica_that_is_behind_gives_up_as_many_views_as_f_plus_1_others()
@@ -101,8 +103,8 @@ public sealed class GivingUpTests
     }
 
     /// <summary>
-    /// For an hour, the last f replicas claim all that a replica can claim about later views. Their requests are
-    /// answered meanwhile.
+    /// For an hour, the last f replicas make every possible claim about later views. Requests are still answered
+    /// meanwhile.
     /// </summary>
     [Theory]
     [Trait("Category", "Long")]
@@ -142,8 +144,8 @@ public sealed class GivingUpTests
     }
 
     /// <summary>
-    /// Byzantine replicas tell one replica alone that they have given up. When it suspects the view for a moment, it
-    /// gives it up. But it is not lost to the others.
+    /// The Byzantine replicas tell only one replica that they have given up the view. After a brief suspicion of its
+    /// own, that replica gives up the view too, but it keeps voting with the others.
     /// </summary>
     [Theory]
     [InlineData(4)]
@@ -170,8 +172,9 @@ public sealed class GivingUpTests
     }
 
     /// <summary>
-    /// n = 7; 5 and 6 lie. 1, 2 and 3 give up the view, and only 3 hears that, so it leaves with the help of the
-    /// Byzantine replicas. The others are busy, and have no reason to say where they stand.
+    /// Replicas 5 and 6 of seven are Byzantine. Replicas 1, 2 and 3 give up the view. Only replica 3 learns of that,
+    /// and leaves the view with the Byzantine replicas' help. The other replicas make progress, so no stall makes them
+    /// send a STATUS.
     /// </summary>
     [Fact]
     public void A_replica_that_left_is_joined_though_all_that_made_it_leave_was_lost_to_the_others()

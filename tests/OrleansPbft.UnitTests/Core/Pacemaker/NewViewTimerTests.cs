@@ -10,7 +10,8 @@ public sealed class NewViewTimerTests
     private static readonly TimeSpan Moment = TimeSpan.FromMilliseconds(1);
 
     /// <summary>
-    /// The wait starts with q VIEW-CHANGEs, not before. If there is no NEW-VIEW after T, the view is suspected.
+    /// The view-change timer starts with a quorum of VIEW-CHANGEs, not before. If it expires before the NEW-VIEW
+    /// arrives, the view is suspected.
     /// </summary>
     [Fact]
     public void The_wait_for_a_new_view_starts_at_q_view_changes()
@@ -38,7 +39,9 @@ public sealed class NewViewTimerTests
         Assert.Equal(new View(2), backup.Replica.View);
     }
 
-    /// <summary>T doubles with each view without progress, up to a limit. Progress resets it.</summary>
+    /// <summary>
+    /// The view-change time-out doubles with each view without progress, up to a limit. Progress resets it.
+    /// </summary>
     [Fact]
     public void The_wait_doubles_to_its_cap_and_progress_resets_it()
     {
@@ -60,7 +63,8 @@ public sealed class NewViewTimerTests
     }
 
     /// <summary>
-    /// T also limits the time to the first progress. A view that begins with work and executes none is suspected.
+    /// The view-change time-out also limits the time until a view's first progress. A view that begins with work and
+    /// executes none is suspected.
     /// </summary>
     [Fact]
     public void A_view_without_progress_is_suspected()
@@ -154,7 +158,9 @@ public sealed class NewViewTimerTests
         Assert.Empty(backup.Broadcast<Suspect>());
     }
 
-    /// <summary>After views without progress, a request may wait as long as T.</summary>
+    /// <summary>
+    /// After views without progress, a request may wait as long as the increased view-change time-out.
+    /// </summary>
     [Fact]
     public void The_wait_for_progress_is_as_long_as_the_wait_for_a_view()
     {
@@ -191,11 +197,14 @@ public sealed class NewViewTimerTests
         return double.NaN;
     }
 
-    /// <summary>The VIEW-CHANGEs of q others for <paramref name="view"/>.</summary>
+    /// <summary>The VIEW-CHANGEs of a quorum of other replicas for <paramref name="view"/>.</summary>
     private static IEnumerable<ViewChange> All(ReplicaUnderTest backup, long view) =>
         Enumerable.Range(0, backup.Options.Cluster.Quorum).Select(i => Of(i, view: view));
 
-    /// <summary>The same if the COMMITs for the first re-proposal arrive before the NEW-VIEW.</summary>
+    /// <summary>
+    /// Only executing all re-proposals counts as progress, even if the COMMITs for the first arrive before the
+    /// NEW-VIEW.
+    /// </summary>
     [Theory]
     [InlineData(false)]
     [InlineData(true)]

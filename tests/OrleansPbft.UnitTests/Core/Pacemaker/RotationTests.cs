@@ -5,8 +5,10 @@ public sealed class RotationTests
 {
     private static readonly TimeSpan Ms = TimeSpan.FromMilliseconds(1);
 
-    /// <param name="replicas">n.</param>
-    /// <param name="interval">K. With 8, each term ends at a checkpoint. With 128, most end without one.</param>
+    /// <param name="replicas">The number of replicas.</param>
+    /// <param name="interval">
+    /// The checkpoint interval. With 8, each primary's term ends at a checkpoint. With 128, most terms do not.
+    /// </param>
     [Theory]
     [InlineData(4, 8)]
     [InlineData(4, 128)]
@@ -44,7 +46,8 @@ public sealed class RotationTests
     }
 
     /// <summary>
-    /// Otherwise a primary could stay by serving clients just before they retransmit, which takes up to 4 s.
+    /// If pauses prolonged the term, a primary could stay in office by serving clients just before they retransmit,
+    /// which takes up to 4 s.
     /// </summary>
     [Fact]
     public void Pauses_that_are_shorter_than_a_term_do_not_prolong_it()
@@ -72,7 +75,10 @@ public sealed class RotationTests
         Assert.Equal(new View(1), cluster[1].Replica.View);
     }
 
-    /// <summary>The backups have not heard of it for long, so they wait only for the grace period of 125 ms.</summary>
+    /// <summary>
+    /// The backups have not heard from the next primary for a long time, so they wait for it only for the grace period
+    /// of 125 ms.
+    /// </summary>
     [Theory]
     [InlineData(4, 1)]
     [InlineData(7, 2)]
@@ -92,7 +98,7 @@ public sealed class RotationTests
     [Fact]
     public void A_primary_resigns_at_the_first_checkpoint_in_the_last_fifth_of_its_term()
     {
-        var cluster = new ClusterUnderTest(); // K = 4
+        var cluster = new ClusterUnderTest(); // the checkpoint interval is 4
         for (var n = 1; n <= 12; n++)
         {
             Assert.Equal(View.Initial, cluster[1].Replica.View);
@@ -128,7 +134,10 @@ public sealed class RotationTests
         Assert.Equal((new View(2), 1), (cluster[3].Replica.View, cluster[3].Service.Applied.Count));
     }
 
-    /// <summary>The silent primary has no suspicion of its own. It follows the others, late in its term.</summary>
+    /// <summary>
+    /// The silent primary does not suspect the view itself. It follows the other replicas late in its term, which must
+    /// not be reported as a planned rotation.
+    /// </summary>
     [Theory]
     [InlineData(3200)]
     [InlineData(4600)]

@@ -1,8 +1,8 @@
 namespace OrleansPbft.Core.Tests;
 
 /// <summary>
-/// A correct replica leaves a view only for reasons that make the other correct
-/// replicas leave too. A suspicion is a lease.
+/// A correct replica leaves a view only for reasons that make the other correct replicas leave too. A suspicion is a
+/// lease: it expires unless its sender repeats it.
 /// </summary>
 public sealed class SuspicionTests
 {
@@ -27,7 +27,7 @@ public sealed class SuspicionTests
         Assert.Equal((2L, 0), (backup.Replica.LastExecuted.Value, backup.Replica.Pending));
         backup.Step(Make.Request(2));
         backup.Tick(backup.Options.RequestTimeout);
-        Assert.Single(backup.Broadcast<Suspect>()); // awake, it does
+        Assert.Single(backup.Broadcast<Suspect>()); // a time-out without a pause does cause a suspicion
     }
 
     /// <summary>A replica repeats its suspicion while the cause lasts, and no longer.</summary>
@@ -119,8 +119,8 @@ public sealed class SuspicionTests
     }
 
     /// <summary>
-    /// The call that tells a leader that it leads is lost. It is repeated before anybody suspects a primary that can
-    /// not know what to do.
+    /// The update that tells a leader to start proposing is lost. The replica must repeat the update before the backups
+    /// suspect the primary.
     /// </summary>
     [Fact]
     public void A_leader_that_was_not_told_that_it_leads_is_told_again()
@@ -137,7 +137,8 @@ public sealed class SuspicionTests
     /// A request waits at the backups and never reaches the primary. Meanwhile its session moves past it, or expires.
     /// </summary>
     /// <remarks>
-    /// Such a request is never executed. One faulty client could get one correct primary after another replaced.
+    /// Such a request is never executed. If it stayed pending, one faulty client could have one correct primary after
+    /// another replaced.
     /// </remarks>
     [Theory]
     [InlineData(false)]

@@ -13,22 +13,28 @@ public sealed class ThroughputFloorTests
 
     public enum Attack
     {
-        /// <summary>It ignores clients, and orders what backups forward just before their time-out.</summary>
+        /// <summary>
+        /// The primary ignores clients, and orders forwarded requests just before the backups' time-out.
+        /// </summary>
         Slow,
 
-        /// <summary>It answers just before clients would retransmit, so no backup ever holds a request.</summary>
+        /// <summary>
+        /// The primary answers just before clients would retransmit, so no backup ever holds a request.
+        /// </summary>
         SlowUnnoticed,
 
-        /// <summary>It answers Busy, which keeps clients from the backups for longer, and is slow after that.</summary>
+        /// <summary>
+        /// The primary answers Busy, which delays the clients' retransmission to the backups, and is slow after that.
+        /// </summary>
         Busy,
 
-        /// <summary>It sends its NEW-VIEW just before the time-out, and is slow after that.</summary>
+        /// <summary>The primary sends its NEW-VIEW just before the time-out, and is slow after that.</summary>
         LateAndSlow,
 
-        /// <summary>It says nothing while it leads.</summary>
+        /// <summary>The primary sends nothing during its term.</summary>
         Silent,
 
-        /// <summary>It serves only one client.</summary>
+        /// <summary>The primary serves only one client.</summary>
         Censoring,
     }
 

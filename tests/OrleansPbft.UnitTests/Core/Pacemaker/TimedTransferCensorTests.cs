@@ -1,8 +1,8 @@
 namespace OrleansPbft.Core.Tests;
 
 /// <summary>
-/// As <see cref="TransferCensorTests"/>, but the faulty primary makes a backup fetch the state just when its time-out
-/// is about to expire. The backup then blames nobody, and starts the timer again.
+/// A faulty primary censors a client, and forces a backup into a state transfer just before the backup's request timer
+/// expires. A backup does not suspect the primary during a transfer, and restarts the timer afterwards.
 /// </summary>
 public sealed class TimedTransferCensorTests
 {
@@ -14,8 +14,8 @@ public sealed class TimedTransferCensorTests
     /// will.
     /// </summary>
     /// <param name="leavesOut">
-    /// True if the primary does so to backups 1 and 2, each at its time. Otherwise it is just as silent towards
-    /// clients, but fair to its backups (control).
+    /// True if the primary forces transfers on backups 1 and 2. In the control case, it ignores clients but sends its
+    /// backups everything.
     /// </param>
     [Theory]
     [Trait("Category", "Long")]
@@ -98,7 +98,7 @@ public sealed class TimedTransferCensorTests
                         cluster.Send(0, i, proposal);
                 }
 
-                // So that the two timers run apart.
+                // Start early with backup 1, so that the two backups' timers expire at different times.
                 if (leavesOut && !isApart && cluster.Now >= began.Plus(TimeSpan.FromSeconds(0.75)))
                     (leftOut, isApart) = (1, true);
                 var next = due[1] < due[2] ? 1 : 2;
@@ -138,8 +138,8 @@ public sealed class TimedTransferCensorTests
     }
 
     /// <summary>
-    /// The backup executes no batch itself, so it cannot count any. Its wait begins again after each transfer, but the
-    /// term does not.
+    /// The backup only fetches states, and executes no batch itself. Each transfer restarts its request timer, but must
+    /// not restart the primary's term.
     /// </summary>
     [Fact]
     public void Transfers_do_not_prolong_the_term()

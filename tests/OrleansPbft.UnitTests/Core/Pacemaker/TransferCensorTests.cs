@@ -7,7 +7,7 @@ namespace OrleansPbft.Core.Tests;
 [Trait("Category", "Long")]
 public sealed class TransferCensorTests
 {
-    private const int Interval = 128; // K, as configured by default
+    private const int Interval = 128; // the default checkpoint interval
     private static readonly TimeSpan Step = TimeSpan.FromMilliseconds(5);
 
     /// <summary>
@@ -15,8 +15,8 @@ public sealed class TransferCensorTests
     /// will.
     /// </summary>
     /// <param name="leavesOut">
-    /// True if the primary leaves out backups 1 and 2 in turn. Otherwise it is just as silent towards clients, but fair
-    /// to its backups (control).
+    /// True if the primary withholds its proposals from backups 1 and 2 in turn. In the control case, it ignores
+    /// clients but sends its backups everything.
     /// </param>
     [Theory]
     [InlineData(false)]

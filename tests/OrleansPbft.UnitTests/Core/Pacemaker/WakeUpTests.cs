@@ -1,6 +1,8 @@
 namespace OrleansPbft.Core.Tests;
 
-/// <summary>A replica that asks for a wake-up at a time in the past is woken for ever and does nothing else.</summary>
+/// <summary>
+/// A replica must never ask for a wake-up in the past, because its host would then wake it in a busy loop.
+/// </summary>
 public sealed class WakeUpTests
 {
     [Fact]
@@ -18,7 +20,7 @@ public sealed class WakeUpTests
         Assert.Equal(ReplicaCondition.Diverged, replica.Replica.Snapshot().Condition);
 
         for (var i = 0; i < 20; i++)
-            replica.Tick(replica.Options.RequestTimeout); // Tick checks this in every test
+            replica.Tick(replica.Options.RequestTimeout); // Tick asserts that no wake-up is in the past
     }
 
     /// <summary>

@@ -17,7 +17,7 @@ public sealed class ClusterSizeTests
         Assert.True(n < (3 * (cluster.MaxFaulty + 1)) + 1);
     }
 
-    /// <summary>The two quorums that share the fewest replicas: the first q and the last q.</summary>
+    /// <summary>Checks the two quorums with the smallest overlap: the first replicas and the last replicas.</summary>
     [Theory, MemberData(nameof(Sizes))]
     public void Two_quorums_share_a_correct_replica(int n)
     {
@@ -91,7 +91,7 @@ public sealed class ClusterSizeTests
     public void Invalid_cluster_sizes_are_refused(int n) =>
         Assert.Throws<ArgumentOutOfRangeException>(() => new ClusterSize(n));
 
-    /// <summary>Any two sets of q replicas, not only the two that share the fewest.</summary>
+    /// <summary>Checks random pairs of quorums, not only the pair with the smallest overlap.</summary>
     [Fact]
     public void Any_two_quorums_share_a_correct_replica()
     {

@@ -43,7 +43,10 @@ public sealed class CrashTests
         Assert.DoesNotContain(after, v => v.Digest != a.Digest);
     }
 
-    /// <summary>After such a crash, P of its VIEW-CHANGE still names the batch that it sent a COMMIT for.</summary>
+    /// <summary>
+    /// After a crash during a transfer, the prepared set (P) of the replica's VIEW-CHANGE still names the batch that it
+    /// sent a COMMIT for.
+    /// </summary>
     [Fact]
     public void A_batch_committed_to_during_a_transfer_is_still_in_P_after_a_crash()
     {
@@ -244,7 +247,7 @@ public sealed class CrashTests
     }
 
     /// <summary>
-    /// It does not do so either if a Byzantine replica sends it back its old CHECKPOINT, which still has its valid
+    /// A repaired replica must not adopt its old, wrong CHECKPOINT if a Byzantine replica sends it back with its valid
     /// signature.
     /// </summary>
     [Fact]
@@ -273,7 +276,8 @@ public sealed class CrashTests
     }
 
     /// <summary>
-    /// The same after a crash, when its journal has the batches that led to that CHECKPOINT, and a later state.
+    /// The wrong CHECKPOINT must not return after a crash either, when the journal has both the batches that led to it
+    /// and a later state.
     /// </summary>
     [Fact]
     public void A_repaired_replica_claims_no_checkpoint_of_its_damaged_state_after_a_crash()
@@ -360,7 +364,7 @@ public sealed class CrashTests
         var replica = new ReplicaUnderTest(self: 0).WithFirstBatch();
         for (var n = 2; n <= 4; n++)
             replica.Execute(Big(n));
-        replica.Step(new Checkpoint(new(4), D("corrupted"), new(3))); // 3 repairs itself later; 2 has crashed
+        replica.Step(new Checkpoint(new(4), D("corrupted"), new(3))); // replica 3 is corrupt, and replica 2 is down
         replica.Step(new Checkpoint(new(4), replica.State.ComputeDigest(), new(1)));
         replica.Step(new Checkpoint(new(4), replica.State.ComputeDigest(), new(3)));
         Assert.Equal(new(4), replica.Replica.StableCheckpoint);

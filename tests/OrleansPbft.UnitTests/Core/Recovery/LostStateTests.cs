@@ -1,22 +1,21 @@
 namespace OrleansPbft.Core.Tests;
 
 /// <summary>
-/// F of 7 replicas, 5 and 6, tell the truth to some replicas only, and are silent
-/// later.
+/// The Byzantine replicas 5 and 6 of seven send correct messages to only some replicas, and later fall silent.
 /// </summary>
 public sealed class LostStateTests
 {
     /// <summary>
-    /// A view starts at checkpoint 4, whose state 3 and 4 lack. 0 stays there, and 1 and 2 take turns in executing past
-    /// each other. They are too few to certify a later state, so 3 and 4 still need the one that their window begins
-    /// with.
+    /// A view starts at checkpoint 4, whose state replicas 3 and 4 lack. Replica 0 stays at that checkpoint, while
+    /// replicas 1 and 2 execute further in turn. They are too few to certify a later state, so the state at checkpoint
+    /// 4 must remain available.
     /// </summary>
     [Theory]
     [InlineData(false)]
     [InlineData(true)]
     public void Replicas_that_execute_further_still_serve_the_starting_checkpoint_of_the_view(bool crash)
     {
-        int[] deaf = [3, 4]; // hear no COMMIT
+        int[] deaf = [3, 4]; // these replicas receive no COMMIT
         var cluster = new ClusterUnderTest(7, static o => o with { MaxBatchSize = 1, Pipeline = 8 });
         cluster.Submit(Make.Ping());
         cluster.Loses = (_, to, input) =>

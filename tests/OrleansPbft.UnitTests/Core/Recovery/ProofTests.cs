@@ -7,8 +7,8 @@ namespace OrleansPbft.Core.Tests;
 public sealed class ProofTests
 {
     /// <summary>
-    /// If a replica executed a batch without having accepted its proposal, the journal did not get the contents of the
-    /// batch.
+    /// A replica can execute a batch without having accepted its proposal. The journal must still get the contents of
+    /// that batch.
     /// </summary>
     [Fact]
     public void A_checkpoint_survives_a_crash_though_a_request_was_unauthenticated()
@@ -31,8 +31,8 @@ public sealed class ProofTests
     }
 
     /// <summary>
-    /// A batch that is executed ahead of the window gets no vote yet, so no record of a vote has its contents. No other
-    /// batch may get that vote later, because others may need it.
+    /// A batch that is executed ahead of the window gets no vote yet, so no vote record contains the batch. After a
+    /// crash the replica must still vote for this batch and no other, because peers may need that vote.
     /// </summary>
     [Fact]
     public void A_batch_executed_ahead_of_the_window_keeps_its_place_after_a_crash()
@@ -54,14 +54,17 @@ public sealed class ProofTests
         Assert.Empty(again.Votes);
     }
 
-    /// <summary>With one Byzantine replica, the cluster stopped for good after that crash.</summary>
+    /// <summary>
+    /// With one Byzantine replica, the cluster would stall for ever if a crash lost a batch that was executed without a
+    /// vote.
+    /// </summary>
     [Theory]
     [InlineData(false)]
     [InlineData(true)]
     public void The_cluster_continues_after_a_replica_with_an_unauthenticated_request_crashes(bool isUnauthenticated)
     {
-        // 0 is the Byzantine replica and the primary. 1 cannot authenticate the request at n = 2. 3 hears no COMMIT at
-        // n = 4.
+        // Replica 0 is the Byzantine primary. Replica 1 cannot authenticate the request in batch 2. Replica 3 receives
+        // no COMMIT for batch 4.
         var cluster = new ClusterUnderTest();
         PrePrepare? hidden = null;
         cluster.Loses = (from, to, input) =>
@@ -96,7 +99,7 @@ public sealed class ProofTests
                 {
                     IsUnauthenticated = true,
                 };
-                cluster[1].Step(unauthenticated); // q COMMITs are there, so it executes
+                cluster[1].Step(unauthenticated); // replica 1 has a quorum of COMMITs, so it executes
             }
         }
 
@@ -122,7 +125,7 @@ public sealed class ProofTests
     }
 
     /// <summary>
-    /// A replica once sent a CHECKPOINT that relied on a fetched state before any journal had that state.
+    /// A replica must not send a CHECKPOINT that relies on a fetched state before that state is saved.
     /// </summary>
     [Theory]
     [InlineData(6)]
@@ -181,7 +184,7 @@ public sealed class ProofTests
                 (i, 4L, 4L),
                 (i, cluster[i].Replica.LastExecuted.Value, cluster[i].Replica.StableCheckpoint.Value)
             );
-            // Not written yet.
+            // The snapshot had not been written when the power failed.
             cluster[i].Journal.RemoveAll(static record => record.Kind == JournalRecordKind.StableState);
         }
 
@@ -201,8 +204,8 @@ public sealed class ProofTests
     }
 
     /// <summary>
-    /// Writing a large state takes a while. Until the journal keeps it, the replica says nothing that a crash could
-    /// take back. It still votes.
+    /// Saving a large state takes a while. Until then the replica keeps voting, but sends no reply or CHECKPOINT that
+    /// it could not reproduce after a crash.
     /// </summary>
     [Fact]
     public void A_replica_relies_on_a_fetched_state_only_when_its_journal_keeps_it()
@@ -215,7 +218,7 @@ public sealed class ProofTests
         Assert.Empty(behind.Replies);
         Assert.Empty(behind.Broadcast<Checkpoint>());
         Assert.Equal([VotePhase.Prepare, VotePhase.Commit], behind.Votes.Select(static vote => vote.Phase));
-        behind.Step(Make.Request(4)); // executed: it would be answered from the cache
+        behind.Step(Make.Request(4)); // already executed, so it would normally be answered from the cache
         Assert.Empty(behind.Replies);
         behind.Step(Make.Read(1));
         Assert.Empty(behind.ReadReplies);
@@ -225,7 +228,7 @@ public sealed class ProofTests
         );
 
         behind.Step(Input.StateSaved(new(3)));
-        Assert.Empty(behind.Broadcast<Checkpoint>()); // an older one
+        Assert.Empty(behind.Broadcast<Checkpoint>()); // only an older state was saved
         behind.Step(Input.StateSaved(new(4)));
         Assert.Equal(8, Assert.Single(behind.Broadcast<Checkpoint>()).Sequence.Value);
         behind.Step(Make.Request(4));
@@ -233,8 +236,8 @@ public sealed class ProofTests
     }
 
     /// <summary>
-    /// Meanwhile, requests that were executed in that state still wait for their answers. That is not the primary's
-    /// fault, however long the disk takes.
+    /// While a fetched state is being saved, requests that were executed in that state still wait for their replies.
+    /// That is not the primary's fault, however long the disk takes.
     /// </summary>
     [Fact]
     public void A_replica_that_waits_for_its_journal_blames_nobody()
@@ -260,7 +263,8 @@ public sealed class ProofTests
     }
 
     /// <summary>
-    /// The peers may need that certificate to move on. If f Byzantine replicas fall silent, there is no other.
+    /// Peers may need the certificate to move their windows. If f Byzantine replicas fall silent, no other certificate
+    /// can form.
     /// </summary>
     [Theory]
     [InlineData(false)]
@@ -297,7 +301,7 @@ public sealed class ProofTests
 
         var again = new ReplicaUnderTest(self: 3, journal: replica.Journal);
 
-        Assert.Empty(again.Accusations); // of itself
+        Assert.Empty(again.Accusations); // the replica does not accuse itself
         Assert.Equal(right.Digest, Assert.Single(again.Broadcast<Checkpoint>()).Digest);
         again.StepAll(Enumerable.Range(0, 2).Select(i => new Checkpoint(right.Sequence, right.Digest, new(i))));
         ViewChangeTests.Leave(again, 0, 2);
@@ -305,8 +309,8 @@ public sealed class ProofTests
     }
 
     /// <summary>
-    /// A replica's memory rotted before the checkpoint at 4, and nobody noticed. Once it has fetched the state at 8, it
-    /// knows nothing any more of the one at 4.
+    /// A replica's state was corrupted in memory before checkpoint 4, unnoticed. After fetching the state at 8, the
+    /// replica must have forgotten its CHECKPOINT for 4.
     /// </summary>
     [Fact]
     public void A_replica_sends_no_checkpoints_from_before_a_transfer()

@@ -61,7 +61,8 @@ public sealed class RecoveryTests
     }
 
     /// <summary>
-    /// When the replica leaves the view, it reports the same log as without the crash: h, P and Q, at every step.
+    /// After a crash at any step, the replica's VIEW-CHANGE has the same stable checkpoint, prepared set (P) and
+    /// pre-prepared set (Q) as without the crash.
     /// </summary>
     [Fact]
     public void P_and_Q_are_the_same_after_a_crash()
@@ -83,7 +84,8 @@ public sealed class RecoveryTests
                 );
                 Assert.Equal(replica.State.ComputeDigest(), again.State.ComputeDigest());
 
-                // Never crashed; it leaves the view in place of the replica that the script continues with.
+                // A reference replica that gets the same inputs and never crashes. It can leave the view without
+                // disturbing the script's replica.
                 var never = new ReplicaUnderTest(self: 3);
                 foreach (var one in inputs)
                     never.Step(one);
@@ -257,7 +259,8 @@ public sealed class RecoveryTests
     }
 
     /// <summary>
-    /// Executing again must give the state that q replicas certified. If not, the service or the options have changed.
+    /// Executing the journal again must give the state that a quorum certified. If not, the service or the options have
+    /// changed.
     /// </summary>
     [Fact]
     public void A_replay_that_leads_to_a_different_state_is_refused()
@@ -333,7 +336,7 @@ public sealed class RecoveryTests
         Assert.True(
             cluster.Pass(TimeSpan.FromSeconds(4), () => cluster.Members.All(static m => m.Service.Applied.Count == 2))
         );
-        Assert.Equal(View.Initial, cluster[1].Replica.View); // no replica had to suspect it
+        Assert.Equal(View.Initial, cluster[1].Replica.View); // no replica had to suspect the primary
         Assert.DoesNotContain(cluster.Log, static l => l.Effect.Kind == EffectKind.Accuse);
         Assert.Equal(proposed[1].Digest, cluster[1].Journal.First(static r => r.Sequence.Value == 2).Digest);
     }

@@ -1,11 +1,13 @@
 namespace OrleansPbft.Core.Tests;
 
-/// <summary>Which client gets room at a replica, and which is told Busy (ADR 0015).</summary>
+/// <summary>
+/// Tests which clients' requests a replica admits to its pool, and which clients are told Busy (ADR 0015).
+/// </summary>
 public sealed class FairAdmissionTests
 {
     /// <summary>
-    /// A client gets at most as many places as are still free. So one that floods gets half of the room, however many
-    /// sessions it uses.
+    /// A client may have at most as many pending requests as the pool has free places. So a flooding client gets half
+    /// of the pool, however many sessions it uses.
     /// </summary>
     [Fact]
     public void One_flooding_client_gets_half_of_the_room()
@@ -31,7 +33,7 @@ public sealed class FairAdmissionTests
         }
     }
 
-    /// <summary>Shares become equal as clients that have more than theirs are served.</summary>
+    /// <summary>Shares become equal as the requests of clients with more than their share are executed.</summary>
     [Fact]
     public void Clients_get_equal_shares_over_time()
     {
@@ -78,7 +80,7 @@ public sealed class FairAdmissionTests
         Assert.Empty(backup.Replies);
     }
 
-    /// <summary>Bytes are shared in the same way as places.</summary>
+    /// <summary>The pool's byte limit is shared in the same way as its limit on the number of requests.</summary>
     [Fact]
     public void A_client_with_large_requests_leaves_bytes_for_others()
     {

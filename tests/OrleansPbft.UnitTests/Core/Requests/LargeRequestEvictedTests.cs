@@ -1,8 +1,8 @@
 namespace OrleansPbft.Core.Tests;
 
 /// <summary>
-/// A faulty primary censors a client that sends a large request. The backups have room left, in places and in bytes.
-/// But a faulty client that has its share of the places gets the victim's only request evicted.
+/// A faulty primary censors a victim client that sends a large request. The backups' pools are not full, but colluding
+/// clients (the primary's "friends") use up their shares and try to get the victim's only request evicted.
 /// </summary>
 [Trait("Category", "Long")]
 public sealed class LargeRequestEvictedTests
@@ -18,7 +18,7 @@ public sealed class LargeRequestEvictedTests
     /// Faulty clients, which share the places evenly: 315 each if there are 12, and 1,365 each if there are 2.
     /// </param>
     /// <param name="bytes">
-    /// The size of the victim's request. It is larger than all that waits of each friend together.
+    /// The size of the victim's request. In the attack, it exceeds the total size of any one friend's pending requests.
     /// </param>
     /// <param name="isEvicted">
     /// True if the first friend, which has requests waiting, sends another request once the victim's request is there.
@@ -26,7 +26,7 @@ public sealed class LargeRequestEvictedTests
     /// </param>
     [Theory]
     [InlineData(12, 64 << 10, false)]
-    [InlineData(12, 1 << 10, true)] // control: others have more
+    [InlineData(12, 1 << 10, true)] // control: each friend has more bytes pending than the victim
     [InlineData(12, 64 << 10, true)]
     [InlineData(2, 256 << 10, true)] // MaxRequestBytes
     public void A_censored_request_executes_under_the_next_primary_even_if_it_is_large(

@@ -31,7 +31,7 @@ public sealed class LargeRequestsTests
         Target target,
         int latency
     ) =>
-        // Their rounds hold one such request.
+        // Backups forward only one request of this size in each forwarding round, so that path is slower.
         Assert.InRange(Flood(replicas, target, latency, megabits: 10), target == Target.Backups ? 2 : 4.5, 10);
 
     /// <summary>The client sends bursts of any size to any replicas at any time.</summary>
@@ -89,15 +89,16 @@ public sealed class LargeRequestsTests
     }
 
     /// <summary>
-    /// A batch takes 300 ms whatever it holds. Four full ones in that time would be 107 Mbit/s, and one request 7.
+    /// A batch takes 300 ms whatever its size. Four full batches in that time would be 107 Mbit/s, and a single request
+    /// 7 Mbit/s.
     /// </summary>
     [Fact]
     public void Distance_alone_does_not_lower_the_limit() =>
         Assert.InRange(Flood(replicas: 4, Target.Primary, latency: 100, megabits: 1000, withOthers: false), 70, 107);
 
     /// <summary>
-    /// The client raises the limit, and then sends large requests: after short ones that take much of a batch, or after
-    /// the links were wider.
+    /// The client first gets the leader to raise its limit on bytes in flight, and then sends large requests. The limit
+    /// rises through short requests that fill much of a batch, or while the links have more bandwidth.
     /// </summary>
     [Theory]
     [Trait("Category", "Long")]
@@ -142,8 +143,8 @@ public sealed class LargeRequestsTests
     }
 
     /// <summary>
-    /// Four full batches are on links that have just narrowed. The first one has arrived, but slow disks keep it from
-    /// being executed at once.
+    /// Four full batches are on links whose bandwidth has just dropped. The first batch has arrived, but slow disks
+    /// delay its execution.
     /// </summary>
     [Fact]
     public void A_proposal_is_not_sent_again_while_it_waits_behind_others()
@@ -166,7 +167,7 @@ public sealed class LargeRequestsTests
         Assert.False(IsAnybodySuspected(cluster));
     }
 
-    /// <summary>Short operations take much of a batch, but little of a link.</summary>
+    /// <summary>Short operations count heavily towards a batch's limit, but use little bandwidth.</summary>
     [Fact]
     public void Bundles_of_short_operations_fill_a_batch_from_the_start()
     {
@@ -210,8 +211,8 @@ public sealed class LargeRequestsTests
     }
 
     /// <summary>
-    /// A short batch right behind a long one takes little time, but it was not in that time that the long one's bytes
-    /// arrived.
+    /// A small batch executes right after a large batch. The leader must not conclude that the large batch's bytes were
+    /// transmitted in that short interval.
     /// </summary>
     [Fact]
     public void A_short_batch_behind_a_long_one_does_not_raise_the_limit()
@@ -227,7 +228,7 @@ public sealed class LargeRequestsTests
     }
 
     /// <summary>
-    /// A faulty backup holds its votes back, so that batches execute in quick succession whose bytes took long.
+    /// A faulty backup holds back its votes, so that batches that took long to transmit execute in quick succession.
     /// </summary>
     [Fact]
     public void Late_votes_do_not_raise_the_limit()
@@ -306,8 +307,8 @@ public sealed class LargeRequestsTests
     }
 
     /// <summary>
-    /// Each change of the primary makes the backups forward again what waits, and the new primary begins with a low
-    /// limit.
+    /// After each change of the primary, the backups forward their pending requests again, and the new primary begins
+    /// with a low limit on bytes in flight.
     /// </summary>
     [Theory]
     [InlineData(4, Target.Primary)]
@@ -316,7 +317,7 @@ public sealed class LargeRequestsTests
     public void On_links_of_10_megabits_primaries_take_turns_without_other_suspicions(int replicas, Target target) =>
         Assert.InRange(Flood(replicas, target, latency: 50, megabits: 10, rotates: true), 4.5, 10);
 
-    /// <summary>The others execute a proposal that one link lost, which takes a while.</summary>
+    /// <summary>One link loses a proposal, and the other replicas take a while to execute that batch.</summary>
     [Fact]
     public void The_wait_for_a_lost_proposal_does_not_begin_again_when_it_is_executed()
     {
@@ -441,7 +442,7 @@ public sealed class LargeRequestsTests
             PrimaryTerm = TimeSpan.FromDays(1),
         };
 
-    /// <summary>Each link from one replica to another carries one message after another.</summary>
+    /// <summary>Limits the bandwidth of each link between replicas, so that messages queue behind each other.</summary>
     private static Func<int, int, Input, TimeSpan> Narrow(ClusterUnderTest cluster, int megabits)
     {
         var freeAt = new Dictionary<(int, int), Instant>();

@@ -152,7 +152,7 @@ public sealed class OneClientTests
             cluster.Submit(Make.Ping(client), to: 0);
         cluster.PassUnrecorded(0.1, Ms);
         cluster.Latency = 100 * Ms;
-        cluster.WarmUp(201, Step); // shows the leader how far away the others are now
+        cluster.WarmUp(201, Step); // lets the leader measure the new latency
 
         for (var client = 1; client <= 200; client++)
             cluster.Submit(Sized(Make.Id(1, session: client, client), 250_000), to: 0);
@@ -206,8 +206,8 @@ public sealed class OneClientTests
     }
 
     /// <summary>
-    /// Each batch takes 200 ms to execute. The primary took that for its own idleness, and suspected itself because the
-    /// client's last request waited.
+    /// Each batch takes 200 ms to execute. The primary must not count that time as idle, and suspect itself because the
+    /// client's last request waits.
     /// </summary>
     [Fact]
     public void A_primary_that_is_busy_executing_does_not_suspect_itself()

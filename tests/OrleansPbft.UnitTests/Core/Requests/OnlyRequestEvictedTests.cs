@@ -1,13 +1,18 @@
 namespace OrleansPbft.Core.Tests;
 
-/// <summary>A faulty primary censors a client. Others get its only request evicted at the backups.</summary>
+/// <summary>
+/// A faulty primary censors a victim client. Colluding clients (the primary's "friends") fill the backups' pools to get
+/// the victim's only request evicted.
+/// </summary>
 public sealed class OnlyRequestEvictedTests
 {
     private const int Victim = 1000;
     private const int Large = 256 << 10; // MaxRequestBytes; 256 of them fill MaxPendingBytes
     private const int Friends = 256;
 
-    /// <summary>The term ends whatever the backups hold, and the victim asks again.</summary>
+    /// <summary>
+    /// The primary's term ends even if no backup holds the request, and the victim's retransmission then succeeds.
+    /// </summary>
     /// <param name="bytes">
     /// The size of the requests that fill the room: the same as the censored one, or smaller, so that only the censored
     /// one is evicted.

@@ -17,15 +17,15 @@ public sealed class PendingRequestsTests
         Assert.True(Admits(pending, 1));
 
         Add(pending, 1, 8);
-        Assert.False(Admits(pending, 1)); // it has 8, and 8 are free
+        Assert.False(Admits(pending, 1)); // client 1 has 8 places, and 8 are free
         Assert.True(Admits(pending, 2));
         for (var number = 1; number <= 3; number++)
             Add(pending, 2, number);
-        Assert.True(Admits(pending, 2)); // it has 3, and 5 are free
+        Assert.True(Admits(pending, 2)); // client 2 has 3 places, and 5 are free
         Add(pending, 2, 4);
-        Assert.False(Admits(pending, 2)); // it has 4, and 4 are free
+        Assert.False(Admits(pending, 2)); // client 2 has 4 places, and 4 are free
         Add(pending, 3, 1);
-        Assert.True(Admits(pending, 3)); // it has 1, and 3 are free
+        Assert.True(Admits(pending, 3)); // client 3 has 1 place, and 3 are free
         Add(pending, 3, 2);
         Assert.False(Admits(pending, 3));
         Assert.True(Admits(pending, 4)); // the first request of another client
@@ -41,12 +41,12 @@ public sealed class PendingRequestsTests
         var pending = new PendingRequests(Options);
         for (var number = 1; number <= 5; number++)
             AddTo(pending, session: 1, number);
-        Assert.True(pending.HasRoom(Make.Id(9, session: 1), Size)); // it has 5, and its client may get 11 - 5 more
+        Assert.True(pending.HasRoom(Make.Id(9, session: 1), Size)); // the session has 5; the client may add 6
         AddTo(pending, session: 1, 6);
-        Assert.False(pending.HasRoom(Make.Id(9, session: 1), Size)); // it has 6, and its client may get 10 - 6 more
+        Assert.False(pending.HasRoom(Make.Id(9, session: 1), Size)); // the session has 6; the client may add 4
         Assert.True(pending.HasRoom(Make.Id(9, session: 2), Size));
         AddTo(pending, session: 2, 1);
-        Assert.True(pending.HasRoom(Make.Id(9, session: 2), Size)); // it has 1, and its client may get 9 - 7 more
+        Assert.True(pending.HasRoom(Make.Id(9, session: 2), Size)); // the session has 1; the client may add 2
         AddTo(pending, session: 3, 1);
         Assert.False(pending.HasRoom(Make.Id(9, session: 4), Size)); // the client has 8, and 8 are free
 
@@ -78,8 +78,8 @@ public sealed class PendingRequestsTests
             (Client: 1, Requests: 3),
             (Client: 2, Requests: 1)
         );
-        Assert.False(Admits(shared, 1)); // it would have 4, and 2 are free
-        Assert.True(Admits(shared, 2)); // it would have 2, and 2 are free
+        Assert.False(Admits(shared, 1)); // client 1 would use the bytes of 4 requests, with room left for 2
+        Assert.True(Admits(shared, 2)); // client 2 would use the bytes of 2 requests, with room left for 2
         var less = Filled(
             Options with
             {
@@ -101,12 +101,12 @@ public sealed class PendingRequestsTests
     {
         var mine = Filled((Client: 1, Requests: 8), (Client: 2, Requests: 2));
         mine.Remove(IdOf(1, 1));
-        Assert.False(Admits(mine, 1)); // it has 7, and 7 are free
+        Assert.False(Admits(mine, 1)); // client 1 has 7 places, and 7 are free
         mine.Remove(IdOf(1, 2));
         Assert.True(Admits(mine, 1));
 
         var others = Filled((Client: 1, Requests: 5), (Client: 2, Requests: 6));
-        Assert.False(Admits(others, 2)); // it has 6, and 5 are free
+        Assert.False(Admits(others, 2)); // client 2 has 6 places, and 5 are free
         others.Remove(IdOf(1, 1));
         Assert.False(Admits(others, 2));
         others.Remove(IdOf(1, 2));

@@ -1,7 +1,8 @@
 namespace OrleansPbft.Core.Tests;
 
 /// <summary>
-/// A faulty primary censors a client. A few faulty clients fill the backups' room, so that no backup notices.
+/// A faulty primary censors a victim client. Colluding clients (the primary's "friends") fill the backups' pools, so
+/// that no backup would admit the victim's request and notice the censorship.
 /// </summary>
 [Trait("Category", "Long")]
 public sealed class PoolEvictionTests
@@ -34,7 +35,7 @@ public sealed class PoolEvictionTests
         cluster.WarmUp(Victim, step);
         cluster.Forget();
 
-        // 1. The primary hears neither the victim nor what backups forward of its friends.
+        // 1. The primary ignores the victim, and the friends' requests that backups forward.
         cluster.Loses = static (from, to, input) =>
             to == 0
             && input.Kind == InputKind.Request

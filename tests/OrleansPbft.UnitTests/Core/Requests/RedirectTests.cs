@@ -1,7 +1,8 @@
 namespace OrleansPbft.Core.Tests;
 
 /// <summary>
-/// A client follows NotPrimary from the replica that it asked. A lie costs no more than silence would (ADR 0042).
+/// A client follows the redirect in a NotPrimary reply from the replica that it asked. A false redirect delays the
+/// request no more than no reply would (ADR 0042).
 /// </summary>
 public sealed class RedirectTests
 {

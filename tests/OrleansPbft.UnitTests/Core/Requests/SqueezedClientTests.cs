@@ -3,7 +3,10 @@ namespace OrleansPbft.Core.Tests;
 /// <summary>Clients with one large request each fill the room in bytes. One client has two small requests.</summary>
 public sealed class SqueezedClientTests
 {
-    /// <summary>The client that has most makes room: not one with 2 KiB while others have 16 KiB each.</summary>
+    /// <summary>
+    /// The pool evicts from the client with the most pending bytes, not from a client with 2 KiB while others have 16
+    /// KiB each.
+    /// </summary>
     [Fact]
     public void A_client_with_small_requests_does_not_make_way_while_others_have_large_ones()
     {
@@ -19,7 +22,7 @@ public sealed class SqueezedClientTests
         for (var client = 2; client <= 10; client++)
             backup.Step(new Request(Make.Id(1, session: client, client: client), [new byte[1]], new byte[16 << 10]));
         Assert.Equal(11, backup.Replica.Pending);
-        // All that was free.
+        // This request takes all remaining bytes of the pool.
         backup.Step(new Request(Make.Id(1, session: 11, client: 11), [new byte[1]], new byte[14 << 10]));
         Assert.Empty(backup.Replies);
 

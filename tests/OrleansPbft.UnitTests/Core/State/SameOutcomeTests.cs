@@ -50,8 +50,8 @@ public sealed class SameOutcomeTests
     }
 
     /// <summary>
-    /// A correct client once read at two of four correct replicas and then wrote. That split the replicas into two
-    /// pairs without a common checkpoint.
+    /// A client reads at two of four correct replicas, and then writes. If reads affected later results, the replicas
+    /// would split into two pairs without a common checkpoint.
     /// </summary>
     [Fact]
     public void Reads_at_some_replicas_do_not_make_their_states_differ()
@@ -144,7 +144,9 @@ public sealed class SameOutcomeTests
         Assert.Equal(new byte[100], results[0].Data.ToArray());
     }
 
-    /// <summary>A service cannot find out either how much room there is.</summary>
+    /// <summary>
+    /// A service must not be able to observe the real size of its result buffer, which may differ between replicas.
+    /// </summary>
     [Fact]
     public void A_service_cannot_write_more_than_the_room_it_asked_for()
     {
@@ -208,8 +210,8 @@ public sealed class SameOutcomeTests
     }
 
     /// <summary>
-    /// A service creates each result before its size is checked. A request of 14 KB with a thousand too large results
-    /// cost every replica 155 ms.
+    /// A service creates each result before its size is checked. Without this limit, a small request with a thousand
+    /// oversized results would cost every replica much time.
     /// </summary>
     [Fact]
     public void Operations_after_four_results_that_do_not_fit_are_not_run()

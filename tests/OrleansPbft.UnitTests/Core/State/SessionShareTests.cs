@@ -10,7 +10,8 @@ public sealed class SessionShareTests
     private const int Correct = 2;
     private const int Alice = 3;
 
-    // Two shares of 32: 8 for each client, and 24 for all that one key has allowed.
+    // Each of the two organisations gets 32 sessions. A client may have 8, and all clients that one organisation has
+    // allowed may have 24 together.
     private static readonly ProtocolOptions Options = new() { Cluster = new(4), MaxSessions = 64 };
 
     private readonly ClientRegister _list = new([(Make.Client(Faulty), "faulty"), (Make.Client(Correct), "correct")]);

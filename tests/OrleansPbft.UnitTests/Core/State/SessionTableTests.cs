@@ -62,7 +62,8 @@ public sealed class SessionTableTests
         Run(0, Ask(expiry: 120), Ask(expiry: 600, client: 2), Ask(expiry: 600, client: 3));
         Assert.Equal([Executed], Run(419, Ask(expiry: 120)));
 
-        // The second one cannot have been removed.
+        // The second session expired less than five minutes ago, so the table would still know it if it had ever been
+        // used.
         Assert.Equal([SessionUnknown, SessionExpired], Run(420, Ask(expiry: 120), Ask(expiry: 121)));
         Assert.Equal((2, 3), (_state.Sessions, _service.Applied.Count));
     }

@@ -64,9 +64,7 @@ public sealed class SeveralServicesTests
         Assert.Equal(before, state.Services.Select(static service => service.Root));
     }
 
-    /// <summary>
-    /// Operations and journals of a cluster with one service are the same as before there could be several.
-    /// </summary>
+    /// <summary>In a cluster with only one service, operations carry no service address.</summary>
     [Fact]
     public void The_only_service_of_a_cluster_needs_no_address()
     {
@@ -93,11 +91,12 @@ public sealed class SeveralServicesTests
         Assert.False(swapped.Restore(snapshot));
 
         Assert.Equal(snapshot.Digest, same.ComputeDigest());
-        Assert.Equal(empty, refusing.ComputeDigest()); // the store had taken its table already, and gave it back
+        Assert.Equal(empty, refusing.ComputeDigest()); // the store was restored first, and then rolled back
     }
 
     /// <summary>
-    /// A faulty primary may propose what a stranger asks, but no replica executes it. The list is part of the order.
+    /// A faulty primary may propose the request of an unlisted client, but no replica executes it, because the list of
+    /// clients is replicated state.
     /// </summary>
     [Fact]
     public void What_a_client_asks_that_is_not_on_the_list_is_not_executed()
@@ -138,7 +137,7 @@ public sealed class SeveralServicesTests
         return [.. results];
     }
 
-    /// <summary>A counter that takes over no state except its first.</summary>
+    /// <summary>A counter that refuses to restore any state except its initial state.</summary>
     private sealed class Refusing : IStateMachine
     {
         private readonly Counter _counter = new();

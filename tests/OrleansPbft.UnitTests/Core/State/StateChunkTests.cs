@@ -46,7 +46,9 @@ public sealed class StateChunkTests
             _donor.ReadAll().Select(static other => other.Bytes.ToArray()).Where(other => !other.SequenceEqual(chunk))
         );
 
-    /// <summary>The hash ignores the order of the rows, and where they are.</summary>
+    /// <summary>
+    /// A range's hash covers neither the order of its rows nor its key bounds, so both need a separate check.
+    /// </summary>
     [Fact]
     public void A_range_needs_ascending_keys_within_its_bounds()
     {
@@ -63,7 +65,10 @@ public sealed class StateChunkTests
         Assert.Null(StateRange.Of(1, range.Keys, 2, 2 * rows[0].Size, twice).Verify([rows[0], rows[0]]));
     }
 
-    /// <summary>Whoever makes an unsigned backup chooses the digests too.</summary>
+    /// <summary>
+    /// The author of an unsigned backup also chooses its digests, so a matching digest does not prove that an index is
+    /// well formed.
+    /// </summary>
     [Fact]
     public void An_index_with_its_own_digest_is_refused_unless_it_covers_each_table_once()
     {

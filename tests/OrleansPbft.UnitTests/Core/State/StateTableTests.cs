@@ -18,7 +18,10 @@ public sealed class StateTableTests
     public StateTableTests() =>
         (_store, _buffer) = (new(_storage), new(StateSnapshot.Empty([""], _storage), cacheBytes: 4096));
 
-    /// <summary>It grows, shrinks and grows again. Rows are in the batch, the buffer, unsaved checkpoints and the storage.</summary>
+    /// <summary>
+    /// The table grows, shrinks and grows again. Its rows are spread over the current batch, the buffer, unsaved
+    /// checkpoints and the storage.
+    /// </summary>
     [Theory]
     [InlineData(1, 3)]
     [InlineData(2, 30)]
@@ -251,7 +254,9 @@ public sealed class StateTableTests
         Checkpoint();
     }
 
-    /// <summary>The promise of ADR 0053. The replies are equal too.</summary>
+    /// <summary>
+    /// Nothing that replicas agree on, including their replies, may depend on what is cached (ADR 0053).
+    /// </summary>
     [Fact]
     public void Digests_depend_neither_on_the_cache_nor_on_restarts_nor_on_how_a_service_keeps_its_table()
     {
@@ -287,7 +292,7 @@ public sealed class StateTableTests
         ) => new(service, RangeBytes, cacheBytes, storage, checkpointInterval: 4);
     }
 
-    /// <summary>So the time to start does not depend on the size of the state.</summary>
+    /// <summary>Reading only the sessions keeps the start-up time independent of the size of the state.</summary>
     [Fact]
     public void A_restore_reads_only_the_sessions()
     {

@@ -3,7 +3,7 @@ using System.Globalization;
 namespace OrleansPbft.Core.Tests;
 
 /// <summary>
-/// Writes VIEW-CHANGEs as briefly as the paper's examples: "5:A@2" is the digest called A at n = 5 in view 2.
+/// Builds VIEW-CHANGEs from a short notation: "5:A@2" is the digest called A at sequence number 5 in view 2.
 /// </summary>
 internal static class Claims
 {
@@ -29,7 +29,7 @@ internal static class Claims
                 ]
             );
 
-    /// <summary>What <paramref name="sender"/> says when it leaves all views before <paramref name="view"/>.</summary>
+    /// <summary>The VIEW-CHANGE that <paramref name="sender"/> sends for <paramref name="view"/>.</summary>
     public static ViewChange Of(
         int sender,
         string prepared = "",
@@ -48,7 +48,9 @@ internal static class Claims
             Make.Bytes($"view-change {view} {sender} {stable} {prepared} {proposed}")
         );
 
-    /// <summary>VIEW-CHANGEs of replicas that know nothing, numbered from <paramref name="from"/>.</summary>
+    /// <summary>
+    /// VIEW-CHANGEs with empty logs, from consecutive replicas beginning with <paramref name="from"/>.
+    /// </summary>
     public static IEnumerable<ViewChange> Ignorant(int count, int from, long view = 9) =>
         Enumerable.Range(from, count).Select(i => Of(i, view: view));
 

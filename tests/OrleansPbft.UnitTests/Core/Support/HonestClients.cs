@@ -20,10 +20,10 @@ internal sealed class HonestClients
             .ToDictionary(static client => Make.Client(client), static client => Make.Id(0, client: client));
     }
 
-    /// <summary>The replicas that they ask.</summary>
+    /// <summary>The replicas to which the clients send their requests.</summary>
     public int[] To { get; init; } = [0];
 
-    /// <summary>What they ask for.</summary>
+    /// <summary>Creates the request for a given id.</summary>
     public Func<RequestId, Request> Makes { get; init; } =
         static id => Make.Request(id.Number, session: 1, (int)id.Client.Value);
 

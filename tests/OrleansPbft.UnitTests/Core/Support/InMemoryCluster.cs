@@ -10,7 +10,7 @@ namespace OrleansPbft.Core.Tests;
 /// </remarks>
 internal abstract class InMemoryCluster(int replicas, Instant start)
 {
-    /// <summary>The sender of what clients send.</summary>
+    /// <summary>The sender index that stands for any client.</summary>
     public const int Client = -1;
 
     private const int MaxDeliveriesAtOnce = 50_000;
@@ -32,7 +32,7 @@ internal abstract class InMemoryCluster(int replicas, Instant start)
     /// <summary>How much longer messages take from one replica to another.</summary>
     public Func<int, int, TimeSpan> Delay { get; set; } = static (_, _) => default;
 
-    /// <summary>How much longer still a message takes, by sender, receiver and message.</summary>
+    /// <summary>A further delay for individual messages, by sender, receiver and message.</summary>
     public Func<int, int, Input, TimeSpan> Holds { get; set; } = static (_, _, _) => default;
 
     /// <summary>Replicas that neither receive nor send anything, whatever the rules allow.</summary>

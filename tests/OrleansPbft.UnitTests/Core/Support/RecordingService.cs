@@ -43,7 +43,7 @@ internal sealed class RecordingService : IStateMachine
                 return;
         }
 
-        // Before anything changes, as it may not fit.
+        // Write the result before changing the state, because a result that is too large throws.
         if (text.StartsWith("say ", StringComparison.Ordinal))
             Say(text, result);
         else
@@ -88,8 +88,8 @@ internal sealed class RecordingService : IStateMachine
     }
 
     /// <summary>
-    /// Writes a JSON text as the service of replicated grains does: its writer asks for three
-    /// times the room that letters take.
+    /// Writes a JSON string as the service of replicated grains does. The JSON writer requests a buffer of three times
+    /// the string's length.
     /// </summary>
     private static void Say(string text, IBufferWriter<byte> result)
     {

@@ -182,7 +182,7 @@ internal sealed class ReplicaUnderTest
     public IEnumerable<ProtocolEvent> Events(ProtocolEventKind kind) =>
         Effects.Where(e => e.Kind == EffectKind.Report && e.Event.Kind == kind).Select(e => e.Event);
 
-    /// <summary>Executes a first batch, at n = 1.</summary>
+    /// <summary>Executes a first batch, at sequence number 1.</summary>
     public ReplicaUnderTest WithFirstBatch()
     {
         Execute(Make.PrePrepare(1, Make.Ping()));

@@ -112,14 +112,16 @@ internal sealed class StateUnderTest
                 ),
         ];
 
-    /// <summary>One request of that session, which adds to counters.</summary>
+    /// <summary>
+    /// A batch with one request in the session of <see cref="Fill"/>, which increments the given keys.
+    /// </summary>
     public static Batch Count(long number, params int[] keys) =>
         Make.Batch(
             Make.Noon,
             Write(number, [.. keys.Select(static key => KeyValueOperation.Increment("counter/" + Key(key)))])
         );
 
-    /// <summary>One request of that session.</summary>
+    /// <summary>A request in the session of <see cref="Fill"/>.</summary>
     public static Request Write(long number, params byte[][] operations) =>
         new(Make.Id(number), [.. operations.Select(static o => (ReadOnlyMemory<byte>)o)], default);
 

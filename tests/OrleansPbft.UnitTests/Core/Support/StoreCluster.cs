@@ -2,7 +2,10 @@ using System.Text;
 
 namespace OrleansPbft.Core.Tests;
 
-/// <summary>Four replicas of a key-value store with tiny ranges, whose disks a test can see and damage. K = 4.</summary>
+/// <summary>
+/// Four replicas of a key-value store with tiny ranges and a checkpoint interval of 4. A test can inspect and damage
+/// their disks.
+/// </summary>
 internal sealed class StoreCluster
 {
     /// <summary>The table of the store.</summary>

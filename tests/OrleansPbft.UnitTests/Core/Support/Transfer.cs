@@ -22,7 +22,10 @@ internal static class Transfer
         return bytes is [] ? null : bytes;
     }
 
-    /// <summary>Fetches up to <paramref name="chunks"/> chunks. Each must be accepted, and only history may be gone.</summary>
+    /// <summary>
+    /// Fetches up to <paramref name="chunks"/> chunks. The download must accept each chunk, and the donor may lack only
+    /// change sets.
+    /// </summary>
     public static StateDownload Fetch(this StateDownload download, StateSnapshot donor, int chunks = int.MaxValue)
     {
         for (var i = 0; i < chunks && download.NextWanted() is { } id; i++)
@@ -36,7 +39,7 @@ internal static class Transfer
         return download;
     }
 
-    /// <summary>Walks on, and returns the next chunk to ask for; null if there is none.</summary>
+    /// <summary>Advances the download, and returns the next chunk to ask for; null if there is none.</summary>
     public static ChunkId? NextWanted(this StateDownload download)
     {
         download.Walk(long.MaxValue);

@@ -1,12 +1,12 @@
 namespace OrleansPbft.Core.Tests;
 
 /// <summary>
-/// What n replicas can have prepared and committed through several views, if f of them are Byzantine replicas. It is
-/// PBFT without messages, drawn from a seed.
+/// A random history of what n replicas, f of them Byzantine, prepare and commit through several views. It models PBFT
+/// without messages.
 /// </summary>
 /// <remarks>
-/// A model of the protocol's rules, written independently of the replica. It lets a correct replica prepare only what q
-/// - 1 others may have prepared with it. If a decision loses a committed batch, <see cref="Run"/> fails the test.
+/// The model is written independently of the real replica. A correct replica prepares a batch only if a quorum may have
+/// voted for it. If a view-change decision loses a committed batch, <see cref="Run"/> fails the test.
 /// </remarks>
 internal sealed class ViewHistory
 {
@@ -33,7 +33,7 @@ internal sealed class ViewHistory
     /// <summary>How many committed digests were checked against later decisions.</summary>
     public int Carried { get; private set; }
 
-    /// <summary>How many decisions had a base above zero.</summary>
+    /// <summary>How many decisions started from a checkpoint above zero.</summary>
     public int Bases { get; private set; }
 
     /// <summary>How many sets of VIEW-CHANGEs gave no decision.</summary>

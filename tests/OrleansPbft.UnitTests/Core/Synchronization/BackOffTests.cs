@@ -107,7 +107,9 @@ public sealed class BackOffTests
     private static int[] StatusTimes(ReplicaUnderTest replica, TimeSpan interval) =>
         [.. Enumerable.Range(1, 64).Where(_ => replica.Tick(interval) is not [] && replica.Broadcast<Status>().Any())];
 
-    /// <summary>Only the primary's heartbeats are still lost, because they would hide the timer.</summary>
+    /// <summary>
+    /// Ends the message loss, except for the primary's heartbeats, which would mask the timer under test.
+    /// </summary>
     private void Heal()
     {
         _cluster.AllowAll();

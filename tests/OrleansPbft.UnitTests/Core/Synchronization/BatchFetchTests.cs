@@ -71,7 +71,7 @@ public sealed class BatchFetchTests
     }
 
     /// <summary>
-    /// A replica serves the batches that its Q names, a limited number of times to each peer. It does not serve others.
+    /// A replica serves only the batches in its pre-prepared set, and only a limited number of times to each peer.
     /// </summary>
     [Fact]
     public void A_replica_serves_only_the_batches_that_it_has()
@@ -89,8 +89,8 @@ public sealed class BatchFetchTests
     }
 
     /// <summary>
-    /// Links keep their order, so a proposal is lost if the primary's STATUS overtakes it. A backup's STATUS shows
-    /// nothing.
+    /// Links deliver in order, so a proposal must be lost if the primary's later STATUS arrives without it. A backup's
+    /// STATUS proves no such loss.
     /// </summary>
     [Fact]
     public void Lost_proposals_are_fetched_from_the_primary_one_at_a_time()
@@ -119,7 +119,7 @@ public sealed class BatchFetchTests
         var (voter, backup) = (new ReplicaUnderTest(self: 1), new ReplicaUnderTest(self: 3));
         voter.Step(Known);
         backup.Remember([.. backup.Step(Make.Prepare(Known, 1)), .. backup.Step(Make.Prepare(Known, 2))]);
-        Assert.Empty(Asked(backup)); // it may be on its way
+        Assert.Empty(Asked(backup)); // the proposal may still be on its way
 
         backup.Tick(backup.Options.StatusInterval);
         Assert.Equal([(1, 1L, Known.Digest)], Asked(backup));

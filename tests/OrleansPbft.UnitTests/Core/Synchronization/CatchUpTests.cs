@@ -155,7 +155,8 @@ public sealed class CatchUpTests
     }
 
     /// <summary>
-    /// A batch that committed at only one replica is executed by all others at the same n, in whatever view.
+    /// A batch that committed at only one replica is executed by all others at the same sequence number, in any later
+    /// view.
     /// </summary>
     [Fact]
     public void A_batch_that_committed_at_one_replica_is_carried_over_to_the_next_view()
@@ -308,7 +309,7 @@ public sealed class CatchUpTests
                 .Effects.Where(static e => e is { Kind: EffectKind.Send, IsVote: true })
                 .Select(static e => e.Vote.Sequence.Value)
         );
-        // It pulls the proposal if it lacks that too.
+        // The peer must ask for the proposal if it lacks that too.
         Assert.DoesNotContain(backup.Effects, static e => e.Kind == EffectKind.Relay);
         backup.Step(new Status(View.Initial, true, new(0), new(2), new(2)));
         Assert.Equal([IgnoreReason.TooSoon], backup.Ignored);
@@ -319,7 +320,10 @@ public sealed class CatchUpTests
         Assert.DoesNotContain(backup.Effects, static e => e.IsVote);
     }
 
-    /// <summary>Its last executed batch stands still meanwhile, but the others may need its next votes.</summary>
+    /// <summary>
+    /// A peer executes nothing during its state transfer, so its last executed number does not show which votes it
+    /// lacks. The other replicas may still need its next votes.
+    /// </summary>
     [Fact]
     public void A_peer_that_fetches_the_state_is_sent_votes_only_where_it_has_not_committed()
     {
@@ -340,7 +344,7 @@ public sealed class CatchUpTests
     [Fact]
     public void A_certificate_that_only_one_correct_replica_has_starts_the_next_view()
     {
-        var cluster = new ClusterUnderTest(); // K = 4; replica 3 is Byzantine
+        var cluster = new ClusterUnderTest(); // a checkpoint every 4 batches; replica 3 is Byzantine
         cluster.Cut.Add(3);
         cluster.Drop(MessageKind.Commit, to: 2);
         for (var i = 1; i <= 4; i++)
@@ -392,9 +396,7 @@ public sealed class CatchUpTests
         cluster.Settle();
     }
 
-    /// <summary>
-    /// Each fetched state delayed the STATUS, so the replica never asked for a NEW-VIEW that was lost.
-    /// </summary>
+    /// <summary>If each fetched state postponed the STATUS, the replica would never ask for a lost NEW-VIEW.</summary>
     [Fact]
     public void A_replica_that_keeps_fetching_states_still_asks_for_the_new_view()
     {
@@ -446,8 +448,8 @@ public sealed class CatchUpTests
     }
 
     /// <summary>
-    /// A Byzantine replica says at each new checkpoint that it has nothing. The replica used to start again each time,
-    /// and dropped what honest donors were sending.
+    /// At each new checkpoint, a Byzantine donor claims that it no longer has the requested state. The replica must not
+    /// restart its transfer for that, and discard what correct donors are sending.
     /// </summary>
     [Theory]
     [InlineData(false)]

@@ -39,7 +39,9 @@ public sealed class DamagedStateTests
         );
     }
 
-    /// <summary>Otherwise the status would show a contradiction between correct replicas.</summary>
+    /// <summary>
+    /// The digest of a partly executed batch would make the status show a conflict between correct replicas.
+    /// </summary>
     [Fact]
     public void A_replica_reports_no_digest_while_its_state_has_a_part_of_a_batch()
     {
@@ -160,7 +162,7 @@ public sealed class DamagedStateTests
         );
     }
 
-    /// <summary>No certificate names this state.</summary>
+    /// <summary>The initial state has no checkpoint certificate against which a repair could be verified.</summary>
     [Fact]
     public void The_state_before_the_first_checkpoint_is_repaired_too()
     {
@@ -180,7 +182,10 @@ public sealed class DamagedStateTests
         cluster.AssertAllEqual();
     }
 
-    /// <summary>The state is larger than what the scrubber reads in one step. No checksum of the storage sees these.</summary>
+    /// <summary>
+    /// The state is larger than the scrubber reads in one step. The storage's own checksums do not detect these kinds
+    /// of damage.
+    /// </summary>
     [Theory]
     [InlineData("changed")]
     [InlineData("removed")]
@@ -219,7 +224,9 @@ public sealed class DamagedStateTests
         cluster.StableAt(3).Verify();
     }
 
-    /// <summary>Each lacks a range that the others have, so all must give while they repair.</summary>
+    /// <summary>
+    /// Each replica lacks a range that the others have, so all must serve ranges while they repair their own state.
+    /// </summary>
     [Fact]
     public void Replicas_that_are_all_damaged_in_different_ranges_repair_each_other()
     {
@@ -227,7 +234,7 @@ public sealed class DamagedStateTests
         for (var i = 0; i < 4; i++)
         {
             cluster.Disks[i].Corrupt(Table, new(Make.Bytes(Key(i * 19)), 99, new byte[20]));
-            if (i < 3) // one range is sound at only one of them
+            if (i < 3) // only replica 3 keeps this range intact
                 cluster.Disks[i].Corrupt(Table, new(Make.Bytes(Key(28)), 99, new byte[20]));
             cluster.Disks[i].ReportDamage();
         }
@@ -239,7 +246,7 @@ public sealed class DamagedStateTests
         Assert.DoesNotContain(cluster.Replicas.Log, static one => one.Effect.Kind == EffectKind.Accuse);
     }
 
-    /// <summary>Its peers meanwhile go far beyond the state that it repairs.</summary>
+    /// <summary>During the repair, the replica's peers advance far beyond the state that it is repairing.</summary>
     [Fact]
     public void A_slow_repair_ends_under_steady_writes()
     {
@@ -293,7 +300,9 @@ public sealed class DamagedStateTests
         Assert.Equal(1, cluster.Disks[3].Damage);
     }
 
-    /// <summary>That includes the sessions, the index, the history and the storage's own marks.</summary>
+    /// <summary>
+    /// The damage also hits the sessions, the range index, the change sets and the storage's own marker rows.
+    /// </summary>
     [Theory]
     [InlineData("removed")]
     [InlineData("cut")]
@@ -392,7 +401,7 @@ public sealed class DamagedStateTests
         Assert.Contains(cluster.Replicas.RepliesOf(3), static reply => reply.Sequence.Value == 2);
     }
 
-    /// <summary>Relies on its first key outside of operations, as the ledger relies on its last block.</summary>
+    /// <summary>A store that reads its first key outside of operations, as the ledger reads its last block.</summary>
     private sealed class TrustingStore : IStateMachine
     {
         private readonly KeyValueStore _store = new();

@@ -1,9 +1,9 @@
 namespace OrleansPbft.Core.Tests;
 
 /// <summary>
-/// A Byzantine replica that gives chunks slowly, or none, does not keep a replica from the state. In
-/// <see cref="SlowDonorTests"/> it is asked last, and here it is not, or the others have dropped the target meanwhile.
-/// n = 4; no message of a correct replica is lost.
+/// A Byzantine donor that sends state chunks slowly, or not at all, cannot prevent a state transfer. Unlike in
+/// <see cref="SlowDonorTests"/>, it is asked early, or the correct donors have dropped the target state meanwhile.
+/// There are four replicas, and no message of a correct replica is lost.
 /// </summary>
 public sealed class DonorOrderTests
 {
@@ -37,12 +37,13 @@ public sealed class DonorOrderTests
     }
 
     /// <summary>
-    /// The Byzantine primary, 0, hides from the replicas <paramref name="firstBehind"/> to 3 how the cluster comes to
-    /// 2K.
+    /// The Byzantine primary, replica 0, keeps replicas <paramref name="firstBehind"/> to 3 from executing while the
+    /// cluster advances by two checkpoint intervals.
     /// </summary>
     internal static ClusterUnderTest WithReplicasBehind(int firstBehind)
     {
-        // Batches may be so large that a backup has room for all of these, although it sees none of them commit.
+        // Raise the batch size limit, so that a backup has memory for all these batches although it sees none of them
+        // commit.
         var cluster = new ClusterUnderTest(configure: static o =>
             o with
             {
@@ -81,7 +82,7 @@ public sealed class DonorOrderTests
     /// <summary>
     /// Replica 3 was away. The others go on under load, and the Byzantine replica votes like a correct replica.
     /// </summary>
-    /// <param name="byzantine">Who lies.</param>
+    /// <param name="byzantine">The index of the Byzantine replica.</param>
     /// <param name="every">
     /// How many milliseconds the Byzantine replica takes to give one chunk; 0 if it gives none.
     /// </param>
@@ -151,8 +152,8 @@ public sealed class DonorOrderTests
     }
 
     /// <summary>
-    /// If only 3 is behind, view 1 starts at a checkpoint, and 3 fetches that state. If 2 is behind too, no checkpoint
-    /// is stable, and view 1 re-proposes a whole window, which 3 fetches.
+    /// If only replica 3 is behind, view 1 starts at a checkpoint, whose state replica 3 fetches. If replica 2 is
+    /// behind too, no checkpoint is stable, and replica 3 fetches a whole window of re-proposed batches.
     /// </summary>
     /// <param name="firstBehind">The first replica that is behind.</param>
     /// <param name="every">How many milliseconds the Byzantine replica takes to give one chunk.</param>
@@ -172,8 +173,8 @@ public sealed class DonorOrderTests
         var cluster = WithReplicasBehind(firstBehind);
         const int next = 2 * K;
 
-        // It contradicts itself, so 2 and 3 suspect it at once. From then on it only says VIEW-CHANGE, and gives a
-        // chunk now and then.
+        // The primary equivocates, so replicas 2 and 3 suspect it at once. From then on it sends only a VIEW-CHANGE and
+        // an occasional chunk.
         var late = new Queue<(Instant At, int To, Chunks Chunks)>();
         var given = new HashSet<Chunks>(ReferenceEqualityComparer.Instance);
         cluster.Loses = (from, to, input) =>

@@ -7,11 +7,11 @@ namespace OrleansPbft.Core.Tests;
 [Trait("Category", "Long")]
 public sealed class FastClusterTests
 {
-    /// <param name="interval">K.</param>
-    /// <param name="window">L.</param>
+    /// <param name="interval">The checkpoint interval.</param>
+    /// <param name="window">The log window.</param>
     /// <param name="latency">How long a message takes, in ms.</param>
     [Theory]
-    [InlineData(4, 8, 5)] // more than 2 L batches in a StatusInterval
+    [InlineData(4, 8, 5)] // more than two log windows of batches in a StatusInterval
     [InlineData(16, 32, 1)]
     [InlineData(1, 256, 25)] // a transfer's round trip takes as long as several checkpoints
     public void A_replica_that_was_away_comes_back_under_load(int interval, int window, int latency)
@@ -54,7 +54,7 @@ public sealed class FastClusterTests
             cluster.Pass(step, step: step);
             if (number > 8 * window)
                 cluster.Cut.Clear();
-            if (number > 24 * window) // it had enough time by now
+            if (number > 24 * window) // replica 3 has had enough time to catch up
             {
                 executed += cluster.Events(3, ProtocolEventKind.Executed).Count();
                 all += cluster.Events(0, ProtocolEventKind.Executed).Count();

@@ -1,8 +1,8 @@
 namespace OrleansPbft.Core.Tests;
 
 /// <summary>
-/// Donors that once had nothing to give are not asked again as long as one donor is left that may be a Byzantine
-/// replica, or down. n = 4.
+/// A replica that fetches a state must return to donors that once had nothing to send, because the only remaining donor
+/// may be Byzantine or down. There are four replicas.
 /// </summary>
 public sealed class ForgottenDonorsTests
 {
@@ -49,7 +49,7 @@ public sealed class ForgottenDonorsTests
                 var (to, fetch) = open.First();
                 open.Remove(to);
                 if (to == 0)
-                    continue; // it is down
+                    continue; // replica 0 is down
                 behind.Step(TransferTests.Answer(donors[to], fetch));
                 Note();
             }
@@ -73,8 +73,8 @@ public sealed class ForgottenDonorsTests
     }
 
     /// <summary>
-    /// Replica 0 lies: it gives replica 3 one chunk every 800 ms, and is correct otherwise. The others drop the target
-    /// while the network is bad. It is good from the moment when both have said so.
+    /// The Byzantine replica 0 sends replica 3 one chunk every 800 ms, and is otherwise correct. The correct donors
+    /// drop the target state while the network is bad. The network recovers once both have reported that.
     /// </summary>
     [Fact]
     [Trait("Category", "Long")]
@@ -118,7 +118,7 @@ public sealed class ForgottenDonorsTests
             return to == 3 && input.Kind != InputKind.Chunks && cluster[3].Replica.Condition == ReplicaCondition.Behind;
         };
 
-        // It learns of the state at 5 K, and begins to fetch it. Then it is cut off.
+        // Replica 3 learns of the fifth checkpoint, and begins to fetch its state. Then it is cut off.
         cluster.Delay = static (from, to) => TimeSpan.FromMilliseconds(from >= 0 && (from == 3 || to == 3) ? 20 : 0);
         cluster.Cut.Clear();
         Assert.True(
@@ -131,7 +131,7 @@ public sealed class ForgottenDonorsTests
         isCut = true;
         for (; next < 12 * K; next++)
             Order();
-        isCut = false; // but all that comes through are answers
+        isCut = false; // only the donors' answers get through for now
         Assert.True(
             cluster.Pass(TimeSpan.FromMinutes(1), () => Serve() && dropped.Count == 2, TimeSpan.FromMilliseconds(10))
         );

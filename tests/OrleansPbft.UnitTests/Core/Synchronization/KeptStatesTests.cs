@@ -87,7 +87,7 @@ public sealed class KeptStatesTests
             .OfType<Chunks>()
             .Sum(static one => one.BodyBytes);
         Assert.InRange(sent, cluster.StableAt(0).Header.Bytes / 100, cluster.StableAt(0).Header.Bytes / 20);
-        Assert.InRange(LtHash.HashedByThisThread.Elements - before, 200, Many / 2); // with the scrubbers
+        Assert.InRange(LtHash.HashedByThisThread.Elements - before, 200, Many / 2); // includes scrubbed rows
         replicas.Pass(TimeSpan.FromSeconds(2));
         cluster.AssertAllEqual();
     }

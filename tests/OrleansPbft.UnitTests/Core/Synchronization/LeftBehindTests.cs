@@ -144,7 +144,8 @@ public sealed class LeftBehindTests
     }
 
     /// <summary>
-    /// The same if a view began with that state, and the state contains everything that the view carried over.
+    /// Pending requests also get their full time-out if the fetched state is the start of a new view, and includes all
+    /// of that view's re-proposals.
     /// </summary>
     [Fact]
     public void Fetching_the_starting_checkpoint_of_a_new_view_gives_waiting_requests_their_full_time()
@@ -207,7 +208,9 @@ public sealed class LeftBehindTests
         Assert.Contains(Make.Prepare(next, 3), behind.Votes);
     }
 
-    /// <summary>q replicas sign checkpoint 36. One of them has signed 40 before the others get there.</summary>
+    /// <summary>
+    /// A quorum signs checkpoint 36. One of its members has signed checkpoint 40 before the others reach 36.
+    /// </summary>
     [Fact]
     public void A_certified_checkpoint_is_fetched_even_if_one_of_its_signers_is_further()
     {
@@ -319,7 +322,7 @@ public sealed class LeftBehindTests
         Assert.Equal(View.Initial, cluster[3].Replica.View);
     }
 
-    /// <summary>Under load, no correct primary is deposed for this either.</summary>
+    /// <summary>Under load, a lagging replica catches up without a correct primary being replaced.</summary>
     [Fact]
     public void No_view_change_is_needed_to_bring_a_replica_back()
     {

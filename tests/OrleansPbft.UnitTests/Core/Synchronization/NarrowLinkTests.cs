@@ -1,14 +1,14 @@
 namespace OrleansPbft.Core.Tests;
 
 /// <summary>
-/// Nobody lies, is down, or orders anything, and the network loses nothing. But together the donors need more than a
-/// second for their answers. If each is asked again before it has answered, what waits to be sent grows faster than it
-/// is sent.
+/// A state transfer over a slow link, without faults or message loss. Together the donors need more than a second for
+/// their answers. If each donor were asked again before it has answered, its send queue would grow faster than it
+/// drains.
 /// </summary>
 public sealed class NarrowLinkTests
 {
     private const int Last = 400; // 64 MB of state
-    private const int MaxQueueBytes = 16 << 20; // of ReplicaLinkOptions: beyond this, a link drops the oldest
+    private const int MaxQueueBytes = 16 << 20; // as in ReplicaLinkOptions; a fuller link drops its oldest frames
 
     /// <param name="replicas">How many replicas there are.</param>
     /// <param name="megabits">How much the last of them can receive in a second.</param>
@@ -29,7 +29,7 @@ public sealed class NarrowLinkTests
     )
     {
         var self = replicas - 1;
-        // It stands for all of them: their states are equal.
+        // One replica stands for all donors, because their states are equal.
         var donor = new ReplicaUnderTest(0, replicas).WithFirstBatch();
         var links = Enumerable.Range(0, self).Select(static _ => new LinkedList<Chunks>()).ToArray();
         var (next, credit) = (0, 0.0);
@@ -55,7 +55,7 @@ public sealed class NarrowLinkTests
             behind.Tick(step);
             Ask();
             credit = Math.Min(credit, 0) + (megabits * 1e6 / 8 * step.TotalSeconds);
-            // The links share what the replica can receive.
+            // The links share the receiving replica's bandwidth.
             for (var idle = 0; credit > 0 && idle < self; next = (next + 1) % self)
             {
                 if (links[next].First is not { Value: var answer })

@@ -1,8 +1,8 @@
 namespace OrleansPbft.Core.Tests;
 
 /// <summary>
-/// Requests that clients send to a backup, and that it forwards, must not use up what it may fetch from the primary. n
-/// = 4; 0 lies, and no message of a correct replica is lost or late.
+/// The requests that a backup forwards for clients must not use up its allowance for fetching state from the primary.
+/// Replica 0 of four is Byzantine, and no message of a correct replica is lost or late.
 /// </summary>
 [Trait("Category", "Long")]
 public sealed class RefusedDonorTests
@@ -11,11 +11,11 @@ public sealed class RefusedDonorTests
     private const int Burst = RequestPool.ForwardBurst;
 
     /// <summary>
-    /// 3 lacks the state at which view 1 begins, as in <see cref="DonorOrderTests"/>, and fetches it. The Byzantine
-    /// replica gives nothing, and sees when it is asked.
+    /// Replica 3 fetches the state at which view 1 begins. The Byzantine replica sends no chunks, and uses the fetch
+    /// requests that it receives to time the attack.
     /// </summary>
     /// <param name="isFlooded">
-    /// True if faulty clients send 3 as many requests as it may forward, just before it asks again.
+    /// True if faulty clients send replica 3 as many requests as it may forward, just before it asks for chunks again.
     /// </param>
     [Theory]
     [InlineData(false)]
@@ -25,7 +25,7 @@ public sealed class RefusedDonorTests
         var cluster = DonorOrderTests.WithReplicasBehind(firstBehind: 3);
         const int next = 2 * K;
         var asked = new int[4]; // how often the Byzantine replica was asked
-        var flood = new Instant[4]; // when the next requests are sent, by what the Byzantine replica sees
+        var flood = new Instant[4]; // when the faulty clients next flood each replica
         Array.Fill(flood, Instant.Never);
         var start = cluster.Now;
         cluster.Loses = (from, to, input) =>

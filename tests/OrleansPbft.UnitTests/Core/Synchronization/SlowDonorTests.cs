@@ -10,8 +10,8 @@ public sealed class SlowDonorTests
     private const int K = 128;
 
     /// <summary>
-    /// Replica 3 says COMMIT for the last request only to 0. Replica 2 was away, and fetches the newest checkpoint.
-    /// Replica 1 needs the vote of 2 for the last request, which is just beyond the window of 2.
+    /// Replica 3 sends its COMMIT for the last request only to replica 0. Replica 2 was away, and fetches the newest
+    /// checkpoint. Replica 1 needs replica 2's vote for the last request, which is just beyond replica 2's window.
     /// </summary>
     [Fact]
     public void A_slow_donor_does_not_halt_the_cluster_while_a_vote_beyond_the_window_is_needed()
@@ -40,8 +40,8 @@ public sealed class SlowDonorTests
     }
 
     /// <summary>
-    /// Replicas 0 and 3 sign a checkpoint beyond the window of 2. If that moved its window, it would drop the log in
-    /// which replica 1 needs its votes.
+    /// Replicas 0 and 3 sign a checkpoint beyond replica 2's window. If that moved the window, replica 2 would drop the
+    /// part of its log in which replica 1 needs its votes.
     /// </summary>
     [Fact]
     public void A_slow_donor_does_not_halt_the_cluster_when_a_needed_vote_is_below_an_uncertified_checkpoint()
@@ -80,7 +80,8 @@ public sealed class SlowDonorTests
     }
 
     /// <summary>
-    /// From now on, replica 3 only gives 2 one chunk per second. The first answers of the others to 2 are lost.
+    /// From now on, replica 3 only sends replica 2 one chunk per second. The first answers of the other donors are
+    /// lost.
     /// </summary>
     private static void Heal(ClusterUnderTest cluster, Request request)
     {
@@ -128,7 +129,8 @@ public sealed class SlowDonorTests
     }
 
     /// <summary>
-    /// The client asks the primary only, and is content with the answers of it and the Byzantine replicas.
+    /// Sends a request only to the primary. The client does not retransmit, because the replies of the primary and the
+    /// Byzantine replicas are enough.
     /// </summary>
     private static void Ask(ClusterUnderTest cluster, Request request)
     {

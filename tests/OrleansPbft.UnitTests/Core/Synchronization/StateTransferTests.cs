@@ -38,7 +38,7 @@ public sealed class StateTransferTests
             donor.Execute(before);
             var snapshot = donor.State.TakeSnapshot();
             Assert.Equal((donor.State.LastExecuted, donor.Digest), (snapshot.Sequence, snapshot.Digest));
-            donor.Saves = false; // so its history still ends there
+            donor.Saves = false; // so the donor's stored change sets still end at the fetched state
             var answers = after.Select(donor.Execute).ToArray();
 
             foreach (var kind in Enum.GetValues<Receiver>())
@@ -183,7 +183,10 @@ public sealed class StateTransferTests
         new StateStore(storage).State!.Verify();
     }
 
-    /// <summary>Its peers may be no further, and then only these rows and the journal lead to the stable checkpoint.</summary>
+    /// <summary>
+    /// The replica's peers may not have a newer state. Then only its own rows and its journal can rebuild the stable
+    /// checkpoint.
+    /// </summary>
     [Theory]
     [InlineData(true)]
     [InlineData(false)]

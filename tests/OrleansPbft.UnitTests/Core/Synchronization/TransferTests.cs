@@ -2,13 +2,17 @@ using static OrleansPbft.Core.Tests.Claims;
 
 namespace OrleansPbft.Core.Tests;
 
-/// <summary>State transfer between replicas. K = 4, L = 8 throughout.</summary>
+/// <summary>
+/// Tests state transfer, in which a lagging replica fetches a target checkpoint from donor replicas. The checkpoint
+/// interval is 4, and the log window is 8.
+/// </summary>
 public sealed class TransferTests
 {
     internal const int Far = 20;
 
     /// <summary>
-    /// Only a certificate starts a transfer. q - 1 CHECKPOINTs are not enough, and different digests do not add up.
+    /// Only a certificate starts a transfer. Fewer CHECKPOINTs than a quorum are not enough, and different digests do
+    /// not add up.
     /// </summary>
     [Theory]
     [InlineData(4)]
@@ -156,7 +160,8 @@ public sealed class TransferTests
     }
 
     /// <summary>
-    /// What one donor does not give, another one is asked for at once. So a donor that stalls delays nothing.
+    /// Chunks that one donor does not send are requested from another donor at once, so a stalling donor delays
+    /// nothing.
     /// </summary>
     [Fact]
     public void A_stalling_donor_delays_nothing()
@@ -476,7 +481,7 @@ public sealed class TransferTests
             accused?.Invoke(behind.Accusations);
             replied?.Invoke(behind.Replies);
             if (behind.Events(ProtocolEventKind.TransferCompleted).Any())
-                return; // the others are late
+                return; // the remaining answers are no longer needed
             foreach (var next in Fetches(behind))
                 asked.Enqueue(next);
         }

@@ -1,12 +1,12 @@
 namespace OrleansPbft.Core.Tests;
 
 /// <summary>
-/// A PRE-PREPARE can come before its NEW-VIEW. Replicas once voted for it as soon as that NEW-VIEW moved the
-/// window, before they took its re-proposals.
+/// A PRE-PREPARE can arrive before its NEW-VIEW. When the NEW-VIEW moves the window, a replica must accept the
+/// re-proposals before it votes for any early proposal.
 /// </summary>
 /// <remarks>
-/// n = 4. Replica 1 lies, and is the primary of view 1. At n = 5 a batch committed in view 0: replica 0 executed it and
-/// answered, and the NEW-VIEW does choose it.
+/// Replica 1 of four is the Byzantine primary of view 1. Batch 5 committed in view 0, replica 0 has executed and
+/// answered it, and the NEW-VIEW re-proposes it.
 /// </remarks>
 public sealed class EarlyProposalTests
 {
@@ -23,8 +23,8 @@ public sealed class EarlyProposalTests
 
     public EarlyProposalTests()
     {
-        // View 0: all execute 1 ... 4, but only a has heard that the checkpoint is stable. 5 commits at a, with the
-        // votes of b and the Byzantine replica. c hears nothing of it.
+        // In view 0, all replicas execute batches 1 to 4, but only _a learns that the checkpoint is stable. Batch 5
+        // commits at _a, with the votes of _b and the Byzantine replica. _c never sees that batch.
         PrePrepare[] p =
         [
             null!,
@@ -78,7 +78,7 @@ public sealed class EarlyProposalTests
         Step(_c, _b, () => _c.Step(_other));
         Step(_c, _b, () => _c.Step(_view));
         Step(_b, _c, () => _b.Step(_other));
-        Deliver(); // what c said reaches b before the NEW-VIEW does
+        Deliver(); // the messages of _c reach _b before the NEW-VIEW does
         Step(_b, _c, () => _b.Step(_view));
         Deliver();
         foreach (var one in new[] { _b, _c })
@@ -105,8 +105,8 @@ public sealed class EarlyProposalTests
     }
 
     /// <summary>
-    /// The same after a crash in the middle of the flush of a NEW-VIEW whose starting checkpoint is more than two
-    /// windows ahead. The replica once forgot its re-proposals.
+    /// A replica crashes while it flushes a NEW-VIEW whose starting checkpoint is more than two windows ahead. It must
+    /// still know the re-proposals afterwards.
     /// </summary>
     [Fact]
     public void Reproposals_beyond_the_old_window_survive_a_crash()

@@ -1,20 +1,20 @@
 namespace OrleansPbft.Core.Tests;
 
 /// <summary>
-/// Q forgets the fifth digest at one n. The NEW-VIEW that disproves what a correct replica prepared was forgotten too,
-/// once a Byzantine replica made a later one choose it again.
+/// The pre-prepared set keeps only four digests for each sequence number. A replica that drops a digest must keep the
+/// NEW-VIEW which proves that the digest did not commit, even if a Byzantine primary later re-proposes that digest.
 /// </summary>
 [Trait("Category", "Long")]
 public sealed class ForgottenProofTests
 {
     /// <summary>
-    /// n = 4; 3 lies, and is the primary of view 7. 1 prepares d at n = 1 in view 0 and is cut off. After view 7 the
-    /// Byzantine replica is silent, and no message is lost any more.
+    /// Replica 3 of four is the Byzantine primary of view 7. Replica 1 prepares batch d at sequence number 1 in view 0,
+    /// and is cut off. After view 7 the Byzantine replica is silent, and no more messages are lost.
     /// </summary>
     /// <param name="lies">
-    /// True if the Byzantine replica makes view 7 choose d again. Otherwise that view never begins.
+    /// True if the Byzantine replica re-proposes d in view 7. Otherwise that view never begins.
     /// </param>
-    /// <param name="crashes">True if 0 and 2 start again from their journals after that.</param>
+    /// <param name="crashes">True if replicas 0 and 2 then restart from their journals.</param>
     [Theory]
     [InlineData(false, false)]
     [InlineData(true, false)]
@@ -33,7 +33,7 @@ public sealed class ForgottenProofTests
             cluster.Events(0, ProtocolEventKind.Prepared).Concat(cluster.Events(2, ProtocolEventKind.Prepared))
         );
 
-        // 0, 2 and 3 go through the views 1 to 6. If the primary of a view is there, it proposes, but no vote arrives.
+        // Replicas 0, 2 and 3 go through views 1 to 6. Each reachable primary proposes a batch, but all votes are lost.
         cluster.Cut.Add(1);
         cluster.DropVotes();
         Assert.True(
@@ -45,7 +45,8 @@ public sealed class ForgottenProofTests
         cluster.Submit(Make.Ping()); // the client asks again
         cluster.Pass(TimeSpan.FromMilliseconds(100));
 
-        // 1 is back, and hears that the others leave for view 7. It does not hear the earlier NEW-VIEWs.
+        // Replica 1 returns, and learns that the others are changing to view 7. It does not receive the earlier
+        // NEW-VIEWs.
         cluster.Drop(MessageKind.NewView);
         cluster.Drop(from: 3);
         cluster.Cut.Remove(1);

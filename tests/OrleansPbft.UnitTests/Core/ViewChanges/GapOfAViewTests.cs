@@ -1,14 +1,14 @@
 namespace OrleansPbft.Core.Tests;
 
 /// <summary>
-/// A view chooses less than the one before it. Its primary is correct and never restarted. It must begin right behind
-/// the re-proposals.
+/// A view has fewer re-proposals than the previous view. Its correct primary must continue right after its own
+/// re-proposals, and leave no gap in the sequence numbers.
 /// </summary>
 public sealed class GapOfAViewTests
 {
     /// <summary>
-    /// Nobody lies. View 1 chooses n = 1, because 3 prepared it. Then 3 is cut off, and view 2 chooses nothing. From
-    /// then on all messages between 0, 1 and 2 arrive.
+    /// All replicas are correct. View 1 re-proposes batch 1, because replica 3 prepared it. Then replica 3 is cut off,
+    /// and view 2 re-proposes nothing. From then on all messages between the other replicas arrive.
     /// </summary>
     [Fact]
     public void The_primary_leaves_no_gap_if_its_view_chose_less_than_the_one_before()
@@ -30,20 +30,20 @@ public sealed class GapOfAViewTests
         Assert.All(cluster.Members, static one =>
             Assert.Equal((true, 1L), (one.Replica.IsActive, one.Replica.View.Number))
         );
-        // One re-proposal.
+        // View 1 has one re-proposal.
         Assert.All(others, i => Assert.Equal(1, cluster.Events(i, ProtocolEventKind.ViewEntered).Last().Reproposals));
         cluster.Cut.Add(3);
         Leave(view: 1);
         Assert.All(others, i =>
             Assert.Equal((true, 2L), (cluster[i].Replica.IsActive, cluster[i].Replica.View.Number))
         );
-        // None.
+        // View 2 has no re-proposal.
         Assert.All(others, i => Assert.Equal(0, cluster.Events(i, ProtocolEventKind.ViewEntered).Last().Reproposals));
 
         cluster.AllowAll();
         var works = cluster.Pass(TimeSpan.FromMinutes(5), () =>
         {
-            // The client asks all of them, every second.
+            // The client retransmits to all replicas every second.
             if (cluster.Now.Microseconds % 1_000_000 == 0)
                 cluster.Submit(Make.Ping());
             return others.All(i => cluster[i].Replica.LastExecuted.Value > 0);

@@ -1,18 +1,22 @@
 namespace OrleansPbft.Core.Tests;
 
 /// <summary>
-/// Q forgets the fifth digest at one n, even if the replica's own leader pushes it out with proposals that arrive after
-/// the view was left. Then the replica notes nothing that disproves it.
+/// The pre-prepared set keeps only four digests for each sequence number. Proposals of the replica's own leader can
+/// evict a digest even if they arrive after the replica has left their view. The replica must then still keep a
+/// NEW-VIEW which proves that the evicted digest did not commit.
 /// </summary>
 [Trait("Category", "Long")]
 public sealed class LateProposalsTests
 {
     /// <summary>
-    /// n = 4; 3 lies. 1 prepares d at n = 1 in view 0 and is cut off. 0 is the primary of the views 4, 8, 12 and 16. It
-    /// leaves each before it hears what its own leader proposed there.
+    /// Replica 3 of four is Byzantine. Replica 1 prepares batch d at sequence number 1 in view 0, and is cut off.
+    /// Replica 0 is the primary of views 4, 8, 12 and 16.
     /// </summary>
-    /// <param name="isLate">True if it does. Otherwise it hears its leader first, and all is well.</param>
-    /// <param name="crashes">True if 0 and 2 start again from their journals before all is healed.</param>
+    /// <param name="isLate">
+    /// True if replica 0 leaves each of these views before it receives its own leader's proposal. False is the control
+    /// case.
+    /// </param>
+    /// <param name="crashes">True if replicas 0 and 2 restart from their journals before the network recovers.</param>
     [Theory]
     [InlineData(false, false)]
     [InlineData(true, false)]
@@ -21,11 +25,12 @@ public sealed class LateProposalsTests
     {
         var cluster = new ClusterUnderTest();
         int[] correct = [0, 1, 2];
-        cluster.Cut.Add(3); // what it says is given below
+        cluster.Cut.Add(3); // the test sends the Byzantine replica's messages itself
         var (own, late) = (TimeSpan.FromMilliseconds(isLate ? 10 : 0), TimeSpan.FromMilliseconds(20));
-        cluster.Delay = (from, to) => from == 0 && to == 0 ? own : default; // from its leader, by way of its disk
+        cluster.Delay = (from, to) => from == 0 && to == 0 ? own : default; // delays replica 0's own proposals
 
-        // View 0: 0 proposes d, 1 prepares it with the Byzantine replica's help, 2 hears nothing.
+        // In view 0, replica 0 proposes d, and replica 1 prepares it with the Byzantine replica's vote. Replica 2
+        // receives nothing.
         cluster.Drop();
         cluster.Allow(from: InMemoryCluster.Client);
         cluster.Allow(MessageKind.PrePrepare, to: 1);
@@ -38,8 +43,8 @@ public sealed class LateProposalsTests
         Assert.NotEmpty(cluster.Events(0, ProtocolEventKind.PrePrepared));
         cluster.Cut.Add(1);
 
-        // 0 and 2 hear only each other's SUSPECTs and VIEW-CHANGEs. Those of 2 arrive late if 0 is the primary. Both
-        // know a VIEW-CHANGE of the Byzantine replica for a later view.
+        // Replicas 0 and 2 receive only each other's SUSPECTs and VIEW-CHANGEs. Replica 2's messages are late while
+        // replica 0 is the primary. Both have a VIEW-CHANGE of the Byzantine replica for a later view.
         cluster.Loses = (from, to, input) =>
             input.Kind is not (InputKind.ViewChange or InputKind.Suspect)
             || (to == 0 && cluster[0].Replica.View.Number is > 0 and var at && at % 4 == 0);
@@ -58,19 +63,19 @@ public sealed class LateProposalsTests
             cluster.Settle();
             Assert.Equal((view, view + 1), (cluster[0].Replica.View.Number, cluster[2].Replica.View.Number));
             Assert.False(cluster[0].Replica.IsActive);
-            cluster.Give(0, Input.Of(Said(2, view))); // now it has q, and begins
+            cluster.Give(0, Input.Of(Said(2, view))); // completes the quorum, so the view begins
             Assert.True(cluster[0].Replica.IsActive);
             Assert.Equal(view, cluster.BroadcastBy<PrePrepare>(0).Last().View.Number);
             if (!isLate)
                 cluster.Settle();
             cluster.Give(0, Input.Of(Claims.Of(3, view: view == 16 ? 19 : view + 4)));
-            cluster.Give(0, Input.Of(Said(2, view + 1))); // 2 and the Byzantine replica are there already
+            cluster.Give(0, Input.Of(Said(2, view + 1))); // replicas 2 and 3 have already left the view
             Assert.Equal((view + 1, false), ((int)cluster[0].Replica.View.Number, cluster[0].Replica.IsActive));
             cluster.Pass(late, step: late);
         }
 
-        // The Byzantine replica is the primary of view 19. 1 is back in time for it. The Byzantine replica makes view
-        // 19 choose d again, and nobody can fetch its batch.
+        // Replica 1 returns in time for view 19. The Byzantine primary of that view re-proposes d, whose batch no
+        // replica can fetch.
         Assert.True(
             cluster.Pass(TimeSpan.FromMinutes(10), () =>
                 cluster[0].Replica.View.Number == 19 && cluster[2].Replica.View.Number == 19

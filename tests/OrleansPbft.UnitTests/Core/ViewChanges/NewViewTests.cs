@@ -3,15 +3,15 @@ using static OrleansPbft.Core.Tests.ViewChangeTests;
 
 namespace OrleansPbft.Core.Tests;
 
-/// <summary>Entering a view.</summary>
+/// <summary>Tests how replicas enter a new view. q is the quorum size.</summary>
 public sealed class NewViewTests
 {
     private static readonly TimeSpan Moment = TimeSpan.FromMilliseconds(1);
     internal static readonly PrePrepare Known = Make.PrePrepare(1, Make.Ping());
 
     /// <summary>
-    /// With q VIEW-CHANGEs, the primary of the new view broadcasts S, the starting checkpoint and the re-proposals. Its
-    /// leader continues after them.
+    /// With a quorum of VIEW-CHANGEs, the new primary broadcasts them with the starting checkpoint and the
+    /// re-proposals. Its leader continues after the re-proposals.
     /// </summary>
     [Theory]
     [InlineData(4)]
@@ -142,7 +142,8 @@ public sealed class NewViewTests
         Leave(primary);
 
         primary.StepAll(Of(2, $"1:x@0", "", view: 1), Of(3, view: 1));
-        // x does not satisfy A2, and two VIEW-CHANGEs that name nothing are not q.
+        // No decision is possible yet: fewer than f + 1 replicas pre-prepared x, and the two that prepared nothing are
+        // no quorum.
         Assert.False(primary.Replica.IsActive);
         primary = new ReplicaUnderTest(self: 1);
         primary.Step(Known);
@@ -177,7 +178,7 @@ public sealed class NewViewTests
         Leave(backup, 0, 2);
 
         backup.Step(Choosing(backup, Known.Digest));
-        // Nothing else can ever be decided here.
+        // The batch has already committed at this sequence number, so the backup sends its COMMIT at once.
         Assert.Equal([VotePhase.Prepare, VotePhase.Commit], backup.Votes.Select(static v => v.Phase));
         Commit(backup, new(new(1), new(1), Known.Batch, new(1)));
 
@@ -197,7 +198,7 @@ public sealed class NewViewTests
 
         var second = new PrePrepare(new(0), new(2), Known.Batch, new(0));
         backup.Step(NewView(backup, 1, Of(0, view: 1), Naming(1, second, prepared: true), Naming(2, second)));
-        // The batch at n = 2 must be fetched first.
+        // The batch at sequence number 2 must be fetched before it gets a vote.
         Assert.Equal([BatchEncoding.Null.Digest], backup.Votes.Select(static v => v.Digest));
         Commit(backup, new(new(1), new(1), BatchEncoding.Null, new(1)));
 
@@ -207,8 +208,8 @@ public sealed class NewViewTests
     }
 
     /// <summary>
-    /// Backups make the decision again. A NEW-VIEW that does not follow from its S is evidence, and its primary is
-    /// suspected.
+    /// Backups recompute the decision. A NEW-VIEW that does not follow from its VIEW-CHANGEs is evidence against its
+    /// primary, which is then suspected.
     /// </summary>
     [Fact]
     public void A_new_view_that_does_not_follow_from_its_view_changes_is_rejected()
@@ -248,7 +249,7 @@ public sealed class NewViewTests
         }
     }
 
-    /// <summary>Only primary(v) begins v.</summary>
+    /// <summary>Only the primary of a view may send its NEW-VIEW.</summary>
     [Fact]
     public void A_new_view_from_another_replica_than_its_primary_is_ignored()
     {
@@ -433,8 +434,8 @@ public sealed class NewViewTests
     }
 
     /// <summary>
-    /// A NEW-VIEW for view 1 from replicas 0, 1 and 2 that chooses <paramref name="digest"/> at n = 1. Replica 1
-    /// prepared it, and replica 2 got the proposal.
+    /// A NEW-VIEW for view 1, from the VIEW-CHANGEs of replicas 0, 1 and 2, that re-proposes <paramref name="digest"/>
+    /// at sequence number 1. Replica 1 prepared the digest, and replica 2 pre-prepared it.
     /// </summary>
     internal static NewView Choosing(ReplicaUnderTest backup, Digest digest)
     {

@@ -12,7 +12,8 @@ public sealed class PartialBroadcastTests
     private const int Far = 20;
 
     /// <summary>
-    /// q replicas are in the view, and its primary is silent. Meanwhile a certificate made this replica fetch a state.
+    /// A quorum has changed to a view whose primary is silent. Meanwhile a certificate makes this replica fetch a
+    /// state.
     /// </summary>
     [Theory]
     [InlineData(false)]
@@ -25,7 +26,7 @@ public sealed class PartialBroadcastTests
         ViewChangeTests.Leave(replica, 0, 2);
         ViewChangeTests.Leave(replica, 0, 2);
         Assert.Equal(new View(2), replica.Replica.View);
-        replica.StepAll(Of(0, view: 2), Of(1, view: 2)); // q with its own
+        replica.StepAll(Of(0, view: 2), Of(1, view: 2)); // a quorum, together with the replica's own
         if (withTransfer)
         {
             Certify(replica, held);
@@ -51,7 +52,7 @@ public sealed class PartialBroadcastTests
     /// only.
     /// </summary>
     [Theory]
-    [InlineData(0)] // it has executed nothing
+    [InlineData(0)] // replica 0 has executed nothing
     [InlineData(2)]
     public void The_cluster_continues_after_only_one_replica_received_a_new_view(int receiver)
     {
@@ -98,8 +99,8 @@ public sealed class PartialBroadcastTests
     [Fact]
     public void The_cluster_continues_after_one_replica_received_a_delayed_new_view()
     {
-        // n = 7, and 1 and 6 are Byzantine. Only 0, 2 and 5 execute 1 ... 4, so a certificate needs the signatures of 1
-        // and 6.
+        // Replicas 1 and 6 of seven are Byzantine. Only replicas 0, 2 and 5 execute batches 1 to 4, so a certificate
+        // needs the signatures of both Byzantine replicas.
         int[] correct = [0, 2, 3, 4, 5];
         var cluster = new ClusterUnderTest(7);
         cluster.Cut.UnionWith([1, 6]);
@@ -132,7 +133,7 @@ public sealed class PartialBroadcastTests
                 )
             )
         );
-        // Both are silent from here on.
+        // After this message, both Byzantine replicas are silent.
         cluster.Give(3, new StableCheckpoint(Certificate(four, signers: 5), new(1)).AsInput());
         cluster.Pass(cluster[3].Options.StatusInterval);
         Assert.Equal([0, 0, 4, 0, 0], correct.Select(i => cluster[i].Replica.StableCheckpoint.Value));
@@ -177,13 +178,14 @@ public sealed class PartialBroadcastTests
     }
 
     /// <summary>
-    /// Q forgets the oldest digest when there are five. That digest may be what another correct replica prepared.
+    /// The pre-prepared set drops its oldest digest when a sequence number gets a fifth. Another correct replica may
+    /// have prepared that digest.
     /// </summary>
     [Fact]
     public void The_correct_replicas_can_always_decide_however_often_the_digest_at_n_changed()
     {
-        // n = 4, and 3 lies. 1 prepares d at n = 1 in view 0, and is then cut off. 0, 2 and the Byzantine replica go
-        // through views 2, 3, 4 and 6. In each, a proposal at n = 1 does not prepare.
+        // Replica 3 of four is Byzantine. Replica 1 prepares d at sequence number 1 in view 0, and is then cut off. The
+        // others go through views 2, 3, 4 and 6, each with a proposal for that number that does not prepare.
         ReplicaUnderTest[] r = [new(0), new(1), new(2)];
         var d = Make.PrePrepare(1, Make.Ping());
         foreach (var one in r)
@@ -268,8 +270,8 @@ public sealed class PartialBroadcastTests
         cluster.AssertAllAt(16, 0, 1, 2, 3, 4, 5);
         Assert.Equal(new SequenceNumber(16), cluster[1].Replica.StableCheckpoint);
 
-        // 0 executes 17 ... 20 (and so do the Byzantine replicas 4 and 5). The others prepare them, but receive no
-        // COMMIT. CHECKPOINT(20) goes only to 6.
+        // Replica 0 and the Byzantine replicas 4 and 5 execute batches 17 to 20. The others prepare them, but receive
+        // no COMMIT. The CHECKPOINTs for 20 go only to replica 6.
         foreach (var to in new[] { 1, 2, 3 })
             cluster.Drop(MessageKind.Commit, to: to);
         cluster.Drop(MessageKind.Checkpoint);
@@ -288,7 +290,7 @@ public sealed class PartialBroadcastTests
         Assert.Equal(new SequenceNumber(16), cluster[6].Replica.StableCheckpoint); // not 20, which has no certificate
         Assert.Equal(View.Initial, cluster[1].Replica.View);
 
-        // From here on, 4 and 5 only send a SUSPECT for view 0, and then nothing. Everything else is delivered.
+        // From here on, replicas 4 and 5 send only a SUSPECT for view 0. All other messages are delivered.
         cluster.Cut.Clear();
         foreach (var to in new[] { 0, 1, 2, 3, 6 })
         {
@@ -321,8 +323,8 @@ public sealed class PartialBroadcastTests
     }
 
     /// <summary>
-    /// A correct primary's replica left the view, so it does not accept its own leader's proposal. The proposal is
-    /// missing in its Q.
+    /// A correct primary has left its view when its own leader's proposal arrives, so the proposal is missing from the
+    /// pre-prepared set of its VIEW-CHANGE.
     /// </summary>
     [Fact]
     public void The_correct_replicas_can_decide_if_the_leader_proposed_after_its_replica_left_the_view()
@@ -338,7 +340,7 @@ public sealed class PartialBroadcastTests
         r[0].Step(Make.Ping());
         var ordered = Assert.Single(r[0].Effects, static e => e.Kind == EffectKind.Order).Request!;
 
-        // The leader does not know that yet: it is another grain with its own mailbox.
+        // The replica leaves the view, and its leader proposes before it learns of that.
         ViewChangeTests.Leave(r[0], 2, 3);
         var said = r[0].Broadcast<ViewChange>().Last();
         leader.Step(r[0].Now, LeaderInput.Of(ordered), output);
@@ -396,7 +398,7 @@ public sealed class PartialBroadcastTests
         {
             if (i == 1)
             {
-                cluster[1].Step(proposal); // from 0's leader, after 0 left the view
+                cluster[1].Step(proposal); // from replica 0's leader, after replica 0 has left the view
                 cluster[1].Step(Make.Prepare(proposal, 3));
             }
 

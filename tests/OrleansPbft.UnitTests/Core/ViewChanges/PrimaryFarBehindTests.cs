@@ -1,24 +1,25 @@
 namespace OrleansPbft.Core.Tests;
 
 /// <summary>
-/// A NEW-VIEW is its primary's vote for all re-proposals. So its primary must have them in Q before anybody hears it.
-/// One that was far behind began without their batches, and so did one that crashed. n = 4; nobody lies.
+/// A NEW-VIEW is its primary's vote for all re-proposals. So the primary must have their batches in its pre-prepared
+/// set before it sends the NEW-VIEW, even if it is far behind or has crashed. All four replicas are correct.
 /// </summary>
 public sealed class PrimaryFarBehindTests
 {
     /// <param name="missed">
-    /// From which request on 1, the correct primary of view 1, is cut off. It never hears of 17, which commits nowhere.
+    /// The first request that replica 1, the primary of view 1, misses. It never receives batch 17, which commits
+    /// nowhere.
     /// </param>
     /// <param name="crashes">
-    /// True if 1 fetches 17, dies in the middle of the flush that its NEW-VIEW needs, and starts again.
+    /// True if replica 1 fetches batch 17, crashes during the flush that precedes its NEW-VIEW, and restarts.
     /// </param>
     [Theory]
-    [InlineData(5, false)] // control: 17 is in what 1 keeps, so it waits for the batch
+    [InlineData(5, false)] // control: batch 17 is within the range of replica 1's log
     [InlineData(1, false)]
     [InlineData(5, true)]
     public void Later_views_can_decide_even_if_the_primary_of_a_view_lacked_a_batch(int missed, bool crashes)
     {
-        // So view 1 waits for its primary.
+        // The long silence time-out makes the backups wait for the primary of view 1.
         var cluster = new ClusterUnderTest(configure: static o => o with { SilenceTimeout = TimeSpan.FromHours(1) });
         int[] correct = [0, 1, 2];
         for (var n = 1; n <= 16; n++)
@@ -31,7 +32,7 @@ public sealed class PrimaryFarBehindTests
         cluster.AssertAllAt(16, 0, 2, 3);
         Assert.Equal(16, cluster[0].Replica.StableCheckpoint.Value);
 
-        // 1. 17 is prepared at 0 and 2 in view 0. The COMMITs are lost, so they leave for view 1.
+        // 1. Replicas 0 and 2 prepare batch 17 in view 0. The COMMITs are lost, so they change to view 1.
         cluster.Drop(MessageKind.Commit);
         cluster.Submit(Make.Request(16));
         Assert.True(
@@ -41,7 +42,7 @@ public sealed class PrimaryFarBehindTests
             $"{cluster}"
         );
 
-        // 2. 1 is back.
+        // 2. Replica 1 is reconnected.
         cluster.Cut.Clear();
         if (crashes)
         {
@@ -53,8 +54,8 @@ public sealed class PrimaryFarBehindTests
             );
         }
 
-        // 3. 1 hears only VIEW-CHANGEs and SUSPECTs, and the STATUS of 0 and 3. Its NEW-VIEW reaches 0 and 3. The
-        // PREPARE of 3 reaches 0 only.
+        // 3. Replica 1 receives only VIEW-CHANGEs, SUSPECTs, and the STATUS of replicas 0 and 3. Its NEW-VIEW reaches
+        // these two replicas. Replica 3's PREPARE reaches only replica 0.
         cluster.AllowOnly(MessageKind.Suspect, MessageKind.ViewChange);
         cluster.Drop(from: 3);
         cluster.Allow(MessageKind.Status, from: 0, to: 1);
@@ -73,7 +74,7 @@ public sealed class PrimaryFarBehindTests
         );
         var wasPrepared = cluster.Events(0, ProtocolEventKind.Prepared).Any(static one => one.View.Number == 1);
 
-        // 4. All is healed. 3 is down for good.
+        // 4. The network works again, but replica 3 stays down.
         cluster.AllowAll();
         cluster.Cut.Add(3);
         var steps = 0;

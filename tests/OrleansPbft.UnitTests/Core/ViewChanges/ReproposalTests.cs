@@ -33,8 +33,8 @@ public sealed class ReproposalTests
     }
 
     /// <summary>
-    /// If a replica voted against the re-proposal, its Q would let one Byzantine replica replace, in the next view,
-    /// what committed at n = 5.
+    /// If a replica voted against the re-proposal, its pre-prepared entry would let one Byzantine replica replace the
+    /// committed batch 5 in the next view.
     /// </summary>
     [Fact]
     public void A_committed_batch_stays_chosen_in_the_next_view()
@@ -45,8 +45,8 @@ public sealed class ReproposalTests
         ViewChangeTests.Leave(replica, 0, 2);
         var mine = replica.Broadcast<ViewChange>().Last();
 
-        // 0 and 2 are correct. Both prepared A at 5 in view 0. One of them and the Byzantine replica (1) committed it,
-        // so A may be executed. 0 and 2 never saw the NEW-VIEW of view 1.
+        // The correct replicas 0 and 2 prepared A at sequence number 5 in view 0. One of them and the Byzantine replica
+        // 1 committed A, so it may have been executed. Neither saw the NEW-VIEW of view 1.
         CheckpointId held = new(new(4), digest);
         ViewChange Correct(int i) =>
             new(new(2), Certificate(held), [new(new(5), D("A"), new(0))], [new(new(5), D("A"), new(0))], new(i));
@@ -110,7 +110,10 @@ public sealed class ReproposalTests
         Assert.Equal(primary.Now, proposed.Batch.Timestamp);
     }
 
-    /// <summary>A new primary that lacks k batches used to ask k + (k - 1) + ... times for them.</summary>
+    /// <summary>
+    /// A new primary must not request all missing batches again whenever one arrives, which would take a quadratic
+    /// number of requests.
+    /// </summary>
     [Fact]
     public void A_new_primary_asks_for_each_missing_batch_only_a_few_times()
     {
@@ -205,8 +208,8 @@ public sealed class ReproposalTests
     }
 
     /// <summary>
-    /// A replica in view 1 that executed up to n = 4. The NEW-VIEW re-proposed A at n = 5, and the replica has just
-    /// received the Byzantine replica's other proposal there.
+    /// A replica in view 1 that has executed four batches. The NEW-VIEW re-proposed A at sequence number 5, and the
+    /// replica has just received the Byzantine primary's conflicting proposal.
     /// </summary>
     private static (ReplicaUnderTest Replica, Digest AtFour, PrePrepare Lie) Misled()
     {

@@ -1,14 +1,15 @@
 namespace OrleansPbft.Core.Tests;
 
 /// <summary>
-/// A primary that crashed before its NEW-VIEW could leave has moved its window to the starting checkpoint of that view.
-/// It must be able to bring the others there. n = 4, K = 4; nobody lies.
+/// A primary crashes before it sends its NEW-VIEW, but has already moved its window to that view's starting checkpoint.
+/// It must be able to bring the other replicas to that checkpoint. All four replicas are correct, and the checkpoint
+/// interval is 4.
 /// </summary>
 public sealed class UnsentNewViewTests
 {
     /// <param name="isCertified">
-    /// True if 0 executes 4 too, and only 3 gets the certificate. Otherwise f + 1 replicas have that state, which once
-    /// was enough.
+    /// True if replica 0 executes batch 4 too, and only replica 3 gets the certificate. Otherwise only f + 1 replicas
+    /// have that state, which must not move a window.
     /// </param>
     [Theory]
     [InlineData(false)]
@@ -17,7 +18,8 @@ public sealed class UnsentNewViewTests
     {
         var cluster = new ClusterUnderTest();
         int[] correct = [0, 1, 2];
-        // 1. All execute 1 to 3. Only 1 and 3 hear the COMMITs of 4, and execute it. Only 3 hears CHECKPOINTs.
+        // 1. All replicas execute batches 1 to 3. Only replicas 1 and 3 receive the COMMITs for batch 4 and execute it.
+        // Only replica 3 receives CHECKPOINTs.
         for (var n = 1; n <= 3; n++)
             cluster.Submit(n == 1 ? Make.Ping() : Make.Request(n - 1));
         cluster.AssertAllAt(3, 0, 1, 2, 3);
@@ -31,7 +33,7 @@ public sealed class UnsentNewViewTests
         cluster.AssertAllAt(4, 1, 3);
         cluster.AssertAllAt(3, 2);
 
-        // 2. 5 is prepared at 0, 2 and 3. 1 hears nothing of it. All suspect 0.
+        // 2. Replicas 0, 2 and 3 prepare batch 5, which replica 1 never sees. All suspect the primary.
         cluster.Drop(MessageKind.Checkpoint);
         cluster.Drop(MessageKind.Request);
         cluster.Drop(MessageKind.PrePrepare, to: 1);
@@ -44,8 +46,8 @@ public sealed class UnsentNewViewTests
             $"{cluster}"
         );
 
-        // 3. 1 hears the VIEW-CHANGEs of 2 and 3, fetches 5, and begins view 1. It dies in the middle of the flush that
-        // its NEW-VIEW needs.
+        // 3. Replica 1 receives the VIEW-CHANGEs of replicas 2 and 3, fetches batch 5, and begins view 1. It crashes
+        // during the flush that precedes its NEW-VIEW.
         cluster.AllowOnly(MessageKind.Suspect, MessageKind.ViewChange, MessageKind.FetchBatch, MessageKind.Batch);
         cluster.Drop(MessageKind.ViewChange, from: 0, to: 1);
         cluster.Suspect(View.Initial, 0, 2);
@@ -55,8 +57,8 @@ public sealed class UnsentNewViewTests
         );
         Assert.Equal([0, isCertified ? 4 : 0, 0], correct.Select(i => cluster[i].Replica.StableCheckpoint.Value));
 
-        // 4. It starts again, and 3 is down for good. What 1 asks for is lost until the others have given up view 1,
-        // and so has it.
+        // 4. Replica 1 restarts, and replica 3 stays down. Replica 1's fetch requests are lost until all have given up
+        // view 1.
         cluster.Cut.Add(3);
         cluster.AllowOnly(MessageKind.Suspect, MessageKind.ViewChange);
         cluster.Restart(

@@ -3,9 +3,13 @@ using static OrleansPbft.Core.Tests.Claims;
 namespace OrleansPbft.Core.Tests;
 
 /// <summary>
-/// The decision clause by clause (TOCS 2002, 4.5 and figure 4), and the mistakes that others made. Every example is
-/// decided with its set in several orders.
+/// Tests the view-change decision clause by clause (Castro and Liskov, TOCS 2002, section 4.5 and figure 4), and known
+/// mistakes of other implementations. Each example is decided with its VIEW-CHANGEs in several orders.
 /// </summary>
+/// <remarks>
+/// A prepared digest is re-proposed if it meets two conditions. A1: a quorum has prepared nothing that conflicts with
+/// it in the same or a later view. A2: f + 1 replicas have pre-prepared it in the same or a later view.
+/// </remarks>
 public sealed class ViewChangeDecisionTests
 {
     private const int Window = 8;
@@ -25,8 +29,8 @@ public sealed class ViewChangeDecisionTests
     }
 
     /// <summary>
-    /// min-s is the highest proven checkpoint, not the lowest one that is named. If it equals max-s, there is nothing
-    /// to re-propose.
+    /// The view starts at the highest proven checkpoint, not at the lowest. If nothing was prepared above that
+    /// checkpoint, there is nothing to re-propose.
     /// </summary>
     [Fact]
     public void A_view_starts_at_the_highest_checkpoint_that_any_member_proves()
@@ -101,7 +105,7 @@ public sealed class ViewChangeDecisionTests
         );
     }
 
-    /// <summary>A2: a P entry that fewer than f + 1 know was invented.</summary>
+    /// <summary>A2: a prepared entry that fewer than f + 1 replicas have pre-prepared may be invented.</summary>
     [Fact]
     public void A_fabricated_certificate_is_not_chosen()
     {
@@ -120,7 +124,7 @@ public sealed class ViewChangeDecisionTests
         Assert.Equal(Chosen("A"), Decide(4, Of(0, "1:A@1", "1:A@1"), Of(1, "", "1:A@2 1:B@3"), Of(2)));
     }
 
-    /// <summary>A2: proposals with another digest, or at another n, do not confirm it.</summary>
+    /// <summary>A2: proposals with another digest or sequence number do not confirm a prepared entry.</summary>
     [Fact]
     public void Proposals_confirm_their_own_digest_only()
     {
@@ -157,8 +161,8 @@ public sealed class ViewChangeDecisionTests
     }
 
     /// <summary>
-    /// A replica whose window is beyond n has dropped its votes there. So nothing may be decided at n, not even a null
-    /// batch.
+    /// A replica has dropped its votes up to its stable checkpoint. So nothing may be decided at those sequence
+    /// numbers, not even a null batch.
     /// </summary>
     [Fact]
     public void Nothing_is_reproposed_where_a_member_has_dropped_its_log()
@@ -174,7 +178,7 @@ public sealed class ViewChangeDecisionTests
         );
     }
 
-    /// <summary>A null batch is chosen only if q replicas prepared nothing. f + 1 or q - 1 are not enough.</summary>
+    /// <summary>A null batch is chosen only if a full quorum prepared nothing at that sequence number.</summary>
     [Fact]
     public void A_null_batch_is_chosen_if_q_replicas_prepared_nothing()
     {

@@ -2,13 +2,16 @@ using static OrleansPbft.Core.Tests.Claims;
 
 namespace OrleansPbft.Core.Tests;
 
-/// <summary>Leaving a view.</summary>
+/// <summary>
+/// Tests how replicas leave a view. As in the PBFT paper, P and Q are the prepared and pre-prepared sets of a
+/// VIEW-CHANGE.
+/// </summary>
 public sealed class ViewChangeTests
 {
     private static readonly TimeSpan Moment = TimeSpan.FromMilliseconds(1);
 
     /// <summary>
-    /// When the request time-out expires, the replica first sends a SUSPECT, and continues to work in v.
+    /// When the request time-out expires, the replica first sends a SUSPECT, and keeps working in its view.
     /// </summary>
     [Fact]
     public void An_expired_timer_causes_a_suspicion_but_no_view_change()
@@ -30,8 +33,8 @@ public sealed class ViewChangeTests
     }
 
     /// <summary>
-    /// A second reason adds nothing. While the cause lasts, the SUSPECT is repeated four times in the time in which the
-    /// first one would expire.
+    /// A second cause sends no extra SUSPECT. While a cause lasts, the SUSPECT is repeated four times within the
+    /// lifetime of a suspicion.
     /// </summary>
     [Fact]
     public void A_suspicion_is_sent_again_while_its_cause_lasts()
@@ -114,7 +117,7 @@ public sealed class ViewChangeTests
         var backup = new ReplicaUnderTest();
         backup.StepAll(new Suspect(new(0), new(0)), new Suspect(new(1), new(2)));
 
-        Assert.True(backup.HasGivenUp); // who is in a later view has left this one
+        Assert.True(backup.HasGivenUp); // a replica that suspects a later view has left the current view
         backup.Step(GivesUp(3));
         Assert.Equal((new View(1), false), (backup.Replica.View, backup.HasGivenUp));
         backup.Step(new Suspect(new(0), new(0)));
@@ -124,7 +127,8 @@ public sealed class ViewChangeTests
     }
 
     /// <summary>
-    /// A replica that left v ignores PRE-PREPAREs, PREPAREs and COMMITs for it. They cause no votes and no execution.
+    /// A replica that has left a view ignores that view's PRE-PREPAREs, PREPAREs and COMMITs. They cause no votes and
+    /// no execution.
     /// </summary>
     [Fact]
     public void Messages_for_a_view_that_a_replica_left_are_ignored()
@@ -147,11 +151,11 @@ public sealed class ViewChangeTests
         Assert.Empty(backup.Votes);
     }
 
-    /// <summary>The VIEW-CHANGE is durable before it is sent, and contains h, P and Q.</summary>
+    /// <summary>The VIEW-CHANGE is durable before it is sent, and contains the stable checkpoint, P and Q.</summary>
     [Fact]
     public void A_view_change_says_what_is_in_the_log()
     {
-        var backup = new ReplicaUnderTest(); // K = 4
+        var backup = new ReplicaUnderTest(); // the checkpoint interval is 4
         backup.WithFirstBatch();
         for (var n = 2; n <= 5; n++)
             backup.Execute(Make.PrePrepare(n, Make.Request(n - 1)));
@@ -196,7 +200,7 @@ public sealed class ViewChangeTests
         Leave(backup, 0, 2);
         Assert.Equal([Entry(1, a.Digest, 0)], SaidBy(backup).Prepared);
 
-        // Views 1 and 2 never begin here. The NEW-VIEW of view 4 comes from others that do not know A (A2 fails), and
+        // Views 1 and 2 never begin here. The NEW-VIEW of view 4 is based on replicas that have not pre-prepared A, and
         // chooses a null batch.
         Leave(backup, 0, 2);
         Assert.Equal([Entry(1, a.Digest, 0)], SaidBy(backup).Prepared);
@@ -216,8 +220,8 @@ public sealed class ViewChangeTests
     }
 
     /// <summary>
-    /// Q has a limit at each n, and the oldest entry goes first. P drops a batch that a later NEW-VIEW did not choose,
-    /// because it cannot have committed.
+    /// Q has a limit for each sequence number, and drops its oldest entry first. P drops a batch that a later NEW-VIEW
+    /// did not choose, because that batch cannot have committed.
     /// </summary>
     [Fact]
     public void Q_keeps_the_latest_four_digests_and_P_drops_disproved_batches()
@@ -261,7 +265,7 @@ public sealed class ViewChangeTests
 
         primary.StepAll(first, Of(2, view: 1), Of(2, view: 1));
         Assert.Equal([IgnoreReason.Duplicate, IgnoreReason.Duplicate], primary.Ignored);
-        Assert.False(primary.Replica.IsActive); // this one and its own are two of three
+        Assert.False(primary.Replica.IsActive); // with its own, the primary has two of the three VIEW-CHANGEs needed
 
         primary.Step(Of(2, "1:A@0", "1:A@0", view: 1));
         Assert.Equal([IgnoreReason.Contradiction], primary.Ignored);
@@ -346,7 +350,9 @@ public sealed class ViewChangeTests
         Assert.Empty(backup.Accusations);
     }
 
-    /// <summary>Two different proposals with the primary's signature at one (v, n) count as an expired timer.</summary>
+    /// <summary>
+    /// Two different signed proposals for one view and sequence number cause a suspicion without any time-out.
+    /// </summary>
     [Fact]
     public void An_equivocating_primary_is_suspected_at_once()
     {
@@ -364,7 +370,7 @@ public sealed class ViewChangeTests
         Assert.True(backup.Replica.IsActive);
     }
 
-    /// <summary>Empty batches keep the request time-out from expiring, but not the term.</summary>
+    /// <summary>Empty batches keep the request time-out from expiring, but the primary's term still ends.</summary>
     [Fact]
     public void A_primary_that_orders_only_empty_batches_is_suspected_when_its_term_ends()
     {

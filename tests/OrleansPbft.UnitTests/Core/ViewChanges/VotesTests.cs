@@ -10,8 +10,8 @@ namespace OrleansPbft.Core.Tests;
 public sealed class VotesTests
 {
     /// <summary>
-    /// A replica fetched a state past the starting checkpoint of a NEW-VIEW. Its window stayed behind that checkpoint,
-    /// and its next VIEW-CHANGE left out its votes beyond that window.
+    /// A replica fetches a state past the starting checkpoint of a NEW-VIEW. If its window stayed behind that
+    /// checkpoint, its next VIEW-CHANGE would omit the votes beyond the window.
     /// </summary>
     [Theory]
     [InlineData(4)]
@@ -42,7 +42,9 @@ public sealed class VotesTests
         );
     }
 
-    /// <summary>The same after a crash in the middle of the flush of a NEW-VIEW.</summary>
+    /// <summary>
+    /// No vote may be missing from the next VIEW-CHANGE after a crash during the flush of a NEW-VIEW.
+    /// </summary>
     [Fact]
     public void A_crash_between_a_new_view_and_its_window_forgets_no_vote()
     {
@@ -67,8 +69,8 @@ public sealed class VotesTests
     }
 
     /// <summary>
-    /// The consequence: replica 2 lies, and two correct replicas executed different batches at n = 9, after the client
-    /// was answered.
+    /// If a VIEW-CHANGE omitted votes, the Byzantine replica 2 could make two correct replicas execute different
+    /// batches at sequence number 9, after the client was answered.
     /// </summary>
     [Fact]
     public void A_Byzantine_replica_cannot_fork_the_replicas_by_withdrawing_a_checkpoint()
@@ -83,7 +85,8 @@ public sealed class VotesTests
             .. Enumerable.Range(2, 9).Select(static n => Make.PrePrepare(n, Make.Request(n - 1))),
         ];
 
-        // View 0: a and b execute 1 ... 4, and the checkpoint at 4 is stable there. x hears nothing.
+        // In view 0, replicas a and b execute batches 1 to 4, and their checkpoint becomes stable. Replica x receives
+        // nothing.
         for (var n = 1; n <= 10; n++)
         {
             a.Step(p[n]);
@@ -119,8 +122,8 @@ public sealed class VotesTests
         var d4 = b.State.ComputeDigest();
         var d8 = a.State.ComputeDigest();
 
-        // a and the Byzantine replica sign the state at 8, and then the Byzantine replica takes its CHECKPOINT back. x
-        // once fetched that state, and left its window behind.
+        // Replica a and the Byzantine replica sign the state at 8, and then the Byzantine replica contradicts its
+        // CHECKPOINT. Replica x must not fetch that uncertified state, which would leave its window behind.
         x.StepAll(new Checkpoint(new(8), d8, new(0)), new Checkpoint(new(8), d8, new(2)));
         x.Tick(TimeSpan.FromMilliseconds(300));
         Assert.Empty(Fetches(x));
@@ -162,7 +165,8 @@ public sealed class VotesTests
 
         Assert.Equal((8, 4), (x.Replica.LastExecuted.Value, x.Replica.StableCheckpoint.Value));
 
-        // 9 and 10 commit at a, with the votes of a, x and the Byzantine replica. b hears none of it.
+        // Batches 9 and 10 commit at replica a, with the votes of a, x and the Byzantine replica. Replica b receives
+        // none of these votes.
         foreach (var n in new[] { 9, 10 })
         {
             Vote Of1(VotePhase phase, int i) => new(phase, new(1), new(n), p[n].Digest, new(i));
@@ -183,7 +187,7 @@ public sealed class VotesTests
         // View 2: the Byzantine replica begins it with the VIEW-CHANGEs of b, x and itself, by the rules.
         foreach (var one in new[] { b, x })
             ViewChangeTests.Leave(one, one == b ? [0, 2] : [1, 2]);
-        var lie = Of(2, view: 2, held: new(new(8), d8)); // a, x and it have signed that state
+        var lie = Of(2, view: 2, held: new(new(8), d8)); // a, x and the Byzantine replica have signed this state
         var second = Claims.NewView(
             b.Options.Cluster,
             b.Broadcast<ViewChange>().Last(),
@@ -242,7 +246,9 @@ public sealed class VotesTests
         Assert.Equal((new CheckpointId(new(12), D("x")), 5), (proof.Id, proof.Checkpoints.Length));
     }
 
-    /// <summary>With fewer than q signers, the votes that the replica would drop may be the only ones left.</summary>
+    /// <summary>
+    /// Unless a quorum has signed the checkpoint, the votes that the replica would drop may be the only copies left.
+    /// </summary>
     [Theory]
     [InlineData(3, 0)]
     [InlineData(4, 0)]
@@ -316,7 +322,7 @@ public sealed class VotesTests
             {
                 behind.Step(chunks with { Sender = new(ask.To) });
                 if (behind.Events(ProtocolEventKind.TransferCompleted).Any())
-                    return; // the others are late
+                    return; // the remaining answers are no longer needed
                 foreach (var next in Fetches(behind))
                     asked.Enqueue(next);
             }

@@ -8,9 +8,9 @@ namespace OrleansPbft.Node.Tests.EventLoop;
 /// message, such a copy does not count.
 /// </summary>
 /// <remarks>
-/// Otherwise old FETCH-CHUNKS of a replica would use up the number that it may send, and it would never get the state.
-/// Old session keys would separate two correct replicas. An old CHECKPOINT would replace the one that its sender signed
-/// after it repaired its state.
+/// If such copies counted, replayed FETCH-CHUNKS would use up their sender's rate limit, so that it never got the
+/// state. Old session keys would break the MACs between two correct replicas. An old CHECKPOINT would replace the one
+/// that its sender signed after repairing its state.
 /// </remarks>
 public sealed class BroughtByOthersTests
 {

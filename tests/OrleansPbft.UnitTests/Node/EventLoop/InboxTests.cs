@@ -7,7 +7,9 @@ namespace OrleansPbft.Node.Tests.EventLoop;
 /// <summary>
 /// A peer can only make a replica keep a limited amount, and a flood of one peer takes nothing from the others.
 /// </summary>
-/// <remarks>The replica is 3, and the primary 0. The clock does not move, so no allowance grows by itself.</remarks>
+/// <remarks>
+/// The inbox belongs to replica 3, and replica 0 is the primary. The clock stands still, so no rate limit refills.
+/// </remarks>
 public sealed class InboxTests
 {
     private readonly LoopUnderTest _backup = new(static context => context with { Replica = new(3) });
@@ -45,7 +47,8 @@ public sealed class InboxTests
     }
 
     /// <summary>
-    /// A link is not read while its peer has no room. Its votes would then wait for what clients made it forward.
+    /// A link is not read while its peer's queue is full. If forwarded requests filled that queue, clients could delay
+    /// the peer's votes.
     /// </summary>
     [Fact]
     public void Requests_that_a_peer_forwards_do_not_hold_up_its_link()
@@ -73,8 +76,8 @@ public sealed class InboxTests
     }
 
     /// <summary>
-    /// A peer was held back when its link broke, and its waiting messages were dropped. The loop must not keep waking
-    /// for those. When the peer is back, new ones are verified, even if all others are silent.
+    /// A peer was being throttled when its link broke, and its queued messages were dropped. The loop must not keep
+    /// waking for them. When the peer returns, its new messages are verified even if all other peers are silent.
     /// </summary>
     [Fact]
     public void A_peer_is_heard_again_after_its_waiting_messages_were_dropped()
@@ -89,7 +92,7 @@ public sealed class InboxTests
         Assert.Equal(0, _backup.Run().Loop.Inbox.Count);
     }
 
-    /// <summary>Delivers an envelope until there is no room, and returns how often there was.</summary>
+    /// <summary>Delivers an envelope until the inbox refuses it, and returns how many copies were accepted.</summary>
     private int Fill(IncomingEnvelope envelope)
     {
         var before = Inbox.Count;

@@ -3,7 +3,10 @@ using OrleansPbft.Security;
 
 namespace OrleansPbft.Node.Tests.EventLoop;
 
-/// <summary>Before anything is verified: which messages wait, and whose turn it is (ADR 0015).</summary>
+/// <summary>
+/// Tests a lane, the queue in which clients' messages wait for verification: which messages are admitted, and in which
+/// order they leave (ADR 0015).
+/// </summary>
 public sealed class LaneTests : IDisposable
 {
     private static readonly ProtocolOptions Options = new() { Cluster = new(4) };
@@ -21,7 +24,7 @@ public sealed class LaneTests : IDisposable
         Assert.Equal(1, Fill(lane, client: 2, count: 1));
     }
 
-    /// <summary>The same for bytes.</summary>
+    /// <summary>A flooding client cannot use up the lane's byte limit either.</summary>
     [Fact]
     public void A_flooding_client_leaves_room_for_the_bytes_of_others()
     {

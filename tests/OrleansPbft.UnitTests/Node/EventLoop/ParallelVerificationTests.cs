@@ -7,7 +7,9 @@ using OrleansPbft.Tests;
 
 namespace OrleansPbft.Node.Tests.EventLoop;
 
-/// <summary>Many signatures are verified on several threads, and the replica cannot tell.</summary>
+/// <summary>
+/// Verifying signatures on several threads gives the replica the same inputs as verifying them on one thread.
+/// </summary>
 [Collection(nameof(ObservedReplica))]
 public sealed class ParallelVerificationTests
 {
@@ -69,7 +71,10 @@ public sealed class ParallelVerificationTests
 
     private static IncomingEnvelope Of(ReadOnlyMemory<byte> envelope, int origin) => new(envelope, origin);
 
-    /// <summary>Runs one iteration. In parallel, a verification waits until another thread has made one too.</summary>
+    /// <summary>
+    /// Runs one iteration. In parallel mode, a verification blocks until a second thread also verifies, which proves
+    /// the parallelism.
+    /// </summary>
     private static LoopUnderTest Verify(bool isParallel, params IncomingEnvelope[] envelopes)
     {
         var backup = new LoopUnderTest(context =>

@@ -1,6 +1,6 @@
 namespace OrleansPbft.Node.Tests.EventLoop;
 
-/// <summary>The rehearsal is of use only if it gets as far as a real view change does.</summary>
+/// <summary>A rehearsal warms up the code of a view change, so it must run as far as a real view change does.</summary>
 public sealed class RehearsalTests
 {
     [Fact]

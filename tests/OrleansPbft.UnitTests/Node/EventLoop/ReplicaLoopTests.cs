@@ -44,7 +44,9 @@ public sealed class ReplicaLoopTests
         Assert.Equal((10, 1), (Assert.Single(Proposals).Batch.Requests.Length, _primary.Journal.Flushes));
     }
 
-    /// <summary>A client sent slow reads, and the primary said nothing until it had answered 64 of them.</summary>
+    /// <summary>
+    /// Otherwise a client's slow reads could keep the primary from sending anything until 64 of them were answered.
+    /// </summary>
     [Fact]
     public void An_iteration_of_slow_inputs_ends_early()
     {
@@ -74,7 +76,7 @@ public sealed class ReplicaLoopTests
         Ask(1);
         for (var attempt = 1; attempt <= 3; attempt++)
         {
-            _primary.Run().Run(); // the second is too early to try again
+            _primary.Run().Run(); // the second iteration comes too early for a retry
             Assert.Equal((attempt, 0), (_primary.Journal.Flushes, Proposals.Length));
             Assert.NotNull(Loop.DiskFullReason);
             _primary.Time.Advance(ReplicaLoop.RetryFullDiskAfter);
@@ -114,7 +116,9 @@ public sealed class ReplicaLoopTests
         Assert.Equal((0, Instant.Never), (Proposals.Length, Loop.WakeAt));
     }
 
-    /// <summary>Otherwise clients see the old time for as long as it leads.</summary>
+    /// <summary>
+    /// Otherwise batches would get timestamps from the old clock for as long as this replica is the primary.
+    /// </summary>
     [Fact]
     public void Replica_and_leader_are_told_when_the_wall_clock_was_set()
     {
@@ -134,7 +138,10 @@ public sealed class ReplicaLoopTests
         Assert.Equal(now, Assert.Single(Proposals).Batch.Timestamp);
     }
 
-    /// <summary>The host's inputs come only once, so a replica would still wait for them after the fault.</summary>
+    /// <summary>
+    /// The host never repeats its own inputs, so a replica would wait for a dropped input even after the fault is
+    /// cleared.
+    /// </summary>
     [Fact]
     public void Injected_faults_never_drop_the_hosts_own_inputs()
     {
@@ -165,7 +172,7 @@ public sealed class ReplicaLoopTests
     {
         Ask(1);
         _primary.Run();
-        Ask(2); // waits for the first one, but not longer than its limit
+        Ask(2); // waits for the first batch, but no longer than MaxBatchDelay
         var due = _primary.Run().Loop.WakeAt;
         Assert.InRange(due.Since(Make.Noon), TimeSpan.FromTicks(1), _primary.Context.Options.MaxBatchDelay);
 

@@ -4,7 +4,8 @@ using OrleansPbft.Node.Tests.Faults.Support;
 namespace OrleansPbft.Node.Tests.Faults;
 
 /// <summary>
-/// How each mode changes what the correct machine inside wants to send. Replica 1 is a backup of four.
+/// Tests how each fault mode changes the outgoing messages of an otherwise correct replica. Replica 1 is a backup in a
+/// cluster of four.
 /// </summary>
 public sealed class BehaviourTests
 {
@@ -69,8 +70,8 @@ public sealed class BehaviourTests
         }
 
         var replies = replica.Replies()[1..];
-        Assert.Equal([1L, 2L, 3L], replies.Select(static reply => reply.Request.Number)); // it answers each request,
-        // But always with its first result.
+        Assert.Equal([1L, 2L, 3L], replies.Select(static reply => reply.Request.Number));
+        // The stuck replica answers each request, but always with its first result.
         Assert.All(replies, reply => Assert.Equal(replica.Meant[0].Results.ToArray(), reply.Results.ToArray()));
         Assert.NotEqual(replica.Meant[0].Results.ToArray(), replica.Meant[1].Results.ToArray());
     }
@@ -143,7 +144,7 @@ public sealed class BehaviourTests
         foreach (var sender in (int[])[1, 2])
             replica.Step(Input.Of(new Suspect(new(0), new(sender)) { IsFinal = true }));
 
-        // Each can be opened, because it is well formed.
+        // Each false VIEW-CHANGE is well formed, so it passes verification.
         var told = new[] { 0, 1, 2 }.Select(peer => replica.ViewChangesTo(peer)).ToArray();
         var truths = told.SelectMany(static all => all)
             .Where(viewChange => viewChange.PreparedAt(new(2))?.Digest == digest)
@@ -233,7 +234,7 @@ public sealed class BehaviourTests
         Assert.Equal(own.Digest, Assert.Single(replica.ProposalsTo(2)).Digest);
         foreach (var peer in (int[])[1, 3])
         {
-            // A peer can open it, because its requests are authentic.
+            // The conflicting proposal passes verification, because its requests are authentic.
             var other = Assert.Single(replica.ProposalsTo(peer));
             Assert.Equal((own.View, own.Sequence), (other.View, other.Sequence));
             Assert.NotEqual(own.Digest, other.Digest);
@@ -313,7 +314,7 @@ public sealed class BehaviourTests
         Assert.All(Peers, peer =>
             Assert.All(replica.VotesTo(peer, VotePhase.Commit), static vote => Assert.Equal(1, vote.Sender.Index))
         );
-        // For each reply of its own, one in another replica's name.
+        // For each genuine reply, the replica forges one in another replica's name.
         Assert.Equal(2 * replica.Meant.Count, replica.Answered.Count);
     }
 

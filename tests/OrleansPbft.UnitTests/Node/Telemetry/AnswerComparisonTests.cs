@@ -2,7 +2,7 @@ using OrleansPbft.Core;
 
 namespace OrleansPbft.Node.Tests.Telemetry;
 
-/// <summary>What replicas of one process answer differently is found, also in a full batch.</summary>
+/// <summary>Differences between the replies of replicas in one process are detected, even in a full batch.</summary>
 public sealed class AnswerComparisonTests
 {
     [Fact]
@@ -20,7 +20,7 @@ public sealed class AnswerComparisonTests
 
     private static Reply Answer(int replica, int client)
     {
-        byte[] results = [1, 0, 0, 0, 0, 1, 0, 0, 0, (byte)replica]; // one operation, done, one byte
+        byte[] results = [1, 0, 0, 0, 0, 1, 0, 0, 0, (byte)replica]; // one successful result of one byte
         return new(
             View.Initial,
             new(new((UInt128)client), new(client), 1),

@@ -24,7 +24,8 @@ public sealed class EventTests : IDisposable
         Assert.Equal([2, 1, 3, 2], listed.Select(static one => one.Replica));
         Assert.Equal(listed.Select(static one => one.At).Order(), listed.Select(static one => one.At));
 
-        // The trace lasts from 100 to 200, but the last event is still its own.
+        // The trace lasts from time 100 to 200. Its last event was reported late and got the time 300, but still
+        // belongs to the trace.
         var traced = _replica.History.Find("v1")!.Events;
         Assert.Equal([(2, 0L), (1, 0L), (2, 200L)], traced.Select(static one => (one.Replica, one.AtUs)));
     }

@@ -85,7 +85,7 @@ public sealed class HealthTrackerTests
         Assert.Equal((0, false), (_nodes[0].Health.FaultTolerance, _nodes[0].Health.IsSafeToStop));
     }
 
-    /// <summary>To stop replica 1 would do no harm either. But it cannot know that replica 0 works.</summary>
+    /// <summary>Stopping replica 1 would be harmless too, but replica 1 cannot know that replica 0 works.</summary>
     [Fact]
     public void Only_the_sender_of_a_broken_link_is_safe_to_stop()
     {
@@ -246,7 +246,10 @@ public sealed class HealthTrackerTests
         Assert.All(Ready, Assert.True);
     }
 
-    /// <summary>A faulty primary also ignores a request that only one correct replica has.</summary>
+    /// <summary>
+    /// Replica 0 has a request that stays pending, as when a faulty primary ignores a request that only one correct
+    /// replica has.
+    /// </summary>
     [Theory]
     [InlineData(4)]
     [InlineData(7)]

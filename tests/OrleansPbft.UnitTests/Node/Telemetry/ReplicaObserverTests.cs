@@ -37,7 +37,8 @@ public sealed class ReplicaObserverTests : IDisposable
     }
 
     /// <summary>
-    /// A busy cluster rotates every few seconds. The others may be the first to say that the term is over.
+    /// A busy cluster changes its primary every few seconds. Other replicas may announce the end of the term before
+    /// this replica notices it.
     /// </summary>
     [Theory]
     [InlineData(true)]

@@ -44,7 +44,7 @@ public sealed class SlotDiagramTests
             (TraceMessageDocument.Resent, 300_000L, 301_000L),
             (message.Mark, message.SentUs, message.ArrivedUs)
         );
-        Assert.Null(message.Note); // the mark says it
+        Assert.Null(message.Note); // the message's mark is enough, so it needs no note
     }
 
     [Fact]
@@ -52,7 +52,7 @@ public sealed class SlotDiagramTests
     {
         var slots = Agreed();
         slots[3].Proposals.Peers[0].Content = B;
-        // It votes for the proposal that it received.
+        // Replica 3 votes for the different proposal that it received.
         for (var i = 0; i < 3; i++)
             slots[i].Prepares.Peers[3].Content = B;
 

@@ -93,7 +93,9 @@ public sealed class BackupFileTests : IDisposable
         }
     }
 
-    /// <summary>All bytes of the chunks, and some of the head, whose cluster file has tests of its own.</summary>
+    /// <summary>
+    /// The offsets to test: all bytes of the chunks, and a sample of the header, whose cluster file has its own tests.
+    /// </summary>
     private static IEnumerable<int> PlacesIn(byte[] bytes)
     {
         var chunks = bytes.AsSpan().IndexOf("}}}"u8);

@@ -51,7 +51,9 @@ public sealed class ClusterFileTests : IDisposable
             AssertRefused("", () => ClusterFile.ParseVerified(file.ToJson().Replace("e.example", "f.example")));
     }
 
-    /// <summary>A false signature of the first epoch shows whether that is verified again.</summary>
+    /// <summary>
+    /// The test plants a false signature in the first epoch, to detect whether that epoch is verified again.
+    /// </summary>
     [Fact]
     public void A_long_history_in_an_own_folder_is_verified_once_for_each_content()
     {
@@ -190,7 +192,10 @@ public sealed class ClusterFileTests : IDisposable
         AssertRefused("not that of a member of epoch 1", () => file.With(certificate));
     }
 
-    /// <summary>Others store and pass on what they accept. With megabytes of padding, nobody could fetch it from them.</summary>
+    /// <summary>
+    /// Members store and forward the certificates that they accept. A certificate with megabytes of padding would be
+    /// too large for others to fetch.
+    /// </summary>
     [Theory]
     [InlineData("padding", null)]
     [InlineData("epoch", "padding")]

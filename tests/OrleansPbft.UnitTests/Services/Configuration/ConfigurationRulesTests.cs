@@ -37,7 +37,10 @@ public sealed class ConfigurationRulesTests
     public void An_unworkable_setting_is_refused(string name, string? value, string reason) =>
         AssertRefused(reason, Current, Changes((name, value)));
 
-    /// <summary>Otherwise a build that knows the next version's settings would decide otherwise than one that does not.</summary>
+    /// <summary>
+    /// If one change could both raise the version and use its new settings, old and new builds would disagree about
+    /// whether the change is valid.
+    /// </summary>
     [Fact]
     public void The_format_version_is_raised_alone_and_a_client_accepts_the_settings_of_a_newer_one()
     {
@@ -107,7 +110,10 @@ public sealed class ConfigurationRulesTests
             Changes((Setting.AddressOf("c"), "elsewhere:1"), (Setting.VotingKeyOf("d"), $"{Key("d/2")}"))
         );
 
-    /// <summary>Anybody can put such values beside a true checkpoint, and only this exception is caught.</summary>
+    /// <summary>
+    /// An attacker can attach arbitrary settings to a genuine checkpoint, and callers catch only the expected exception
+    /// type.
+    /// </summary>
     [Fact]
     public void No_value_of_any_setting_causes_another_exception()
     {

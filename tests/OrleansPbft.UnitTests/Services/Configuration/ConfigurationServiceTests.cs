@@ -130,7 +130,9 @@ public sealed class ConfigurationServiceTests
         Assert.Equal(["a", "b", "c", "e"], _test.Current.Members.Select(static one => one.Name));
     }
 
-    /// <summary>Approvals take days, and a silo that ran at their beginning may be gone.</summary>
+    /// <summary>
+    /// Collecting approvals can take days, so a silo that was ready at the beginning may be down by the end.
+    /// </summary>
     [Fact]
     public void A_silo_is_ready_only_after_the_last_approval()
     {
@@ -146,7 +148,6 @@ public sealed class ConfigurationServiceTests
         Assert.Equal("3 more ready silos, of a, b, c, d", _test.Needs);
     }
 
-    /// <summary>Here d was ready and went down, and c comes back a day later. Three of five would be no quorum.</summary>
     [Fact]
     public void New_formats_wait_for_every_silo()
     {
@@ -155,6 +156,10 @@ public sealed class ConfigurationServiceTests
         Assert.Equal("1 more ready silo, of d", _test.Needs);
     }
 
+    /// <summary>
+    /// Member d was ready and went down, and member c comes back a day later. If d's old confirmation counted, the new
+    /// epoch would start with three of five members, which is no quorum.
+    /// </summary>
     [Fact]
     public void A_silo_that_is_ready_late_has_all_answer_again()
     {
@@ -343,7 +348,10 @@ public sealed class ConfigurationServiceTests
         _test.AssertRefused("was used before", _test.Renewal("e", "d/2"));
     }
 
-    /// <summary>The faulty d sees the request of b, with its proof, and has a proposal with that key ordered first.</summary>
+    /// <summary>
+    /// The faulty member d sees b's new key and its proof of possession, and gets its own proposal with that key
+    /// ordered first.
+    /// </summary>
     [Theory]
     [InlineData("client:x", null)]
     [InlineData("program:x", null)]
@@ -360,7 +368,9 @@ public sealed class ConfigurationServiceTests
         Assert.Equal(outcome, _test.Service.RecordOf("d").Outcome);
     }
 
-    /// <summary>It would stay open while d replaces that key, and then bring the retired key back.</summary>
+    /// <summary>
+    /// Such a proposal could stay open while member d replaces the key, and then bring the retired key back.
+    /// </summary>
     [Fact]
     public void A_proposal_cannot_repeat_a_current_voting_key() =>
         _test.AssertRefused(

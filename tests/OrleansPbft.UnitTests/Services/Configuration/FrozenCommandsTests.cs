@@ -41,7 +41,7 @@ public sealed class FrozenCommandsTests
         Assert.Equal(frozen, Execute(ClusterFile.Load(founding).Current, commands));
     }
 
-    /// <summary>Yields each command, and then what came of it, indented.</summary>
+    /// <summary>Yields each command, followed by its outcome in indented lines.</summary>
     private static IEnumerable<string> Execute(ClusterConfiguration current, IEnumerable<string> commands)
     {
         var clients = new ClientRegister(current.Clients.Select(static one => (one.Key.ClientId, one.Name)));

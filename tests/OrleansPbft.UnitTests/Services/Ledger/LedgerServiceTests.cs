@@ -32,7 +32,7 @@ public sealed class LedgerServiceTests
         var padding = Make.Bytes(new string(' ', 250_000));
         ReadOnlyMemory<byte>[] calls =
         [
-            padding, // for no service
+            padding, // addressed to no service
             ForStore(padding),
             ForLedger(padding),
             ForLedger([.. new ReadLedgerRange().Encode(), .. padding]),
@@ -107,7 +107,9 @@ public sealed class LedgerServiceTests
         AssertDone(ledger.Ask(new SignCheckpoint(Tile)));
     }
 
-    /// <summary>They differ between replicas, and would make their states differ.</summary>
+    /// <summary>
+    /// Signatures differ between replicas, so as results of ordered requests they would make the states diverge.
+    /// </summary>
     [Fact]
     public void Signatures_are_never_ordered()
     {
@@ -194,11 +196,11 @@ public sealed class LedgerServiceTests
         var ledger = new LedgerUnderTest();
 
         ledger.Submit(
-            ForStore(KeyValueOperation.Delete("a")), // which is not there
+            ForStore(KeyValueOperation.Delete("a")), // the key does not exist
             Put("a"),
             ForStore(KeyValueOperation.Get("a")),
             ForStore(KeyValueOperation.Put("a", [1], ifVersion: 99)),
-            ForStore(KeyValueOperation.Increment("a")), // which is no number
+            ForStore(KeyValueOperation.Increment("a")), // the value is not a number
             Put("ab"),
             ForStore(KeyValueOperation.Delete("a")),
             ForStore([0xff]),
@@ -295,7 +297,10 @@ public sealed class LedgerServiceTests
         Assert.True(work >= 1 << 20);
     }
 
-    /// <summary>Work decides which operations still run, and which requests are put off.</summary>
+    /// <summary>
+    /// The counted work decides which operations still run and which requests are deferred, so it must be equal at all
+    /// replicas.
+    /// </summary>
     [Fact]
     public void An_ordered_operation_takes_the_same_work_whatever_a_replica_has_cached_or_signed()
     {

@@ -167,7 +167,9 @@ public sealed class LedgerStateTests
         Assert.DoesNotContain(ledger.Service.State.Entries, static one => one.Value.AsSpan().IndexOf("secret"u8) >= 0);
     }
 
-    /// <summary>The first block of bodies that stays begins with those of entries that are gone.</summary>
+    /// <summary>
+    /// The oldest retained block of bodies can begin with the bodies of entries that are no longer retained.
+    /// </summary>
     [Fact]
     public void Erasing_an_entry_that_is_no_longer_retained_removes_what_is_left_of_it()
     {
@@ -194,8 +196,8 @@ public sealed class LedgerStateTests
         Assert.Equal(Enumerable.Range(3, 17), Enumerable.Range(0, 20).Where(i => ledger.ReadBody(i).Length > 0));
         Assert.Equal(17, ledger.ReadHistory("key").Length);
         AssertProven(ledger.Store, ledger.Model, index: 0, size: 1);
-        AssertDone(ledger.Erase(0)); // none of it is left
-        AssertDone(ledger.Erase(2)); // its end is left
+        AssertDone(ledger.Erase(0)); // nothing of this body is left
+        AssertDone(ledger.Erase(2)); // the end of this body is left
         Assert.Equal(ledger.Model.Bodies[4], ledger.ReadBody(4));
     }
 
@@ -356,7 +358,7 @@ public sealed class LedgerStateTests
         {
             < 1 => Put(key, random.Next(250_000)), // mostly refused, and abridged
             < 2 => LongCall(random.Next(250_000)),
-            < 4 => new byte[random.Next(2)], // for no service
+            < 4 => new byte[random.Next(2)], // addressed to no service
             < 8 => ForLedger("nonsense"u8.ToArray()),
             < 20 => ForLedger(new EraseBody(recent)),
             < 26 => ForLedger(new ReadEntry(recent, 0)),

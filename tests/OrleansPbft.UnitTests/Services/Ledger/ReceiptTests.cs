@@ -206,7 +206,10 @@ public sealed class ReceiptTests
     public void A_shell_may_change_the_end_of_its_last_line(string end) =>
         Assert.Equal(Genuine.Index, Receipt.Verify(Genuine.ToString()[..^1] + end, Trusted).Entry.Index);
 
-    /// <summary>It has a signature to spare, which a change can turn into that of an unknown key.</summary>
+    /// <summary>
+    /// The receipt has one signature more than it needs. A changed byte can turn that signature into one of an unknown
+    /// key.
+    /// </summary>
     [Fact]
     [Trait("Category", "Long")]
     public void With_any_byte_of_its_text_changed_it_is_refused_or_proves_the_same()

@@ -15,8 +15,8 @@ public sealed class CrashPointTests(ITestOutputHelper output)
     private static readonly CrashOutcome[] Outcomes = Enum.GetValues<CrashOutcome>();
 
     /// <summary>
-    /// All fates at all points take some minutes. By default, each point is tested with one replica and one fate, which
-    /// change from point to point.
+    /// True to test every crash outcome at every disk operation, which takes some minutes. By default, each operation
+    /// is tested with only one replica and one outcome, which vary.
     /// </summary>
     private static bool WantsAll => Environment.GetEnvironmentVariable("PBFT_CRASH_POINTS") == "all";
 
@@ -35,7 +35,7 @@ public sealed class CrashPointTests(ITestOutputHelper output)
     [Fact]
     public void One_replica_crashes_at_every_operation_of_its_disk() => CrashEverywhere(static _ => ReplicaSet.Empty);
 
-    /// <summary>The others lose everything that they were doing at that moment.</summary>
+    /// <summary>The other replicas lose power at the same moment, whatever they are doing.</summary>
     [Fact]
     public void All_replicas_crash_at_every_operation_of_one_disk_and_nothing_acknowledged_is_lost() =>
         CrashEverywhere(static _ => ReplicaSet.FirstN(4));

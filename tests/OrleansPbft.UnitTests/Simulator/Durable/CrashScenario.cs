@@ -9,7 +9,9 @@ namespace OrleansPbft.Simulator.Tests.Durable;
 /// </summary>
 internal static class CrashScenario
 {
-    /// <summary>Four replicas, two clients, K = 2. The first primary is cut off for a while.</summary>
+    /// <summary>
+    /// Four replicas, two clients, and a checkpoint interval of 2. The first primary is cut off for a while.
+    /// </summary>
     public static SimulationPlan Plan { get; } =
         new(
             seed: 5,

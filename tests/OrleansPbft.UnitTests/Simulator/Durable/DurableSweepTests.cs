@@ -25,7 +25,7 @@ public sealed class DurableSweepTests(ITestOutputHelper output)
             Assert.DoesNotContain(total.Missing, static occurrence => occurrence >= Occurrence.DurableRuns);
     }
 
-    /// <summary>The same deliveries, and the same bytes on every disk.</summary>
+    /// <summary>Two runs of a seed have the same deliveries, and leave the same bytes on every disk.</summary>
     [Theory]
     [InlineData(5)]
     [InlineData(11)]

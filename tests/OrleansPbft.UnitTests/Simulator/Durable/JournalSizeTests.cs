@@ -4,7 +4,7 @@ using OrleansPbft.Storage;
 
 namespace OrleansPbft.Simulator.Tests.Durable;
 
-/// <summary>The rule for the size of a disk in docs/guides/storage.md relies on this.</summary>
+/// <summary>Tests the size of a journal, on which the disk-sizing rule in docs/guides/storage.md relies.</summary>
 [Trait("Category", "Long")]
 public sealed class JournalSizeTests
 {

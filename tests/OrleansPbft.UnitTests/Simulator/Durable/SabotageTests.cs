@@ -30,12 +30,12 @@ public sealed class SabotageTests(ITestOutputHelper output)
             CrashOutcome.Lost
         );
 
-    /// <summary>The same one level higher: every other flush is reported, but not done.</summary>
+    /// <summary>The journal itself skips every second flush, but reports success.</summary>
     [Fact]
     public void A_journal_that_reports_records_as_durable_before_the_flush_is_found_out() =>
         RequireFound(new() { Journal = static journal => new HastyJournal(journal) }, CrashOutcome.Killed);
 
-    /// <summary>The name of a new segment is lost, and with it everything since.</summary>
+    /// <summary>A crash loses the directory entry of a new segment, and with it all later records.</summary>
     [Fact]
     public void A_directory_that_is_not_flushed_is_found_out() =>
         RequireFound(
@@ -47,9 +47,7 @@ public sealed class SabotageTests(ITestOutputHelper output)
     public void A_recovery_that_forgets_the_last_record_is_found_out() =>
         RequireFound(new() { Recovery = static records => records.SkipLast(1) }, CrashOutcome.Killed);
 
-    /// <summary>
-    /// P is lost: the next VIEW-CHANGE does not name prepared batches, which may have committed elsewhere.
-    /// </summary>
+    /// <summary>The next VIEW-CHANGE then omits prepared batches, which may have committed elsewhere.</summary>
     [Fact]
     public void A_recovery_that_forgets_prepared_batches_is_found_out() =>
         RequireFound(

@@ -131,7 +131,10 @@ public sealed class EpochRunTests(ITestOutputHelper output)
             EpochWitness.MacsOfPeersVerified
         );
 
-    /// <summary>The four members crash at consecutive writes. The nightly sweep has each of them crash at each.</summary>
+    /// <summary>
+    /// The four members crash at consecutive disk writes of a handover. The nightly sweep crashes every member at every
+    /// write.
+    /// </summary>
     [Fact]
     [Trait("Category", "Long")]
     public void A_handover_survives_a_crash_at_each_write()

@@ -10,7 +10,9 @@ public sealed class EpochSweepTests(ITestOutputHelper output)
 {
     private const int SeedsByDefault = 40;
 
-    /// <summary>A rare case can be missing from that many new seeds by chance, but hardly from this many.</summary>
+    /// <summary>
+    /// The most seeds to run while some case is still uncovered. The default number can miss a rare case by chance.
+    /// </summary>
     private const int MaxSeedsForCoverage = 400;
 
     [Fact]

@@ -134,7 +134,7 @@ public sealed class ViewChangeTranscriptTests
         scene.Links.Heal();
         scene.Run(milliseconds: 500);
 
-        // 3 fetches the batch for n2. Nobody else votes for n3.
+        // Replica 3 fetches the batch for sequence number 2. No other replica votes at sequence number 3.
         var backups = scene.Replicas.Skip(1).ToArray();
         Assert.All(backups, static replica => Assert.Equal(new(2), replica.Machine.LastExecuted));
         Assert.Single(backups.Select(static replica => replica.State.ComputeDigest()).Distinct());
@@ -151,7 +151,7 @@ public sealed class ViewChangeTranscriptTests
             "3 is faulty; in round 6 2 is alone and 3 lies, in round 9 everybody is alone and 3 lies again; then the network is well."
         );
         scene.Submit("increment k");
-        scene.Run(milliseconds: 1); // or both would be in one batch
+        scene.Run(milliseconds: 1); // keeps the two requests in separate batches
         scene.Submit("increment k");
         scene.Run(milliseconds: 4);
         scene.Links.Lose(static (from, to, _) => (from == 2) != (to == 2));

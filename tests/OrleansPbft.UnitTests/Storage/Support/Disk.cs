@@ -35,7 +35,9 @@ internal static class Disk
         return [.. Open(storage, options, replica).Records];
     }
 
-    /// <summary>n of the saved state, after all its ranges were verified; 0 if none is saved.</summary>
+    /// <summary>
+    /// Verifies all ranges of the saved state, and returns its sequence number; 0 if no state is saved.
+    /// </summary>
     public static long SavedIn(IJournalStorage storage)
     {
         var report = new JournalInspector(storage).Inspect();

@@ -43,7 +43,7 @@ internal sealed class CountedMeasurements(IMeterFactory scope) : IDisposable
         while (SumOf(measurements, key) < sum)
         {
             await collector.WaitForMeasurementsAsync(measurements.Count + 1, limit.Token);
-            await Task.Yield(); // the collector resumes us on the thread that measures, which must go on
+            await Task.Yield(); // leaves the thread that recorded the measurement, so as not to block it
             measurements = collector.GetMeasurementSnapshot();
         }
     }

@@ -42,7 +42,9 @@ internal sealed class FakeNode(SignedReplicas replicas, ClientAccess? access = n
     /// <summary>The clients that are registered now.</summary>
     public ICollection<ClientId> Clients => _links.Keys;
 
-    /// <summary>What the port opened, and for which replica.</summary>
+    /// <summary>
+    /// The messages that the port has verified and decoded, each with the replica that it was verified for.
+    /// </summary>
     public ConcurrentQueue<(ReplicaId To, IClientMessage Message)> Opened { get; } = [];
 
     /// <summary>How many reads were delivered, to all replicas together.</summary>

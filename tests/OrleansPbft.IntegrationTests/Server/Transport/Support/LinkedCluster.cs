@@ -41,7 +41,7 @@ internal sealed class LinkedCluster : IDisposable
     /// <summary>The identity of a silo.</summary>
     /// <param name="replica">Its replica.</param>
     /// <param name="keys">Its key; the replica's own key if not given.</param>
-    /// <param name="membership">Its cluster and epoch; the first of this one if not given.</param>
+    /// <param name="membership">The silo's cluster and epoch; by default the first epoch of this cluster.</param>
     public LinkIdentity IdentityOf(int replica, KeyPair? keys = null, Membership? membership = null)
     {
         var certificate = TlsCertificate.Create(keys ?? Keys[replica]);
@@ -58,7 +58,7 @@ internal sealed class LinkedCluster : IDisposable
 
 internal static class LinkIdentities
 {
-    /// <summary>The same silo, but nobody listens where it dials this peer.</summary>
+    /// <summary>Returns the identity with an unreachable address for <paramref name="peer"/>.</summary>
     public static LinkIdentity Without(this LinkIdentity self, int peer) =>
         self with
         {

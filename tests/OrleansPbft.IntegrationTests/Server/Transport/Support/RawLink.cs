@@ -10,7 +10,9 @@ using OrleansPbft.Tests;
 
 namespace OrleansPbft.Server.Tests.Transport;
 
-/// <summary>One end of a link between replicas, for things that a real peer never does, or not at will.</summary>
+/// <summary>
+/// One end of a link between replicas, which a test drives by hand to misbehave or to control the timing.
+/// </summary>
 internal sealed class RawLink(SslStream tls) : IDisposable
 {
     private static CancellationToken Cancelled => TestContext.Current.CancellationToken;
@@ -54,7 +56,7 @@ internal sealed class RawLink(SslStream tls) : IDisposable
         await Assert.ThrowsAnyAsync<OperationCanceledException>(() => greeting);
     }
 
-    /// <summary>Takes a silo's dial and reads its greeting, but does not answer yet.</summary>
+    /// <summary>Accepts a silo's connection and reads its greeting, but does not answer yet.</summary>
     public static async Task<RawLink> AcceptAsync(LinkIdentity self)
     {
         using var listener = new TcpListener(IPAddress.Loopback, self.Addresses[self.Replica.Index].Port);

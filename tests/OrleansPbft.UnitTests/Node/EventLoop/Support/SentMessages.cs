@@ -6,7 +6,7 @@ namespace OrleansPbft.Node.Tests.EventLoop.Support;
 /// <summary>Records the messages that would have been authenticated and sent.</summary>
 internal sealed class SentMessages : IOutgoingEnvelopes
 {
-    /// <summary>A vote, and an envelope that is passed on, have no message.</summary>
+    /// <summary>The messages with their receivers. The message is null for a vote and for a relayed envelope.</summary>
     public List<(ReplicaSet To, IPeerMessage? Message)> Messages { get; } = [];
 
     public int Replies { get; private set; }
@@ -21,6 +21,6 @@ internal sealed class SentMessages : IOutgoingEnvelopes
 
     public void Flush()
     {
-        // Nothing waits here.
+        // Messages are recorded at once, so there is nothing to flush.
     }
 }

@@ -5,8 +5,8 @@ using OrleansPbft.Security;
 namespace OrleansPbft.Node.Tests.Faults.Support;
 
 /// <summary>
-/// One replica of four with real keys. A test steps its correct machines, behind a behaviour, and opens what it sends
-/// as its peers would.
+/// One of four replicas, with real keys. A test steps its correct state machines, a faulty behaviour distorts their
+/// output, and the test verifies and decodes the envelopes as a peer would.
 /// </summary>
 internal sealed class FaultyReplica : IDisposable
 {
@@ -136,7 +136,7 @@ internal sealed class FaultyReplica : IDisposable
         return proposal;
     }
 
-    /// <summary>Executes a write in another session of the client at n = 1.</summary>
+    /// <summary>Executes a write at sequence number 1, in another session of the client.</summary>
     public FaultyReplica WithFirstBatch()
     {
         Execute(1, Ping(Client));
@@ -163,7 +163,7 @@ internal sealed class FaultyReplica : IDisposable
         Do((now, output) => _machine.Step(now, taken, output));
     }
 
-    /// <summary>Makes the leader of replica i lead view i, and propose requests.</summary>
+    /// <summary>Makes the leader propose requests, in the view whose number is this replica's index.</summary>
     public void Propose(params ReadOnlySpan<Request> requests)
     {
         Lead(LeaderInput.Of(new LeaderUpdate(new(_self), true, new(1), new(0), new(0))));

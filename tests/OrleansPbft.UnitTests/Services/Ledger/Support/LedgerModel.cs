@@ -4,7 +4,10 @@ using OrleansPbft.Core;
 
 namespace OrleansPbft.Services.Tests.Ledger;
 
-/// <summary>Two lists that forget nothing. It spells out docs/reference/ledger-format.md by itself.</summary>
+/// <summary>
+/// A reference model of the ledger that keeps all leaves and bodies in lists. It implements
+/// docs/reference/ledger-format.md independently of the product.
+/// </summary>
 internal sealed class LedgerModel
 {
     public LedgerModel() => Tree = new(Leaves);

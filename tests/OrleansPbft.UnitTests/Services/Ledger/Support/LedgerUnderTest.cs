@@ -47,7 +47,7 @@ internal sealed class LedgerUnderTest
 
     public ReplicatedState State { get; }
 
-    /// <summary>What it must have, by its replies.</summary>
+    /// <summary>The expected contents of the ledger, derived from the replies.</summary>
     public LedgerModel Model { get; private init; } = new();
 
     /// <summary>A copy of its ledger, without the access rules.</summary>
@@ -68,7 +68,7 @@ internal sealed class LedgerUnderTest
 
     public static ReadOnlyMemory<byte> ForDiary(string text) => ServiceAddress.Add(Make.Bytes(text), 1, Names.Length);
 
-    /// <summary>An operation that is done, although it is longer than any value of the store.</summary>
+    /// <summary>An operation that succeeds although it is longer than any value that the store allows.</summary>
     public static ReadOnlyMemory<byte> LongCall(int bytes) =>
         ForDiary(string.Join(' ', Enumerable.Repeat(new string('v', 9999), bytes / 10_000)));
 

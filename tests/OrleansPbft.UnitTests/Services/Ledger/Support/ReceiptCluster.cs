@@ -10,7 +10,7 @@ namespace OrleansPbft.Services.Tests.Ledger;
 /// <summary>A real client, and replicas that answer it at once from one ledger, unless a test says otherwise.</summary>
 internal sealed class ReceiptCluster : IAsyncDisposable
 {
-    /// <summary>No test depends on when the client asks again, and it never gives up.</summary>
+    /// <summary>Options with quick retries and no time limit, so that no test depends on timing.</summary>
     private static readonly PbftClientOptions Eager = new()
     {
         RetransmitAfter = TimeSpan.FromMilliseconds(20),
@@ -21,7 +21,9 @@ internal sealed class ReceiptCluster : IAsyncDisposable
     private readonly Lock _gate = new();
 
     /// <param name="file">The cluster's history. The client starts in its last epoch.</param>
-    /// <param name="time">The client's clock, and it then has the default options. Null for the real one.</param>
+    /// <param name="time">
+    /// A manual clock for the client, which then uses the default options; null for the real clock.
+    /// </param>
     /// <param name="epoch">An earlier epoch for the client to start in.</param>
     /// <param name="key">The name of the client's key.</param>
     public ReceiptCluster(ClusterFile file, ManualTime? time = null, int? epoch = null, string key = "a/client")
@@ -53,7 +55,7 @@ internal sealed class ReceiptCluster : IAsyncDisposable
     /// <summary>What the first of two silos answers when it is asked for certificates. The second one is correct.</summary>
     public Func<long, EpochCertificate[]> FirstSource { get; set; } = static _ => [];
 
-    /// <summary>From which epochs the second one was asked.</summary>
+    /// <summary>The starting epochs of the certificate pages that were requested from the second silo.</summary>
     public ConcurrentQueue<long> Pages { get; } = [];
 
     /// <summary>What the replicas were asked.</summary>
@@ -90,7 +92,8 @@ internal sealed class ReceiptCluster : IAsyncDisposable
         return transport;
     }
 
-    // A client has a read ordered if it is rejected, or not answered alike. The model need not record that.
+    // A client falls back to an ordered request if its read is rejected or the answers differ. The model need not
+    // record such requests.
     private byte[]? Reply(Question question)
     {
         if (!question.Sent.IsRead)
