@@ -41,9 +41,11 @@ internal sealed class ReplyRouter(int maxClients = 65_536)
         lock (_writing)
         {
             IReplySink[] rest = [.. SinksOf(client).Except([sink])];
-            if (rest.Length > 0)
-                _sinks.TryUpdate(client, rest);
-            else
+
+            // The cache keeps the value of a removed entry until thousands of newer entries have displaced it. So the
+            // value is replaced first, or a closed connection would stay in memory with all its buffers.
+            _sinks.TryUpdate(client, rest);
+            if (rest.Length == 0)
                 _sinks.TryRemove(client);
         }
     }

@@ -1,3 +1,5 @@
+using System.Runtime.CompilerServices;
+
 namespace OrleansPbft.Server.Tests;
 
 public sealed class ReplyRouterTests
@@ -40,6 +42,18 @@ public sealed class ReplyRouterTests
     }
 
     [Fact]
+    public void An_unregistered_listener_is_not_kept_in_memory()
+    {
+        var router = new ReplyRouter();
+
+        var listener = RegisterAndUnregister(router);
+        GC.Collect();
+
+        Assert.False(listener.IsAlive);
+        GC.KeepAlive(router);
+    }
+
+    [Fact]
     public void A_listener_beyond_the_limit_replaces_the_oldest()
     {
         var router = new ReplyRouter();
@@ -68,6 +82,15 @@ public sealed class ReplyRouterTests
         Assert.False(router.Route(Client(100), new(0), Reply));
         Assert.True(router.Route(Client(300), new(0), Reply));
         Assert.Equal(30, router.Count);
+    }
+
+    [MethodImpl(MethodImplOptions.NoInlining)] // so that no local variable of the caller refers to the listener
+    private static WeakReference RegisterAndUnregister(ReplyRouter router)
+    {
+        var sink = new Sink();
+        router.Register(Client(1), sink);
+        router.Unregister(Client(1), sink);
+        return new(sink);
     }
 
     private static ClientId Client(int id) => new((UInt128)id);
