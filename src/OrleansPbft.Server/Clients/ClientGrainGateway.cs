@@ -86,8 +86,13 @@ internal sealed class RelayedConnection(ClientGrainGateway gateway, IReplyReceiv
 
     void IReplySink.Send(ReplicaId from, in Envelope envelope)
     {
-        if (gateway.Membership.Cluster.Contains(from))
-            _mailbox?.TryWrite(new(socket, from, envelope.Bytes));
+        if (!gateway.Membership.Cluster.Contains(from))
+            return;
+
+        // Orleans sees no pending call while a relayed request waits, so it may deactivate the grain before the replies
+        // arrive. A reply that the mailbox refuses goes straight to the socket, whose queue is bounded too.
+        if (_mailbox?.TryWrite(new(socket, from, envelope.Bytes)) != true)
+            socket.Send(from, envelope.Bytes);
     }
 
     private async Task RelayAsync(RelayedRequest request)

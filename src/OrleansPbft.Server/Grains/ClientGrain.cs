@@ -19,7 +19,7 @@ namespace OrleansPbft.Server;
 [RequiresReplica]
 internal sealed class ClientGrain(IClientConnector cluster) : Grain, IClientGrain, IAsyncDisposable
 {
-    /// <summary>If more replies than this wait, new replies are dropped, and the client asks again.</summary>
+    /// <summary>If more replies than this wait, the mailbox refuses new replies, and a session asks again.</summary>
     private const int MaxWaitingReplies = 16_384;
 
     // Replies arrive here and not as calls. Orleans holds calls back while a deactivation waits for a pending Submit,

@@ -106,6 +106,29 @@ public sealed class RequestPathTests
     }
 
     [Fact]
+    public async Task A_reply_reaches_its_connection_after_the_client_grain_was_deactivated()
+    {
+        await using var silo = await StartLocalAsync();
+        var relayed = new TaskCompletionSource<IGrainContext>(TaskCreationOptions.RunContinuationsAsynchronously);
+        _calls.Handle = (name, call) =>
+        {
+            if (name == "ClientGrain.Relay")
+                relayed.TrySetResult(call.TargetContext);
+            return call.Invoke();
+        };
+        var socket = new CountingReceiver();
+        var link = silo.Services.GetRequiredService<IClientGateway>().Attach(socket);
+        link.Deliver(new(0), new byte[1], null, null);
+        var activation = await relayed.Task.InTime();
+        activation.Deactivate(new(DeactivationReasonCode.ApplicationRequested, "A test."), Cancelled);
+        await activation.Deactivated.InTime();
+
+        ((IReplySink)link).Send(new(0), new Envelope(new byte[1], origin: 0));
+
+        await TestSilo.Eventually(() => Task.FromResult(socket.Replies == 1));
+    }
+
+    [Fact]
     public async Task Requests_that_wait_for_client_grains_are_limited_and_a_flood_leaves_room_for_other_connections()
     {
         await using var silo = await StartLocalAsync();
@@ -188,5 +211,12 @@ public sealed class RequestPathTests
             name.StartsWith("ReplicaGrain.Deliver", StringComparison.Ordinal)
         );
         Assert.Contains("LeaderGrain.Broadcast", _calls.Seen);
+    }
+
+    private sealed class CountingReceiver : IReplyReceiver
+    {
+        public int Replies { get; private set; }
+
+        public void Send(ReplicaId from, ReadOnlyMemory<byte> envelope) => Replies++;
     }
 }
