@@ -15,7 +15,14 @@ internal sealed class ClientGrainProxy(
 {
     bool IPbftClient.HasTransientKey => siloKey is null;
 
-    public IPbftClient For(string service) => new ClientGrainProxy(grain, siloKey, service, stopped);
+    /// <summary>
+    /// Reports the exception of a call filter as a <see cref="PbftConnectionException"/>. The silo's background work,
+    /// such as reminders and the change of epochs, retries after that exception, but ends after an unknown exception.
+    /// </summary>
+    public bool WrapsFilterExceptions { get; init; }
+
+    public IPbftClient For(string service) =>
+        new ClientGrainProxy(grain, siloKey, service, stopped) { WrapsFilterExceptions = WrapsFilterExceptions };
 
     public Task<BundleOutcome> SubmitAsync(
         IReadOnlyList<ReadOnlyMemory<byte>> operations,
@@ -77,7 +84,8 @@ internal sealed class ClientGrainProxy(
                 late
             );
         }
-        catch (OrleansException failure)
+        catch (Exception failure)
+            when (failure is OrleansException || (WrapsFilterExceptions && !IsClientException(failure, call)))
         {
             throw new PbftConnectionException(
                 $"The client grain cannot be reached: {failure.Message}",
@@ -86,4 +94,9 @@ internal sealed class ClientGrainProxy(
             );
         }
     }
+
+    /// <summary>Returns true for the exceptions that the callers of any <see cref="IPbftClient"/> expect.</summary>
+    private static bool IsClientException(Exception failure, ClientCall call) =>
+        failure is PbftException or ArgumentException or NotSupportedException
+        || (failure is OperationCanceledException && call.Cancellation.IsCancellationRequested);
 }

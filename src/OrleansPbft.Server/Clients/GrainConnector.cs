@@ -42,5 +42,8 @@ internal sealed class GrainConnector(
             grains.GetGrain<IClientGrain>($"{name}-{Guid.NewGuid():N}"),
             key is null ? null : new(key),
             stopped: nodes.Stopped
-        );
+        )
+        {
+            WrapsFilterExceptions = true,
+        };
 }

@@ -129,6 +129,21 @@ public sealed class RequestPathTests
     }
 
     [Fact]
+    public async Task A_session_of_the_silo_reports_the_exception_of_a_call_filter_as_a_failed_connection()
+    {
+        await using var silo = await StartLocalAsync();
+        var session = silo.Services.GetRequiredService<IClientConnector>().OpenSession("test").For("KeyValueStore");
+        _calls.Handle = static (name, call) =>
+            name == "ClientGrain.Submit" ? throw new InvalidOperationException("A test.") : call.Invoke();
+
+        var failure = await Assert.ThrowsAsync<PbftConnectionException>(() =>
+            session.SubmitAsync([KeyValueOperation.Delete("a")], Cancelled)
+        );
+
+        Assert.IsType<InvalidOperationException>(failure.InnerException);
+    }
+
+    [Fact]
     public async Task Requests_that_wait_for_client_grains_are_limited_and_a_flood_leaves_room_for_other_connections()
     {
         await using var silo = await StartLocalAsync();
