@@ -1,3 +1,4 @@
+using Orleans.Concurrency;
 using Orleans.GrainDirectory;
 using Orleans.Placement;
 using OrleansPbft.Core;
@@ -16,6 +17,7 @@ namespace OrleansPbft.Server;
 /// cannot make the primary equivocate (ADR 0058). A federation activates no leader grain, and orders requests on the
 /// replica's thread.
 /// </remarks>
+[Reentrant] // a call that hangs in a call filter must not block later calls; the methods themselves never await
 [KeepAlive]
 [Immovable]
 [MemberSiloPlacement]

@@ -36,14 +36,18 @@ internal sealed class ReplicaGrain(
 ) : Grain, IReplicaGrain, IDisposable
 {
     /// <summary>
-    /// How long the replica waits for its leader before replacing it. The time is short, because the replica does
-    /// nothing else meanwhile.
+    /// How long the replica first waits for its leader before replacing it. The time is short, because the replica
+    /// does nothing else meanwhile.
     /// </summary>
-    private static readonly TimeSpan LeaderTimeout = TimeSpan.FromSeconds(1);
+    private static readonly TimeSpan MinLeaderTimeout = TimeSpan.FromSeconds(1);
+
+    /// <summary>Each time-out doubles the wait up to this limit, so that a slow leader still orders requests.</summary>
+    private static readonly TimeSpan MaxLeaderTimeout = TimeSpan.FromSeconds(8);
 
     private HostedNode _node = null!; // set on activation
     private NodeLease? _lease;
     private ILeaderGrain? _leader;
+    private TimeSpan _leaderTimeout = MinLeaderTimeout;
     private bool _isLeaderFailing;
 
     private long Key => this.GetPrimaryKeyLong();
@@ -107,12 +111,16 @@ internal sealed class ReplicaGrain(
         try
         {
             _leader ??= grains.GetGrain<ILeaderGrain>(_node.GrainKey);
-            var answer = await _leader.Order(new(round)).WaitAsync(LeaderTimeout, lease.Revoked);
+            var answer = await _leader.Order(new(round)).WaitAsync(_leaderTimeout, lease.Revoked);
+            if (nodes.Clock.Now.Since(round.Now) < MinLeaderTimeout)
+                _leaderTimeout = MinLeaderTimeout;
             _isLeaderFailing = false;
             return answer.Value;
         }
         catch (Exception failure) // the application's call filters can throw anything
         {
+            if (failure is TimeoutException && _leaderTimeout < MaxLeaderTimeout)
+                _leaderTimeout *= 2;
             if (!_isLeaderFailing && !lease.IsRevoked)
                 log.LeaderFailed(round.Appointment.Replica, failure);
             _isLeaderFailing = true;

@@ -128,6 +128,38 @@ public sealed class ActivationTests
     }
 
     [Fact]
+    [Trait("Category", "Long")]
+    public async Task A_request_is_served_although_one_call_of_the_leader_hangs_and_all_others_are_slow()
+    {
+        var calls = new GrainCalls();
+        await using var silo = await TestSilo.StartAsync(
+            replicas: 1,
+            configure: static options => options.ClientTimeout = SafetyNet.Limit,
+            services: calls.AddTo
+        );
+        var (released, orders) = (new TaskCompletionSource(), 0);
+        var overTimeout = TimeSpan.FromSeconds(1.1);
+        var cancelled = TestContext.Current.CancellationToken;
+        calls.Handle = async (name, call) =>
+        {
+            if (name == "LeaderGrain.Order")
+                await (Interlocked.Increment(ref orders) == 1 ? released.Task : Task.Delay(overTimeout, cancelled));
+            await call.Invoke();
+        };
+
+        try
+        {
+            var outcome = await silo.Grains.GetPbftClient("test").SubmitAsync([new byte[1]], cancelled);
+
+            Assert.Equal(1, BitConverter.ToInt64(outcome.Results[0].Data.Span));
+        }
+        finally
+        {
+            released.SetResult();
+        }
+    }
+
+    [Fact]
     public async Task A_replica_whose_step_throws_halts_with_the_reason_while_the_others_go_on()
     {
         var replicas = 0;
