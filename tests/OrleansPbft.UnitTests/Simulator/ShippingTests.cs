@@ -22,6 +22,8 @@ public sealed class ShippingTests
             .ToArray();
 
         Assert.Contains(references, static path => path.EndsWith("/OrleansPbft.Core.csproj", StringComparison.Ordinal));
-        Assert.DoesNotContain(references, static path => path.Split('/', '\\').Contains("tests"));
+        Assert.DoesNotContain(references, static path =>
+            path.Split('/', '\\').Any(static folder => folder is "tests" or "benchmarks")
+        );
     }
 }

@@ -1,0 +1,86 @@
+using OrleansPbft.Admin;
+using static System.FormattableString;
+
+namespace OrleansPbft.Benchmarks;
+
+/// <summary>Measures what a failed or slow primary costs a durable federation, and what an idle silo uses.</summary>
+internal static class AvailabilityReport
+{
+    private const int Keys = 20_000;
+    private const int Rounds = 3;
+
+    /// <summary>Prints the slowest call of one caller while the primary's process gets a signal.</summary>
+    public static async Task MeasureFailoverAsync(Checkout checkout)
+    {
+        // Primaries rotate under load. A long term ensures that the replica is still primary when it gets the signal.
+        using var federation = new MeasuredCluster(checkout, 4, 7600) { Settings = ["--Pbft:PrimaryTerm=01:00:00"] };
+        await federation.StartAsync();
+        await federation.Load.RunAsync(Workload.Put(64, Keys, 10)); // warms up the JIT compiler
+        Console.WriteLine("| the primary is | longest pause, ms |\n|---|---|");
+        foreach (var (signal, name) in new[] { ("TERM", "shut down"), ("KILL", "killed"), ("STOP", "frozen") })
+        {
+            List<double> pauses = [];
+            while (pauses.Count < Rounds)
+            {
+                var primary = await federation.FindPrimaryAsync();
+                var calls = federation.Load.RunAsync(Workload.Put(1, Keys, 2, warmUpSeconds: 1));
+                await Task.Delay(TimeSpan.FromSeconds(1.5));
+                await federation.SignalAsync(primary, signal);
+                pauses.Add(1000 * (await calls).Slowest);
+                await federation.ReplaceAsync(primary);
+            }
+
+            Console.WriteLine(
+                Invariant($"| {name} | {Measurement.MedianOf(pauses):N0} ({pauses.Min():N0} to {pauses.Max():N0}) |")
+            );
+        }
+    }
+
+    /// <summary>Prints the memory of a silo under load, and its processor time 10 to 25 s after that load.</summary>
+    public static async Task MeasureIdleAsync(Checkout checkout)
+    {
+        var window = TimeSpan.FromSeconds(15);
+        using var federation = new MeasuredCluster(checkout, 4, 7600);
+        await federation.StartAsync();
+        await federation.Load.RunAsync(Workload.Put(256, Keys, 15));
+        await Task.Delay(TimeSpan.FromSeconds(10));
+        var before = federation.ProcessorTime;
+        await Task.Delay(window);
+        var share = (federation.ProcessorTime - before) / window;
+        Console.WriteLine(
+            Invariant($"A silo had at most {federation.PeakMemory:N0} MiB. Idle, it uses {100 * share:N1} % of a core.")
+        );
+    }
+
+    /// <summary>
+    /// Prints the throughput of 64 clients when f consecutive primaries are slow, and when none is slow.
+    /// </summary>
+    public static async Task MeasureFloorAsync(Checkout checkout, int replicas, int seconds)
+    {
+        using var federation = new MeasuredCluster(checkout, replicas, 7600)
+        {
+            Settings = ["--Pbft:FaultInjection:Enabled=true"],
+        };
+        await federation.StartAsync();
+        await WriteAsync(10); // warms up the JIT compiler
+        var before = await WriteAsync(seconds / 2);
+        await SetFaultsAsync("slow");
+        var slow = await WriteAsync(seconds);
+        await SetFaultsAsync(null);
+        var healthy = (before + await WriteAsync(seconds / 2)) / 2;
+        Console.WriteLine(
+            Invariant(
+                $"n = {replicas}: {healthy:N0} op/s when healthy, {slow:N0} with slow primaries: {slow / healthy:N2}"
+            )
+        );
+
+        Task<double> WriteAsync(int duration) =>
+            federation.BenchAsync("--clients=64", "--bundle=1", "--payload=16", "--warmup=2", $"--duration={duration}");
+
+        async Task SetFaultsAsync(string? mode)
+        {
+            for (var replica = 0; replica < (replicas - 1) / 3; replica++)
+                await FaultAnswer.SetAsync(federation.EndpointOf(replica), replica, mode);
+        }
+    }
+}

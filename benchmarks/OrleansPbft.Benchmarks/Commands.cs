@@ -1,0 +1,289 @@
+using System.CommandLine;
+using System.Numerics;
+using BenchmarkDotNet.Running;
+using OrleansPbft.Client;
+
+namespace OrleansPbft.Benchmarks;
+
+/// <summary>The command line, with one command for each report.</summary>
+internal static class Commands
+{
+    private const string DefaultSilo = "http://127.0.0.1:5080";
+
+    private static readonly Option<int> Replicas = Positive("--replicas", "The number of replicas.", 4);
+    private static readonly Option<bool> Baseline = Optional(
+        "--baseline",
+        "Measure the baseline instead of this checkout.",
+        false
+    );
+    private static readonly Option<string> Cluster = Optional(
+        "--cluster",
+        "The address of a running silo, or a client's folder of a running federation.",
+        DefaultSilo
+    );
+
+    public static RootCommand CreateRoot() =>
+        new("Measures OrleansPbft. Start it with benchmarks/measure, which builds the programs that it runs.")
+        {
+            Speed(),
+            Storage(),
+            Cost(),
+            Define("execution", "What executing an operation costs one replica.", [], _ => ExecutionBenchmark.Print()),
+            Journal(),
+            Telemetry(),
+            Faults(),
+            Overload(),
+            Grains(),
+            Plot(),
+            Micro(),
+        };
+
+    private static Command Speed()
+    {
+        var writers = PositiveList<int>(
+            "--callers",
+            "Measure only these numbers of writing callers, which is quicker.",
+            []
+        );
+        var distantSizes = PositiveList("--replicas", "The sizes of the federations.", [4, 7, 13]);
+        var sizes = PositiveList("--replicas", "The sizes of the federations.", [4, 7, 10]);
+        var seconds = Positive("--seconds", "How long the primaries are slow.", 60);
+        return new("speed", "Throughput, latency and availability of clusters of real processes.")
+        {
+            Writes(),
+            Define(
+                "etcd",
+                "A federation of four, compared with the baseline and the etcd on the PATH.",
+                [writers],
+                parsed => SpeedReport.CompareWithEtcdAsync(parsed.GetRequiredValue(writers))
+            ),
+            Define("clients", "256 separate clients, compared with the baseline.", [], _ =>
+                SpeedReport.CompareSeparateClientsAsync()
+            ),
+            Define("distance", "Federations with 40 ms between any two processes.", [distantSizes, Baseline], parsed =>
+                SpeedReport.MeasureDistanceAsync(CheckoutOf(parsed), parsed.GetRequiredValue(distantSizes))
+            ),
+            Define("sizing", "A replica's processor time, network and disk for each write.", [sizes], parsed =>
+                SpeedReport.MeasureSizingAsync(parsed.GetRequiredValue(sizes))
+            ),
+            Define("ledger", "What a ledger and its receipts cost.", [], _ => LedgerReport.CompareAsync()),
+            Define("ledger-scale", "A ledger of ten million entries, which needs 3 GB of disk.", [], _ =>
+                LedgerReport.ScaleAsync()
+            ),
+            Define(
+                "failover",
+                "The longest pause when the primary is shut down, killed or frozen.",
+                [Baseline],
+                parsed => AvailabilityReport.MeasureFailoverAsync(CheckoutOf(parsed))
+            ),
+            Define("idle", "A silo's memory under load, and its processor time afterwards.", [Baseline], parsed =>
+                AvailabilityReport.MeasureIdleAsync(CheckoutOf(parsed))
+            ),
+            Define("floor", "The throughput with f slow primaries in a row.", [Replicas, seconds, Baseline], parsed =>
+                AvailabilityReport.MeasureFloorAsync(
+                    CheckoutOf(parsed),
+                    parsed.GetValue(Replicas),
+                    parsed.GetValue(seconds)
+                )
+            ),
+        };
+    }
+
+    private static Command Writes()
+    {
+        var kinds = new Argument<ClusterKind[]>("kinds")
+        {
+            Description = "The kinds of cluster. Each takes about two minutes.",
+            DefaultValueFactory = _ => Enum.GetValues<ClusterKind>(),
+        };
+        kinds.AcceptOnlyFromAmong(Enum.GetNames<ClusterKind>());
+        var callers = PositiveList("--callers", "The numbers of concurrent callers.", [1024, 64, 1]);
+        var rounds = Positive("--rounds", "How often each version is measured with each number of callers.", 4);
+        var warmUp = Positive("--warm-up", "The seconds of warm-up for each version and number of callers.", 7);
+        var command = Define(
+            "writes",
+            "Writes a second, compared with the baseline.",
+            [callers, rounds, warmUp],
+            parsed =>
+                SpeedReport.CompareWritesAsync(
+                    parsed.GetRequiredValue(kinds),
+                    parsed.GetRequiredValue(callers),
+                    parsed.GetValue(rounds),
+                    parsed.GetValue(warmUp)
+                )
+        );
+        command.Add(kinds);
+        return command;
+    }
+
+    private static Command Storage()
+    {
+        var etcd = Entries([20_000, 200_000, 1_000_000, 3_000_000]);
+        var compare = Entries([200_000, 3_000_000]);
+        var scale = Entries([1_000_000, 3_000_000, 10_000_000, 20_000_000]);
+        return new("storage", "What a large state on disk costs.")
+        {
+            Define("etcd", "A federation of four, compared with etcd. Draws docs/images/size.svg.", [etcd], parsed =>
+                StorageReport.CompareWithEtcdAsync(parsed.GetRequiredValue(etcd))
+            ),
+            Define("compare", "A federation of four, compared with the baseline.", [compare], parsed =>
+                StorageReport.CompareAsync(parsed.GetRequiredValue(compare))
+            ),
+            Define("scale", "One replica with a growing state. Draws docs/images/storage.svg.", [scale], parsed =>
+                StorageReport.ScaleAsync(parsed.GetRequiredValue(scale))
+            ),
+            Define("queue", "A queue whose first million entries were deleted.", [], _ => QueueReport.CompareAsync()),
+        };
+
+        static Option<long[]> Entries(long[] sizes) =>
+            PositiveList("--entries", "The sizes of the state, in ascending order.", sizes);
+    }
+
+    private static Command Cost()
+    {
+        var payload = Optional("--payload", "The size of an operation, in bytes.", 0);
+        return Define("cost", "The messages, signatures and allocations of a request.", [Replicas, payload], parsed =>
+            CostReport.Print(parsed.GetValue(Replicas), parsed.GetValue(payload))
+        );
+    }
+
+    private static Command Journal()
+    {
+        var folder = Optional("--folder", "A folder on the disk to measure.", Path.GetTempPath());
+        return Define("journal", "What durable votes cost.", [folder], parsed =>
+            JournalReport.Print(parsed.GetRequiredValue(folder))
+        );
+    }
+
+    private static Command Telemetry()
+    {
+        var pairs = Positive("--pairs", "The number of pairs of runs, with and without telemetry.", 5);
+        var seconds = Positive("--seconds", "The duration of a run.", 10);
+        var ratio = Optional("--sample-ratio", "The fraction of requests that are traced.", 0.01);
+        return Define("telemetry", "What exporting traces, metrics and logs costs.", [pairs, seconds, ratio], parsed =>
+            TelemetryReport.RunAsync(parsed.GetValue(pairs), parsed.GetValue(seconds), parsed.GetValue(ratio))
+        );
+    }
+
+    private static Command Faults()
+    {
+        var silo = Optional("--cluster", "The address of a local cluster that allows fault injection.", DefaultSilo);
+        var clients = Positive("--clients", "The number of clients.", 16);
+        var failures = Positive("--failures", "How many primaries fail, one after another.", 10);
+        var command = new Command("faults", "What injected faults cost a running cluster.") { silo, clients, failures };
+        command.SetAction(parsed =>
+            FaultReport.RunAsync(
+                new(parsed.GetRequiredValue(silo)),
+                parsed.GetValue(clients),
+                parsed.GetValue(failures)
+            )
+        );
+        return command;
+    }
+
+    private static Command Overload()
+    {
+        var seconds = Positive("--seconds", "The duration of the overload.", 120);
+        var pids = PositiveList<int>("--pids", "The ids of the processes whose memory is watched.", []);
+        var command = new Command("overload", "Five times the load that a cluster can handle.")
+        {
+            Cluster,
+            seconds,
+            pids,
+        };
+        command.SetAction(parsed =>
+            OverloadReport.RunAsync(
+                TargetOf(parsed),
+                parsed.GetRequiredValue(pids),
+                TimeSpan.FromSeconds(parsed.GetValue(seconds))
+            )
+        );
+        return command;
+    }
+
+    private static Command Grains()
+    {
+        var clients = Positive("--clients", "The number of clients.", 64);
+        var pairs = Positive("--pairs", "The number of pairs of runs, of a second each.", 60);
+        return Define(
+            "grains",
+            "A grain compared with the key-value store. Start samples/Bank with --Pbft:Service=Grains,KeyValueStore.",
+            [Cluster, clients, pairs],
+            parsed => GrainReport.RunAsync(TargetOf(parsed), parsed.GetValue(clients), parsed.GetValue(pairs))
+        );
+    }
+
+    private static Command Plot()
+    {
+        var folder = new Argument<DirectoryInfo>("folder") { Description = "The run's folder, in artifacts/faults." };
+        var command = new Command("plot", "Draws a run of the Jepsen-style test.") { folder.AcceptExistingOnly() };
+        command.SetAction(parsed => Plots.DrawFaults(parsed.GetRequiredValue(folder).FullName));
+        return command;
+    }
+
+    private static Command Micro()
+    {
+        var arguments = new Argument<string[]>("arguments")
+        {
+            Description = "For BenchmarkDotNet, such as --filter '*'.",
+        };
+        var command = new Command("micro", "The microbenchmarks.") { arguments };
+        command.SetAction(parsed =>
+            BenchmarkSwitcher.FromAssembly(typeof(Commands).Assembly).Run(parsed.GetValue(arguments))
+        );
+        return command;
+    }
+
+    private static Checkout CheckoutOf(ParseResult parsed) =>
+        parsed.GetValue(Baseline) ? Checkout.Baseline : Checkout.Current;
+
+    private static ClusterTarget TargetOf(ParseResult parsed)
+    {
+        var cluster = parsed.GetRequiredValue(Cluster);
+        return Directory.Exists(cluster) ? ClusterTarget.Federation(cluster) : ClusterTarget.Silo(new Uri(cluster));
+    }
+
+    /// <summary>Defines a command whose report has no exit code of its own, and throws if it fails.</summary>
+    private static Command Define(string name, string description, Option[] options, Func<ParseResult, Task> run)
+    {
+        var command = new Command(name, description);
+        foreach (var option in options)
+            command.Add(option);
+        command.SetAction(run);
+        return command;
+    }
+
+    private static Command Define(string name, string description, Option[] options, Action<ParseResult> run) =>
+        Define(name, description, options, parsed =>
+        {
+            run(parsed);
+            return Task.CompletedTask;
+        });
+
+    private static Option<T> Optional<T>(string name, string description, T defaultValue) =>
+        new(name) { Description = description, DefaultValueFactory = _ => defaultValue };
+
+    private static Option<int> Positive(string name, string description, int defaultValue) =>
+        RequirePositive(Optional(name, description, defaultValue));
+
+    private static Option<T[]> PositiveList<T>(string name, string description, T[] defaultValues)
+        where T : IBinaryInteger<T>
+    {
+        var option = Optional(name, description, defaultValues);
+        option.AllowMultipleArgumentsPerToken = true;
+        return RequirePositive(option);
+    }
+
+    private static Option<T> RequirePositive<T>(Option<T> option)
+    {
+        option.Validators.Add(result =>
+        {
+            foreach (var token in result.Tokens)
+            {
+                if (!long.TryParse(token.Value, out var number) || number < 1)
+                    result.AddError($"{option.Name} needs a whole number of at least 1, but got '{token.Value}'.");
+            }
+        });
+        return option;
+    }
+}

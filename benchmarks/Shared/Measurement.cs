@@ -1,0 +1,50 @@
+namespace OrleansPbft.Benchmarks;
+
+/// <summary>The throughput and the latencies that the callers saw in one run.</summary>
+/// <param name="Rate">Calls a second.</param>
+/// <param name="Median">The median latency, in seconds.</param>
+/// <param name="P99">The 99th percentile of the latencies, in seconds.</param>
+/// <param name="Slowest">The highest latency, in seconds.</param>
+internal sealed record Measurement(double Rate, double Median, double P99, double Slowest)
+{
+    /// <summary>The processor time of an average server process for each call, in seconds; 0 if not measured.</summary>
+    public double ProcessorTime { get; init; }
+
+    /// <summary>The context switches of all server processes for each call; 0 if not measured.</summary>
+    public double Switches { get; init; }
+
+    /// <summary>The bytes that an average server process writes to disk for each call; 0 if not measured.</summary>
+    public double WrittenBytes { get; init; }
+
+    /// <summary>Summarizes the calls that returned within <paramref name="duration"/>.</summary>
+    public static Measurement Of(IEnumerable<TimeSpan> latencies, TimeSpan duration)
+    {
+        TimeSpan[] sorted = [.. latencies.Order()];
+        if (sorted is [])
+            throw new InvalidOperationException("No call was measured. A run needs a caller, and some time or work.");
+        return new(sorted.Length / duration.TotalSeconds, Quantile(0.5), Quantile(0.99), Quantile(1));
+
+        double Quantile(double fraction) => sorted[(int)(fraction * (sorted.Length - 1))].TotalSeconds;
+    }
+
+    /// <summary>Combines several rounds by taking the median of each figure.</summary>
+    public static Measurement MedianOf(IReadOnlyCollection<Measurement> rounds) =>
+        new(
+            MedianOf(rounds.Select(static round => round.Rate)),
+            MedianOf(rounds.Select(static round => round.Median)),
+            MedianOf(rounds.Select(static round => round.P99)),
+            MedianOf(rounds.Select(static round => round.Slowest))
+        )
+        {
+            ProcessorTime = MedianOf(rounds.Select(static round => round.ProcessorTime)),
+            Switches = MedianOf(rounds.Select(static round => round.Switches)),
+            // Few rounds contain a compaction, so a median would leave out the bytes that compactions write.
+            WrittenBytes = rounds.Average(static round => round.WrittenBytes),
+        };
+
+    public static double MedianOf(IEnumerable<double> values)
+    {
+        double[] sorted = [.. values.Order()];
+        return (sorted[(sorted.Length - 1) / 2] + sorted[sorted.Length / 2]) / 2;
+    }
+}
