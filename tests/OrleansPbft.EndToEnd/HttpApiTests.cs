@@ -372,6 +372,7 @@ public sealed class HttpApiTests(SiloFixture fixture) : IClassFixture<SiloFixtur
                 "/v1/receipts/{index}",
                 "/v1/replicas/{id}",
                 "/v1/replicas/{id}/fault",
+                "/v1/replicas/{id}/log",
                 "/v1/status",
                 "/v1/traces",
                 "/v1/traces/{id}",

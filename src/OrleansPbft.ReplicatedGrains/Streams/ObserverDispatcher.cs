@@ -15,7 +15,7 @@ internal sealed partial class ObserverDispatcher(
     IPbftClient client,
     ILogger? log,
     (IGrainFactory Grains, ValueReader Reader)? orleans = null
-)
+) : IDisposable
 {
     private static readonly TimeSpan Pause = TimeSpan.FromSeconds(30);
 
@@ -24,6 +24,7 @@ internal sealed partial class ObserverDispatcher(
         StringComparer.Ordinal
     );
     private readonly GrainClient _grains = new(client);
+    private volatile bool _isDisposed;
     private readonly Lock _gate = new();
     private Task? _started; // guarded by _gate
     private Exception? _unreported;
@@ -95,7 +96,7 @@ internal sealed partial class ObserverDispatcher(
     /// <summary>Runs until the client is disposed.</summary>
     private async Task RunAsync(EventPosition position)
     {
-        while (true)
+        while (!_isDisposed)
         {
             try
             {
@@ -137,6 +138,9 @@ internal sealed partial class ObserverDispatcher(
         else
             LogGap(log, gap);
     }
+
+    /// <summary>Stops retrying after the next failure. A silo's client grain fails for good when the silo stops.</summary>
+    public void Dispose() => _isDisposed = true;
 
     private async Task CallAsync(GrainEventDocument published)
     {

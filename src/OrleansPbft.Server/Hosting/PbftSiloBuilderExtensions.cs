@@ -372,7 +372,17 @@ public static class PbftSiloBuilderExtensions
         services.AddSingleton<ReplicaFactory>();
         services.AddSingleton<StatusCollector>().AddSingleton<OtherSilos>().AddSingleton<ReplicaFaults>();
         services.AddSingleton<SiloServices>().AddSingleton<WebServerFactory>();
-        services.Insert(0, ServiceDescriptor.Singleton<IHostedService, OfflineTaskRunner>());
+
+        // The host creates all hosted services before it validates options. The first of them validates the options
+        // earlier, so that the user gets all problems in one message, and no exception of some constructor.
+        services.Insert(
+            0,
+            ServiceDescriptor.Singleton<IHostedService>(static provider =>
+            {
+                _ = provider.GetRequiredService<IOptions<PbftOptions>>().Value;
+                return ActivatorUtilities.CreateInstance<OfflineTaskRunner>(provider);
+            })
+        );
         services.AddHostedService<PbftStarter>();
         services.AddSingleton<HealthMonitor>();
         services.AddHostedService(static provider => provider.GetRequiredService<HealthMonitor>());

@@ -39,7 +39,9 @@ public sealed class ActivationTests
         var leaseReturned = grain == nameof(ReplicaGrain) ? silo.Nodes.Find(0)!.Returned : Task.CompletedTask;
 
         activations.Refused = grain;
-        await reference.AsReference<IGrainManagementExtension>().DeactivateOnIdle();
+        await reference
+            .AsReference<IGrainManagementExtension>()
+            .DeactivateOnIdle(TestContext.Current.CancellationToken);
         await leaseReturned.InTime();
         replica.Deliver(new(request.Envelope, Envelope.FromClients));
         var refusals = activations.Refusals;
