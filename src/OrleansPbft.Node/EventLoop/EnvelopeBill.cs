@@ -50,7 +50,7 @@ internal struct EnvelopeBill(int envelopeBytes)
         {
             switch (effect.Kind)
             {
-                case EffectKind.Report when effect.Event.Kind == ProtocolEventKind.Ignored:
+                case EffectKind.Report when effect.Event.Kind == ProtocolEventKind.Ignored && !IsKept(effect.Event):
                     isNeeded = false;
                     Count(0);
                     break;
@@ -74,6 +74,10 @@ internal struct EnvelopeBill(int envelopeBytes)
         _messages++;
         _needed += isNeeded ? 1 : 0;
     }
+
+    /// <summary>True for a slot's first proposal that is kept without a vote. A correct peer may have relayed it.</summary>
+    private static bool IsKept(in ProtocolEvent ignored) =>
+        ignored.IgnoreReason is IgnoreReason.UnauthenticatedRequest or IgnoreReason.TimestampOutOfBounds;
 
     private void Count(int bytes) => (Effects, Bytes) = (Effects + 1, Bytes + bytes);
 }

@@ -438,9 +438,11 @@ internal sealed class EnvelopeVerifier(
             if (reason == RejectReason.BadSignature)
             {
                 // The request's MACs may still be valid for other replicas. So keep the batch, without voting for it,
-                // in case a quorum commits it.
+                // in case a quorum commits it. Verifying the other requests would change nothing, and a correct peer
+                // that relays the proposal would pay for each copy, because bad signatures are not cached.
                 isUnauthenticated = true;
-                reason = TryVerifyRequest(nested, ClientAccess.Open, Proof.None, out request);
+                proof = Proof.None;
+                reason = TryVerifyRequest(nested, ClientAccess.Open, proof, out request);
             }
 
             if (reason != RejectReason.None)

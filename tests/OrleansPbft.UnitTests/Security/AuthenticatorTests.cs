@@ -79,6 +79,20 @@ public sealed class AuthenticatorTests : IDisposable
     }
 
     [Fact]
+    public void No_request_of_a_proposal_is_verified_after_the_first_bad_signature()
+    {
+        var requests = Enumerable.Repeat(BatchOf(Spoil(Request(), subset: 0, spoilSignature: true)).Requests[0], 10);
+        var batch = BatchEncoding.Encode(new(1), [.. requests]);
+        var proposal = _cluster.Keys.Signer(new(0)).Sign(new PrePrepare(View.Initial, new(1), batch, new(0)));
+        var before = SignatureVerifier.DoneByThisThread;
+
+        Assert.Equal(RejectReason.None, _cluster.Replicas[1].Receive(proposal));
+
+        Assert.Equal(before + 2, SignatureVerifier.DoneByThisThread); // the primary's signature, and one request's
+        Assert.True(_cluster.Replicas[1].Inputs[^1].PrePrepare.IsUnauthenticated);
+    }
+
+    [Fact]
     public void A_cluster_with_macs_accepts_a_fetched_batch_by_its_digest()
     {
         var batch = BatchOf(Spoil(Request(), subset: 0, spoilSignature: true));

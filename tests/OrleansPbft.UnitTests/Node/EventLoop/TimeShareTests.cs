@@ -62,6 +62,27 @@ public sealed class TimeShareTests
     }
 
     [Theory]
+    [InlineData(true)]
+    [InlineData(false)]
+    public void A_peer_does_not_pay_for_relaying_new_proposals_that_get_no_vote(bool isUnauthenticated)
+    {
+        var backup = new LoopUnderTest(context => context with { Replica = new(2), Observer = _work }, _work);
+        _work.Time = backup.Time;
+        _work.OfInput = (InputKind.PrePrepare, 200 * Millisecond);
+        var batch = Make.Batch(isUnauthenticated ? Make.Noon : Make.Noon.Plus(TimeSpan.FromDays(1)), Make.Request(1));
+
+        for (var sequence = 1; sequence <= 10; sequence++)
+        {
+            var proposal = new PrePrepare(View.Initial, new(sequence), batch, new(0))
+            {
+                IsUnauthenticated = isUnauthenticated,
+            };
+            backup.Loop.Deliver(new(new byte[1], Origin: 1, Verified: proposal));
+            Assert.Equal(0, backup.Run().Loop.Inbox.Count);
+        }
+    }
+
+    [Theory]
     [InlineData(0, 0.9, 1)]
     [InlineData(1, 0.09, 0.11)]
     [InlineData(5, 0.09, 0.11)]
