@@ -94,7 +94,8 @@ internal sealed class Executor(ReplicaContext context, ReplicatedState state) : 
             LastActiveView,
             Self,
             CanReply ? Context.Output : _discarded,
-            Context.Scheduler
+            Context.Scheduler,
+            isOwnProposal: IsPrimary && Replica.FindSlot(sequence) is { Proposal: not null, Reproposed: null }
         );
         _discarded.Clear();
         if (!isExecuted)

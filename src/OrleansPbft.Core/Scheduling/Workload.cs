@@ -28,7 +28,7 @@ internal enum WorkloadKind
     Sending,
 }
 
-/// <param name="Request">The request, for <see cref="WorkloadKind.Request"/> and <see cref="WorkloadKind.ScheduledWork"/>.</param>
+/// <param name="Request">The request whose client pays for the time; null if no client does.</param>
 internal readonly record struct Workload(WorkloadKind Kind, Request? Request = null);
 
 /// <summary>Attributes the replica's time to a workload, until it is disposed of. The default scope does nothing.</summary>

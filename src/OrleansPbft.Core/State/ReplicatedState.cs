@@ -294,7 +294,7 @@ internal sealed class ReplicatedState
     /// <remarks>If the batch ends a checkpoint interval, this also computes the checkpoint.</remarks>
     internal bool Execute(SequenceNumber sequence, Batch batch, View view, ReplicaId self, EffectBuffer output)
     {
-        var isExecuted = Execute(sequence, batch, view, self, output, InlineScheduler.Instance);
+        var isExecuted = Execute(sequence, batch, view, self, output, InlineScheduler.Instance, isOwnProposal: false);
         return isExecuted && (!IsCheckpointDue || TryCompleteCheckpoint(SealCheckpoint().TryBuild(Checkpoint.Rows)));
     }
 
@@ -319,13 +319,15 @@ internal sealed class ReplicatedState
 
     /// <inheritdoc cref="Execute(SequenceNumber, Batch, View, ReplicaId, EffectBuffer)"/>
     /// <remarks>The caller computes the checkpoint: see <see cref="IsCheckpointDue"/>.</remarks>
+    /// <param name="isOwnProposal">True if this replica has chosen the requests. It affects only who pays for time.</param>
     internal bool Execute(
         SequenceNumber sequence,
         Batch batch,
         View view,
         ReplicaId self,
         EffectBuffer output,
-        IReplicaScheduler scheduler
+        IReplicaScheduler scheduler,
+        bool isOwnProposal
     )
     {
         Invariant.Require(!IsCheckpointDue, "a checkpoint is sealed before the next batch");
@@ -342,7 +344,7 @@ internal sealed class ReplicatedState
             RequireState(); // another thread may have found damage just now
             if (!batch.Requests.IsEmpty)
             {
-                ExecuteRequests(batch, view, self, output, scheduler);
+                ExecuteRequests(batch, view, self, output, scheduler, isOwnProposal);
                 foreach (var service in _services)
                     service.EndBatch();
                 Commit();
@@ -395,7 +397,8 @@ internal sealed class ReplicatedState
         View view,
         ReplicaId self,
         EffectBuffer output,
-        IReplicaScheduler scheduler
+        IReplicaScheduler scheduler,
+        bool isOwnProposal
     )
     {
         using var culture = CommonCulture.Enter();
@@ -411,7 +414,9 @@ internal sealed class ReplicatedState
         };
         foreach (var request in batch.Requests)
         {
-            using var measured = new WorkloadScope(scheduler, WorkloadKind.Request, request);
+            // A faulty primary can propose a correct client's request again and again. So only the proposer charges
+            // for a request that is not executed.
+            using var measured = new WorkloadScope(scheduler, WorkloadKind.Request, isOwnProposal ? request : null);
             if (
                 Execute(batch, request, context with { Client = request.Id.Client }, view, self, scheduler) is { } reply
             )
@@ -555,6 +560,7 @@ internal sealed class ReplicatedState
         if (session is null)
             return Reply.Refuse(request, view, ReplyStatus.Busy, RetryHint.Encode(_options.RequestTimeout / 2), self);
 
+        using var executing = new WorkloadScope(scheduler, WorkloadKind.Request, request);
         Begin(_results, request.Operations.Length);
         var firstIndex = _ledger?.Begin(request);
         foreach (var operation in request.Operations)

@@ -154,6 +154,26 @@ public sealed class TimeShareTests
         Assert.Equal(Make.Client(2), Assert.Single(Assert.Single(_work.Proposals).Batch.Requests).Id.Client);
     }
 
+    [Theory]
+    [InlineData(0, true)]
+    [InlineData(2, false)]
+    public void Only_the_proposer_charges_a_client_for_a_request_that_is_not_executed(int replica, bool isCharged)
+    {
+        var node = new LoopUnderTest(context => context with { Replica = new(replica) });
+        var repeated = new Request(Make.Id(1, client: 2), [new byte[1]], new byte[256 << 10]);
+
+        for (var sequence = 1; sequence <= 20; sequence++)
+        {
+            var proposal = Make.PrePrepare(sequence, Make.Request(sequence, client: 1), repeated);
+            node.Loop.Deliver(new(new byte[1], Origin: 0, Verified: proposal));
+            foreach (var peer in Enumerable.Range(0, 4).Except([replica]))
+                node.Loop.Deliver(new(new byte[1], peer, Verified: new VerifiedVote(Make.Commit(proposal, peer))));
+            Assert.Equal(new(sequence), node.Run().Machine.LastExecuted);
+        }
+
+        Assert.Equal(isCharged, node.Loop.Shares.Clients.DelayOf(Make.Client(2)) > TimeSpan.Zero);
+    }
+
     [Fact]
     public void Two_clients_with_costly_reads_leave_the_node_no_idle_time()
     {
