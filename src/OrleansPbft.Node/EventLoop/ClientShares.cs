@@ -15,6 +15,9 @@ internal sealed class ClientShares(HostClock clock)
     /// </summary>
     private const double Fraction = 0.4;
 
+    /// <summary>Smaller than a client's share, because the client that queues the work uses its own share too.</summary>
+    private const double ScheduledFraction = 0.25;
+
     private const int MaxActive = 4;
     private const int MinPruned = 4096;
 
@@ -67,7 +70,7 @@ internal sealed class ClientShares(HostClock clock)
         {
             MarkActive(client, now, cost);
             if (HasCompetitor(client, now))
-                ShareOf(client, now).Charge(now, cost, Fraction, surcharge);
+                ShareOf(client, now).Charge(now, cost, client == Scheduled ? ScheduledFraction : Fraction, surcharge);
             return _shares.GetValueOrDefault(client)?.ThrottledUntil.Since(now) ?? TimeSpan.Zero;
         }
     }

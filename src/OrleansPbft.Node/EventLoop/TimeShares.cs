@@ -53,7 +53,7 @@ internal sealed class TimeShares(ClusterSize cluster, HostClock clock)
     private const int LongReadSurcharge = 3;
 
     /// <summary>An ordered byte is also proposed, hashed several times, and flushed to the journal.</summary>
-    private const int OrderedByteFactor = 12;
+    private const int OrderedByteFactor = 24;
 
     /// <summary>
     /// Work beyond this duration is charged extra. Shorter work delays a vote no more than a flush or the network does.

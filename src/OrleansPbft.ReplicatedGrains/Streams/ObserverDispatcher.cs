@@ -11,11 +11,13 @@ namespace OrleansPbft.ReplicatedGrains;
 /// In a silo, the factory that resolves observer references created with Orleans, and the reader for their arguments;
 /// otherwise null.
 /// </param>
+/// <param name="stopped">Ends the dispatcher of a silo. Other dispatchers end with their client.</param>
 internal sealed partial class ObserverDispatcher(
     IPbftClient client,
     ILogger? log,
-    (IGrainFactory Grains, ValueReader Reader)? orleans = null
-) : IDisposable
+    (IGrainFactory Grains, ValueReader Reader)? orleans = null,
+    CancellationToken stopped = default
+)
 {
     private static readonly TimeSpan Pause = TimeSpan.FromSeconds(30);
 
@@ -24,7 +26,6 @@ internal sealed partial class ObserverDispatcher(
         StringComparer.Ordinal
     );
     private readonly GrainClient _grains = new(client);
-    private volatile bool _isDisposed;
     private readonly Lock _gate = new();
     private Task? _started; // guarded by _gate
     private Exception? _unreported;
@@ -96,13 +97,11 @@ internal sealed partial class ObserverDispatcher(
     /// <summary>Runs until the client is disposed.</summary>
     private async Task RunAsync(EventPosition position)
     {
-        while (!_isDisposed)
+        while (true)
         {
             try
             {
-                await foreach (
-                    var page in _grains.WatchAsync(EventLog.Observers, key: null, position, CancellationToken.None)
-                )
+                await foreach (var page in _grains.WatchAsync(EventLog.Observers, key: null, position, stopped))
                 {
                     foreach (var published in page.Events)
                         await CallAsync(published);
@@ -118,13 +117,13 @@ internal sealed partial class ObserverDispatcher(
                 when (failure is PbftOperationException or PbftNotListedException or PbftFaultyClusterException)
             {
                 Report(failure);
-                await Task.Delay(Pause);
+                await Task.Delay(Pause, CancellationToken.None);
             }
             catch (PbftException)
             {
                 // The cluster is unreachable. The calls stay in its event log, so retry from the same position.
             }
-            catch (ObjectDisposedException)
+            catch (Exception ended) when (ended is ObjectDisposedException or OperationCanceledException)
             {
                 return;
             }
@@ -138,9 +137,6 @@ internal sealed partial class ObserverDispatcher(
         else
             LogGap(log, gap);
     }
-
-    /// <summary>Stops retrying after the next failure. A silo's client grain fails for good when the silo stops.</summary>
-    public void Dispose() => _isDisposed = true;
 
     private async Task CallAsync(GrainEventDocument published)
     {

@@ -1,5 +1,4 @@
 using Microsoft.Extensions.Options;
-using OrleansPbft.ReplicatedGrains;
 
 namespace OrleansPbft.Server;
 

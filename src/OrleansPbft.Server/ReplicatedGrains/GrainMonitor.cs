@@ -1,4 +1,3 @@
-using System.Text.Json;
 using OrleansPbft.Client;
 using OrleansPbft.ReplicatedGrains;
 

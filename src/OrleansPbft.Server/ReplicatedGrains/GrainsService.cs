@@ -34,7 +34,8 @@ internal static class GrainsService
         services.TryAddSingleton(static provider => new ObserverDispatcher(
             provider.GetRequiredService<GrainClient>().Client,
             provider.GetRequiredService<ILogger<ObserverDispatcher>>(),
-            (provider.GetRequiredService<IGrainFactory>(), new(provider.GetRequiredService<OrleansReferences>()))
+            (provider.GetRequiredService<IGrainFactory>(), new(provider.GetRequiredService<OrleansReferences>())),
+            provider.GetRequiredService<SiloNodes>().Stopped
         ));
         // The dispatcher is created lazily, because it requires a cluster with replicated grains.
         services.TryAddSingleton(static provider => new Lazy<ObserverDispatcher>(

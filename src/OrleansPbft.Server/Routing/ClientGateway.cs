@@ -29,7 +29,8 @@ internal abstract record ClientGateway(CurrentEpoch Epochs, SiloNodes Nodes) : I
     public bool Serves(ReplicaId replica) => Epoch.Callable.Contains(replica);
 
     public TimeSpan Charge(ReplicaId replica, ClientId client, TimeSpan cost) =>
-        (Nodes.Own ?? Nodes.Find(replica.Index)?.Replica)?.Loop.Shares.Clients.Charge(client, cost) ?? TimeSpan.Zero;
+        (Nodes.Own ?? Nodes.Find(replica.Index)?.Replica)?.Loop.Shares.Clients.Charge(client, cost, surcharge: cost)
+        ?? TimeSpan.Zero;
 
     public abstract IClientLink Attach(IReplyReceiver replies);
 }
