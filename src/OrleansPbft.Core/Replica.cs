@@ -232,8 +232,17 @@ internal sealed class Replica : IReplicaState
         RunToCompletion();
     }
 
-    /// <summary>Keeps the rows of a snapshot readable for the host, until <see cref="Release"/>.</summary>
-    public void Lease(StateSnapshot state) => _donor.LeasedByHost.Add(state);
+    /// <summary>Keeps the rows of a snapshot readable for other threads, until <see cref="Release"/>.</summary>
+    /// <returns>
+    /// The snapshot to read and to release. Its rows are pinned, because a background write moves unpinned rows to a
+    /// newer snapshot of the database, and the older snapshot would then be closed in the middle of a scan.
+    /// </returns>
+    public StateSnapshot Lease(StateSnapshot state)
+    {
+        var pinned = new StateSnapshot(state.Id, state.Header, state.Ranges, state.Rows.Pin(), state.Storage);
+        _donor.LeasedByHost.Add(pinned);
+        return pinned;
+    }
 
     public void Release(StateSnapshot state) => _donor.LeasedByHost.Remove(state);
 

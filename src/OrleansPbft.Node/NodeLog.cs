@@ -35,10 +35,10 @@ internal static partial class NodeLog
     [LoggerMessage(3006, LogLevel.Information, "One step of {Replica} took {Milliseconds} ms, mostly for {Cause}")]
     public static partial void LongStep(this ILogger log, ReplicaId replica, long milliseconds, string cause);
 
-    [LoggerMessage(3101, LogLevel.Error, "{Replica} sends nothing: {Reason}")]
+    [LoggerMessage(3007, LogLevel.Error, "{Replica} sends nothing: {Reason}")]
     public static partial void OutOfSpace(this ILogger log, ReplicaId replica, string reason);
 
-    [LoggerMessage(3102, LogLevel.Warning, "{Replica} sends again, because its journal has space")]
+    [LoggerMessage(3008, LogLevel.Warning, "{Replica} sends again, because its journal has space")]
     public static partial void SpaceAvailable(this ILogger log, ReplicaId replica);
 
     [LoggerMessage(

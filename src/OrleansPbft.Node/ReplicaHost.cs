@@ -121,9 +121,9 @@ internal sealed class ReplicaHost : IDisposable
     {
         lock (Loop.Stepping)
         {
-            if (Halted is not null || _machine.StableState is not { } state)
+            if (Halted is not null || _machine.StableState is not { } stable)
                 return null;
-            _machine.Lease(state);
+            var state = _machine.Lease(stable);
             return new(state, _machine.Stable, () =>
             {
                 lock (Loop.Stepping)

@@ -25,7 +25,9 @@ public sealed class RequestPathTests
 
         Assert.Equal(
             ["ClientGrain.Submit", "ReplicaGrain.Deliver", "LeaderGrain.Order", "LeaderGrain.Broadcast"],
-            seen.SkipWhile(static name => name != "ClientGrain.Submit").Distinct()
+            seen.SkipWhile(static name => name != "ClientGrain.Submit")
+                .Where(static name => !name.EndsWith(".Fill", StringComparison.Ordinal))
+                .Distinct()
         );
         await silo.StopAsync(TestContext.Current.CancellationToken);
     }

@@ -16,13 +16,13 @@ internal sealed class ClientGrainProxy(
     bool IPbftClient.HasTransientKey => siloKey is null;
 
     /// <summary>
-    /// Reports the exception of a call filter as a <see cref="PbftConnectionException"/>. The silo's background work,
-    /// such as reminders and the change of epochs, retries after that exception, but ends after an unknown exception.
+    /// Reports an exception of Orleans or of a call filter as a <see cref="PbftConnectionException"/>. The silo's
+    /// background work, such as reminders, retries after that exception, but ends after an unknown exception.
     /// </summary>
-    public bool WrapsFilterExceptions { get; init; }
+    public bool WrapsCallFailures { get; init; }
 
     public IPbftClient For(string service) =>
-        new ClientGrainProxy(grain, siloKey, service, stopped) { WrapsFilterExceptions = WrapsFilterExceptions };
+        new ClientGrainProxy(grain, siloKey, service, stopped) { WrapsCallFailures = WrapsCallFailures };
 
     public Task<BundleOutcome> SubmitAsync(
         IReadOnlyList<ReadOnlyMemory<byte>> operations,
@@ -84,8 +84,7 @@ internal sealed class ClientGrainProxy(
                 late
             );
         }
-        catch (Exception failure)
-            when (failure is OrleansException || (WrapsFilterExceptions && !IsClientException(failure, call)))
+        catch (Exception failure) when (WrapsCallFailures && !IsClientException(failure, call))
         {
             throw new PbftConnectionException(
                 $"The client grain cannot be reached: {failure.Message}",

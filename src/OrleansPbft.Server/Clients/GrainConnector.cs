@@ -44,6 +44,6 @@ internal sealed class GrainConnector(
             stopped: nodes.Stopped
         )
         {
-            WrapsFilterExceptions = true,
+            WrapsCallFailures = true,
         };
 }

@@ -28,6 +28,8 @@ internal abstract record ClientGateway(CurrentEpoch Epochs, SiloNodes Nodes) : I
 
     public bool Serves(ReplicaId replica) => Epoch.Callable.Contains(replica);
 
+    /// <remarks>The time counts twice, because the port does not measure TLS and the framing around it.</remarks>
+    /// <inheritdoc/>
     public TimeSpan Charge(ReplicaId replica, ClientId client, TimeSpan cost) =>
         (Nodes.Own ?? Nodes.Find(replica.Index)?.Replica)?.Loop.Shares.Clients.Charge(client, cost, surcharge: cost)
         ?? TimeSpan.Zero;

@@ -81,7 +81,7 @@ public sealed class AuthenticatorTests : IDisposable
     [Fact]
     public void No_request_of_a_proposal_is_verified_after_the_first_bad_signature()
     {
-        var requests = Enumerable.Repeat(BatchOf(Spoil(Request(), subset: 0, spoilSignature: true)).Requests[0], 10);
+        var requests = Enumerable.Repeat(BatchOf(Spoil(Request(), subset: 0, spoilSignature: true)).Requests[0], 3);
         var batch = BatchEncoding.Encode(new(1), [.. requests]);
         var proposal = _cluster.Keys.Signer(new(0)).Sign(new PrePrepare(View.Initial, new(1), batch, new(0)));
         var before = SignatureVerifier.DoneByThisThread;

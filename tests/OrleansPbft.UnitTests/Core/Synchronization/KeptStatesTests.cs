@@ -25,9 +25,22 @@ public sealed class KeptStatesTests
     [Fact]
     public void A_state_stays_while_the_host_has_leased_it()
     {
-        var (replica, state) = (_cluster.Replicas[0].Replica, _cluster.StableAt(0));
-        replica.Lease(state);
+        var replica = _cluster.Replicas[0].Replica;
+        var state = replica.Lease(_cluster.StableAt(0));
         RequireKept(state, release: () => replica.Release(state));
+    }
+
+    [Fact]
+    public void A_leased_state_keeps_its_snapshot_of_the_database_when_a_background_write_ends()
+    {
+        var stable = _cluster.StableAt(0);
+        var leased = _cluster.Replicas[0].Replica.Lease(stable);
+        var scanned = RowOverlay.BottomOf(leased.Rows);
+
+        stable.Rows.ReplaceBy(MemoryRows.Empty); // stands for the newer snapshot
+
+        Assert.Same(scanned, RowOverlay.BottomOf(leased.Rows));
+        Assert.True(IsWhole(leased));
     }
 
     [Theory]
