@@ -15,11 +15,12 @@ internal static class ExitCode
     /// <summary>The command line is wrong. Nothing was sent.</summary>
     public const int Usage = 2;
 
-    /// <summary>There is no such entry.</summary>
+    /// <summary>The requested item, such as a key of the key-value store, does not exist.</summary>
     public const int NotFound = 3;
 
     /// <summary>
-    /// The entry does not meet the operation's precondition, such as an expected version. Nothing changed.
+    /// The key-value store's entry does not meet the operation's precondition, such as an expected version. Nothing
+    /// changed.
     /// </summary>
     public const int Conflict = 4;
 

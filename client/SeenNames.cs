@@ -3,8 +3,8 @@ using OrleansPbft.Client;
 namespace OrleansPbft.ClientConsole;
 
 /// <summary>
-/// Remembers keys and replicas that this session has seen, to complete words and to suggest corrections. Its size is
-/// limited.
+/// Remembers the store keys, replicas and grain types that this run of the console has seen, to complete words and to
+/// suggest corrections. Its size is limited.
 /// </summary>
 internal sealed class SeenNames
 {

@@ -4,7 +4,10 @@ using OrleansPbft.Storage;
 
 namespace OrleansPbft.ClientConsole.Backups;
 
-/// <summary>Runs a silo's program for an <see cref="OfflineTask"/>, in a private temporary directory.</summary>
+/// <summary>
+/// Runs a silo's executable so that it performs an <see cref="OfflineTask"/>, such as checking a backup file, instead
+/// of starting a silo. The task's files are kept in a private temporary directory.
+/// </summary>
 internal sealed class SiloProgram : IDisposable
 {
     private static readonly TimeSpan ProgressInterval = TimeSpan.FromMilliseconds(250);

@@ -24,8 +24,8 @@ internal sealed record BenchOptions
     public int Reads { get; init; }
 
     /// <summary>
-    /// Whether reads are ordered like writes and bundled with them. Otherwise each bundle has only reads or only
-    /// writes.
+    /// Whether reads go through PBFT's ordering like writes, and share requests with writes. Otherwise each request has
+    /// only reads or only writes, and the replicas answer the reads directly.
     /// </summary>
     public bool Ordered { get; init; }
 

@@ -93,9 +93,9 @@ internal sealed class BenchRun : IAsyncDisposable
         // All clients share one signature cache, because a replica signs a whole batch of replies with one signature.
         var verifier = new SignatureVerifier(new SignatureCache());
 
-        // A connection to a federation serves one key, and replicas send a key's replies over all of its connections.
-        // So each connection needs a key of its own. If the cluster serves only listed clients, the only usable key is
-        // in the client's folder, so there is a single connection.
+        // In a federation (independent silos with one replica each), a connection authenticates with one client key,
+        // and a replica copies each reply to all connections of that key. So each connection gets a key of its own. If
+        // the cluster has an allow-list of clients, new keys would be refused, so there is a single connection.
         var connections = cluster.Services.Contains(Core.IClientList.ServiceName)
             ? 1
             : Math.Min(_options.Connections, _options.Clients);

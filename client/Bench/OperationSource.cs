@@ -3,7 +3,10 @@ using OrleansPbft.Node;
 
 namespace OrleansPbft.ClientConsole.Bench;
 
-/// <summary>Makes the random operations of one client. The same seed makes the same operations.</summary>
+/// <summary>
+/// Makes the random operations of one client, in bundles: a bundle is the list of operations for one request. The same
+/// seed makes the same operations.
+/// </summary>
 internal sealed class OperationSource
 {
     /// <summary>An upper bound on the bytes of a result, excluding its value.</summary>

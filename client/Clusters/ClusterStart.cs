@@ -6,14 +6,15 @@ namespace OrleansPbft.ClientConsole.Clusters;
 internal sealed class ClusterStart(StartOptions options, ParseResult parse, ConsoleIo io)
 {
     /// <summary>
-    /// The start of the message that a silo logs in each epoch, to name its replica or to explain why it has none.
+    /// The start of the message that a silo logs for each new configuration of the cluster, to name its replica or to
+    /// explain why it has none.
     /// </summary>
     private const string Runs = "This silo runs ";
     private const string NoReplica = Runs + "no replica";
 
     /// <summary>
-    /// Appears in the log of a silo whose member has declared its journal lost. That silo will get a replica without
-    /// further action, so it is worth waiting for.
+    /// Appears in the log of a silo whose operator has declared the replica's write-ahead log lost. The silo runs a
+    /// replica again as soon as the cluster has accepted its new key for signing votes, so it is worth waiting for.
     /// </summary>
     private const string Renewing = "new voting key";
 
@@ -31,7 +32,8 @@ internal sealed class ClusterStart(StartOptions options, ParseResult parse, Cons
         var started = await (
             Cluster.HasKeys ? ResumeAsync(names, launch, cancelled) : FoundAsync(names, launch, cancelled)
         );
-        // The silos now serve, and may have acknowledged writes. So nothing is rolled back from here on.
+        // The silos now accept requests, and may have acknowledged writes. So a later failure must not delete the new
+        // cluster's files.
         await AwaitReadinessAsync(started, cancelled);
         return started;
     }

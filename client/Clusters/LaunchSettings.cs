@@ -4,8 +4,8 @@ namespace OrleansPbft.ClientConsole.Clusters;
 /// Describes how to start the silos of a cluster folder. The settings are saved in that folder for the next start.
 /// </summary>
 /// <param name="Command">
-/// The command line of the user's own silo. Empty for the standard silo, whose path changes with each version of the
-/// console.
+/// The command line of the user's own silo. Empty for the standard silo (the built-in key-value store), whose path
+/// changes with each version of the console.
 /// </param>
 /// <param name="WorkingDirectory">Where the command runs. Empty for the standard silo.</param>
 /// <param name="Settings">The settings of every silo, each as name=value.</param>
@@ -16,7 +16,7 @@ internal sealed record LaunchSettings(
     string[] Settings
 )
 {
-    /// <summary>A federation of standard silos.</summary>
+    /// <summary>Runs standard silos as a federation, in which the silos share no Orleans cluster.</summary>
     public static LaunchSettings Default { get; } = new(IsOrleansCluster: false, [], "", []);
 
     /// <summary>Returns a copy of these settings that runs the given silo assembly.</summary>

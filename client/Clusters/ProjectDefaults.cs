@@ -5,7 +5,10 @@ namespace OrleansPbft.ClientConsole.Clusters;
 /// values, unless its command line has others.
 /// </summary>
 /// <param name="Orleans">The default of --orleans.</param>
-/// <param name="RoleAuthorityKey">The role authority's key file, which is created if it is missing.</param>
+/// <param name="RoleAuthorityKey">
+/// The key file of the role authority, the client that assigns roles to other clients. The file is created if it is
+/// missing.
+/// </param>
 /// <param name="Options">
 /// Values of --option, such as LedgerMiB=256. Values on the command line override these values.
 /// </param>

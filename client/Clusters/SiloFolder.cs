@@ -4,7 +4,7 @@ using OrleansPbft.Security;
 namespace OrleansPbft.ClientConsole.Clusters;
 
 /// <summary>
-/// A member's folder, with the files through which the console and a <see cref="SiloSupervisor"/> communicate.
+/// The folder of one silo, with the files through which the console and a <see cref="SiloSupervisor"/> communicate.
 /// </summary>
 /// <param name="FullName">The absolute path of the folder.</param>
 internal sealed record SiloFolder(string FullName)

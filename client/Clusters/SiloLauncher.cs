@@ -19,8 +19,8 @@ internal sealed partial class SiloLauncher(ConsoleIo io)
     private static readonly TimeSpan PollInterval = TimeSpan.FromMilliseconds(100);
 
     /// <summary>
-    /// Starts silos, and waits until all of them serve. If a silo fails to start, or the user cancels, all these silos
-    /// are stopped.
+    /// Starts silos, and waits until all of them accept requests. If a silo fails to start, or the user cancels, all
+    /// these silos are stopped.
     /// </summary>
     /// <exception cref="StartFailedException">A silo did not start.</exception>
     public async Task StartAsync(SiloFolder[] silos, LaunchSettings launch, CancellationToken cancelled)

@@ -89,7 +89,7 @@ internal static class SiloSupervisor
         var exit = silo.WaitForExitAsync(CancellationToken.None);
         try
         {
-            folder.WriteProcessId(silo.Id); // the pid file must exist before the log says that the silo serves
+            folder.WriteProcessId(silo.Id); // must precede the log line that reports a successful start
             output = Task.WhenAll(
                 log.CopyAsync(silo.StandardOutput, reading.Token),
                 log.CopyAsync(silo.StandardError, reading.Token)
@@ -110,7 +110,7 @@ internal static class SiloSupervisor
                 await exit;
             }
 
-            // A child of the silo may keep the pipes open.
+            // Limit the wait for the end of the output, because a child process of the silo may keep the pipes open.
             if (!await EndsWithinAsync(output, OutputTimeout))
                 await reading.CancelAsync();
         }

@@ -121,7 +121,7 @@ internal sealed class StartOptions
                     DefaultsOf(parse)
                 )
         );
-        // Only the clients of a federation connect with a client folder.
+        // Clients reach an Orleans cluster by a silo's address, so the generated client folder is not needed.
         if (launch.IsOrleansCluster)
             Directory.Delete(Path.Combine(cluster.Root.FullName, FirstClient), recursive: true);
     }

@@ -3,7 +3,9 @@ using OrleansPbft.Client;
 
 namespace OrleansPbft.ClientConsole.Commands;
 
-/// <summary>Gives commands the session and the console, and runs them all in the same way.</summary>
+/// <summary>
+/// Gives commands the connection to the cluster and the console's input and output, and runs them all in the same way.
+/// </summary>
 internal sealed class CommandContext(ConsoleSession session, ConsoleIo io)
 {
     private static readonly TimeSpan CompletionTimeout = TimeSpan.FromSeconds(1);
@@ -18,10 +20,15 @@ internal sealed class CommandContext(ConsoleSession session, ConsoleIo io)
 
     public ConsoleIo Io => io;
 
-    /// <summary>Keys and replicas that were seen so far.</summary>
+    /// <summary>
+    /// The store keys, replica ids and grain types that earlier commands have seen, for tab completion.
+    /// </summary>
     public SeenNames Seen { get; } = new();
 
-    /// <summary>Connects to the cluster that the command line names, and starts the <see cref="WaitNotice"/>.</summary>
+    /// <summary>
+    /// Connects to the cluster that the command line names, and starts the <see cref="WaitNotice"/>, which tells the
+    /// user why an answer is late.
+    /// </summary>
     public async Task<PbftClient> ConnectAsync(ParseResult parse, CancellationToken cancellationToken)
     {
         var target = Options.TargetOf(parse);

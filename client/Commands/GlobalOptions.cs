@@ -66,7 +66,7 @@ internal sealed class GlobalOptions
 
     /// <summary>Gets the silo's address, for commands that need a single silo.</summary>
     /// <exception cref="UsageException">
-    /// The address is invalid, or the target is a federation and not a single silo.
+    /// The address is invalid, or the target is a client folder that lists several independent silos (a federation).
     /// </exception>
     public Uri EndpointOf(ParseResult parse) =>
         TargetOf(parse).Endpoint

@@ -7,7 +7,10 @@ using OrleansPbft.Services;
 
 namespace OrleansPbft.ClientConsole.Commands;
 
-/// <summary>ledger: gets and verifies receipts, and audits the ledger (docs/guides/receipts.md).</summary>
+/// <summary>
+/// ledger: gets and verifies receipts, and audits the ledger (docs/guides/receipts.md). The ledger is the cluster's log
+/// of executed operations, and a receipt is a signed proof that the ledger contains an operation.
+/// </summary>
 internal static class LedgerCommand
 {
     private const int MaxHistoryEntries = 100_000;
@@ -226,7 +229,8 @@ internal static class LedgerCommand
         {
             io.ShowProgress($"the receipt of entry {entry.Index} ...");
             var file = new FileInfo(Path.Combine(folder.FullName, $"{entry.Index}.tlog-proof"));
-            if (!file.Exists) // an existing receipt may hold a body that the ledger has since erased
+            // Never overwrite a receipt. It may hold a call and a result that the ledger has since erased.
+            if (!file.Exists)
                 ReceiptOption.Save(await client.GetReceiptAsync(entry.Index, cancelled), file);
         }
 

@@ -7,7 +7,12 @@ using OrleansPbft.Services;
 
 namespace OrleansPbft.ClientConsole.Commands;
 
-/// <summary>The options of commands that act for a member, and what these commands have in common.</summary>
+/// <summary>
+/// The options of commands that act for a member, and what these commands have in common. A member is an organisation
+/// that runs one replica. Members change the cluster's configuration through proposals. A proposal takes effect when
+/// enough administrators have approved it and enough silos are ready, which begins a new epoch (a period with one
+/// configuration).
+/// </summary>
 /// <param name="signs">False for a command that does not need the administrator's key.</param>
 internal sealed class MemberOptions(CommandContext context, Command command, bool signs = true)
 {
@@ -37,7 +42,9 @@ internal sealed class MemberOptions(CommandContext context, Command command, boo
         ];
 
     /// <summary>Connects to the cluster, and catches up with its current configuration.</summary>
-    /// <exception cref="UsageException">The cluster is a local cluster, which has no members.</exception>
+    /// <exception cref="UsageException">
+    /// The cluster is a local cluster (all replicas in one process), which has no members.
+    /// </exception>
     public static async Task<(ConfigurationClient Service, ClusterConfiguration Current)> ConnectAsync(
         CommandContext context,
         ParseResult parse,
@@ -97,7 +104,10 @@ internal sealed class MemberOptions(CommandContext context, Command command, boo
     public string JournalDirectoryOf(ParseResult parse) =>
         Path.Combine(FolderOf(parse), SettingsIn(FolderOf(parse))["Pbft:JournalDirectory"] ?? ConfigFolder.Journals);
 
-    /// <summary>Replaces the member's voting key in a new epoch, with the administrator's signature.</summary>
+    /// <summary>
+    /// Replaces the key with which the member's replica signs its votes. The member's administrator signs the change,
+    /// which begins a new epoch.
+    /// </summary>
     /// <returns>The fingerprint of the new key.</returns>
     public async Task<string> RenewVotingKeyAsync(
         ParseResult parse,
@@ -135,7 +145,7 @@ internal sealed class MemberOptions(CommandContext context, Command command, boo
 
     /// <summary>Opens a proposal, which its proposer thereby approves.</summary>
     /// <param name="change">
-    /// Changes the settings of the current configuration, and adds a proof for each new key.
+    /// Changes the settings of the current configuration, and adds a proof of possession for each new key.
     /// </param>
     public async Task<CommandOutput> ProposeAsync(
         ParseResult parse,
@@ -280,7 +290,8 @@ internal sealed class ProposalDraft(ClusterConfiguration current, Member propose
     /// </summary>
     public void Rotate(string setting, string keyFile)
     {
-        // First finish any earlier rotation, whose "next" key may have become the current key.
+        // If an earlier rotation has taken effect, its key may still be in the "next" file. LoadCurrent moves that key
+        // to the regular file, so that this rotation creates a fresh key.
         if (PublicKey.TryParse(current.Settings[setting], out var inUse) && File.Exists(keyFile))
             KeyFile.LoadCurrent(keyFile, inUse).Dispose();
         using var next = KeyFile.LoadOrCreate(ConfigFolder.NextOf(keyFile));

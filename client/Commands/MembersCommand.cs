@@ -9,7 +9,10 @@ using OrleansPbft.Storage;
 
 namespace OrleansPbft.ClientConsole.Commands;
 
-/// <summary>members: shows the members and the past epochs, and proposes changes of members and keys.</summary>
+/// <summary>
+/// members: shows the organisations that run the replicas and the past configurations (epochs), and proposes changes of
+/// members and keys.
+/// </summary>
 internal static class MembersCommand
 {
     public static Command Create(CommandContext context)
@@ -174,8 +177,8 @@ internal static class MembersCommand
     }
 
     /// <summary>
-    /// Throws if the member's replica is running, because its journal is then not lost. In a federation, the status
-    /// that shows this is authenticated.
+    /// Guards the command that declares a replica's journal (its write-ahead log) lost. Throws if the member's replica
+    /// reports that it is running, because a running replica still has its journal.
     /// </summary>
     private static async Task RequireStoppedAsync(ClusterTarget target, string member, CancellationToken cancelled)
     {

@@ -5,7 +5,9 @@ using OrleansPbft.Services;
 
 namespace OrleansPbft.ClientConsole.Commands;
 
-/// <summary>The subcommands of 'members' that show, make, approve and withdraw proposals.</summary>
+/// <summary>
+/// The subcommands of 'members' that show, make, approve and withdraw proposals to change the cluster's configuration.
+/// </summary>
 internal static class ProposalCommands
 {
     public static Command CreateList(CommandContext context)

@@ -14,7 +14,8 @@ namespace OrleansPbft.ClientConsole.Commands;
 internal static class RecoverCommand
 {
     /// <summary>
-    /// How far the recovered state's agreed time may be ahead of this machine's clock. A later time counts as corrupt.
+    /// How far the recovered state's agreed time (the replicated clock, which follows the batches' timestamps) may be
+    /// ahead of this machine's clock. A later time counts as corrupt.
     /// </summary>
     private static readonly TimeSpan MaxAhead = TimeSpan.FromMinutes(5);
 
@@ -160,8 +161,9 @@ internal static class RecoverCommand
     }
 
     /// <summary>
-    /// Creates the new cluster's founding document and initial state. That state has no client sessions and no ledger,
-    /// and its client list includes the new members' silos.
+    /// Creates the new cluster's founding document (its first configuration) and initial state. That state has no
+    /// client sessions and no ledger (the log of executed operations), and its client list includes the new members'
+    /// silos.
     /// </summary>
     private static (ClusterFile File, StateSnapshot Start) Found(
         ClusterFile old,
@@ -188,7 +190,7 @@ internal static class RecoverCommand
         ];
         var sequence = state.Sequence.RoundUp(last.Options.CheckpointInterval);
         // Start a new ledger. The old ledger may have grown beyond this state, so continuing from here could contradict
-        // existing receipts.
+        // the signed proofs of its entries that clients already hold.
         var ledger = state.Header.Tables.Select(static table => table.Name).ToList().IndexOf(ILedger.TableName);
         var buffer = new StateBuffer(state.Without(0, ledger, state.Header.Tables.Length - 1));
         new SessionTable(last.Options).State.CommitTo(buffer.Tables[0]);
@@ -212,8 +214,9 @@ internal static class RecoverCommand
             new(Setting.RecoveredSequence, $"{sequence.Value}"),
             new(Setting.RecoveredState, start.Digest.ToHex()),
             .. last.Settings.Where(static setting => setting.Key == Setting.RoleAuthority),
-            // Keep the program only if it is the built-in program. Otherwise a quorum of the new silos declares the
-            // program, so that they can run a repaired build.
+            // The "program" settings name the build that all replicas must run. Keep them only if the cluster has just
+            // the built-in services. Otherwise leave them out, so that the new cluster adopts the build that a quorum
+            // of its silos runs, which may be a repaired build.
             .. last.DescribeDifference(ClusterConfiguration.BuiltInProgram) is null
                 ? last.Program
                 : last.Program.Clear(),

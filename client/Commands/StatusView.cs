@@ -61,7 +61,7 @@ internal static class StatusView
             : $"{tolerance} Safe to stop, one at a time: {string.Join(", ", status.SafeToStop)}.";
     }
 
-    /// <summary>Says how large the state is, and how far each transfer has come.</summary>
+    /// <summary>Says how large the state is, and how far each state transfer to a replica has come.</summary>
     private static IEnumerable<string> DescribeStorage(StatusDocument status)
     {
         var known = status.Replicas.Where(static replica => replica.Health?.Storage is not null).ToArray();

@@ -67,8 +67,8 @@ internal static class TraceCommand
     }
 
     /// <summary>
-    /// True if every message is between existing replicas. A false number of replicas could otherwise use up all
-    /// memory.
+    /// True if the trace's number of replicas is within the limit, and every message's sender and recipient exist. The
+    /// trace comes from an untrusted silo, and drawing a huge number of replicas could use up all memory.
     /// </summary>
     private static bool IsWellFormed(TraceDocument trace)
     {
@@ -78,7 +78,10 @@ internal static class TraceCommand
         bool IsEnd(int end) => end >= TraceMessageDocument.Client && end < trace.Replicas;
     }
 
-    /// <exception cref="UsageException">The target is a federation, but none of its silos is given.</exception>
+    /// <exception cref="UsageException">
+    /// The target is a federation, whose independent silos each record only their own part of a trace, but no silo's
+    /// address is given.
+    /// </exception>
     private static Uri[] EndpointsOf(CommandContext context, ParseResult parse, string[] silos)
     {
         if (silos.Length > 0)

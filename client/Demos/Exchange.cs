@@ -86,7 +86,7 @@ internal sealed class Exchange(RequestId request, int replicas, TimeProvider tim
             .Where(entry => entry.Reply.Status == ReplyStatus.Executed && answered.Contains(entry.Reply.Sender))
             .DistinctBy(static entry => entry.Reply.Sender)
             .Max(static entry => (TimeSpan?)entry.At)
-        ?? Elapsed; // a faulty replica may have filled the list up to MaxReplies
+        ?? Elapsed; // the replies were not recorded if a faulty replica filled the list first
 
     /// <summary>Gets the last reply of a replica.</summary>
     public bool TryGetReplyOf(int replica, [NotNullWhen(true)] out Reply? reply, out TimeSpan at)

@@ -81,7 +81,8 @@ internal sealed class FourStepsDemo : Demo
                 agreed = outcome.Replicas,
             }
         );
-        // The primary may have rotated since the first request, so also accept the primary that the client last knew.
+        // A busy cluster changes its primary periodically, even without a fault. If that has happened since the first
+        // request, the client still sends to the previous primary, so the check accepts that replica too.
         var known = size.PrimaryOf(first.Outcome?.View ?? outcome.View).Index;
         await narrator.CheckAsync(
             wentTo.Count == 1 && (wentTo.Contains(new(before.Primary)) || wentTo.Contains(new(known))),

@@ -5,7 +5,9 @@ using OrleansPbft.Services;
 namespace OrleansPbft.ClientConsole.Keys;
 
 /// <summary>
-/// Makes the folders of members and clients, and founding documents. Each private key is in only one folder.
+/// Makes the key folders of a federation: a cluster in which each member organisation runs one replica on its own silo.
+/// Also signs the founding document, which is the cluster's first configuration. Each private key is in only one
+/// folder.
 /// </summary>
 internal static class FederationGenerator
 {
@@ -196,8 +198,9 @@ internal static class FederationGenerator
             KeyFolder.WritePublic(path, file.ToJson());
         var state = Path.Combine(from, ConfigFolder.RecoveredState);
         var copy = Path.Combine(folder, ConfigFolder.Journals, ConfigFolder.RecoveredState);
-        // The recovered state contains all of the cluster's data. It goes into the journal directory, so that it stays
-        // out of the backups that people make of their keys.
+        // A cluster that is recovered from old data starts from a state file, which contains all of that data. The file
+        // goes into the directory of the replica's write-ahead log, so that it stays out of the backups that people
+        // make of their keys.
         if (
             file.Founding.Recovered != default
             && File.Exists(state)

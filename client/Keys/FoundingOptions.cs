@@ -39,7 +39,8 @@ internal sealed class FoundingOptions(Command command)
         command.AddOption<string[]>("--option", "name=value", "An option that all replicas share: LogWindow=512.");
 
     /// <summary>
-    /// Converts the values of --role-authority to a configuration setting. The result is empty if there are no values.
+    /// Converts the values of --role-authority (the clients that may assign roles to other clients) to a configuration
+    /// setting. The result is empty if there are no values.
     /// </summary>
     /// <exception cref="UsageException">A value is empty, or is not a client id.</exception>
     public static KeyValuePair<string, string>[] RoleAuthorityOf(string[]? values)
@@ -81,7 +82,7 @@ internal sealed class FoundingOptions(Command command)
             : changed;
     }
 
-    /// <summary>Makes a founding document, which nobody has signed yet.</summary>
+    /// <summary>Makes a founding document (the cluster's first configuration), which nobody has signed yet.</summary>
     /// <exception cref="UsageException">The arguments do not describe a valid cluster.</exception>
     public static ClusterFile Found(
         MemberFile[] members,
@@ -113,7 +114,9 @@ internal sealed class FoundingOptions(Command command)
     }
 
     /// <summary>Makes the founding document that the command line describes.</summary>
-    /// <param name="clients">The first listed clients besides the members' silos; null for an Orleans cluster.</param>
+    /// <param name="clients">
+    /// The clients on the initial allow-list, besides the members' silos; null for an Orleans cluster.
+    /// </param>
     /// <param name="services">The default for --service; null for the built-in services.</param>
     public ClusterFile Found(
         ParseResult parse,
@@ -145,8 +148,9 @@ internal sealed class FoundingOptions(Command command)
             services ?? BuiltInServices,
             options,
             access == AccessMode.Open ? null : clients,
-            // The console knows only the built-in program. For other services, a quorum of silos declares the program
-            // when they start.
+            // The "program" settings name the build that all replicas must run. The console knows them only for the
+            // built-in services. For other services, the cluster adopts the build that a quorum of silos reports at
+            // start.
             [.. RoleAuthorityOf(authority), .. services is null ? ClusterConfiguration.BuiltInProgram.ToArray() : []]
         );
     }

@@ -3,7 +3,7 @@ using OrleansPbft.Services;
 
 namespace OrleansPbft.ClientConsole.Keys;
 
-/// <summary>Describes the files of a federation. It never shows a private key.</summary>
+/// <summary>Describes the key files and configuration files of a cluster. It never shows a private key.</summary>
 internal static class KeyDescription
 {
     private static readonly string[] Known =
@@ -44,8 +44,8 @@ internal static class KeyDescription
     }
 
     /// <summary>
-    /// Describes the latest configuration in a cluster file. For a founding document, this is everything that a founder
-    /// signs.
+    /// Describes the latest configuration in a cluster file. For a founding document (the first configuration of a new
+    /// cluster), this is everything that a founder signs.
     /// </summary>
     public static string[] LinesOf(ClusterFile file)
     {

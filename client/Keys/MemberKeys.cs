@@ -7,7 +7,9 @@ using OrleansPbft.Storage;
 
 namespace OrleansPbft.ClientConsole.Keys;
 
-/// <summary>Generates the keys of a new member, and saves them in the member's folder.</summary>
+/// <summary>
+/// Generates the keys of a new member (an organisation that runs one replica), and saves them in the member's folder.
+/// </summary>
 internal sealed class MemberKeys : IDisposable
 {
     private static readonly JsonSerializerOptions SettingsFormat = new() { WriteIndented = true };

@@ -8,7 +8,10 @@ using OrleansPbft.Services;
 namespace OrleansPbft.ClientConsole.Ledger;
 
 /// <summary>
-/// An auditor's copy of a ledger, as the files of c2sp.org/tlog-tiles (docs/reference/ledger-format.md).
+/// An auditor's copy of a ledger, the cluster's Merkle log of executed operations. The files follow c2sp.org/tlog-tiles
+/// (docs/reference/ledger-format.md): a tile is a block of up to 256 hashes or leaves, and a checkpoint is the log's
+/// signed size and root. Each entry has a leaf, and a body with the call and its result. A receipt proves that one
+/// entry is in the log.
 /// </summary>
 /// <remarks>
 /// Appended entries stay in memory until they match a root that a quorum has signed. The checkpoint file is written
@@ -36,12 +39,15 @@ internal sealed class AuditFolder : MerkleLog
         Size = pinned?.Note.Size ?? 0;
     }
 
-    /// <summary>The cluster as it was when the audit began. Later epochs are trusted by their certificates.</summary>
+    /// <summary>
+    /// The cluster as it was when the audit began. Each later epoch (a period with one set of members and keys) is
+    /// trusted because a quorum of the previous epoch has signed a certificate for it.
+    /// </summary>
     public ClusterInfo Cluster { get; }
 
     /// <summary>
-    /// The epoch of the pinned checkpoint. Later checkpoints are verified from this epoch on, because the retired keys
-    /// of earlier epochs may have been stolen.
+    /// The epoch of the <see cref="Pinned"/> checkpoint. Later checkpoints are verified from this epoch on, because the
+    /// retired keys of earlier epochs may have been stolen.
     /// </summary>
     public ClusterInfo PinnedEpoch => Pinned?.Verify(Cluster).Epoch ?? Cluster;
 
@@ -138,7 +144,9 @@ internal sealed class AuditFolder : MerkleLog
         }
     }
 
-    /// <summary>Saves what was appended, and pins the checkpoint that has its root.</summary>
+    /// <summary>
+    /// Saves the appended entries, and makes the checkpoint that covers them the <see cref="Pinned"/> checkpoint.
+    /// </summary>
     public void Save(CertifiedCheckpoint checkpoint)
     {
         var before = Pinned?.Note.Size;

@@ -2,12 +2,19 @@ using OrleansPbft.Services;
 
 namespace OrleansPbft.ClientConsole.Ledger;
 
-/// <summary>The ledger was rewritten, or has forked. More than f replicas are faulty.</summary>
+/// <summary>
+/// The ledger, the cluster's append-only Merkle log of executed operations, was rewritten, or has forked. More than f
+/// replicas are faulty.
+/// </summary>
 internal sealed class AuditFailedException(string message) : Exception(message);
 
-/// <summary>Brings an auditor's folder up to date, and checks that the cluster's ledger has only grown.</summary>
+/// <summary>
+/// Brings an auditor's folder up to date, and checks that the cluster's ledger has only grown. A checkpoint here is the
+/// ledger's size and root, signed by a quorum. The pinned checkpoint is the newest that the auditor has verified and
+/// saved.
+/// </summary>
 /// <remarks>
-/// The auditor computes each Merkle root itself, from the stored tiles and the new leaves, so it needs no consistency
+/// The auditor computes each Merkle root itself, from the stored hashes and the new leaves, so it needs no consistency
 /// proof.
 /// </remarks>
 internal sealed class Auditor(IPbftClient client, AuditFolder folder, ConsoleIo io)
@@ -32,8 +39,8 @@ internal sealed class Auditor(IPbftClient client, AuditFolder folder, ConsoleIo 
             ? $"{fork} These members have signed both: {NamesOf(both)}."
             : $"{fork} One is signed by {NamesOf(ofFirst)}, and the other by {NamesOf(ofSecond)}.";
 
-        // Compare keys as well as names. Faulty members could invent an epoch that gives an honest member's name a key
-        // that they control, and so frame that member.
+        // Compare keys as well as names. Faulty members could invent a later configuration that gives an honest
+        // member's name a key that they control, and so frame that member.
         (string Name, PublicKey Key)[] SignersOf(CertifiedCheckpoint checkpoint)
         {
             var (epoch, signers) = checkpoint.Verify(trusted);

@@ -28,7 +28,7 @@ internal sealed class HistoryFile(string? path, TextWriter notices)
         return folder.Length == 0 ? null : Path.Combine(folder, "orleans-pbft", "history");
     }
 
-    /// <summary>Loads the newest lines of earlier prompts.</summary>
+    /// <summary>Loads the newest lines that were typed in earlier runs of the console.</summary>
     public LineHistory Load()
     {
         var history = new LineHistory();

@@ -17,7 +17,7 @@ internal sealed class TraceText
     private const int KindWidth = 14;
     private const int DurationWidth = 10;
     private const int WideLane = 16;
-    private const int LabelledLane = 14; // the narrowest lane in which every message kind fits on an arrow
+    private const int LabelledLane = 14; // the narrowest replica column in which each arrow can have a label
     private const int NarrowLane = 4;
     private const int PhaseWidth = 13;
 

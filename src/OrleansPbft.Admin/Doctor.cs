@@ -39,8 +39,8 @@ internal static class Doctor
     public static readonly TimeSpan HungFlush = TimeSpan.FromSeconds(5);
 
     /// <summary>
-    /// Examines the reports of all replicas. If only one replica of a federation was asked, uses that replica's
-    /// observations of its peers.
+    /// Examines the reports of all replicas. If the status has only one replica's report, the other replicas are judged
+    /// by what that replica has observed of them.
     /// </summary>
     /// <returns>The errors followed by the warnings, or an empty list for a healthy cluster.</returns>
     public static List<Finding> Examine(StatusDocument status)
@@ -99,8 +99,8 @@ internal static class Doctor
             yield return clock;
         if (health.IsAheadOfQuorum)
             yield return new("history", replica, health.Detail, HistoryRemedy);
-        // Compare the agreed time with the median of all clocks. If only this replica's clock is behind, the agreed
-        // time merely seems to be ahead.
+        // The agreed time is the timestamp of the last executed batch. Compare it with the median of all replicas'
+        // clocks, because it would also seem to be ahead if only this replica's clock were behind.
         var ahead = health.AgreedTimeOffsetSeconds + health.ClockOffsetSeconds;
         if (health is { IsReady: true, AgreedTimeOffsetSeconds: > 0 } && ahead > health.MaxClockSkewSeconds)
         {
@@ -199,8 +199,8 @@ internal static class Doctor
     private static IEnumerable<Finding> ExaminePrograms(StatusDocument status)
     {
         var known = status.Replicas.Where(static replica => replica.Program is not null).ToArray();
-        // Take the program with the most running replicas as the reference, because a replica runs only if it has the
-        // agreed program.
+        // A program is the digest of a silo's application code. A replica runs only with the program that the cluster
+        // has agreed on, so take the program with the most running replicas as the reference.
         var usual = known
             .GroupBy(static replica => replica.Program)
             .MaxBy(static same => (same.Count(static replica => replica.Health is not null), same.Count()))
@@ -216,8 +216,8 @@ internal static class Doctor
     }
 
     /// <summary>
-    /// Detects forked histories. The agreed time never goes back, so a replica with a higher sequence number but an
-    /// earlier agreed time than a peer must have executed a different history.
+    /// Detects forked histories. The agreed time (the last executed batch's timestamp) never goes back, so a replica
+    /// with a higher sequence number but an earlier agreed time than a peer has executed a different history.
     /// </summary>
     private static IEnumerable<Finding> ExamineHistories(StatusDocument status) =>
         from replica in status.Replicas

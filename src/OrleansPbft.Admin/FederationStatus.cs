@@ -7,7 +7,10 @@ using OrleansPbft.Services;
 
 namespace OrleansPbft.Admin;
 
-/// <summary>Asks every replica of a federation for its status, over TLS that accepts only the replica's key.</summary>
+/// <summary>
+/// Asks every replica of a federation (independent silos with one replica each) for its status. Each TLS connection
+/// accepts only the key that the configuration lists for that replica.
+/// </summary>
 internal static class FederationStatus
 {
     /// <summary>The state of a replica that does not answer.</summary>
@@ -18,8 +21,8 @@ internal static class FederationStatus
     private static readonly TimeSpan Timeout = TimeSpan.FromSeconds(5);
 
     /// <summary>
-    /// Asks all replicas in parallel. If <paramref name="keys"/> is a member's client key, the replicas include the
-    /// details that only members may see.
+    /// Asks all replicas in parallel. If <paramref name="keys"/> is the client key of a member (an organisation that
+    /// runs a replica), the replicas include the details that only members may see.
     /// </summary>
     public static async Task<StatusDocument> FetchAsync(
         ClusterConfiguration configuration,

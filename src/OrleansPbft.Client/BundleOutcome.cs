@@ -11,8 +11,8 @@ namespace OrleansPbft;
 /// The client's estimate of the cluster's current view. The view is not part of the agreed answer.
 /// </param>
 /// <param name="Sequence">
-/// The sequence number at which the bundle was executed. For a quorum read, the last sequence number whose effects the
-/// results include.
+/// The sequence number at which the bundle was executed. For a read that was not ordered
+/// (<see cref="AnswerPath.Quorum"/>), the last sequence number whose effects the results include.
 /// </param>
 /// <param name="Replicas">The replicas that gave this answer, f + 1 or more.</param>
 public sealed record BundleOutcome(

@@ -14,7 +14,8 @@ namespace OrleansPbft;
 /// </summary>
 /// <remarks>
 /// With <see cref="FetchAsync"/>, you trust one silo to name the replicas' keys. To trust no silo, get the cluster file
-/// through another channel, and read it with <see cref="LoadAsync"/>.
+/// (the signed history of the cluster's configuration) through another channel, and read it with
+/// <see cref="LoadAsync"/>.
 /// </remarks>
 public sealed class ClusterInfo
 {
@@ -41,7 +42,9 @@ public sealed class ClusterInfo
         };
     }
 
-    /// <summary>Describes one epoch of a federation or an Orleans cluster.</summary>
+    /// <summary>
+    /// Describes a cluster during one <see cref="Epoch"/>, from the configuration that its members have agreed on.
+    /// </summary>
     internal ClusterInfo(ClusterConfiguration configuration)
         : this(configuration.Membership, configuration.Options, configuration.AllServices) =>
         (Configuration, Founding) = (configuration, configuration.Epoch == 0 ? configuration : null);
@@ -53,7 +56,9 @@ public sealed class ClusterInfo
     /// <summary>The public keys of the replicas.</summary>
     internal Membership Membership { get; }
 
-    /// <summary>The epoch's configuration; null for a local cluster, which has only one epoch.</summary>
+    /// <summary>
+    /// The epoch's configuration; null for a local cluster (all replicas in one process), which has only one epoch.
+    /// </summary>
     internal ClusterConfiguration? Configuration { get; }
 
     /// <summary>
@@ -61,10 +66,16 @@ public sealed class ClusterInfo
     /// </summary>
     internal ClusterFile? History { get; }
 
-    /// <summary>The configuration of epoch 0, from which the certificates of all epochs can be verified.</summary>
+    /// <summary>
+    /// The configuration of epoch 0. A quorum of each epoch signs a certificate that names the next configuration, so
+    /// all later epochs can be verified from epoch 0.
+    /// </summary>
     internal ClusterConfiguration? Founding { get; init; }
 
-    /// <summary>True if the cluster keeps a ledger, and so gives receipts.</summary>
+    /// <summary>
+    /// True if the cluster keeps a log of the executed operations, and so can prove an operation with a
+    /// <see cref="Receipt"/>.
+    /// </summary>
     public bool HasLedger => _services.Contains(ILedger.ServiceName);
 
     /// <summary>The cluster's id. It stays the same in all epochs.</summary>
@@ -85,8 +96,8 @@ public sealed class ClusterInfo
     public IReadOnlyList<string> Services => _services;
 
     /// <summary>
-    /// The session window and the request limits. All other options in this object have default values, which may
-    /// differ from the cluster's real values.
+    /// The limits on the size of a request and on the number of requests in flight. All other options in this object
+    /// have default values, which may differ from the cluster's real values.
     /// </summary>
     internal ProtocolOptions Options { get; }
 
@@ -255,7 +266,8 @@ public sealed class ClusterInfo
             MaxResultBytes = document.MaxResultBytes,
             MaxOperationsPerRequest = document.MaxOperationsPerRequest,
             MaxBatchBytes = Math.Clamp(document.MaxRequestBytes, 1 << 20, 128 << 20),
-            MaxSessionReplyBytes = 256 << 20, // the largest values, because the document does not have the real ones
+            // The document lacks the next two limits. Use their largest values, so that they pass the validation below.
+            MaxSessionReplyBytes = 256 << 20,
             MaxPendingBytes = int.MaxValue,
         };
         return options.Problems() is { Count: > 0 } problems

@@ -17,7 +17,7 @@ public interface IPbftClient
     internal IPbftClient Signer => this;
 
     /// <summary>
-    /// Sends a long poll, which completes when the service reports a change or after a time-out. The default
+    /// Sends a long poll: a read that completes only when the service reports a change or after a time-out. The default
     /// implementation only waits for the polling interval.
     /// </summary>
     internal Task WaitAsync(ReadOnlyMemory<byte> operation, CancellationToken cancellationToken) =>

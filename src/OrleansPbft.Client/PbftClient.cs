@@ -15,7 +15,8 @@ namespace OrleansPbft;
 /// the cluster restarts or its members change.</para>
 /// <para>The client is thread-safe. It combines concurrent calls into shared requests
 /// (<see cref="PbftClientOptions.SharesRequests"/>), so keep one client for many calls.</para>
-/// <para>Sessions have an expiry time, so this machine's clock must be right to within five minutes.</para>
+/// <para>A session (the client's numbered series of requests) has an expiry time, so this machine's clock must be right
+/// to within five minutes.</para>
 /// </remarks>
 /// <example>
 /// <code>
@@ -34,7 +35,8 @@ public sealed class PbftClient : IPbftClient, IAsyncDisposable
     private readonly LongPollDispatcher _polls;
     private readonly ReceiptCollector _receipts;
 
-    // The context and the route are replaced when a new epoch begins, under the lock of the EpochFollower.
+    // The context and the route are replaced when the cluster's configuration changes (a new epoch begins), under the
+    // lock of the EpochFollower.
     private volatile ClientContext _context;
     private EpochRoute _route;
 
@@ -83,7 +85,8 @@ public sealed class PbftClient : IPbftClient, IAsyncDisposable
     }
 
     /// <summary>
-    /// Creates a client for the cluster at an address, or for the federation that a folder describes.
+    /// Creates a client for the cluster at an address, or for the federation (independent silos with one replica each)
+    /// that a folder describes.
     /// </summary>
     /// <remarks>
     /// With an address, the client trusts that silo to name the replicas' public keys. With a folder, the keys come
@@ -149,7 +152,7 @@ public sealed class PbftClient : IPbftClient, IAsyncDisposable
     /// </summary>
     public ClientId Id => _context.Signer.Client;
 
-    /// <summary>Describes the cluster, as of the newest epoch that this client has verified.</summary>
+    /// <summary>Describes the cluster, as of the newest configuration that this client has verified.</summary>
     public ClusterInfo Cluster => _context.Info;
 
     /// <summary>True if any request or read is unanswered.</summary>
@@ -370,7 +373,7 @@ public sealed class PbftClient : IPbftClient, IAsyncDisposable
 
     /// <summary>
     /// Gets the receipt of an ordered operation: a proof, signed by a quorum of replicas, that the operation is in the
-    /// ledger (docs/guides/receipts.md).
+    /// ledger, the cluster's log of operations (docs/guides/receipts.md).
     /// </summary>
     /// <param name="ledgerIndex">
     /// The operation's <see cref="OperationResult.LedgerIndex"/>, or the <see cref="LedgerEntry.Index"/> of an entry in

@@ -84,8 +84,9 @@ public sealed class PbftNotListedException : PbftException
 }
 
 /// <summary>
-/// The cluster cannot say whether the request was executed. Usually the request's session expired long ago, or this
-/// machine's clock is wrong by several minutes.
+/// The cluster cannot say whether the request was executed. Usually the request's session (the client's numbered series
+/// of requests, by which replicas detect duplicates) expired long ago, or this machine's clock is wrong by several
+/// minutes.
 /// </summary>
 /// <remarks>
 /// The client opens a new session for later requests. The failed request is not repeated, because the cluster may have
@@ -167,8 +168,8 @@ public sealed class PbftRefusedException(int status, string code, string message
 }
 
 /// <summary>
-/// A call was executed, but the client could not get its receipt. Do not repeat the call. Request the receipt again
-/// with <see cref="LedgerIndex"/>.
+/// A call was executed, but the client could not get its receipt, the signed proof that the call is in the cluster's
+/// log of operations (the ledger). Do not repeat the call. Request the receipt again with <see cref="LedgerIndex"/>.
 /// </summary>
 /// <param name="ledgerIndex">See <see cref="LedgerIndex"/>.</param>
 /// <param name="message">Says why there is no receipt.</param>

@@ -1,6 +1,9 @@
 namespace OrleansPbft.Core;
 
-/// <summary>The actions that a replica or leader state machine can ask its host to perform.</summary>
+/// <summary>
+/// The actions that a <see cref="Replica"/>, or the <see cref="Leader"/> that makes the primary's batches, can ask of
+/// its host. These state machines do no I/O. The host is the code that runs them, and owns the disk, network and keys.
+/// </summary>
 internal enum EffectKind : byte
 {
     /// <summary>No effect. An effect buffer never contains this kind.</summary>
@@ -9,7 +12,8 @@ internal enum EffectKind : byte
     /// <summary>
     /// Make <see cref="Effect.Record"/> durable before performing any later <see cref="Broadcast"/>,
     /// <see cref="Send"/>, <see cref="Reply"/>, <see cref="AnswerRead"/> or <see cref="Report"/>. The last three need
-    /// not wait for a <see cref="JournalRecordKind.Committed"/>.
+    /// not wait for a <see cref="JournalRecordKind.Committed"/> record, because the durable votes of a quorum already
+    /// fix the batch.
     /// </summary>
     Persist,
 

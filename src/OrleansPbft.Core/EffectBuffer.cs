@@ -2,7 +2,10 @@ using System.Runtime.InteropServices;
 
 namespace OrleansPbft.Core;
 
-/// <summary>The effects of one step, in the order in which the host must perform them.</summary>
+/// <summary>
+/// The actions, such as sending a message, that a state machine asks for while it handles one input (a step). The host,
+/// which runs the state machine, must perform them in this order.
+/// </summary>
 /// <remarks>
 /// The host owns, drains and reuses the buffer. The order is a contract: a journal record comes before every message
 /// that relies on the record.
@@ -29,8 +32,9 @@ internal sealed class EffectBuffer
 
     /// <summary>Adds an effect. An answer to a client is dropped if there is no room for its results.</summary>
     /// <remarks>
-    /// A primary that holds back one batch can have a whole window executed in one step, and all waiting reads answered.
-    /// All those results would have to be in memory at once. A client that gets no answer asks again.
+    /// Batches execute in order. So if a faulty primary delays one batch while the later batches commit, a whole log
+    /// window may execute in one step, and release all waiting reads. Without a limit, all those results would have to
+    /// be in memory at once. A client that gets no answer asks again.
     /// </remarks>
     internal void Add(in Effect effect)
     {

@@ -2,8 +2,8 @@ namespace OrleansPbft.Core;
 
 /// <summary>The versions of formats and behaviour that this build has (docs/reference/compatibility.md).</summary>
 /// <remarks>
-/// Whatever changes a message, a record, a result, a count of steps or a digest needs a new version, and must apply only
-/// while <see cref="ProtocolOptions.FormatVersion"/> is at least that.
+/// Whatever changes a message, a journal record, a result, the work counted for a grain call, or a digest needs a new
+/// version, and must apply only while <see cref="ProtocolOptions.FormatVersion"/> is at least that version.
 /// </remarks>
 internal static class FormatVersions
 {

@@ -34,7 +34,10 @@ internal interface IReplicaState
 
     // Pacemaker
 
-    /// <summary>The first view that this replica has not given up.</summary>
+    /// <summary>
+    /// The first view that this replica has not given up. Giving up a view is a permanent vote to end it. The replica
+    /// leaves the view when a quorum has given it up.
+    /// </summary>
     View WantedView { get; }
 
     /// <summary>
@@ -66,7 +69,8 @@ internal interface IReplicaState
     StateSnapshot? StableState { get; }
 
     /// <summary>
-    /// The snapshots whose rows must stay readable: those kept for peers, and our wrong snapshot after a divergence.
+    /// The snapshots whose data the storage must keep readable: the snapshots that peers may fetch, and our own
+    /// snapshot if it differed from the certified state.
     /// </summary>
     IEnumerable<StateSnapshot> KeptStates { get; }
 
@@ -77,7 +81,10 @@ internal interface IReplicaState
 
     SequenceNumber LastExecuted { get; }
 
-    /// <summary>True once the last batch of the epoch is executed. Later slots are never executed.</summary>
+    /// <summary>
+    /// True once the last batch of the epoch (the period with the current cluster configuration) is executed. Later
+    /// slots are never executed.
+    /// </summary>
     bool HasEnded { get; }
 
     /// <summary>True if a checkpoint is not computed yet, but this replica has all the batches that lead to it.</summary>

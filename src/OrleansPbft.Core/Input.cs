@@ -1,6 +1,8 @@
 namespace OrleansPbft.Core;
 
-/// <summary>What can happen to a <c>Replica</c>.</summary>
+/// <summary>
+/// The kinds of input that a <c>Replica</c> gets from its host, the code that runs the replica and does its I/O.
+/// </summary>
 internal enum InputKind : byte
 {
     /// <summary>Nothing; never a valid input.</summary>
@@ -9,7 +11,10 @@ internal enum InputKind : byte
     /// <summary>A client's request arrived, from the client or forwarded by a peer.</summary>
     Request,
 
-    /// <summary>A proposal arrived (from the primary, relayed by a peer, or our own leader's).</summary>
+    /// <summary>
+    /// A PRE-PREPARE arrived: from the primary, relayed by a peer, or from this replica's own <see cref="Leader"/>,
+    /// which makes the batches while the replica is the primary.
+    /// </summary>
     PrePrepare,
 
     Vote,
@@ -71,7 +76,10 @@ internal enum InputKind : byte
     /// <summary>A HEALTH arrived: for the host only.</summary>
     Health,
 
-    /// <summary>The host has lost the state of the replica's leader, and has appointed a new leader that knows nothing.</summary>
+    /// <summary>
+    /// The host has replaced the replica's <see cref="Leader"/>, for example after a grain deactivation. The new
+    /// instance has an empty queue, and does not know the next sequence number.
+    /// </summary>
     LeaderReplaced,
 }
 

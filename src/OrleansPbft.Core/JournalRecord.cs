@@ -37,7 +37,7 @@ internal enum JournalRecordKind : byte
     ViewEntered,
 
     /// <summary>
-    /// The state at a stable checkpoint was fetched or repaired. Its rows are durable after this record's flush.
+    /// The state at a stable checkpoint was fetched or repaired. Its data is durable after this record's flush.
     /// Replaying the earlier records may not rebuild that state, so the journal saves the state at once, and
     /// <see cref="InputKind.StateSaved"/> follows.
     /// </summary>
@@ -50,8 +50,8 @@ internal enum JournalRecordKind : byte
     Certificate,
 
     /// <summary>
-    /// This replica has given up all views before the record's view. It keeps voting in its current view until a quorum
-    /// has given up that view.
+    /// This replica has given up all views before the record's view, which means that it has permanently voted to end
+    /// them. It keeps voting in its current view until a quorum has given up that view.
     /// </summary>
     ViewsGivenUp,
 

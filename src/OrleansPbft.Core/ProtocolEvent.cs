@@ -4,15 +4,15 @@ using static OrleansPbft.Core.ProtocolEventKind;
 namespace OrleansPbft.Core;
 
 /// <summary>
-/// The events that a replica or leader reports for logs, traces and metrics. An event's sequence number names the
-/// batch, checkpoint or state that it is about.
+/// The events that a replica reports for logs, traces and metrics. An event's sequence number names the batch,
+/// checkpoint or state that it is about.
 /// </summary>
 internal enum ProtocolEventKind : byte
 {
     /// <summary>Not an event.</summary>
     None = 0,
 
-    /// <summary>The leader proposed a batch.</summary>
+    /// <summary>This replica, as the primary, proposed a batch.</summary>
     Proposed,
 
     /// <summary>A proposal was accepted into the log.</summary>
@@ -48,14 +48,16 @@ internal enum ProtocolEventKind : byte
 
     /// <summary>
     /// During a state transfer, a peer did not answer in time, sent something wrong, or no longer has the state. Other
-    /// peers are asked for the chunks instead.
+    /// peers are asked for those parts of the state instead.
     /// </summary>
     DonorDropped,
 
     /// <summary>This replica's state differs from the state that a quorum certified.</summary>
     StateDiverged,
 
-    /// <summary>This replica suspects the view, for a <see cref="ProtocolEvent.SuspicionCause"/>.</summary>
+    /// <summary>
+    /// This replica wants to replace the view's primary, for a <see cref="ProtocolEvent.SuspicionCause"/>.
+    /// </summary>
     Suspected,
 
     /// <summary>This replica has left all views before the event's view.</summary>
@@ -70,8 +72,9 @@ internal enum ProtocolEventKind : byte
     BatchFetched,
 
     /// <summary>
-    /// This replica's wrong state was replaced. <see cref="ProtocolEvent.Detail"/> names entries that differ from the
-    /// fetched state.
+    /// After <see cref="StateDiverged"/>, this replica has replaced its state with a certified state from its peers.
+    /// <see cref="ProtocolEvent.Detail"/> lists the first few keys of the application's data whose contents differ
+    /// between the two states, to help the operator find the cause.
     /// </summary>
     DifferenceFound,
 
@@ -82,20 +85,20 @@ internal enum ProtocolEventKind : byte
     StatesDiffer,
 
     /// <summary>
-    /// This replica has given up the event's view and all earlier views. It keeps voting until a quorum has done the
-    /// same.
+    /// This replica has permanently voted to end the event's view and all earlier views. It keeps sending PREPARE and
+    /// COMMIT until a quorum has done the same.
     /// </summary>
     ViewGivenUp,
 
     /// <summary>
-    /// Some requests of a batch were deferred to a later batch. <see cref="ProtocolEvent.Detail"/> names one of their
-    /// clients.
+    /// Some requests of a batch were not executed, because a limit on work or memory was reached, and must be ordered
+    /// again. <see cref="ProtocolEvent.Detail"/> names one of their clients.
     /// </summary>
     Deferred,
 
     /// <summary>
-    /// This replica has found damage in its stored state, and verifies all key ranges.
-    /// <see cref="ProtocolEvent.Detail"/> says what is damaged.
+    /// This replica has found damage in its stored state, and now compares the whole state with its certified digest,
+    /// one range of keys at a time. <see cref="ProtocolEvent.Detail"/> says what is damaged.
     /// </summary>
     StateDamaged,
 
@@ -111,7 +114,9 @@ internal enum SuspicionCause : byte
     /// <summary>Nothing was executed for the request time-out, although a request waited.</summary>
     NoProgress,
 
-    /// <summary>The primary's term is over. This is the planned rotation, and no fault.</summary>
+    /// <summary>
+    /// The primary's term (its fixed time in office) is over. This is the planned rotation, and no fault.
+    /// </summary>
     TermEnded,
 
     /// <summary>The primary was caught equivocating.</summary>
@@ -129,7 +134,7 @@ internal enum SuspicionCause : byte
     /// <summary>Nothing came from the primary for too long while a request waited.</summary>
     PrimarySilent,
 
-    /// <summary>This replica is the primary, and its flushes are much slower than those of its peers.</summary>
+    /// <summary>This replica is the primary, and its disk flushes are much slower than those of its peers.</summary>
     SlowDisk,
 }
 
@@ -175,7 +180,7 @@ internal enum IgnoreReason : byte
     /// <summary>The sender has asked again too soon after its last answer.</summary>
     TooSoon,
 
-    /// <summary>This role does not take this kind of input.</summary>
+    /// <summary>A replica does not handle this kind of input, such as a REPLY that is meant for a client.</summary>
     WrongRole,
 
     /// <summary>A NEW-VIEW that does not follow from its VIEW-CHANGEs; evidence was kept.</summary>

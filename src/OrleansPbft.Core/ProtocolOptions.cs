@@ -55,13 +55,13 @@ public sealed record ProtocolOptions
     public int Pipeline { get; init; } = 4;
 
     /// <summary>
-    /// The most client sessions that the cluster remembers at a time. A session lasts two minutes, and is remembered
-    /// for five more.
+    /// The most client sessions that the cluster remembers at a time. A session is a numbered series of one client's
+    /// requests, by which replicas detect duplicates. It lasts two minutes, and is remembered for five more.
     /// </summary>
     /// <remarks>
-    /// One client may have a quarter of the sessions. With an access list, the sessions are first divided among the
-    /// clients in the cluster file, and one client may have a quarter of such a share. Beyond these limits, a request
-    /// that needs a new session waits until an old session is forgotten.
+    /// One client may have a quarter of the sessions. If the cluster admits only listed clients, the sessions are first
+    /// divided equally among the clients that its configuration file names, and one client may have a quarter of such a
+    /// share. Beyond these limits, a request that needs a new session waits until an old session is forgotten.
     /// </remarks>
     /// <value>262,144 by default; 1 to 1,000,000.</value>
     public int MaxSessions { get; init; } = 262_144;
@@ -92,7 +92,7 @@ public sealed record ProtocolOptions
     public int MaxResultBytes { get; init; } = 128 << 10;
 
     /// <summary>
-    /// The quota of the state, in MiB of keys and values, plus 14 bytes for each entry. Once all services together have
+    /// The quota of the state, in MiB of keys and values, plus 14 bytes for each key. Once all services together have
     /// this size, calls that would make the state larger are refused. The quota is checked when a batch begins, so one
     /// batch may exceed it.
     /// </summary>
@@ -100,8 +100,9 @@ public sealed record ProtocolOptions
     public int MaxStateMiB { get; init; } = 8192;
 
     /// <summary>
-    /// How many MiB of the ledger each replica retains (docs/guides/receipts.md). The oldest entries beyond that size
-    /// are dropped. The ledger cannot be turned on or off after the cluster was founded.
+    /// How many MiB of the ledger each replica retains (docs/guides/receipts.md). The ledger is a tamper-evident log
+    /// with an entry for each recorded operation. The oldest entries beyond that size are dropped. The ledger cannot be
+    /// turned on or off after the cluster was founded.
     /// </summary>
     /// <value>0 by default, for no ledger; or 1 or more.</value>
     public int LedgerMiB { get; init; }
@@ -179,7 +180,10 @@ public sealed record ProtocolOptions
     /// <value>30 s by default; above 0.</value>
     public TimeSpan MaxTimestampSkew { get; init; } = TimeSpan.FromSeconds(30);
 
-    /// <summary>The weight above which a <see cref="StateRange"/> is split. Part of the protocol; only tests lower it.</summary>
+    /// <summary>
+    /// A <see cref="StateRange"/> is split when its <see cref="StateRange.Weight"/> (bytes plus a fixed cost for each
+    /// key) exceeds this limit. All replicas must use the same value, so only tests lower it.
+    /// </summary>
     internal int RangeBytes { get; init; } = DefaultRangeBytes;
 
     /// <summary>
@@ -191,17 +195,21 @@ public sealed record ProtocolOptions
     internal int ChunkBytes { get; init; } = Chunks.MaxBytes;
 
     /// <summary>
-    /// Once the changes since the last checkpoint weigh this much, requests are deferred until the next. That bounds the
-    /// memory of uncertified changes, whatever grains write. Part of the protocol; only tests lower it.
+    /// The limit on the state's changes since the last checkpoint, in bytes plus a fixed cost for each key. Once it is
+    /// reached, requests are deferred: they are not executed, and are ordered again after the next checkpoint. That
+    /// bounds the memory of the changes. All replicas must use the same value, so only tests lower it.
     /// </summary>
     internal int MaxChangedWeight { get; init; } = 32 << 20;
 
-    /// <summary>The weight at which even a batch that began below <see cref="MaxChangedWeight"/> defers the rest.</summary>
+    /// <summary>
+    /// <see cref="MaxChangedWeight"/> is checked only when a batch begins. This higher limit is checked before each
+    /// request, and defers the rest of the batch.
+    /// </summary>
     internal long MaxChangedWeightInBatch => MaxChangedWeight + (MaxChangedWeight / 4L);
 
     /// <summary>
-    /// How long the leader waits after a requested checkpoint before it proposes empty batches to reach another. Any
-    /// client can request a checkpoint, and the pause limits the cost of such requests.
+    /// A client can request a checkpoint, which an idle primary reaches by proposing empty batches. The primary then
+    /// waits this long before it does so again, to limit the cost of such requests.
     /// </summary>
     internal TimeSpan CheckpointRequestPause => 2 * RequestTimeout;
 
@@ -210,18 +218,20 @@ public sealed record ProtocolOptions
     internal long LedgerBytes => (long)LedgerMiB << 20;
 
     /// <summary>
-    /// The checkpoint at which this epoch starts, which in a new cluster is the empty state. Users do not configure it.
+    /// The checkpoint at which the current cluster configuration (epoch) starts, which in a new cluster is the empty
+    /// state. Users do not configure it.
     /// </summary>
     internal CheckpointId Start { get; init; }
 
     /// <summary>
-    /// How much work one client's requests may cause in a batch before the rest are deferred. It is part of the
-    /// protocol. Only the simulator lowers it, so that small requests reach the limit.
+    /// How much <see cref="Work"/> one client's requests may cause in a batch before the rest are deferred. It is part
+    /// of the protocol. Only the simulator lowers it, so that small requests reach the limit.
     /// </summary>
     internal int MaxClientWork { get; init; } = Work.OfClientInBatch;
 
     /// <summary>
-    /// How far ahead of the agreed time a session may expire. It is part of the protocol. Only the simulator lowers it.
+    /// How far ahead of the cluster's agreed time, which follows the batches' timestamps, a session may expire. It is
+    /// part of the protocol. Only the simulator lowers it.
     /// </summary>
     internal TimeSpan MaxSessionLifetime { get; init; } = TimeSpan.FromMinutes(10);
 

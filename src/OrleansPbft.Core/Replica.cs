@@ -1,7 +1,8 @@
 namespace OrleansPbft.Core;
 
 /// <summary>
-/// One replica as a state machine: inputs go in, effects come out. It routes them between its components.
+/// One replica as a state machine. Its host, the code that runs it, passes in one input at a time, and performs the
+/// resulting effects, such as sending messages. This class routes the inputs between the replica's components.
 /// </summary>
 /// <remarks>
 /// The protocol is that of Castro and Liskov, "Practical Byzantine Fault Tolerance and Proactive Recovery", TOCS 2002.
@@ -25,7 +26,9 @@ internal sealed class Replica : IReplicaState
     private readonly StateDonor _donor;
     private readonly ReplicaComponent[] _components;
 
-    /// <summary>Makes a replica in view 0, at the start of its epoch.</summary>
+    /// <summary>
+    /// Makes a replica in view 0, at the start of its epoch (a period with one cluster configuration).
+    /// </summary>
     /// <exception cref="ArgumentException">
     /// The options contradict each other, or the replica is not in the cluster.
     /// </exception>
@@ -41,8 +44,9 @@ internal sealed class Replica : IReplicaState
         _agreement.Log.Truncate(options.Start.Sequence);
         _viewChanger = new(_context, _agreement);
 
-        // The components are polled in this order. The leader must know that it leads before the pool sends it
-        // requests, and the pacemaker judges the primary only after execution and the pool are up to date.
+        // The components are polled in this order. The Leader, which makes the batches, must learn that this replica is
+        // the primary before the request pool sends it requests. The pacemaker checks the view's time-outs only after
+        // execution and the pool are up to date.
         _components =
         [
             _executor = new(_context, state),

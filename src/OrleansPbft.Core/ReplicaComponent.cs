@@ -19,7 +19,9 @@ internal sealed class ReplicaContext(ReplicaId self, ProtocolOptions options, IR
 
     public IReplicaScheduler Scheduler { get; set; } = InlineScheduler.Instance;
 
-    /// <summary>The jobs that may still be running, also those whose results are no longer wanted.</summary>
+    /// <summary>
+    /// The background computations that may still be running, also those whose results are no longer wanted.
+    /// </summary>
     public List<Job> Jobs { get; } = [];
 
     /// <summary>How much evidence against peers was reported since the start.</summary>
@@ -34,7 +36,10 @@ internal sealed class ReplicaContext(ReplicaId self, ProtocolOptions options, IR
         Output.Add(Effect.Accuse(evidence));
     }
 
-    /// <summary>Starts a job that reads the rows of <paramref name="snapshot"/>. It may be done when this returns.</summary>
+    /// <summary>
+    /// Starts a background computation that reads the data of <paramref name="snapshot"/>. It may be done when this
+    /// returns.
+    /// </summary>
     public Job<TResult> StartJob<TResult>(
         StateSnapshot snapshot,
         Func<IRowReader, TResult> compute,

@@ -8,7 +8,7 @@ internal abstract record ReplicaEvent
     /// <summary>The primary of the current view has signed something that no correct primary signs.</summary>
     public sealed record PrimaryEquivocated : ReplicaEvent;
 
-    /// <summary>A quorum has given up all views before <paramref name="Next"/>.</summary>
+    /// <summary>A quorum has permanently voted to end all views before <paramref name="Next"/>.</summary>
     public sealed record ViewEnded(View Next) : ReplicaEvent;
 
     /// <summary>This replica has left its view, and waits for a NEW-VIEW.</summary>
@@ -52,12 +52,15 @@ internal abstract record ReplicaEvent
     /// <summary>The journal has saved the fetched state.</summary>
     public sealed record StateSaved : ReplicaEvent;
 
-    /// <summary>A request left the pool although no batch executed it.</summary>
+    /// <summary>A request was removed from the <see cref="RequestPool"/> although no batch executed it.</summary>
     public sealed record RequestEvicted(RequestId Id) : ReplicaEvent;
 
     /// <summary>A peer has sent its STATUS, and the components should resend the messages that it lacks.</summary>
     public sealed record RetransmissionRequested(Status Status) : ReplicaEvent;
 
-    /// <summary>There is open work, and nothing was executed for a status interval.</summary>
+    /// <summary>
+    /// The replica waits for messages that may have been lost, and has executed nothing within its retransmission
+    /// time-out.
+    /// </summary>
     public sealed record Stalled : ReplicaEvent;
 }

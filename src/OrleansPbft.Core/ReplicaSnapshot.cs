@@ -26,8 +26,11 @@ internal enum ReplicaCondition
 /// <summary>One replica's view, progress and load, for status pages. Nothing in the protocol depends on it.</summary>
 /// <param name="StateDigest">The digest of its replicated state after <paramref name="LastExecuted"/>; null during a repair, and while a checkpoint is computed.</param>
 /// <param name="InFlight">How many sequence numbers were proposed or voted on, and are not executed yet.</param>
-/// <param name="Evidence">How much evidence against peers it has reported since it started.</param>
-/// <param name="AgreedTime">The agreed time of the last executed batch with requests; zero before the first.</param>
+/// <param name="Evidence">How many protocol violations of peers the replica has reported since it started.</param>
+/// <param name="AgreedTime">
+/// The replicated clock, which follows the batches' timestamps, after the last executed batch with requests; zero
+/// before the first such batch.
+/// </param>
 internal sealed record ReplicaSnapshot(
     ReplicaId Id,
     ReplicaCondition Condition,

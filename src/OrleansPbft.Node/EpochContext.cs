@@ -5,8 +5,9 @@ using OrleansPbft.Services;
 namespace OrleansPbft.Node;
 
 /// <summary>
-/// One epoch of the cluster that this process takes part in: its members and options, the keys of this process's
-/// replicas, and the verifiers.
+/// What this process knows about one epoch, which is a period in which the cluster's configuration is fixed: the
+/// members (organisations with one replica each), the options, the keys of this process's replicas, and the verifiers
+/// of messages.
 /// </summary>
 internal sealed class EpochContext : IReplicaEpoch
 {
@@ -86,7 +87,9 @@ internal sealed class EpochContext : IReplicaEpoch
     /// <summary>Verifies each signature once for the whole process.</summary>
     public SignatureVerifier Signatures { get; }
 
-    /// <summary>Verifies signed envelopes of this epoch. It has no session keys, so it cannot check MACs.</summary>
+    /// <summary>
+    /// Verifies the signed messages of this epoch. This verifier has no MAC keys, so it cannot check MACs.
+    /// </summary>
     public EnvelopeVerifier Verifier { get; }
 
     /// <summary>Makes a cluster without epochs, whose replicas are all in this process.</summary>
@@ -107,7 +110,7 @@ internal sealed class EpochContext : IReplicaEpoch
         };
     }
 
-    /// <summary>Makes an epoch as one member sees it, in an Orleans cluster or a federation.</summary>
+    /// <summary>Creates the context for a silo that hosts only the replica of <paramref name="member"/>.</summary>
     /// <param name="own">The silo's own options. The cluster's agreed options override them.</param>
     /// <param name="votingKey">
     /// The key of the member's replica; null if no replica runs. The caller disposes of the key.
@@ -152,7 +155,10 @@ internal sealed class EpochContext : IReplicaEpoch
     /// <summary>Returns true if the cluster replicates a service of this name.</summary>
     public bool Replicates(string service) => Info.Services.Contains(service);
 
-    /// <summary>The answer to <c>GET /v1/epochs</c>: a page of certificates. A local cluster has none.</summary>
+    /// <summary>
+    /// The answer to <c>GET /v1/epochs</c>: a page of the certificates that prove each change of epoch. A local cluster
+    /// has none.
+    /// </summary>
     public byte[] EncodeEpochs(long from) => EpochCertificate.EncodePage(File?.PageFrom(from) ?? []);
 
     /// <summary>The name of a replica's member; null in a local cluster.</summary>

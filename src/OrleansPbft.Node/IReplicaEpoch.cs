@@ -3,15 +3,16 @@ using OrleansPbft.Security;
 namespace OrleansPbft.Node;
 
 /// <summary>
-/// The epoch that a <see cref="ReplicaHost"/> is built for. In a silo that is an <see cref="EpochContext"/>. Most
-/// simulations have their own implementation, because they are much faster without keys.
+/// The epoch (a period with fixed replicas, keys and options) that a <see cref="ReplicaHost"/> is built for. Silos use
+/// <see cref="EpochContext"/>. Most simulations have their own implementation, because they are much faster without
+/// cryptography.
 /// </summary>
 internal interface IReplicaEpoch
 {
     /// <summary>The id of the cluster, which is the same in all epochs.</summary>
     ClusterId Id { get; }
 
-    /// <summary>The id that the envelopes of this epoch carry.</summary>
+    /// <summary>The id by which an envelope (an encoded, authenticated message) is bound to this epoch.</summary>
     ClusterId EpochId => Id;
 
     ProtocolOptions Options { get; }
@@ -34,6 +35,9 @@ internal sealed record ReplicaWire(
     /// <inheritdoc cref="LoopContext.Faults"/>
     public FaultSwitch? Faults { get; init; }
 
-    /// <summary>Signs the roots of the ledger and the messages of injected faults; null in a simulation without keys.</summary>
+    /// <summary>
+    /// The replica's signing key, for the Merkle roots of the ledger (the log of executed operations) and for the
+    /// messages of injected faults. Null in a simulation without keys.
+    /// </summary>
     public KeyPair? VotingKey { get; init; }
 }

@@ -3,7 +3,10 @@ using OrleansPbft.Core;
 
 namespace OrleansPbft.Node;
 
-/// <summary>The log messages of a node. 1000s: its journal. 1300s: epochs. 2000s: evidence. 3000s: its loop.</summary>
+/// <summary>
+/// The log messages of a <see cref="PbftNode"/>, by event id. 1000s: the journal. 1300s: configuration changes
+/// (epochs). 2000s: evidence of faulty replicas. 3000s: the event loop.
+/// </summary>
 internal static partial class NodeLog
 {
     [LoggerMessage(

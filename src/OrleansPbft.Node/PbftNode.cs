@@ -1,19 +1,23 @@
 namespace OrleansPbft.Node;
 
 /// <summary>
-/// One member of a cluster: its replica and journal, and the change of epochs. Silos, local clusters and the
-/// simulator all run this class, and give it clock, disk and network (ADR 0058).
+/// Runs the replica of one member (an organisation in the cluster). Each change of the cluster's configuration begins a
+/// new epoch, for which the node replaces the replica and its journal (write-ahead log). Silos and the simulator both
+/// run this class, and supply its clock, disk and network (ADR 0058).
 /// </summary>
 /// <remarks>
-/// The node has no thread and no leader. After each wake-up, and at <see cref="WakeAt"/>, its only owner calls
-/// <see cref="BeginIteration"/>, and runs one iteration of the loop that this returns.
+/// The node is passive. Its single owner supplies the thread, and hosts the component that batches requests for the
+/// primary (the leader). Whenever the node signals new work, and at <see cref="WakeAt"/>, the owner calls
+/// <see cref="BeginIteration"/> and runs one iteration of the returned event loop.
 /// </remarks>
 internal sealed class PbftNode : IDisposable
 {
     private readonly ReplicaHost? _onlyReplica;
     private readonly NodeScheduler? _scheduler;
 
-    /// <summary>Creates a node of a cluster that has no epochs, such as a local cluster.</summary>
+    /// <summary>
+    /// Creates a node of a cluster whose configuration never changes, as when all replicas run in one process.
+    /// </summary>
     public PbftNode(ReplicaHost replica) => _onlyReplica = replica;
 
     /// <summary>Makes a member's node. It has no replica until <see cref="Epochs"/> has opened its directory.</summary>
@@ -31,7 +35,10 @@ internal sealed class PbftNode : IDisposable
     /// <summary>Runs the member's replica from epoch to epoch; null in a cluster without epochs.</summary>
     public EpochManager? Epochs { get; }
 
-    /// <summary>Reports the member's program and readiness to the cluster; null in a cluster without epochs.</summary>
+    /// <summary>
+    /// Tells the cluster which application build this member runs, and whether the member is ready for a proposed
+    /// configuration. Null in a cluster without epochs.
+    /// </summary>
     public MemberAgent? Agent { get; }
 
     /// <summary>When the next iteration is due, even if nothing arrives.</summary>
@@ -50,8 +57,13 @@ internal sealed class PbftNode : IDisposable
     /// </summary>
     public void StopFollowingEpochs() => _scheduler?.Stop();
 
-    /// <summary>Continues the change of epochs, and returns the loop of the current replica; null if none runs.</summary>
-    /// <remarks>Epochs change only here, so the last messages of an epoch have been sent before it ends.</remarks>
+    /// <summary>
+    /// Runs any due work for changing the epoch, and returns the loop of the current replica; null if no replica runs.
+    /// </summary>
+    /// <remarks>
+    /// Epochs change only here, between two iterations. So the old replica is never replaced halfway through an
+    /// iteration, before its last messages are sent.
+    /// </remarks>
     public ReplicaLoop? BeginIteration()
     {
         _scheduler?.RunDue();
@@ -65,7 +77,7 @@ internal sealed class PbftNode : IDisposable
     public void Flush() => Replica!.Loop.Flush();
 
     /// <summary>
-    /// Erases the session keys, and closes a member's directory. The node must not be stepped afterwards.
+    /// Erases the replica's MAC keys, and closes the member's journal directory. No iteration may run afterwards.
     /// </summary>
     public void Dispose()
     {

@@ -7,7 +7,10 @@ using OrleansPbft.Storage;
 
 namespace OrleansPbft.Node;
 
-/// <summary>The replica of one epoch, with its state, journal, keys, loop and monitor.</summary>
+/// <summary>
+/// A replica with its state, journal, keys, event loop and monitor. A host lasts for one epoch, which is a period in
+/// which the cluster's configuration is fixed.
+/// </summary>
 /// <remarks>Thread-safe, except for what <see cref="ReplicaLoop"/> reserves for its owner.</remarks>
 internal sealed class ReplicaHost : IDisposable
 {
@@ -69,7 +72,7 @@ internal sealed class ReplicaHost : IDisposable
 
     public IReplicaJournal Journal => _context.Journal;
 
-    /// <summary>The replicated state. Read it only between two steps.</summary>
+    /// <summary>The replicated state. Read it only while the replica is not processing an input.</summary>
     public ReplicatedState State { get; }
 
     public ReplicaWire Wire { get; }
@@ -92,7 +95,7 @@ internal sealed class ReplicaHost : IDisposable
     /// <inheritdoc cref="ReplicaMonitor.Health"/>
     public ReplicaHealthDocument Health => Monitor.Health;
 
-    /// <summary>Queues an envelope for the replica. Never waits, and never throws.</summary>
+    /// <summary>Queues an envelope (an encoded message) for the replica. Never waits, and never throws.</summary>
     /// <remarks>
     /// A grain may still hold an envelope that was verified for the previous epoch. That verification is not valid in
     /// this epoch, so the envelope is verified again.
@@ -187,8 +190,8 @@ internal sealed class ReplicaHost : IDisposable
     }
 
     /// <summary>
-    /// Erases the session keys. The replica sends nothing afterwards, because the network may already serve another
-    /// epoch.
+    /// Erases the keys for MACs. The replica sends nothing afterwards, because the next epoch's replica may already be
+    /// using the network.
     /// </summary>
     public void Dispose()
     {
@@ -203,8 +206,12 @@ internal sealed class ReplicaHost : IDisposable
             Timeout = _context.Options.RequestTimeout,
         };
 
-    /// <summary>Hands the leader's proposals to its own replica, and all else to the network.</summary>
-    /// <remarks>Nobody sends these proposals again, so they must not depend on a queue that may lose them.</remarks>
+    /// <summary>
+    /// Delivers the primary's own PRE-PREPAREs directly to its loop, and passes all other messages to the network.
+    /// </summary>
+    /// <remarks>
+    /// A primary never retransmits to itself, so its own copy must not pass through a network queue that may lose it.
+    /// </remarks>
     private sealed class Loopback(ReplicaHost host, IEnvelopeSink network) : IEnvelopeSink
     {
         public void ToReplica(ReplicaId to, ReadOnlyMemory<byte> envelope, string? traceParent)

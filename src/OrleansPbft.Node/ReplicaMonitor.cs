@@ -7,8 +7,8 @@ using OrleansPbft.Services;
 namespace OrleansPbft.Node;
 
 /// <summary>
-/// Watches a replica's loop, and publishes its status, health and gauges. It also sends the replica's HEALTH messages,
-/// and has a primary with a slow disk resign.
+/// Watches a replica's event loop, and publishes its status, health and gauges. The monitor also sends the replica's
+/// HEALTH messages (periodic reports to its peers), and makes a primary with a slow disk ask for a view change.
 /// </summary>
 /// <remarks>Any thread may use the public members. The properties never wait for the loop, so probes can read them.</remarks>
 internal sealed class ReplicaMonitor : ILoopObserver
@@ -67,7 +67,9 @@ internal sealed class ReplicaMonitor : ILoopObserver
     /// <inheritdoc cref="IReplicaEpoch.AwaitsProgram"/>
     public bool AwaitsProgram { get; init; }
 
-    /// <summary>Called after every iteration, once the replica has certified the end of its epoch.</summary>
+    /// <summary>
+    /// Called after every iteration, once the last checkpoint before a change of the cluster's configuration is stable.
+    /// </summary>
     public Action? OnEnded { get; set; }
 
     /// <summary>True once the first iteration is over. That iteration replays the journal.</summary>

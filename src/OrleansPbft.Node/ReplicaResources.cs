@@ -26,7 +26,9 @@ internal sealed record ReplicaResources
 
     public SessionKeyOptions SessionKeys { get; init; } = new();
 
-    /// <summary>About how much memory the unchanged rows of one table may take.</summary>
+    /// <summary>
+    /// About how much memory each service may use to cache the stored key-value pairs that it has not changed.
+    /// </summary>
     public long StateCacheBytes { get; init; }
 
     public bool AllowsFaults { get; init; }

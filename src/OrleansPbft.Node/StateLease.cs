@@ -3,7 +3,8 @@ using OrleansPbft.Core;
 namespace OrleansPbft.Node;
 
 /// <summary>
-/// Keeps the state of a stable checkpoint readable until the lease is disposed of, or the replica's epoch ends.
+/// Keeps the state of a stable checkpoint readable until the lease is disposed of, or until a change of the cluster's
+/// configuration replaces the replica.
 /// </summary>
 internal sealed class StateLease(StateSnapshot state, CheckpointCertificate certificate, Action release) : IDisposable
 {
@@ -13,10 +14,12 @@ internal sealed class StateLease(StateSnapshot state, CheckpointCertificate cert
 
     public CheckpointCertificate Certificate => certificate;
 
-    /// <summary>Asks the replica to repair damage that the lease's holder has found.</summary>
+    /// <summary>
+    /// Asks the replica to repair its stored state, in which the lease's holder has found corrupt or missing data.
+    /// </summary>
     /// <remarks>
-    /// Does nothing if a repair has begun since the lease was taken. That repair verifies all rows, and must not be
-    /// restarted for damage in the old state that it replaces.
+    /// Does nothing if a repair has begun since the lease was taken. That repair already verifies the whole state, and
+    /// a report about the older, leased state would only restart it.
     /// </remarks>
     public void ReportDamage()
     {

@@ -10,7 +10,7 @@ namespace OrleansPbft.Node;
 /// </summary>
 /// <remarks>
 /// The rehearsal runs on the calling thread, with temporary keys. Nothing leaves the process, and nothing is kept. The
-/// only visible effect is on the metrics of signatures.
+/// only visible effect is that the process's metrics count the rehearsal's signatures.
 /// </remarks>
 internal sealed class ViewChangeRehearsal : ILoopObserver
 {

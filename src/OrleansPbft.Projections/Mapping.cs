@@ -15,7 +15,8 @@ internal abstract class Mapping(string grain, string member, Type row)
 
     /// <summary>Deletes the rows of the changed values, and adds their new rows to the context.</summary>
     /// <param name="isScan">
-    /// True if the values come from the initial scan, and false if they come from the change feed.
+    /// True if the values come from the initial scan of all stored grain data, and false if they come from the change
+    /// feed, the cluster's log of later changes.
     /// </param>
     public abstract Task ApplyAsync(
         DbContext database,
@@ -51,8 +52,9 @@ internal sealed class Mapping<TValue, TRow>(string grain, string member, Codec c
         var ofGrain = changes
             .Where(change => change.Grain.Name == _source.Grain)
             .ToLookup(static change => change.Collection?.Name);
-        // Clearing a collection changes only the header in the grain's record, and the feed does not list the deleted
-        // entries. So delete all rows whose collection id differs from the id in the header.
+        // The feed does not list each entry of a cleared collection. It only shows that the collection's header, which
+        // is stored with the grain, is gone or has a new collection id. So delete the grain's rows that have any other
+        // id.
         foreach (var record in _collection is null || isScan ? [] : ofGrain[null])
         {
             var (hash, id) = (

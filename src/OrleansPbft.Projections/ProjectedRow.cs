@@ -3,7 +3,10 @@ using Microsoft.EntityFrameworkCore;
 
 namespace OrleansPbft;
 
-/// <summary>The base class of the rows of a projection. The projection sets these columns.</summary>
+/// <summary>
+/// The base class of the rows of a projection, which copies the data of replicated grains into database tables. The
+/// projection sets these columns.
+/// </summary>
 [Index(nameof(GrainHash))]
 public abstract class ProjectedRow
 {
@@ -46,8 +49,8 @@ public sealed class ProjectionPosition
     public string Position { get; set; } = "";
 
     /// <summary>
-    /// During the initial scan, the storage key of the last value that was read, in base64. Null once the scan is
-    /// complete.
+    /// During the initial scan, which copies all existing grain data, the storage key of the last value that was read,
+    /// in base64. Null once the scan is complete.
     /// </summary>
     public string? Scanned { get; set; }
 

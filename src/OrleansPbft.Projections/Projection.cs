@@ -12,8 +12,9 @@ namespace OrleansPbft;
 /// the tables reflect a write (docs/guides/projections.md).
 /// </summary>
 /// <remarks>
-/// The projection works in steps. Each step commits a page of rows together with its position in the change feed, so a
-/// process that is killed neither repeats nor skips a change. The rows reflect all changes up to the stored position,
+/// The projection scans all stored grain data once, and follows the change feed, the cluster's bounded log of changes
+/// to that data. It works in steps. Each step commits a page of rows together with its position in the change feed, so
+/// a process that is killed neither repeats nor skips a change. The rows reflect all changes up to the stored position,
 /// and some rows may reflect later changes.
 /// </remarks>
 /// <typeparam name="TContext">The context that has the tables.</typeparam>
@@ -126,15 +127,17 @@ public sealed partial class Projection<TContext> : BackgroundService
 
     /// <summary>
     /// Applies one page of the change feed. If the initial scan is unfinished and the feed has no more changes, also
-    /// applies one page of the scan. The feed comes first, because its position could expire during a long scan.
+    /// applies one page of the scan. The feed comes first, because the replicas could otherwise drop unread changes
+    /// during a long scan.
     /// </summary>
     /// <returns>True if the step reached the end of the feed and waited for new changes.</returns>
     private async Task<bool> StepAsync(bool hasWaited, CancellationToken stop)
     {
         var (changes, source) = _connected.Task.IsCompleted ? await _connected.Task : await ConnectAsync(stop);
         var stored = await LoadAsync(stop);
-        // Never take the tables back from another process. Otherwise the old and the new process of a deployment would
-        // keep deleting each other's rows.
+        // If a process with other mappings has rebuilt the tables since this process used them, fail instead of
+        // rebuilding them again. Otherwise the old and the new process of a deployment would keep deleting each other's
+        // rows.
         if (_hasOwnedTables && stored is not null && stored.Source != source)
             throw new InvalidOperationException(
                 "A process with other mappings, or of another cluster, has taken over the tables. Stop this one. Or stop that one, and restart this."

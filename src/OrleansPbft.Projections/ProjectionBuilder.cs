@@ -3,7 +3,10 @@ using OrleansPbft.ReplicatedGrains;
 
 namespace OrleansPbft;
 
-/// <summary>Says which values of which grains become rows (docs/guides/projections.md).</summary>
+/// <summary>
+/// Chooses which fields, states and collections of replicated grains are copied into database rows
+/// (docs/guides/projections.md).
+/// </summary>
 public sealed class ProjectionBuilder
 {
     internal ProjectionBuilder() { }

@@ -3,7 +3,9 @@ using Microsoft.Extensions.DependencyInjection;
 
 namespace OrleansPbft;
 
-/// <summary>Adds projections to a host.</summary>
+/// <summary>
+/// Adds projections to a host. A projection copies the data of replicated grains into Entity Framework tables.
+/// </summary>
 public static class ProjectionServiceCollectionExtensions
 {
     /// <summary>Keeps tables of a context up to date with replicated grains, while the host runs.</summary>
@@ -14,7 +16,7 @@ public static class ProjectionServiceCollectionExtensions
     /// Returns the client that reads the changes, and is retried until it succeeds. The projection does not dispose the
     /// client.
     /// </param>
-    /// <param name="map">Says which values become rows.</param>
+    /// <param name="map">Chooses which fields, states and collections of the grains become database rows.</param>
     /// <param name="database">
     /// Chooses the database, whose tables your migrations create. Null for SQLite in <c>CONTEXT.db</c> in the working
     /// directory, which is created if it is missing.

@@ -13,9 +13,9 @@ public sealed class GrainsOnlyAttribute(params Type[] callers) : Attribute
 }
 
 /// <summary>
-/// Exempts calls from other replicated grains from <c>[Authorize]</c>. Such a call is allowed even if the transaction's
-/// client lacks the required role, or if there is no client, as in a reminder. Direct calls from clients still need the
-/// role.
+/// Exempts calls from other replicated grains from <c>[Authorize]</c>. Such a call is allowed even if the client that
+/// started the chain of calls lacks the required role, or if there is no client, as in a reminder. Direct calls from
+/// clients still need the role.
 /// </summary>
 /// <remarks>
 /// The exempted grains must check their own callers, because anybody who can make them call the method gains this right
@@ -62,13 +62,14 @@ public enum GrainData
     Events = 4,
 
     /// <summary>
-    /// The ledger entries that changed each grain, and the arguments and results of other clients' calls to the grain.
+    /// The operations that changed each grain, from the cluster's log of operations (the ledger), and the arguments and
+    /// results of other clients' calls to the grain.
     /// </summary>
     History = 8,
 
     /// <summary>
-    /// All states and collections, and a feed of their changes, for projections. The replicas keep that feed only for
-    /// classes that allow this.
+    /// All states and collections, and a feed of their changes, for projections that copy them into a database. The
+    /// replicas keep that feed only for classes that allow this.
     /// </summary>
     Changes = 16,
 }

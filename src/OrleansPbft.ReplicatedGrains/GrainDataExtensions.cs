@@ -134,7 +134,9 @@ public static class GrainDataExtensions
         ReadAsync<EventPosition>(client, GrainCall.LatestEvent(NameOf<TGrain>()), cancellationToken);
 
     /// <summary>Replaces the name and the roles of a client.</summary>
-    /// <param name="authority">A client with the key of the cluster's role authority.</param>
+    /// <param name="authority">
+    /// A client that the cluster's configuration names as a role authority, which may assign names and roles.
+    /// </param>
     /// <param name="client">The client that receives the name and the roles.</param>
     /// <param name="name">
     /// A name that no other client has: 1 to 64 ASCII letters, digits and the signs <c>- _ . @ :</c>.

@@ -6,7 +6,8 @@ namespace OrleansPbft;
 
 /// <summary>
 /// Replacements for .NET's clock and random values, to which the build redirects the code of grains. In a replicated
-/// call they return values that all replicas agree on. Anywhere else they use the machine's clock and random numbers.
+/// call (a grain call that a replica executes) they return values that all replicas agree on. Anywhere else they use
+/// the machine's clock and random numbers.
 /// </summary>
 [EditorBrowsable(EditorBrowsableState.Never)]
 [Experimental("PBFT903")]

@@ -20,7 +20,7 @@ public sealed class GrainEvent
     /// </summary>
     public EventPosition Position => _event.Position;
 
-    /// <summary>The agreed time of the transaction that published the event.</summary>
+    /// <summary>The time that the replicas agreed on for the call that published the event.</summary>
     public DateTimeOffset Time => _event.Time;
 
     /// <summary>The key of the publishing grain, as text.</summary>

@@ -8,8 +8,8 @@ namespace OrleansPbft;
 
 /// <summary>
 /// Meters the code of replicated grains, so that a call that exceeds a limit is stopped at the same point at every
-/// replica. Work is counted in steps: a method call or a loop iteration is one step. The weaver inserts the calls of
-/// these methods during the build (ADR 0030). Outside of a replicated call they do nothing.
+/// replica. Work is counted in steps: a method call or a loop iteration is one step. The weaver, a build tool, inserts
+/// the calls of these methods into grain code (ADR 0030). Outside of a grain call at a replica they do nothing.
 /// </summary>
 [EditorBrowsable(EditorBrowsableState.Never)]
 [Experimental("PBFT903")]
@@ -126,8 +126,8 @@ public static class GrainMeter
             );
 
     /// <summary>
-    /// Records that woven code throws an exception. The message of such an exception is equal at all replicas, which is
-    /// not certain for the exceptions of libraries.
+    /// Records that the grains' own code throws an exception. The message of such an exception is equal at all
+    /// replicas, which is not certain for the exceptions of libraries.
     /// </summary>
     /// <returns><paramref name="exception"/>, for the caller to throw.</returns>
     public static Exception? Throw(Exception? exception)

@@ -5,8 +5,8 @@ using OrleansPbft.ReplicatedGrains;
 namespace OrleansPbft;
 
 /// <summary>
-/// A request from a grain to a member of the cluster, of up to 16 KiB as JSON. The handler is chosen by the
-/// <c>[Alias]</c> of the request's class, or else by the full name of that class.
+/// A request from a grain to a member of the cluster (an organisation that runs one replica), of up to 16 KiB as JSON.
+/// The handler is chosen by the <c>[Alias]</c> of the request's class, or else by the full name of that class.
 /// </summary>
 /// <typeparam name="TAnswer">The type of the member's answer, which is also limited to 16 KiB as JSON.</typeparam>
 [SuppressMessage("Design", "CA1040", Justification = "It names the type of the answer.")]
@@ -58,14 +58,20 @@ public sealed class OutboxRefusedException(string message) : Exception(message);
 /// Lets a grain ask the cluster's members to act in the outside world, for example to call a web service
 /// (docs/guides/outbox.md).
 /// </summary>
-/// <remarks>A request commits with its transaction. The member's handler then runs at least once.</remarks>
+/// <remarks>
+/// A request is stored together with the other changes of the grain call, and is discarded if that call fails. Once the
+/// request is stored, the member's handler runs at least once.
+/// </remarks>
 public sealed class GrainOutbox
 {
     private readonly GrainActivation _grain;
 
     internal GrainOutbox(GrainActivation grain) => _grain = grain;
 
-    /// <summary>The names of the members. In a local cluster they are <c>replica-0</c> and so on.</summary>
+    /// <summary>
+    /// The names of the members. In a local cluster, which runs all replicas in one process, they are <c>replica-0</c>
+    /// and so on.
+    /// </summary>
     public IReadOnlyList<string> Members => _grain.RequireOpen().Transaction.Members.Names;
 
     /// <summary>Sends a request to one member. No other member checks the answer, so a faulty member can lie.</summary>

@@ -4,7 +4,10 @@ using OrleansPbft.ReplicatedGrains;
 
 namespace OrleansPbft;
 
-/// <summary>One attempt of a member to handle a request of the outbox.</summary>
+/// <summary>
+/// One attempt of a member (an organisation that runs one replica) to handle a request that a grain has sent through
+/// its <see cref="GrainOutbox"/>.
+/// </summary>
 /// <param name="Id">
 /// The id of the request, which is the same in every attempt, also after a restart. Pass it to external systems as an
 /// idempotency key.

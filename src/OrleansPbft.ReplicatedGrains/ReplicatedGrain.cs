@@ -87,11 +87,15 @@ public abstract class ReplicatedGrain : IGrainBase
     /// </summary>
     protected string? CallerName => Transaction.CallerInfo?.Name;
 
-    /// <summary>The name that the role authority gave to <see cref="Caller"/> itself; null if it has none.</summary>
+    /// <summary>
+    /// The name that the role authority (a client that may assign names and roles) gave to <see cref="Caller"/> itself;
+    /// null if it has none.
+    /// </summary>
     protected string? ClientName => Transaction.ClientInfo?.Name;
 
     /// <summary>
-    /// Sends requests to the cluster's members to act in the outside world, for example to make a payment.
+    /// Sends requests to the cluster's members (the organisations that run the replicas) to act in the outside world,
+    /// for example to make a payment.
     /// </summary>
     protected GrainOutbox Outbox => new(Activation);
 
@@ -114,7 +118,8 @@ public abstract class ReplicatedGrain : IGrainBase
     /// </summary>
     /// <remarks>
     /// If the first call is read-only, the changes of this method are discarded, and the method runs again before the
-    /// next call. However, the changes are stored if the method has used the time or random values.
+    /// next call. However, the changes are stored if the method has used the time or random values, because a second
+    /// run would give a different result.
     /// </remarks>
     /// <param name="cancellationToken">Never cancelled.</param>
     /// <returns>A task that may wait only for other replicated grains. If the task fails, the call fails.</returns>

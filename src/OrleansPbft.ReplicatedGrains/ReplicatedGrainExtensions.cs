@@ -85,13 +85,13 @@ public static class ReplicatedGrainExtensions
     /// <c>grains.GetGrain&lt;IAccount&gt;("alice").WithCallId("invoice-4711").Deposit(100)</c>.
     /// </summary>
     /// <param name="grain">
-    /// A reference from Orleans, from a client or from a tester. This reference is not modified.
+    /// A reference from Orleans, from a client or from a <c>ReplicatedGrainTester</c>. This reference is not modified.
     /// </param>
     /// <param name="callId">
     /// An idempotency key of 1 to 200 characters, as in <see cref="GetGrain{TGrain}(IPbftClient, string, string)"/>. An
     /// id is scoped to the key that signs the call. For a reference from Orleans that is the silo's key, so ids are
-    /// refused in an Orleans cluster with replicas on several silos. Ids are also refused in calls between replicated
-    /// grains, and in read-only calls.
+    /// refused in an Orleans cluster with replicas on several silos, where a retry could be signed by another silo. Ids
+    /// are also refused in calls between replicated grains, and in read-only calls.
     /// </param>
     /// <typeparam name="TGrain">The grain's interface.</typeparam>
     /// <returns>A new reference to the same grain, whose calls carry the id.</returns>

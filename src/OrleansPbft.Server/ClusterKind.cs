@@ -5,12 +5,14 @@ using OrleansPbft.Node;
 namespace OrleansPbft.Server;
 
 /// <summary>
-/// The kind of cluster that a silo runs. The method that adds the replicas chooses it once, and registers that kind's
-/// <see cref="IPeers"/>, <see cref="IClientGateway"/>, <see cref="IClientConnector"/>, <see cref="INodeProvider"/> and, for
-/// a member, <see cref="MemberNetwork"/>.
+/// The kind of cluster that a silo runs: a local cluster (all replicas in this process), an Orleans cluster (one
+/// replica on each silo), or a federation (independent silos with one replica each). The method that adds the replicas
+/// chooses the kind once, and registers its <see cref="IPeers"/>, <see cref="IClientGateway"/>,
+/// <see cref="IClientConnector"/>, <see cref="INodeProvider"/> and, except in a local cluster,
+/// <see cref="MemberNetwork"/>.
 /// </summary>
 /// <param name="Method">The name of the builder method that chose the kind, for error messages.</param>
-/// <param name="Folder">The member's folder; null for a local cluster.</param>
+/// <param name="Folder">The folder with this silo's keys and cluster configuration; null for a local cluster.</param>
 internal record ClusterKind(string Method, ReplicaFolder? Folder = null)
 {
     /// <summary>The grain that orders requests, for the names of spans.</summary>
@@ -20,7 +22,10 @@ internal record ClusterKind(string Method, ReplicaFolder? Folder = null)
     public virtual ImmutableArray<ReplicaId> CallableIn(EpochContext epoch) => [.. epoch.Options.Cluster.All];
 }
 
-/// <summary>Makes the nodes of a silo and adds them to <see cref="SiloNodes"/>, for one kind of cluster.</summary>
+/// <summary>
+/// Makes a silo's nodes, each of which runs one replica, and adds them to <see cref="SiloNodes"/>. The implementation
+/// depends on the kind of cluster.
+/// </summary>
 internal interface INodeProvider
 {
     /// <summary>Prepares for shutdown. Called while the silo is stopping and its nodes are still running.</summary>

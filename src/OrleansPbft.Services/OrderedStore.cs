@@ -3,7 +3,10 @@ using OrleansPbft.Core;
 
 namespace OrleansPbft.Services;
 
-/// <summary>Adds versions, transactions and the deletion of prefixes to a <see cref="StateTable"/>. Not thread-safe.</summary>
+/// <summary>
+/// Adds versions, transactions and the deletion of prefixes to a <see cref="StateTable"/>, the sorted key-value pairs
+/// (rows or entries) of one replicated service. Not thread-safe.
+/// </summary>
 /// <remarks>
 /// Every write takes the next revision, which becomes the entry's version. Revisions are never reused, not even after
 /// deletions, so a version always names the same value. No key may begin with <see cref="HiddenMark"/>.
@@ -29,7 +32,7 @@ internal sealed class OrderedStore
     private EmptyRanges _withoutHidden = EmptyRanges.None; // a cache of keys that no hidden prefix covers
     private long _revisionBefore;
     private bool _inTransaction;
-    private bool _mayHaveHidden; // only avoids searches that are not metered, so replicas may differ in it
+    private bool _mayHaveHidden; // false skips the search for marker rows, and never changes a result
 
     /// <summary>The revision of the last write; 0 in a new store.</summary>
     public long Revision { get; set; }
@@ -65,7 +68,9 @@ internal sealed class OrderedStore
         set => _table.RowsScanned = value;
     }
 
-    /// <summary>All entries with their versions. The header is the revision.</summary>
+    /// <summary>
+    /// The underlying table, with all entries and their versions. The table's header stores <see cref="Revision"/>.
+    /// </summary>
     public StateTable State
     {
         get
@@ -224,7 +229,7 @@ internal sealed class OrderedStore
         _undo.Clear();
         _inTransaction = false;
         state.RowsScanned = RowsScanned;
-        state.BytesVisited = BytesVisited; // an operation that is rolled back has still cost its work
+        state.BytesVisited = BytesVisited; // the work counters must not go back when older contents are restored
         (_table, Revision) = (state, BinaryPrimitives.ReadInt64LittleEndian(state.Header));
         _withoutHidden = EmptyRanges.None;
         _mayHaveHidden = state.Fork().Scan(Marks).Any();

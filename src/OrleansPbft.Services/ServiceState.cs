@@ -15,9 +15,9 @@ internal sealed class ServiceState(OrderedStore store, Action<long>? onUnseenByt
     /// <summary>The size limit of one value.</summary>
     public const int MaxBytes = 64 * PartBytes;
 
-    // A large value is split into several rows, because the size of a row is limited. Every part but the last has
-    // PartBytes. The first part is stored under the value's key. The keys of the other parts start with the byte
-    // FurtherPart, which never occurs in valid UTF-8.
+    // A large value is split into several rows (key-value pairs) of the underlying store, because the size of a row is
+    // limited. Every part but the last has PartBytes. The first part is stored under the value's key. The keys of the
+    // other parts start with the byte FurtherPart, which never occurs in valid UTF-8.
     private const int PartBytes = 128 << 10;
     public const byte FurtherPart = 0xFF;
 
@@ -25,8 +25,8 @@ internal sealed class ServiceState(OrderedStore store, Action<long>? onUnseenByt
     // which cannot follow a complete character, so the part's key never matches the prefix of a longer key.
     private const byte FirstPartByte = 0x7F;
 
-    // The metered cost of encoding or decoding a record, expressed in loaded bytes. Each record takes a few
-    // microseconds, and parsing a byte takes much longer than loading it.
+    // The metered cost of encoding or decoding a record (a value that is read or written as a typed object), expressed
+    // in loaded bytes. Each record takes a few microseconds, and parsing a byte takes much longer than loading it.
     private const int CostOfRecord = 4 << 10;
     private const int CostOfRecordByte = 8;
 
@@ -86,8 +86,9 @@ internal sealed class ServiceState(OrderedStore store, Action<long>? onUnseenByt
     }
 
     /// <summary>
-    /// A size in bytes for measuring how much an operation grows the state. The marker rows of deleted prefixes are
-    /// subtracted, so that a deletion never counts as growth.
+    /// A size in bytes for measuring how much an operation grows the state. <see cref="DeletePrefix"/> adds a marker
+    /// row, and the values are removed only later. Such markers are subtracted, so that a deletion never counts as
+    /// growth.
     /// </summary>
     public long Size => store.Size - store.MarkBytes;
 

@@ -16,18 +16,18 @@ internal sealed record HistoryList(LedgerEntryDocument[] Entries, long? Next)
 }
 
 /// <summary>
-/// One entry of the ledger. The service, the call, the result and the status are null if the entry's body was erased,
-/// or if the reader may not see the body.
+/// One entry of the ledger, which is the cluster's log of executed operations. The service, the call, the result and
+/// the status form the entry's body. They are null if the body was erased, or if the reader may not see it.
 /// </summary>
 /// <param name="Index">The entry's index in the ledger, from 0.</param>
 /// <param name="Sequence">The sequence number of the operation's batch.</param>
-/// <param name="Time">The agreed time of the operation's batch.</param>
+/// <param name="Time">The timestamp of the operation's batch.</param>
 /// <param name="Client">The id of the client that signed the operation.</param>
 /// <param name="Service">The name of the called service.</param>
 /// <param name="Call">The operation as readable text.</param>
 /// <param name="Result">The result as readable text.</param>
 /// <param name="Status">Done, Rejected, Failed or ResultTooLarge.</param>
-/// <param name="OperationBase64">The operation's bytes, or their SHA-256 if the ledger has abridged the call.</param>
+/// <param name="OperationBase64">The operation's bytes, or their SHA-256 if the ledger keeps only that hash.</param>
 /// <param name="ResultBase64">The result's bytes.</param>
 internal sealed record LedgerEntryDocument(
     long Index,

@@ -2,7 +2,9 @@ using System.Diagnostics.CodeAnalysis;
 
 namespace OrleansPbft.Admin;
 
-/// <summary>The JSON of <c>GET /v1/journal</c>: the journals of the replicas of a silo, if they keep any.</summary>
+/// <summary>
+/// The JSON of <c>GET /v1/journal</c>: the journals (write-ahead logs) of a silo's replicas, if they keep any.
+/// </summary>
 [Experimental("PBFT902")]
 public sealed record JournalListDocument
 {

@@ -13,8 +13,8 @@ public sealed record ReplicaHealthDocument
     public required string Detail { get; init; }
 
     /// <summary>
-    /// How many more replicas may fail: the number of available replicas that this replica does not accuse, minus the
-    /// quorum size. Negative only if the replica sees no quorum.
+    /// How many more replicas may fail: the number of available replicas minus the quorum size. Peers against which
+    /// this replica has evidence of a fault are not counted. Negative only if the replica sees no quorum.
     /// </summary>
     public required int FaultTolerance { get; init; }
 
@@ -40,7 +40,8 @@ public sealed record ReplicaHealthDocument
     public double MaxClockSkewSeconds { get; init; }
 
     /// <summary>
-    /// How many seconds the agreed time is ahead of the replica's clock. 0 if the agreed time is not ahead.
+    /// How many seconds the agreed time, which is the timestamp of the last executed batch, is ahead of the replica's
+    /// clock. 0 if the agreed time is not ahead.
     /// </summary>
     public double AgreedTimeOffsetSeconds { get; init; }
 
@@ -56,7 +57,7 @@ public sealed record ReplicaHealthDocument
 
     /// <summary>
     /// The last checkpoint at which the replica's state differed from that of a quorum. Null if that has not happened
-    /// in this epoch since the process started.
+    /// since the process started or the cluster's configuration last changed (which begins a new epoch).
     /// </summary>
     public DivergenceDocument? Divergence { get; init; }
 
@@ -69,7 +70,8 @@ public sealed record ReplicaHealthDocument
 public sealed record StateStorageDocument
 {
     /// <summary>
-    /// How many bytes count against the quota: the keys and values of all services, and 14 for each entry.
+    /// How many bytes count against <see cref="QuotaBytes"/>: the keys and values that all services store, plus 14
+    /// bytes of overhead for each key.
     /// </summary>
     public required long SizeBytes { get; init; }
 
@@ -78,17 +80,21 @@ public sealed record StateStorageDocument
     /// </summary>
     public required long QuotaBytes { get; init; }
 
-    /// <summary>The ledger, which does not count against the quota. Null if the cluster keeps none.</summary>
+    /// <summary>
+    /// The log of executed operations, which does not count against the quota. Null if the cluster keeps no ledger.
+    /// </summary>
     public LedgerDocument? Ledger { get; init; }
 
     /// <summary>
-    /// The number of unanswered requests in the grains' outbox by member name, without the members that have none. Null
-    /// if the cluster has no replicated grains.
+    /// How many requests from replicated grains to external systems are unanswered, by the name of the member
+    /// (organisation) that must handle them. Members without such requests are omitted. Null if the cluster has no
+    /// replicated grains.
     /// </summary>
     public IReadOnlyDictionary<string, int>? Outbox { get; init; }
 
     /// <summary>
-    /// True from the moment that the replica finds damage until it has verified all rows and restored the missing rows.
+    /// True from the moment that the replica finds damage in its stored state until it has verified the whole state and
+    /// restored the missing parts.
     /// </summary>
     public bool IsDamaged { get; init; }
 
@@ -107,7 +113,7 @@ public sealed record StateStorageDocument
     public long? TransferBytes { get; init; }
 }
 
-/// <summary>The ledger of one replica (docs/guides/receipts.md).</summary>
+/// <summary>One replica's ledger, which has an entry for each ordered operation (docs/guides/receipts.md).</summary>
 [Experimental("PBFT902")]
 public sealed record LedgerDocument
 {
@@ -183,7 +189,8 @@ public sealed record DiskHealthDocument
     public long? CapacityBytes { get; init; }
 
     /// <summary>
-    /// The median duration of the last nine flushes in seconds, regardless of their age. 0 before the first flush.
+    /// The median duration of the last nine flushes in seconds, regardless of their age. 0 until five flushes have been
+    /// measured.
     /// </summary>
     public double FlushSeconds { get; init; }
 

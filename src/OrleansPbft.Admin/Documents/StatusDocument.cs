@@ -18,7 +18,10 @@ public sealed record StatusDocument
     /// <summary>The cluster's id in 32 hexadecimal digits.</summary>
     public required string ClusterId { get; init; }
 
-    /// <summary>The epoch number, from 0. A local cluster always stays in epoch 0.</summary>
+    /// <summary>
+    /// The epoch number, which starts at 0 and grows with each change of the cluster's configuration. Always 0 in a
+    /// local cluster, whose replicas all run in one process.
+    /// </summary>
     public long Epoch { get; init; }
 
     /// <summary>The number of replicas.</summary>
@@ -60,12 +63,12 @@ public sealed record StatusDocument
     public required ReplicaStatusDocument[] Replicas { get; init; }
 
     /// <summary>
-    /// How many more replicas may fail, according to the replicas' own reports. Negative if there is no quorum. An
-    /// accusation lowers the number by one, because either the accused or the accuser is faulty.
+    /// How many more replicas may fail, according to the replicas' own reports. Negative if there is no quorum. If one
+    /// replica accuses another of misbehaving, the number is lowered by one, because one of the two is faulty.
     /// </summary>
     /// <remarks>
-    /// If only one replica of a federation was asked, this is that replica's estimate, or null if that replica is not
-    /// running.
+    /// If <see cref="Replicas"/> has the report of only one replica of the cluster, this is that replica's estimate, or
+    /// null if that replica is not running.
     /// </remarks>
     public int? FaultTolerance
     {
@@ -173,10 +176,10 @@ public sealed record ReplicaStatusDocument
             InFlight = 0,
         };
 
-    /// <summary>The replica's id, which is its member's index in the epoch's configuration.</summary>
+    /// <summary>The replica's id, which is its index in the current configuration's list of members.</summary>
     public required int Id { get; init; }
 
-    /// <summary>The name of the member that runs the replica. Null in a local cluster.</summary>
+    /// <summary>The name of the member (organisation) that runs the replica. Null in a local cluster.</summary>
     public string? Member { get; init; }
 
     /// <summary>The replica's current epoch.</summary>
@@ -221,7 +224,7 @@ public sealed record ReplicaStatusDocument
     /// <summary>How many requests were refused because too many were waiting.</summary>
     public long RefusedBusy { get; init; }
 
-    /// <summary>How many envelopes were dropped before the protocol saw them, by reason.</summary>
+    /// <summary>How many received messages were dropped before the protocol saw them, by reason.</summary>
     public IReadOnlyDictionary<string, long> Rejected
     {
         get => field ?? ReadOnlyDictionary<string, long>.Empty;

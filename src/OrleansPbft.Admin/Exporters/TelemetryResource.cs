@@ -17,7 +17,7 @@ internal sealed record TelemetryResource(string ServiceName)
     /// <summary>The attribute that names the cluster.</summary>
     public const string ClusterAttribute = "pbft.cluster";
 
-    /// <summary>The attribute that names the silo's member.</summary>
+    /// <summary>The attribute that names the silo's member, which is the organisation that runs the silo.</summary>
     public const string MemberAttribute = "pbft.member";
 
     /// <summary>The attribute <c>service.instance.id</c>. By default each process gets a new random one.</summary>
@@ -32,10 +32,14 @@ internal sealed record TelemetryResource(string ServiceName)
     /// <summary>The cluster's id. Null if the cluster gets a new id at every start.</summary>
     public string? Cluster { get; init; }
 
-    /// <summary>The name of this silo's member, which is the same in all epochs; null in a local cluster.</summary>
+    /// <summary>
+    /// The name of this silo's member, which never changes; null if all replicas run in this process.
+    /// </summary>
     public string? Member { get; init; }
 
-    /// <summary>The resource of a silo. It stays the same after a restart, and in a new epoch.</summary>
+    /// <summary>
+    /// The resource of a silo. It stays the same across restarts and changes of the cluster's configuration.
+    /// </summary>
     public static TelemetryResource OfSilo(string cluster, string? member) =>
         new(Silo)
         {

@@ -7,6 +7,8 @@ internal static class MemberPaths
 
     public const string Backup = "/v1/backup";
 
-    /// <summary>The response header that says how many batches a backup is behind the cluster, or "unknown".</summary>
+    /// <summary>
+    /// The response header that says how many batches a downloaded backup file is behind the cluster, or "unknown".
+    /// </summary>
     public const string MissingHeader = "Pbft-Missing-Batches";
 }

@@ -4,11 +4,15 @@ using OrleansPbft.Services;
 namespace OrleansPbft.Client;
 
 /// <summary>
-/// The JSON of <c>GET /v1/members</c>, which displays the members, the open proposals and the past epochs.
+/// The JSON of <c>GET /v1/members</c>. It displays the members (the organisations that run the replicas), the open
+/// proposals to change the configuration, and the past epochs (periods with one configuration).
 /// </summary>
 /// <param name="Quorum">How many administrators must approve a proposal.</param>
 /// <param name="Members">The members, sorted by replica id.</param>
-/// <param name="Settings">The options, the clients, the role authority and the program.</param>
+/// <param name="Settings">
+/// The other settings: the protocol options, the permanently allowed clients, the clients that assign roles, and the
+/// build that the replicas run.
+/// </param>
 /// <param name="Proposals">The open proposals.</param>
 /// <param name="History">The changes that began each of the last 100 epochs, the newest first.</param>
 internal sealed record MembersDocument(
@@ -114,7 +118,7 @@ internal sealed record ProposalDocument(string Id, string[] Changes, string[] Ap
 
 /// <summary>The beginning of an epoch.</summary>
 /// <param name="Sequence">The sequence number of the checkpoint at which the epoch starts.</param>
-/// <param name="Time">The agreed time at that checkpoint.</param>
+/// <param name="Time">The time of the replicated clock at that checkpoint.</param>
 /// <param name="Changes">A line for each setting that changed.</param>
 /// <param name="Signers">The members of the previous epoch that signed that checkpoint.</param>
 internal sealed record EpochDocument(

@@ -5,8 +5,9 @@ using OrleansPbft.Services;
 namespace OrleansPbft;
 
 /// <summary>
-/// A connection to one cluster, which any number of clients can share. The connection follows membership changes
-/// automatically. Thread-safe.
+/// A connection to one cluster, which any number of clients can share. It goes either to one silo that relays to all
+/// replicas or, in a federation (independent silos with one replica each), to every replica. The connection follows
+/// membership changes automatically. Thread-safe.
 /// </summary>
 /// <example>
 /// <code>
@@ -64,7 +65,8 @@ public sealed class ClusterConnection : IAsyncDisposable
     /// The key of the client. The replicas send replies to this client only. Not disposed with the connection.
     /// </param>
     /// <param name="path">
-    /// The path at which to save the cluster file after each new epoch, or null not to save it.
+    /// The path at which to save <paramref name="file"/> after each change of the configuration (each new epoch), or
+    /// null not to save it.
     /// </param>
     internal ClusterConnection(
         ClusterFile file,
@@ -95,7 +97,7 @@ public sealed class ClusterConnection : IAsyncDisposable
     /// <summary>The silo's address; null for a federation.</summary>
     public Uri? Endpoint { get; }
 
-    /// <summary>The cluster, in the newest epoch that this connection knows.</summary>
+    /// <summary>The cluster, in the newest configuration that this connection knows.</summary>
     public ClusterInfo Cluster => _follower.Current.Cluster;
 
     internal EpochFollower Follower => _follower;

@@ -42,12 +42,16 @@ public sealed record ClusterDocument
     public string? Parameters { get; init; }
 
     /// <summary>
-    /// The settings of the current epoch, from which the other properties are derived. Omitted for a local cluster.
+    /// The cluster's current configuration, from which the other properties are derived. Omitted for a local cluster,
+    /// which runs all replicas in one process.
     /// </summary>
     [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingNull)]
     public IReadOnlyDictionary<string, string>? Configuration { get; init; }
 
-    /// <summary>The settings of epoch 0, from which the cluster's id follows. Left out in epoch 0.</summary>
+    /// <summary>
+    /// The cluster's first configuration, from which the cluster's id is computed. Omitted until the configuration has
+    /// changed.
+    /// </summary>
     [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingNull)]
     public IReadOnlyDictionary<string, string>? Founding { get; init; }
 

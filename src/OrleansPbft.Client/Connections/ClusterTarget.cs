@@ -5,7 +5,8 @@ namespace OrleansPbft.Client;
 
 /// <summary>
 /// Says how to reach a cluster: through silos that each give access to all replicas, or through a client folder that
-/// lists the replicas of a federation.
+/// lists the replicas of a federation (independent silos with one replica each). That folder has the client's key and
+/// the cluster file, which is the signed history of the cluster's configurations (epochs).
 /// </summary>
 internal sealed record ClusterTarget
 {
@@ -68,8 +69,8 @@ internal sealed record ClusterTarget
     }
 
     /// <summary>
-    /// Updates a federation's cluster file with all epochs whose certificates any member supplies. Certificates can be
-    /// verified on their own, so this works without a quorum.
+    /// Updates a federation's cluster file with all epochs whose certificates any member supplies. Each certificate
+    /// already carries a quorum's signatures, so one reachable member is enough.
     /// </summary>
     public async Task<ClusterFile> FetchHistoryAsync(CancellationToken cancellationToken)
     {

@@ -5,7 +5,10 @@ using OrleansPbft.Security;
 
 namespace OrleansPbft.Client;
 
-/// <summary>Connects to every replica of a federation at its own silo, and trusts none of them alone.</summary>
+/// <summary>
+/// Connects to every replica of a federation, a cluster of independent silos with one replica each. No single replica
+/// is trusted.
+/// </summary>
 /// <remarks>
 /// The transport counts as connected while f + 1 replicas are connected, because an accepted answer needs that many
 /// replies. A client is told that it is not on the allow-list only when a quorum of replicas says so.
@@ -69,7 +72,8 @@ internal sealed class FederationTransport : IClientTransport, IAsyncDisposable
             var replica = new ReplicaId(i);
             if (to.Contains(replica))
                 any |= _replicas[i].Send(ReplicaSet.Empty.With(replica), envelope, traceParent);
-            // This replica gets the request from the primary, and needs a connection for its reply.
+            // The request is not addressed to this replica, which will get it from the primary. Connect anyway, so that
+            // the replica can send its reply.
             else
                 _replicas[i].Connect();
         }
@@ -114,8 +118,8 @@ internal sealed class FederationTransport : IClientTransport, IAsyncDisposable
         }
 
         /// <summary>
-        /// Forwards an envelope to the receiver. A replica answers only listed clients, so the envelope cancels an
-        /// earlier "not listed" notice from that replica.
+        /// Forwards an envelope (an encoded message) to the receiver. A replica answers only listed clients, so the
+        /// envelope cancels an earlier "not listed" notice from that replica.
         /// </summary>
         private void OnEnvelope(ReplicaId replica, ReadOnlyMemory<byte> envelope)
         {

@@ -20,8 +20,8 @@ internal sealed class WebSocketClientTransport : IClientTransport, IAsyncDisposa
 {
     private static readonly TimeSpan CloseTimeout = TimeSpan.FromSeconds(1);
 
-    // Replies are verified directly on the socket poller's thread, for up to half of that thread's time. Further
-    // replies are verified on the thread pool.
+    // Replies are verified directly on the thread that waits for the sockets (see SocketPoller), for up to half of that
+    // thread's time. That saves a thread switch. Further replies are verified on the thread pool.
     private static readonly TokenBucket ThreadShare = PolledStream.CreateShare(0.5);
 
     // Predicts whether more requests are about to be sent. One message can answer many callers, and most of them then
@@ -30,7 +30,7 @@ internal sealed class WebSocketClientTransport : IClientTransport, IAsyncDisposa
 
     private readonly (string Name, Uri Address)[] _silos = []; // several only in an Orleans cluster
     private readonly PinnedTls? _tls;
-    private readonly EpochSource? _member; // set only for a replica of a federation, like _tls
+    private readonly EpochSource? _member; // fetches newer configurations; set only together with _tls
     private readonly Membership _membership;
     private readonly ReplicaSet _reached;
     private readonly WireLimits _limits;
@@ -64,7 +64,10 @@ internal sealed class WebSocketClientTransport : IClientTransport, IAsyncDisposa
         _reached = cluster.Cluster.All;
     }
 
-    /// <summary>Makes a transport to one replica of a federation, over TLS that accepts only its key.</summary>
+    /// <summary>
+    /// Makes a transport to one replica of a federation (independent silos with one replica each), over TLS that
+    /// accepts only that replica's key.
+    /// </summary>
     /// <param name="certificate">
     /// The client's TLS certificate, which tells the replica whose replies to send over this connection. The caller
     /// disposes of the certificate.
@@ -93,7 +96,10 @@ internal sealed class WebSocketClientTransport : IClientTransport, IAsyncDisposa
         _time = time;
     }
 
-    /// <summary>Fetches epoch certificates when the server seems to be in a later epoch. Null disables that.</summary>
+    /// <summary>
+    /// Fetches and verifies the cluster's newer configurations (epochs) when this client's configuration seems
+    /// outdated. Null disables that.
+    /// </summary>
     public EpochFollower? Follower { get; init; }
 
     public TransportState State => _state;

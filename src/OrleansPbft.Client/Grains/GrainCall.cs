@@ -73,7 +73,10 @@ internal sealed record GrainCall(
     /// </summary>
     public static GrainCall Remind { get; } = new("", "", nameof(Remind), []);
 
-    /// <summary>Asks for the caller's own <see cref="ClientInfo"/>, which is null if it has no name.</summary>
+    /// <summary>
+    /// Asks for the caller's own <see cref="ClientInfo"/>, which is null if <see cref="SetRoles"/> has not given the
+    /// caller a name.
+    /// </summary>
     public static GrainCall WhoAmI { get; } = new("", "", nameof(WhoAmI), []);
 
     /// <summary>Asks for a <see cref="KeyPage"/>.</summary>
@@ -103,15 +106,19 @@ internal sealed record GrainCall(
     /// <summary>Asks for the <see cref="EventPosition"/> of the newest event of a log.</summary>
     public static GrainCall LatestEvent(string log) => With(nameof(LatestEvent), log);
 
-    /// <summary>Asks for a <see cref="ChangePage"/> with the values that have changed after a position.</summary>
+    /// <summary>
+    /// Asks for a <see cref="ChangePage"/> with the stored grain data that has changed after a position in the log of
+    /// changes.
+    /// </summary>
     /// <param name="sources">
-    /// The values to read, each named by a grain type, a slash, and a member of the grain's stored record.
+    /// The data to read. Each source is a grain type, a slash, and the stored name of the grain's fields, of a state or
+    /// of a collection.
     /// </param>
     public static GrainCall ReadChanges(string[] sources, EventPosition after) =>
         With(nameof(ReadChanges), sources, after);
 
     /// <summary>
-    /// Asks for the page of <see cref="StoredValue"/>s that follows a location. An empty page ends the scan.
+    /// Asks for the page of <see cref="StoredValue"/>s that follows a storage key. An empty page ends the scan.
     /// </summary>
     /// <inheritdoc cref="ReadChanges"/>
     public static GrainCall ScanValues(string[] sources, string after) => With(nameof(ScanValues), sources, after);
@@ -119,7 +126,10 @@ internal sealed record GrainCall(
     /// <summary>Asks for a part of a large <see cref="StoredValue"/>.</summary>
     public static GrainCall ReadValue(string location, int offset) => With(nameof(ReadValue), location, offset);
 
-    /// <summary>Asks whether a request in the grains' outbox is still waiting for the answer of a member.</summary>
+    /// <summary>
+    /// Asks whether a request in the grains' outbox is still waiting for the answer of a member. Through the outbox,
+    /// grains ask members (the organisations that run the replicas) to call external systems.
+    /// </summary>
     public static GrainCall IsWaiting(Guid request, string member) => With(nameof(IsWaiting), request, member);
 
     /// <summary>

@@ -11,7 +11,9 @@ internal interface IGrainCaller
 }
 
 /// <summary>The result of <see cref="GrainCall.Remind"/>.</summary>
-/// <param name="Next">When the next reminder is due, in microseconds of agreed time; null if there is none.</param>
+/// <param name="Next">
+/// When the next reminder is due, in microseconds on the replicated clock; null if there is none.
+/// </param>
 internal sealed record ReminderAnswer(long? Next);
 
 /// <summary>The result of a call, with the fields of its <see cref="BundleOutcome"/>.</summary>
@@ -38,7 +40,10 @@ internal sealed class GrainClient(IPbftClient client) : IGrainCaller
 
     private readonly IPbftClient _service = client.For(GrainCall.Service);
 
-    /// <summary>How often a subscriber asks while the replicas have no room for its long poll.</summary>
+    /// <summary>
+    /// How often a subscriber asks for new events if it cannot use a long poll (a read that the replicas answer only
+    /// after a change), for example because the replicas hold too many long polls.
+    /// </summary>
     public static TimeSpan PollInterval { get; } = TimeSpan.FromMilliseconds(200);
 
     public IPbftClient Client => client;
@@ -47,8 +52,9 @@ internal sealed class GrainClient(IPbftClient client) : IGrainCaller
     public static JsonSerializerOptions Json => ServiceJson.Options;
 
     /// <summary>
-    /// Gets the contracts of all grain types. A slow read falls back to ordering, and the replicas refuse this call
-    /// when it is ordered, so the method retries several times.
+    /// Gets the contracts of all grain types. The replicas answer this call only as an unordered read. If their replies
+    /// do not match in time, the client resubmits the read as an ordered request, which they refuse. So the method
+    /// retries several times.
     /// </summary>
     public async Task<GrainContract[]> DescribeAsync(CancellationToken cancellationToken)
     {

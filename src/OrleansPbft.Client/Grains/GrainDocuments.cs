@@ -39,7 +39,10 @@ public sealed record UserGrant(string Domain, IReadOnlyList<string> Roles);
 /// </param>
 internal sealed record GrainUser(string Name, string[] Roles);
 
-/// <summary>A member's answer to a request that a grain has put in the outbox.</summary>
+/// <summary>
+/// A member's answer to a request that a grain has put in the outbox. Through the outbox, grains ask members (the
+/// organisations that run the replicas) to call external systems.
+/// </summary>
 /// <param name="Json">The answer, or null if the member refuses the request.</param>
 /// <param name="Error">The reason for a refusal, or null if the member has answered.</param>
 internal sealed record MemberAnswer(string Member, string? Json, string? Error);
@@ -53,7 +56,10 @@ internal interface IOutboxCounts
     IReadOnlyDictionary<string, int> Waiting { get; }
 }
 
-/// <summary>A grain's record or an entry of a collection, as it is stored now.</summary>
+/// <summary>
+/// One value of the replicated state, as it is stored now: either a grain's record (its fields and states), or one
+/// element of a grain's durable collection.
+/// </summary>
 /// <param name="Location">The value's key in the replicated state.</param>
 /// <param name="Json">The value's bytes, or a part of a large value. Null if the value does not exist.</param>
 /// <param name="Length">The length of the whole value, in bytes.</param>
@@ -121,7 +127,7 @@ internal sealed record ExceptionDetails(string Type, JsonElement Fields)
 }
 
 /// <summary>The grain calls that one replica executed for one ordered operation.</summary>
-/// <param name="Time">The agreed time of the operation's batch.</param>
+/// <param name="Time">The time of the replicated clock when the operation's batch was executed.</param>
 /// <param name="Client">The id of the client that signed the operation.</param>
 /// <param name="Calls">The operation's first hundred calls, in the order in which they began.</param>
 internal sealed record GrainOperationTrace(
@@ -137,7 +143,9 @@ internal sealed record GrainOperationTrace(
 /// <param name="Depth">How many calls it is nested in.</param>
 internal sealed record GrainCallTrace(string Grain, string Key, string Method, int Depth)
 {
-    /// <summary>The metered execution steps of the call, including nested calls.</summary>
+    /// <summary>
+    /// The work that the call did, including nested calls, in steps. A step is about one method call or loop iteration.
+    /// </summary>
     public int Steps { get; set; }
 
     /// <summary>The message of the exception that the call threw, or null if the call succeeded.</summary>

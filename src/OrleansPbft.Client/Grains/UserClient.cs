@@ -2,7 +2,10 @@ using OrleansPbft.Services;
 
 namespace OrleansPbft.Client;
 
-/// <summary>A server's client, restricted to the rights of one of the server's users.</summary>
+/// <summary>
+/// Wraps the client of an application server, such as a web server, so that its calls have only the rights of one
+/// signed-in user.
+/// </summary>
 /// <remarks>
 /// The user is added to each operation as the operation passes through. So no wrapper, reference or stream provider
 /// that is built on this client can lose the user and fall back on the server's rights.
@@ -41,7 +44,10 @@ internal sealed class UserClient(IPbftClient server, GrainUser user, string serv
     Task IPbftClient.WaitAsync(ReadOnlyMemory<byte> operation, CancellationToken cancellationToken) =>
         Grains.WaitAsync(AddUser(operation), cancellationToken);
 
-    /// <remarks>The replicas show the server the calls of all its users. A user sees only the user's own calls.</remarks>
+    /// <remarks>
+    /// A receipt reveals the recorded call. The server signed the calls of all its users, so the replicas reveal all of
+    /// them to the server. This method hides the calls that this user did not make.
+    /// </remarks>
     public async Task<Receipt> GetReceiptAsync(long ledgerIndex, CancellationToken cancellationToken)
     {
         var receipt = await server.GetReceiptAsync(ledgerIndex, cancellationToken);

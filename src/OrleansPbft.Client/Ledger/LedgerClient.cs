@@ -8,8 +8,8 @@ using OrleansPbft.Services;
 namespace OrleansPbft;
 
 /// <summary>
-/// Reads a cluster's ledger, which is the log of ordered calls and their results (docs/guides/receipts.md). At least f
-/// + 1 replicas agree on each answer.
+/// Reads a cluster's ledger, which is the log of ordered calls and their results (docs/guides/receipts.md). The
+/// replicas retain only the newest entries, up to a size limit. At least f + 1 replicas agree on each answer.
 /// </summary>
 /// <remarks>
 /// Every method can throw the exceptions of
@@ -84,8 +84,9 @@ public sealed class LedgerClient
     ) => GetHistoryAsync(GrainCall.Service, $"{grain}/{key}", before, cancellationToken);
 
     /// <summary>
-    /// Erases the call and the result of a ledger entry at all replicas. The entry's Merkle leaf remains, so all
-    /// receipts stay valid. Only the role authority may erase, and the ledger records the erasure.
+    /// Erases the call and the result of a ledger entry at all replicas. The entry's Merkle leaf, which has only their
+    /// hash, remains, so every <see cref="Receipt"/> stays valid. Only the role authority (a client that may assign
+    /// roles) may erase, and the ledger records the erasure.
     /// </summary>
     /// <param name="index">The <see cref="LedgerEntry.Index"/> of the entry.</param>
     /// <param name="cancellationToken">
@@ -125,8 +126,8 @@ public sealed class LedgerClient
     }
 
     /// <summary>
-    /// Reads the leaves and complete bodies of entries. A body is empty if it was erased, or if this client may not
-    /// read it.
+    /// Reads the Merkle leaf and the complete body (the call and its result) of each entry. A body is empty if it was
+    /// erased, or if this client may not read it.
     /// </summary>
     internal async Task<List<(LedgerLeaf Leaf, ReadOnlyMemory<byte> Body)>> ReadEntriesAsync(
         long[] indexes,

@@ -8,10 +8,12 @@ using OrleansPbft.Services;
 
 namespace OrleansPbft;
 
-/// <summary>The ledger's record of one ordered operation.</summary>
+/// <summary>
+/// The record of one operation in the ledger, which is the cluster's Merkle log of ordered operations.
+/// </summary>
 /// <param name="Index">The entry's index in the ledger, from 0.</param>
 /// <param name="Sequence">The sequence number of the operation's batch.</param>
-/// <param name="Time">The agreed time of the operation's batch, in UTC.</param>
+/// <param name="Time">The time that the replicas agreed on for the operation's batch, in UTC.</param>
 /// <param name="Client">The client that signed the operation.</param>
 /// <param name="Call">
 /// The operation and its result. Null if they were erased, or if the reader may not see them.
@@ -27,7 +29,9 @@ public sealed record LedgerEntry(
     /// <summary>The time for display, with microseconds.</summary>
     internal string TimeText => Time.ToString("yyyy-MM-dd HH:mm:ss.ffffff 'UTC'", CultureInfo.InvariantCulture);
 
-    /// <exception cref="InvalidDataException">The body does not match the digest in the leaf.</exception>
+    /// <exception cref="InvalidDataException">
+    /// The body (the encoded call and result) does not match the digest in the entry's Merkle leaf.
+    /// </exception>
     internal static LedgerEntry Of(long index, LedgerLeaf leaf, ReadOnlyMemory<byte> body)
     {
         if (!body.IsEmpty && Digest.Of(body.Span) != leaf.Body)

@@ -4,8 +4,9 @@ using OrleansPbft.Services;
 namespace OrleansPbft;
 
 /// <summary>
-/// A proof that a client made a call at a certain time and got a certain result. Anybody who has the cluster's public
-/// keys can verify a receipt offline. The text format is a C2SP <c>tlog-proof</c> (docs/reference/ledger-format.md).
+/// A proof that a client made a call at a certain time and got a certain result. The receipt shows that the call is an
+/// entry of the ledger, the cluster's Merkle log of ordered operations. Anybody who has the cluster's public keys can
+/// verify a receipt offline. The text format is a C2SP <c>tlog-proof</c> (docs/reference/ledger-format.md).
 /// </summary>
 /// <example>
 /// <code>
@@ -52,9 +53,9 @@ public sealed class Receipt
     /// <summary>Parses and verifies a receipt, without using the network.</summary>
     /// <param name="text">The receipt in the format of <see cref="ToString"/>.</param>
     /// <param name="trusted">
-    /// The cluster's founding document or any later cluster file, from a source that you trust
-    /// (<see cref="ClusterInfo.LoadAsync"/>). The proof assumes that at most f voting keys of each epoch are ever
-    /// stolen.
+    /// The cluster's first configuration (the founding document) or any later cluster file, from a source that you
+    /// trust (<see cref="ClusterInfo.LoadAsync"/>). The proof assumes that, of each configuration (epoch), the signing
+    /// keys of at most f replicas are ever stolen.
     /// </param>
     /// <returns>The proven ledger entry, and the members that signed the receipt.</returns>
     /// <exception cref="InvalidDataException">
@@ -163,7 +164,8 @@ public sealed record VerifiedReceipt(LedgerEntry Entry, ClusterId Cluster, long 
 }
 
 /// <summary>
-/// A signed checkpoint of the ledger, with the epoch certificates that link its signers to the founding document.
+/// The ledger's signed size and Merkle root, with one certificate for each past change of the configuration. The
+/// certificates link the signers' keys to the cluster's first configuration.
 /// </summary>
 internal sealed record CertifiedCheckpoint(LedgerCheckpoint Note, EpochCertificate[] Epochs)
 {

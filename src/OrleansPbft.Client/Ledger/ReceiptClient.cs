@@ -3,8 +3,9 @@ using System.Runtime.CompilerServices;
 namespace OrleansPbft;
 
 /// <summary>
-/// A client that remembers the ledger index of its last call, whether the service accepted or refused the call.
-/// Concurrent calls would overwrite that index, so each caller should get its own instance from
+/// A client that remembers the index of its last call in the ledger (the cluster's log of operations), in order to get
+/// a <see cref="Receipt"/> that proves the call. The service may have accepted or refused the call. Concurrent calls
+/// would overwrite that index, so each caller should get its own instance from
 /// <see cref="ReceiptClientExtensions.WithReceipt"/>.
 /// </summary>
 /// <example>
@@ -56,8 +57,9 @@ public sealed class ReceiptClient : IPbftClient
         var index = LedgerIndex ?? throw new PbftNoReceiptException(ledgerIndex: null, Unrecorded);
         try
         {
-            // Bypasses a UserClient, which hides calls that do not name its user. An abridged entry has only the hash
-            // of the call, so the user's own call would be hidden too.
+            // Ask the innermost client, because a UserClient wrapper hides recorded calls that do not name its user. Of
+            // a large call that changed nothing, the ledger keeps only a hash, which names no user. So the wrapper
+            // would hide the user's own call.
             return await _client.Signer.GetReceiptAsync(index, cancellationToken);
         }
         catch (PbftException failure)

@@ -5,8 +5,9 @@ using OrleansPbft.Services;
 namespace OrleansPbft.Client;
 
 /// <summary>
-/// Builds the receipt for a ledger entry. The collector asks every replica to sign the Merkle root of the ledger up to
-/// that entry, and waits for a quorum of signatures of the same root.
+/// Builds a receipt, which proves that an entry is in the ledger, the cluster's Merkle log of operations. The entry's
+/// body is the recorded call and its result. The collector asks every replica to sign the Merkle root of the ledger up
+/// to that entry, and waits for a quorum of signatures of the same root.
 /// </summary>
 /// <remarks>No part of a replica's answer gets into the receipt unverified. Thread-safe.</remarks>
 internal sealed class ReceiptCollector(
@@ -23,7 +24,7 @@ internal sealed class ReceiptCollector(
     // The next two fields are never disposed of, because cancelled callers may still use them. They hold no OS handles.
     private readonly SemaphoreSlim _slots = new(MaxConcurrent);
     private readonly CancellationTokenSource _closed = new();
-    private volatile ClusterFile? _history; // caches the epoch certificates that were fetched so far
+    private volatile ClusterFile? _history; // caches the certificates that GetEpochsAsync has fetched
 
     /// <inheritdoc cref="PbftClient.GetReceiptAsync"/>
     public async Task<Receipt> CollectAsync(long ledgerIndex, CancellationToken cancellationToken)
@@ -91,7 +92,10 @@ internal sealed class ReceiptCollector(
         }
     }
 
-    /// <summary>Gets the certificates that lead from the founding document to an epoch.</summary>
+    /// <summary>
+    /// Gets the certificates that lead from the cluster's first configuration to the configuration (epoch) of
+    /// <paramref name="context"/>. They prove that the signers' keys belong to the cluster.
+    /// </summary>
     private async Task<EpochCertificate[]> GetEpochsAsync(ClientContext context, CancellationToken cancellationToken)
     {
         var cluster = context.Info;
@@ -137,7 +141,8 @@ internal sealed class ReceiptCollector(
         }
         catch (ObjectDisposedException) when (context != current())
         {
-            // The epoch has changed, and the old session keys were disposed of. The caller polls the new epoch.
+            // The epoch has changed, and the MAC keys for the old epoch were disposed of. The caller polls the new
+            // epoch.
         }
 
         return null;

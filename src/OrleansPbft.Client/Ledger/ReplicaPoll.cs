@@ -5,8 +5,8 @@ using OrleansPbft.Core;
 namespace OrleansPbft.Client;
 
 /// <summary>
-/// A READ to which each replica gives a different answer, such as its own signature. The replies cannot be compared, so
-/// the caller must verify each reply.
+/// A READ (a read-only request that is not ordered) to which each replica gives a different answer, such as its own
+/// signature. The replies cannot be compared, so the caller must verify each reply.
 /// </summary>
 /// <remarks>
 /// Every retry uses the same read number, so a late reply to an earlier round still counts. Otherwise a faulty replica
@@ -17,7 +17,7 @@ internal sealed class ReplicaPoll : IReplyHandler, IDisposable
     private readonly ClientContext _context;
     private readonly Read _read;
     private readonly Channel<ReadReply> _replies = Channel.CreateUnbounded<ReadReply>();
-    private ulong _expected; // a bit for each replica that may still reply in this round; bounds the channel
+    private ulong _expected; // a bit for each replica that may still reply in this round; others are dropped
     private ReplicaSet _answered;
     private ReplicaSet _refusing;
     private volatile bool _isClosed;
@@ -33,7 +33,7 @@ internal sealed class ReplicaPoll : IReplyHandler, IDisposable
 
     /// <summary>
     /// True if f + 1 replicas, and so a correct replica, have refused an operation. Also true if the connection is
-    /// closed, or the client is not listed.
+    /// closed, or the client is not on the cluster's allow-list.
     /// </summary>
     public bool IsRefused => _isClosed || _refusing.Count >= _context.Cluster.WeakQuorum;
 

@@ -91,7 +91,9 @@ internal sealed class CallQueue<TCall>(Func<ClientContext> context, Lock gate, A
 
         if (!MayShare(calls[0]))
             return;
-        // The first call had nearly the whole reply to itself. If its result did not fit, the call is retried alone.
+        // Results fill the size-limited reply in order, so the first call had nearly all of the space. If even its
+        // result did not fit, sharing again cannot help, and the call is retried alone. Requeue skips the calls that
+        // have ended.
         calls[0].NeedsOwnRequest = true;
         Requeue(calls);
         AdjustSize(calls.Length, outcome);
@@ -135,8 +137,8 @@ internal sealed class CallQueue<TCall>(Func<ClientContext> context, Lock gate, A
     }
 
     /// <summary>
-    /// Only single-operation calls share a request. The operations of a bundle must execute consecutively, so an
-    /// operation whose result did not fit in a shared reply could not be retried alone.
+    /// Only single-operation calls share a request. The operations of a multi-operation call must execute
+    /// consecutively, so an operation whose result did not fit in a shared reply could not be retried alone.
     /// </summary>
     private bool MayShare(QueuedCall call) => context().Options.SharesRequests && call.Operations.Length == 1;
 }

@@ -4,13 +4,17 @@ using OrleansPbft.Security;
 namespace OrleansPbft.Client;
 
 /// <summary>
-/// The transport, signer, options and clock that the parts of a <see cref="PbftClient"/> share during one epoch.
+/// The transport, signer, options and clock that the parts of a <see cref="PbftClient"/> share during one epoch, which
+/// is a period with one configuration of the cluster.
 /// </summary>
 internal sealed class ClientContext
 {
     private readonly ClientSigner _withoutMacs;
 
-    /// <summary>Rents the key's mailbox from the route. The caller returns it.</summary>
+    /// <summary>
+    /// Rents the <see cref="ClientMailbox"/> that receives the replies for this key. The caller must return the mailbox
+    /// to the mailboxes of <paramref name="route"/>.
+    /// </summary>
     public ClientContext(EpochRoute route, KeyPair keyPair, PbftClientOptions options, ClientClock clock)
     {
         Info = route.Cluster;
@@ -47,7 +51,9 @@ internal sealed class ClientContext
     /// <inheritdoc cref="ClientClock.WallTime"/>
     public Instant WallTime => Clock.WallTime;
 
-    /// <summary>The size of a request's envelope, with this many operations of this many bytes in all.</summary>
+    /// <summary>
+    /// The size of an encoded and authenticated request, with this many operations of this many bytes in all.
+    /// </summary>
     public long RequestBytes(int operations, long operationBytes) =>
         MessageEncoding.RequestEnvelopeBytes(operations, operationBytes) + Signer.AuthenticatorBytes;
 

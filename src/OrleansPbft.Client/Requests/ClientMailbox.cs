@@ -17,7 +17,7 @@ internal sealed class ClientMailbox : IEnvelopeReceiver, IDisposable
     private readonly Lock _gate = new();
     private readonly IDisposable _attachment;
 
-    // The client that opened each session.
+    // The client that opened each session. A session is one client's numbered series of requests.
     private readonly ConcurrentDictionary<SessionId, IReplyHandler> _bySession = new();
     private volatile IReplyHandler[] _handlers = []; // replaced under _gate, never changed
     private ulong _lost;
@@ -121,8 +121,8 @@ internal sealed class ClientMailbox : IEnvelopeReceiver, IDisposable
     public void OnConnected(ReplicaSet replicas)
     {
         Interlocked.And(ref _lost, ~replicas.Bits);
-        // The session key is announced before any request is resent, because requests can carry MACs only after the
-        // replicas have answered the announcement.
+        // Announce the client's Diffie-Hellman key (its "session key") before any request is resent. The MAC keys are
+        // derived from that exchange, so requests can carry MACs only after the replicas have answered.
         Sessions.Announce(replicas);
         foreach (var handler in _handlers)
         {

@@ -14,8 +14,8 @@ internal interface IReplyHandler
     bool Wants(MessageKind kind, RequestId request);
 
     /// <summary>
-    /// Handles an authenticated REPLY or READ-REPLY. The mailbox identifies the reply's epoch, so that a handler can
-    /// ignore replies from an epoch that it has left.
+    /// Handles an authenticated reply to an ordered request or to an unordered read. Each configuration of the cluster
+    /// has its own mailbox, so <paramref name="from"/> lets a handler ignore replies from an outdated set of replicas.
     /// </summary>
     void OnReply(ClientMailbox from, in Input reply);
 
@@ -25,13 +25,13 @@ internal interface IReplyHandler
     /// <summary>There is a new connection to these replicas. Earlier messages may be lost.</summary>
     void OnConnected(ReplicaSet replicas);
 
-    /// <summary><see cref="ClientMailbox.Lost"/> has changed.</summary>
+    /// <summary>The set of unreachable replicas, <see cref="ClientMailbox.Lost"/>, has changed.</summary>
     void OnLost() { }
 
     /// <summary>An exception was thrown while a message was being handled.</summary>
     void OnFailed(Exception failure) { }
 
-    /// <summary>The cluster does not serve this client.</summary>
+    /// <summary>The cluster refuses this client, because the client is not on the cluster's allow-list.</summary>
     void OnNotListed();
 
     /// <summary>The transport will not connect again.</summary>

@@ -22,7 +22,10 @@ internal sealed class LongPollDispatcher : IReplyHandler, IDisposable
     /// </summary>
     public bool IsWaiting => false;
 
-    /// <summary>Ends when f + 1 replicas have answered, after the time-out, or when the connection or the epoch ends.</summary>
+    /// <summary>
+    /// Sends a long poll. The task completes when f + 1 replicas have answered, after the time-out, when the connection
+    /// ends, or when the cluster's configuration changes.
+    /// </summary>
     public async Task WaitAsync(ReadOnlyMemory<byte>[] operations, CancellationToken cancellationToken)
     {
         var (context, number) = (_context, ReadDispatcher.NewNumber());
@@ -35,7 +38,9 @@ internal sealed class LongPollDispatcher : IReplyHandler, IDisposable
         cancellationToken.ThrowIfCancellationRequested();
     }
 
-    /// <summary>Switches to a new epoch, and completes the polls of the old epoch.</summary>
+    /// <summary>
+    /// Switches to the replicas of a new configuration, and completes the polls that went to the old replicas.
+    /// </summary>
     public void Enter(ClientContext context)
     {
         Dispose();

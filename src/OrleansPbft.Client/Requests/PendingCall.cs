@@ -23,7 +23,10 @@ internal abstract class QueuedCall(ReadOnlyMemory<byte>[] operations, Instant su
     /// <summary>The call's node in the queue, or null once the call has left the queue.</summary>
     public LinkedListNode<QueuedCall>? Node { get; set; }
 
-    /// <summary>True if its result is too large to share a request.</summary>
+    /// <summary>
+    /// True if the call must not be combined with other calls in one request, because its result did not fit in a
+    /// shared reply.
+    /// </summary>
     public bool NeedsOwnRequest { get; set; }
 
     public bool HasEnded => Task.IsCompleted;
@@ -66,8 +69,8 @@ internal sealed class PendingCall(
 }
 
 /// <summary>
-/// A request that has a number, but no accepted answer yet. The request carries either one bundle or several
-/// single-operation calls. The dispatcher's lock guards the fields.
+/// A request that has a number, but no accepted answer yet. The request carries either one multi-operation call or
+/// several single-operation calls. The dispatcher's lock guards the fields.
 /// </summary>
 /// <remarks>
 /// This object is also the thread-pool work item that signs the request. Signing is the most expensive step, so it runs
@@ -103,8 +106,8 @@ internal sealed class OpenRequest(ActiveSession session, long number, PendingCal
     public Request? Signed { get; set; }
 
     /// <summary>
-    /// The context of the epoch for which the request was signed. A later epoch needs a new signature over the same
-    /// operations.
+    /// Identifies the cluster configuration (epoch) for which the request was signed. A signature is valid for one
+    /// epoch only, so a later epoch needs a new signature over the same operations.
     /// </summary>
     public ClientContext? SignedIn { get; set; }
 
@@ -154,8 +157,8 @@ internal sealed class PendingQuery(
 }
 
 /// <summary>
-/// A READ in flight, which carries either one bundle or several single-operation queries. The dispatcher's lock guards
-/// the fields.
+/// A READ (a read-only request that is not ordered) in flight, which carries either one multi-operation query or
+/// several single-operation queries. The dispatcher's lock guards the fields.
 /// </summary>
 internal sealed class OpenRead(long number, PendingQuery[] queries, QuorumRead machine)
 {

@@ -4,8 +4,8 @@ using OrleansPbft.Core;
 namespace OrleansPbft.Client;
 
 /// <summary>
-/// Sends a client's queries as READs, without ordering. <see cref="QuorumRead"/> decides whether the replies suffice.
-/// Thread-safe.
+/// Sends a client's queries as READ messages, which each replica answers from its current state without ordering them.
+/// <see cref="QuorumRead"/> decides whether the replies suffice. Thread-safe.
 /// </summary>
 /// <remarks>
 /// Concurrent queries share a READ (ADR 0032). A query joins only a READ that has not been sent yet. Otherwise the
@@ -14,7 +14,8 @@ namespace OrleansPbft.Client;
 internal sealed class ReadDispatcher : IReplyHandler, IAsyncDisposable
 {
     /// <summary>
-    /// While this many READs are in flight, shareable queries stay queued until they fill more than half of a READ.
+    /// While this many READs are in flight, further single-operation queries stay queued, so that they are combined
+    /// into one READ. They are sent earlier only if they fill more than half of a READ.
     /// </summary>
     private const int SmallReadWindow = 2;
 
@@ -91,7 +92,10 @@ internal sealed class ReadDispatcher : IReplyHandler, IAsyncDisposable
     public static long NewNumber() =>
         Math.Max(1, BitConverter.ToInt64(RandomNumberGenerator.GetBytes(sizeof(long))) & long.MaxValue);
 
-    /// <summary>Switches to a new epoch. Pending queries fall back to ordered requests in that epoch.</summary>
+    /// <summary>
+    /// Switches to the replicas of a new cluster configuration. Pending queries fall back to ordered requests to those
+    /// replicas.
+    /// </summary>
     public void Enter(ClientContext context)
     {
         lock (_gate)

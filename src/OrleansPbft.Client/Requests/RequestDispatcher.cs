@@ -9,7 +9,8 @@ namespace OrleansPbft.Client;
 /// result or error. Thread-safe.
 /// </summary>
 /// <remarks>
-/// <see cref="ClientSession"/> makes the decisions of the protocol. Signing and sending happen outside the lock.
+/// <see cref="ClientSession"/> decides when to retransmit and which reply to accept, for one session: a numbered series
+/// of requests with an expiry time. Signing and sending happen outside the lock.
 /// </remarks>
 internal sealed class RequestDispatcher : IReplyHandler, IAsyncDisposable
 {
@@ -54,8 +55,9 @@ internal sealed class RequestDispatcher : IReplyHandler, IAsyncDisposable
     }
 
     /// <summary>
-    /// How far request numbers may run ahead of the oldest unanswered shared request. The window is normally 2, so that
-    /// concurrent calls accumulate into large requests, and up to 4 while the queue is long.
+    /// How far request numbers may run ahead of the oldest unanswered shared request, which is a request that can
+    /// combine several calls. The window is normally 2, so that concurrent calls accumulate into large requests, and up
+    /// to 4 while the queue is long.
     /// </summary>
     /// <remarks>
     /// The window grows beyond 2 only as far as a replica's reply cache holds results of the maximum size. Otherwise
@@ -72,8 +74,8 @@ internal sealed class RequestDispatcher : IReplyHandler, IAsyncDisposable
         [.. _queue.Calls, .. Requests.SelectMany(static request => request.Calls).Where(static call => !call.HasEnded)];
 
     /// <summary>
-    /// Queues a call for ordering. The time-out counts from <paramref name="submitted"/>, because an unsuccessful
-    /// quorum read may have used a part of the time.
+    /// Queues a call for ordering. The time-out counts from <paramref name="submitted"/>, because a failed attempt to
+    /// answer the call as an unordered read may have used a part of the time.
     /// </summary>
     public Task<BundleOutcome> SubmitAsync(
         ReadOnlyMemory<byte>[] operations,
@@ -122,8 +124,9 @@ internal sealed class RequestDispatcher : IReplyHandler, IAsyncDisposable
     }
 
     /// <summary>
-    /// Switches to a new epoch, and signs the unanswered requests again. Each request keeps its session and number, so
-    /// the replicas recognize a request that the old epoch has executed.
+    /// Switches to a new epoch (a new configuration of the cluster's replicas and keys), and signs the unanswered
+    /// requests again. Each request keeps its session and number, so the replicas recognize a request that the old
+    /// epoch has executed.
     /// </summary>
     public void Enter(ClientContext context)
     {
@@ -503,8 +506,9 @@ internal sealed class RequestDispatcher : IReplyHandler, IAsyncDisposable
     /// Removes an ended call from the queue or from its request. The number of an abandoned request is never reused.
     /// </summary>
     /// <remarks>
-    /// If the request was not sent yet, the caller has been told that nothing was executed. A sealed request still
-    /// contains the caller's operation, so that request must never be sent. Its other calls are requeued.
+    /// If the request was not sent yet, the caller has been told that nothing was executed. A request whose operations
+    /// were already frozen for signing still contains the caller's operation, so that request must never be sent. Its
+    /// other calls are requeued.
     /// </remarks>
     private void Withdraw(PendingCall call)
     {

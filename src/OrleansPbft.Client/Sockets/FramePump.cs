@@ -5,13 +5,13 @@ using OrleansPbft.Core;
 namespace OrleansPbft.Client;
 
 /// <summary>
-/// The send loop of a connection. Envelopes wait in a bounded queue, and are combined into larger messages.
-/// Thread-safe.
+/// The send loop of a connection. Envelopes (encoded protocol messages) wait in a bounded queue. Each envelope becomes
+/// one frame, and several frames are combined into one transport message. Thread-safe.
 /// </summary>
 /// <remarks>
 /// To avoid a thread switch, a small message is sent on the thread that queued the envelope. The thread of a
-/// <see cref="SocketPoller"/> defers that until just before its next wait, so that one message carries all envelopes of
-/// the iteration. Large messages are encrypted and sent on the thread pool.
+/// <see cref="SocketPoller"/> defers that until just before its next wait, so that one message carries all envelopes
+/// from one pass of its event loop. Large messages are encrypted and sent on the thread pool.
 /// </remarks>
 /// <param name="messageBytes">
 /// The size up to which a message is filled. A larger frame gets a message of its own.
@@ -45,8 +45,8 @@ internal sealed class FramePump(int maxBytes, int messageBytes, Func<bool>? isMo
     }
 
     /// <summary>
-    /// About how much memory the link holds. The message that is being sent counts four times, because the pump, the
-    /// WebSocket and the stream below each have a copy, in buffers that may be larger.
+    /// About how much memory the connection holds. The message that is being sent counts four times, because the pump,
+    /// the WebSocket and the stream below each have a copy, in buffers that may be larger.
     /// </summary>
     public int HeldBytes
     {
@@ -104,8 +104,8 @@ internal sealed class FramePump(int maxBytes, int messageBytes, Func<bool>? isMo
     }
 
     /// <summary>
-    /// Closes the link once everything that waits has been sent. If there are several calls, the first one's status and
-    /// reason count.
+    /// Closes the WebSocket once everything that waits has been sent. If there are several calls, the first one's
+    /// status and reason count.
     /// </summary>
     public void Close(WebSocketCloseStatus status, string reason)
     {
@@ -190,7 +190,7 @@ internal sealed class FramePump(int maxBytes, int messageBytes, Func<bool>? isMo
         }
     }
 
-    /// <summary>Continues the sleeping pump on the calling thread.</summary>
+    /// <summary>Resumes the send loop on the calling thread, if the loop is waiting for envelopes.</summary>
     public void Execute()
     {
         TaskCompletionSource? asleep;

@@ -88,7 +88,10 @@ internal sealed class CallSpans
             );
     }
 
-    /// <summary>Names a call's span after its first operation. The name has no key, which may be personal data.</summary>
+    /// <summary>
+    /// Names a call's span after its first operation. The name omits the key of the grain or store entry, which may be
+    /// personal data.
+    /// </summary>
     private static Activity? Describe(Activity? span, ClientContext client, ReadOnlyMemory<byte>[] operations)
     {
         if (span is null)

@@ -17,7 +17,7 @@ internal static class PbftTelemetry
     /// <summary>The attribute for the view number, which every span of a replica has.</summary>
     public const string View = "pbft.view";
 
-    /// <summary>The attribute for the sequence number, which every span of a log slot has.</summary>
+    /// <summary>The attribute for the sequence number, which every span of the agreement on one batch has.</summary>
     public const string Sequence = "pbft.sequence";
 
     /// <summary>
@@ -47,7 +47,10 @@ internal static class PbftTelemetry
     /// <summary>Why something was dropped, refused or ended.</summary>
     public const string Reason = "pbft.reason";
 
-    /// <summary>The metered execution steps of a grain call, including nested calls.</summary>
+    /// <summary>
+    /// The attribute for the work that a grain call did, including nested calls, in steps. A step is about one method
+    /// call or loop iteration.
+    /// </summary>
     internal const string Steps = "pbft.steps";
 
     /// <summary>The attribute for the outcome of a span or measurement, such as "accepted" or "cancelled".</summary>

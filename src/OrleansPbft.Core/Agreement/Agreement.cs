@@ -43,9 +43,10 @@ internal sealed class Agreement(ReplicaContext context) : ReplicaComponent(conte
 
     /// <inheritdoc cref="IReplicaState.HighestPrepared"/>
     /// <remarks>
-    /// Reads that are not ordered rely on this number (<see cref="QuorumRead"/>). Every completed write was prepared by
-    /// a quorum, whose answers to a read make the client reject any older state. So a prepared number must be
-    /// remembered even after a view change or a repair of the state.
+    /// Reads that are not ordered rely on this number (<see cref="QuorumRead"/>). Each answer to a read reports this
+    /// number, and the client rejects results from a state older than a quorum has reported. Every completed write was
+    /// prepared by a quorum, so no read can miss that write. So a prepared number must be remembered even after a view
+    /// change or a repair of the state.
     /// </remarks>
     public SequenceNumber HighestPrepared =>
         SequenceNumber.Max(_highestPrepared, SequenceNumber.Max(Replica.LastExecuted, LowWatermark));
@@ -53,7 +54,8 @@ internal sealed class Agreement(ReplicaContext context) : ReplicaComponent(conte
     public override bool HasOpenWork => Log.HighestOpen > Replica.LastExecuted;
 
     /// <summary>
-    /// Handles a proposal, whether it comes from the primary, from a peer that relays it, or from our own leader.
+    /// Handles a proposal, whether it comes from the primary, from a peer that relays it, or from our own leader. The
+    /// leader is the state machine that makes the batches while this replica is the primary.
     /// </summary>
     /// <remarks>
     /// A proposal that cannot be accepted now is buffered without a vote. The other replicas may still commit its
@@ -307,8 +309,9 @@ internal sealed class Agreement(ReplicaContext context) : ReplicaComponent(conte
         if (IsPrimary || (isNeeded && slot.FindBatch(proposal.Digest) is null))
             return true;
 
-        // A correct leader charges each operation against the batch limit, so it never makes such a batch. In memory,
-        // the batch's many tiny operations would take several times their encoded size.
+        // A correct leader counts a fixed overhead for each operation towards MaxBatchBytes, so its batches pass this
+        // check. Without the check, a batch of many tiny operations would take several times its encoded size in
+        // memory.
         var requests = proposal.Batch.Requests;
         if (
             requests.Length > 1

@@ -266,7 +266,8 @@ internal sealed class ViewChanger(ReplicaContext context, Agreement agreement) :
 
     /// <summary>
     /// Returns true if our stable checkpoint has reached the view's starting checkpoint. Otherwise asks the
-    /// checkpointer to move the log window there, because the re-proposals could lie beyond our current window.
+    /// <see cref="Checkpointer"/> to make that checkpoint stable and so move the log window, because the re-proposals
+    /// could lie beyond our current window.
     /// </summary>
     private bool HasWindowFor(ImmutableArray<ViewChange> set)
     {

@@ -18,7 +18,10 @@ internal sealed class CheckpointCertificate(CheckpointId id, ImmutableArray<Chec
     /// <summary>The empty state at sequence number 0, which needs no signatures.</summary>
     public static CheckpointCertificate Genesis { get; } = new(default, []);
 
-    /// <summary>The first checkpoint of an epoch. It needs no signatures, because all members know it.</summary>
+    /// <summary>
+    /// Returns the certificate of the checkpoint at which an epoch (a period with one cluster configuration) starts. It
+    /// needs no signatures, because every replica of the epoch is started with this checkpoint.
+    /// </summary>
     public static CheckpointCertificate OfStart(CheckpointId start) => start == default ? Genesis : new(start, []);
 
     public CheckpointId Id => id;

@@ -12,8 +12,8 @@ namespace OrleansPbft.Core;
 internal sealed class Checkpointer(ReplicaContext context, StateStore store) : ReplicaComponent(context)
 {
     /// <summary>
-    /// How long older snapshots are kept after the last stable checkpoint. They keep the storage from freeing the space
-    /// of deleted rows.
+    /// How long older snapshots are kept after the last stable checkpoint. A snapshot keeps deleted data readable, so
+    /// the storage cannot free that space until the snapshot is dropped.
     /// </summary>
     private static readonly TimeSpan QuietTime = TimeSpan.FromMinutes(1);
 
@@ -145,7 +145,8 @@ internal sealed class Checkpointer(ReplicaContext context, StateStore store) : R
         Invariant.RequireAtLeast(certificate.Checkpoints.Length, Cluster.Quorum, "a certificate has q signers");
         if (Replica.IsAboutToReach(sequence))
         {
-            // Moving the window now would drop the batches, and fetch a state that this replica has in a moment.
+            // This replica has all batches up to the checkpoint, and will soon have computed its state. Moving the
+            // window now would drop those batches, and force a needless state transfer.
             _awaitingOwn = _awaitingOwn?.Sequence > sequence ? _awaitingOwn : certificate;
             return;
         }

@@ -1,7 +1,10 @@
 namespace OrleansPbft.Core;
 
 /// <summary>What a journal says about checkpoints.</summary>
-/// <param name="Digests">The digests of the epoch's start, and of all certificates in the journal.</param>
+/// <param name="Digests">
+/// The trusted state digests, by sequence number: the digest of the checkpoint from which the current configuration
+/// started, and those of all certificates in the journal.
+/// </param>
 /// <param name="Saved">
 /// The newest saved state that the journal names. Null if the journal names no state, or if the storage holds a
 /// different state. It is never later than <paramref name="Stable"/>.

@@ -1,6 +1,8 @@
 namespace OrleansPbft.Core;
 
-/// <summary>What a client session can ask of its host.</summary>
+/// <summary>
+/// The actions that a <see cref="ClientSession"/> can ask of its host, the code that runs the session and does its I/O.
+/// </summary>
 internal enum ClientEffectKind : byte
 {
     None = 0,

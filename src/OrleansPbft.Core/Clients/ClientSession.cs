@@ -47,8 +47,8 @@ internal sealed class ClientSession
     public int InFlight => _inFlight.Count;
 
     /// <summary>
-    /// True if the next request number fits into the session's window. The replicas move that window only when they
-    /// execute a request.
+    /// True if the next request number fits into the session's window, the limited range of request numbers that the
+    /// replicas accept. The replicas move that window only when they execute a request.
     /// </summary>
     /// <remarks>
     /// An abandoned request may never be executed, so it does not free its number. Otherwise the numbers would run past
@@ -205,8 +205,9 @@ internal sealed class ClientSession
     }
 
     /// <summary>
-    /// Switches to the replicas of a later epoch, and sends them all requests in flight. The replies so far are
-    /// discarded: each epoch may have f faulty replicas, so f + 1 replies from two epochs could all be false.
+    /// Switches to the replicas of a later epoch (a new cluster configuration), and sends them all requests in flight.
+    /// The replies so far are discarded: each epoch may have f faulty replicas, so f + 1 replies from two epochs could
+    /// all be false.
     /// </summary>
     public void OnEpoch(Instant now, ClusterSize cluster, ICollection<ClientEffect> effects)
     {
@@ -437,9 +438,10 @@ internal sealed record ClientSessionOptions
     public int Window { get; init; } = 64;
 
     /// <summary>
-    /// How long a request waits for f + 1 equal replies before it goes to all replicas for the first time. Later
-    /// requests of the session wait between 40 % of this and four times as long, depending on how quick the answers
-    /// are.
+    /// The base time-out for retransmission. A request goes first to the primary, and then to all replicas if f + 1
+    /// equal replies do not arrive in time. Until the client has measured a latency, it waits exactly this long.
+    /// Afterwards it waits twice the average latency plus 40 % of this value, but at most four times this value, and at
+    /// most <see cref="MaxRetransmitAfter"/>.
     /// </summary>
     /// <value>
     /// 1 s by default. Keep it below the replicas' request time-out, so that a lost message does not make them suspect

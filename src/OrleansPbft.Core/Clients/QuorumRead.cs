@@ -83,7 +83,10 @@ internal sealed class QuorumRead(ClusterSize cluster, ClientId client, long numb
     /// <summary>The answer, once there is one.</summary>
     public AcceptedRead? Accepted { get; private set; }
 
-    /// <summary>True if the service has rejected an operation. It may be a write, which must be ordered.</summary>
+    /// <summary>
+    /// Returns true if the service has rejected one of the read's operations. The service rejects writes in a read, so
+    /// the client must send the operations again as an ordered request.
+    /// </summary>
     public static bool NeedsOrdering(ImmutableArray<OperationResult> results) =>
         results.Any(static result => result.Status == OperationStatus.Rejected);
 

@@ -16,8 +16,9 @@ internal static class CertificateEncoding
     private const int ViewChangeFixedBytes = sizeof(long) + (2 * sizeof(uint));
     private const int NewViewFixedBytes = sizeof(long) + CheckpointBytes + (2 * sizeof(uint));
 
-    // Written in place of the number of signers for the first checkpoint of an epoch, which has no signatures. The
-    // checkpoint's sequence number and digest follow.
+    // Written in place of the number of signers for the first checkpoint of an epoch (a period with one cluster
+    // configuration). All replicas start from that checkpoint, so it has no signatures. The checkpoint's sequence
+    // number and digest follow.
     private const uint StartMarker = int.MaxValue;
 
     public static int BytesOf(CheckpointCertificate certificate) =>

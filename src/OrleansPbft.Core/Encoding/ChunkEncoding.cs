@@ -44,7 +44,7 @@ internal static class ChunkEncoding
         }
     }
 
-    /// <summary>Reads a FETCH-CHUNKS. The caller has verified the tag.</summary>
+    /// <summary>Reads a FETCH-CHUNKS. The caller has verified the signature or MAC.</summary>
     public static RejectReason TryRead(in EnvelopeFrame frame, WireLimits limits, out FetchChunks? fetch)
     {
         fetch = null;
@@ -72,7 +72,7 @@ internal static class ChunkEncoding
         return RejectReason.None;
     }
 
-    /// <summary>Reads a CHUNKS. The caller has verified the tag.</summary>
+    /// <summary>Reads a CHUNKS. The caller has verified the signature or MAC.</summary>
     public static RejectReason TryRead(in EnvelopeFrame frame, WireLimits limits, out Chunks? chunks)
     {
         chunks = null;

@@ -1,6 +1,9 @@
 namespace OrleansPbft.Core;
 
-/// <summary>The fixed sizes of an envelope, and how its signed part begins (docs/reference/wire-format.md).</summary>
+/// <summary>
+/// The fixed sizes of an envelope, and how its signed part begins (docs/reference/wire-format.md). An envelope is a
+/// message as bytes: a header, a body, and a tag, which holds the signature or MAC.
+/// </summary>
 internal static class EnvelopeEncoding
 {
     /// <summary>The version of the format: the first byte of every envelope.</summary>
@@ -12,7 +15,10 @@ internal static class EnvelopeEncoding
     /// <summary>Bytes of a signature: r ‖ s, big-endian, 32 bytes each (IEEE P1363).</summary>
     public const int SignatureBytes = 64;
 
-    /// <summary>The most envelopes that one batch signature covers.</summary>
+    /// <summary>
+    /// The most envelopes that one batch signature covers. A batch signature signs the root of a Merkle tree of
+    /// envelopes, and is unrelated to batches of requests.
+    /// </summary>
     public const int MaxBatchSignatureLeaves = ushort.MaxValue;
 
     /// <summary>Bytes of a plain signature with its type.</summary>
@@ -21,14 +27,15 @@ internal static class EnvelopeEncoding
     /// <summary>The most bytes a batch signature takes, with its type.</summary>
     public const int MaxBatchTagBytes = SignatureTagBytes + BatchTagHeaderBytes + (16 * Digest.Bytes);
 
-    /// <summary>Bytes of a batch signature before its path: leaf index and leaf count.</summary>
+    /// <summary>Bytes of a batch signature before its Merkle path: leaf index and leaf count.</summary>
     public const int BatchTagHeaderBytes = sizeof(ushort) + sizeof(ushort);
 
     /// <summary>Bytes of a MAC: the first half of an HMAC-SHA256.</summary>
     public const int MacBytes = 16;
 
     /// <summary>
-    /// Bytes of a MAC's tag with its type: the sender's generation ‖ the receiver's generation ‖ MAC.
+    /// Bytes of a MAC's tag with its type: the sender's generation ‖ the receiver's generation ‖ MAC. A generation is
+    /// the number of a session key, the short-lived Diffie-Hellman key from which MAC keys are derived.
     /// </summary>
     public const int MacTagBytes = sizeof(byte) + (2 * sizeof(long)) + MacBytes;
 
@@ -38,7 +45,10 @@ internal static class EnvelopeEncoding
     /// </summary>
     public const int SessionKeyBodyBytes = sizeof(long) + KeyBytes + ClientId.Bytes + sizeof(byte);
 
-    /// <summary>Bytes of a PACK body before its first message: the number of messages.</summary>
+    /// <summary>
+    /// Bytes of a PACK body before its first message: the number of messages. A PACK carries several messages for one
+    /// receiver under one MAC.
+    /// </summary>
     public const int PackHeaderBytes = sizeof(ushort);
 
     /// <summary>Bytes that a message in a PACK takes in addition to its body: kind ‖ length.</summary>
@@ -79,7 +89,10 @@ internal static class EnvelopeEncoding
     public static bool IsRequest(ReadOnlySpan<byte> envelope) =>
         envelope.Length > 1 && (MessageKind)envelope[1] == MessageKind.Request;
 
-    /// <summary>Returns true if an envelope names this epoch. Nothing in it need be authenticated yet.</summary>
+    /// <summary>
+    /// Returns true if the envelope's header has the id of this epoch (a period with one cluster configuration). The
+    /// envelope need not be authenticated yet.
+    /// </summary>
     public static bool IsOf(ReadOnlySpan<byte> envelope, ClusterId epoch) =>
         envelope.Length >= 2 + ClusterId.Bytes
         && System.Buffers.Binary.BinaryPrimitives.ReadUInt128BigEndian(envelope[2..]) == epoch.Value;
@@ -113,7 +126,7 @@ internal static class EnvelopeEncoding
     }
 
     /// <summary>
-    /// Returns true for the kinds that may travel in a PACK: a MAC is enough for them, and they have no payload.
+    /// Returns true for the kinds that may travel in a PACK: a MAC is enough for them, and no batch follows their tag.
     /// </summary>
     public static bool IsPacked(MessageKind kind) =>
         kind

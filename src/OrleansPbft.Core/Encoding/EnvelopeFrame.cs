@@ -1,7 +1,8 @@
 namespace OrleansPbft.Core;
 
 /// <summary>
-/// An envelope split into its parts, which are slices of the received bytes. Nothing in it is authenticated yet.
+/// An envelope split into its parts, which are slices of the received bytes. Nothing in it is authenticated yet. An
+/// envelope is a message as bytes: a header, a body, a tag with the signature or MAC, and for some kinds a batch.
 /// </summary>
 internal readonly struct EnvelopeFrame
 {
@@ -39,7 +40,10 @@ internal readonly struct EnvelopeFrame
     /// <summary>The signature; empty in an envelope without a tag.</summary>
     public ReadOnlyMemory<byte> Signature { get; private init; }
 
-    /// <summary>The index of this envelope among those that one batch signature covers.</summary>
+    /// <summary>
+    /// The index of this envelope among those that one batch signature covers. A batch signature signs the root of a
+    /// Merkle tree whose leaves are envelopes.
+    /// </summary>
     public int LeafIndex { get; private init; }
 
     /// <summary>How many envelopes the batch signature covers: 2 or more.</summary>
@@ -48,7 +52,10 @@ internal readonly struct EnvelopeFrame
     /// <summary>The hashes from the leaf to the root, 32 bytes each. Empty without a batch signature.</summary>
     public ReadOnlyMemory<byte> Path { get; private init; }
 
-    /// <summary>The generation of the sender's session key that the MACs use. Meaningless without a MAC.</summary>
+    /// <summary>
+    /// Identifies the sender's session key, the short-lived Diffie-Hellman key from which the MAC keys were derived.
+    /// Each new session key has a higher generation. Meaningless without a MAC.
+    /// </summary>
     public long SenderGeneration { get; private init; }
 
     /// <summary>The generation of the receiver's session key that the MAC uses. Meaningless in any other tag.</summary>
@@ -66,7 +73,10 @@ internal readonly struct EnvelopeFrame
     /// <summary>Returns true for the kinds that carry the encoding of a batch behind their tag.</summary>
     public static bool HasPayload(MessageKind kind) => kind is MessageKind.PrePrepare or MessageKind.Batch;
 
-    /// <summary>Returns a frame for one message inside a PACK. The PACK's tag authenticates all its messages.</summary>
+    /// <summary>
+    /// Returns a frame for one message inside a PACK, an envelope that carries several messages. The PACK's tag
+    /// authenticates all its messages.
+    /// </summary>
     public EnvelopeFrame InPack(MessageKind kind, ReadOnlyMemory<byte> body) => this with { Kind = kind, Body = body };
 
     /// <summary>Splits an envelope into its parts, and checks every length against its limit first.</summary>

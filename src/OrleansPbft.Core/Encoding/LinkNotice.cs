@@ -1,8 +1,8 @@
 namespace OrleansPbft.Core;
 
 /// <summary>
-/// An unsigned notice from one end of a link to the other: a client is not served, or the next envelope belongs to a
-/// trace (docs/reference/wire-format.md).
+/// An unsigned notice on the connection between a client and a silo. It says either that a client is not on the access
+/// list, or that the next message belongs to a distributed trace (docs/reference/wire-format.md).
 /// </summary>
 /// <remarks>
 /// A notice takes the place of an envelope, in a frame with the reserved replica index <see cref="Replica"/>. It proves

@@ -7,7 +7,10 @@ namespace OrleansPbft.Core;
 /// Writes and reads the canonical bodies of all messages (docs/reference/wire-format.md). Reading trusts nothing and
 /// copies nothing.
 /// </summary>
-/// <remarks>A body never repeats its sender: the only identity is the one the envelope's tag proves.</remarks>
+/// <remarks>
+/// A body travels in an envelope, whose header names the sender, and whose tag (a signature or MAC) proves that name. A
+/// body never repeats the sender, so it cannot claim a different identity.
+/// </remarks>
 internal static class MessageEncoding
 {
     /// <summary>Bytes of the body of a PRE-PREPARE, PREPARE or COMMIT: view ‖ sequence ‖ digest.</summary>
@@ -17,7 +20,8 @@ internal static class MessageEncoding
     public const int CheckpointBodyBytes = sizeof(long) + Digest.Bytes;
 
     /// <summary>
-    /// Bytes of a STATUS body: view ‖ given up ‖ active ‖ stable checkpoint ‖ last executed ‖ highest open.
+    /// Bytes of a STATUS body: view ‖ <see cref="Status.ViewsGivenUp"/> ‖ whether the view is active ‖ stable
+    /// checkpoint ‖ last executed sequence number ‖ <see cref="Status.HighestOpen"/>.
     /// </summary>
     public const int StatusBodyBytes = (5 * sizeof(long)) + sizeof(byte);
 

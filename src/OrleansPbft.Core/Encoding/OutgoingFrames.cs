@@ -1,7 +1,8 @@
 namespace OrleansPbft.Core;
 
 /// <summary>
-/// Queues envelopes for a link, up to a number of bytes, and packs many of them into one message. Not thread-safe.
+/// Queues envelopes (encoded protocol messages) for one connection, up to a number of bytes. It writes many of them,
+/// each as a <see cref="LinkFrame"/>, into one transport message. Not thread-safe.
 /// </summary>
 /// <param name="maxBytes">The most bytes that may wait, headers included.</param>
 internal sealed class OutgoingFrames(int maxBytes)
@@ -29,7 +30,8 @@ internal sealed class OutgoingFrames(int maxBytes)
     }
 
     /// <summary>
-    /// Queues a notice and then the envelope. If there is no room for both, queues neither and returns false.
+    /// Queues a <see cref="LinkNotice"/> and then the envelope. If there is no room for both, queues neither and
+    /// returns false.
     /// </summary>
     public bool TryAdd(ReplicaId replica, ReadOnlyMemory<byte> envelope, byte[] notice)
     {

@@ -1,7 +1,8 @@
 namespace OrleansPbft.Core;
 
 /// <summary>
-/// Why received bytes were dropped before the core saw them. Each reason is counted, and stands for one cause.
+/// Why a received envelope (an encoded message with its signature or MAC) was dropped before the protocol saw it.
+/// Rejections are counted by reason.
 /// </summary>
 internal enum RejectReason : byte
 {
@@ -29,7 +30,7 @@ internal enum RejectReason : byte
     /// <summary>A field has an impossible value, or the encoding is not the canonical one.</summary>
     Malformed,
 
-    /// <summary>The envelope names another cluster or epoch.</summary>
+    /// <summary>The envelope names another cluster, or another configuration (epoch) of this cluster.</summary>
     WrongCluster,
 
     /// <summary>A replica sent what only clients send, or a client what only replicas send.</summary>
@@ -68,7 +69,8 @@ internal enum RejectReason : byte
     ClientNotAllowed,
 
     /// <summary>
-    /// The receiver does not know the session key of the MAC, or no longer. Both sides then tell each other their keys.
+    /// The MAC's key was derived from a session key (a short-lived Diffie-Hellman key) that the receiver does not have.
+    /// Both sides then tell each other their keys.
     /// </summary>
     UnknownSessionKey,
 

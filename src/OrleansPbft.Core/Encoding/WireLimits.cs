@@ -33,7 +33,8 @@ internal sealed class WireLimits
             + (options.MaxBatchSize * BatchEncoding.RequestHeaderBytes)
             + options.MaxBatchBytes;
 
-        // However small MaxResultBytes is, the result of every operation can at least say that it failed.
+        // Add room for the status of every operation, so that a reply can report failures however small MaxResultBytes
+        // is.
         MaxResultsBytes = options.MaxResultBytes + OperationResults.MinBytes(options.MaxOperationsPerRequest);
 
         var proposal =
@@ -71,8 +72,8 @@ internal sealed class WireLimits
     public int MinCertificateSigners { get; init; }
 
     /// <summary>
-    /// The epoch's first checkpoint, the only checkpoint that needs no signatures. Null for the journal's reader, which
-    /// accepts any unsigned checkpoint.
+    /// The checkpoint from which the current cluster configuration started. All replicas know it, so it is the only
+    /// checkpoint that needs no signatures. Null for the journal's reader, which accepts any unsigned checkpoint.
     /// </summary>
     public CheckpointId? Start { get; init; }
 

@@ -6,7 +6,7 @@ namespace OrleansPbft.Core;
 /// <remarks>
 /// The replay compares its state with each certified digest in the journal, so a wrong result is noticed. If a batch is
 /// missing, the replica had stopped during a state transfer. The replay then ends early, and the replica fetches the
-/// state from its peers. The same happens if a row is damaged.
+/// state from its peers. The same happens if a row (a key-value entry of the stored state) is damaged.
 /// </remarks>
 internal sealed class CommittedReplay
 {
@@ -112,7 +112,8 @@ internal sealed class CommittedReplay
         _discarded.Clear();
         if (!isExecuted)
             return;
-        sequence = _state.LastExecuted; // the last batch of an epoch leads to the next checkpoint
+        // A batch that ends the current configuration (epoch) makes LastExecuted jump to the next checkpoint.
+        sequence = _state.LastExecuted;
         if (!_checkpoints.Digests.TryGetValue(sequence, out var certified))
             return;
         if (_state.ComputeDigest() != certified)

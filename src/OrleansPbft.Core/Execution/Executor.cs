@@ -33,7 +33,7 @@ internal sealed class Executor(ReplicaContext context, ReplicatedState state) : 
 
     /// <summary>
     /// Returns the digest of the current state. Null while a checkpoint is being computed, and while the state is lost,
-    /// because a failed read may have interrupted a batch.
+    /// which means that a failed read from storage may have left a batch half executed.
     /// </summary>
     public Digest? ComputeDigest() =>
         IsStateLost || state.IsCheckpointDue || state.SealedCheckpoint is not null
@@ -113,7 +113,7 @@ internal sealed class Executor(ReplicaContext context, ReplicatedState state) : 
     /// <summary>
     /// Starts a background job for the checkpoint that is due, and collects the result of a finished job.
     /// </summary>
-    /// <remarks>Execution goes on meanwhile, but no further than the end of the next interval.</remarks>
+    /// <remarks>Execution goes on meanwhile, but no further than the next checkpoint.</remarks>
     private void AdvanceCheckpoint()
     {
         if (_checkpoint?.Builder != state.SealedCheckpoint)

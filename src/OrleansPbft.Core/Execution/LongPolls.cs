@@ -15,8 +15,8 @@ internal sealed class LongPolls(int capacity)
     private readonly Dictionary<ClientId, int> _counts = [];
 
     /// <summary>
-    /// Keeps a read until one of its topics changes. Returns false if there is no room. One client may use at most half
-    /// of the capacity.
+    /// Keeps a read until one of its topics changes. A topic is a service's name for a part of its state. Returns false
+    /// if there is no room. One client may use at most half of the capacity.
     /// </summary>
     public bool TryAdd(Read read, string[] topics, ReadOnlyMemory<byte> results, Instant now)
     {

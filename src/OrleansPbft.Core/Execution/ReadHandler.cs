@@ -13,7 +13,10 @@ internal sealed class ReadHandler(ReplicaContext context, ReplicatedState state)
     private readonly Dictionary<ClientId, long> _waitingByClient = []; // in the units of RoomOf
     private long _usedRoom;
 
-    /// <summary>False while the state is wrong, lost or not durable, and once the epoch has ended.</summary>
+    /// <summary>
+    /// False while the state differs from the certified state, is unusable after a storage error, or is not durable.
+    /// Also false once the epoch has ended, which means that a new cluster configuration takes over.
+    /// </summary>
     /// <remarks>
     /// The next epoch may already have changed the state. It begins only after a quorum has executed this epoch's last
     /// batch. The correct members of that quorum stop answering, so a client of the old epoch cannot collect a quorum
@@ -26,7 +29,8 @@ internal sealed class ReadHandler(ReplicaContext context, ReplicatedState state)
     /// </summary>
     /// <remarks>
     /// Under load some batch is always prepared but not executed, and the client would reject an answer from the older
-    /// state. A client's waiting reads may take as many bytes as are still free. Beyond that, the client gets Busy.
+    /// state. All waiting reads share <see cref="ProtocolOptions.MaxPendingBytes"/>. A client gets Busy if its reads
+    /// would take more bytes than are still free, so that one client cannot use the whole budget.
     /// </remarks>
     public void OnRead(Read read)
     {
@@ -63,8 +67,9 @@ internal sealed class ReadHandler(ReplicaContext context, ReplicatedState state)
     }
 
     /// <summary>
-    /// Answers the long polls whose topics have changed, and resumes the reads whose awaited batch is executed.
-    /// Thousands of reads may be due at once, so they go through the scheduler's queue for their client.
+    /// Answers the long polls (reads that wait for a change) whose part of the state has changed, and resumes the reads
+    /// whose awaited batch is executed. Thousands of reads may be due at once, so they go through the scheduler's queue
+    /// for their client.
     /// </summary>
     public override void Poll()
     {

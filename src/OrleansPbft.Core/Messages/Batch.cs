@@ -14,7 +14,8 @@ internal sealed class Batch(
 )
 {
     /// <summary>
-    /// The primary's clock when it proposed. Services are told an agreed time instead, which never goes back.
+    /// The primary's clock when it proposed. This value may go back from one batch to the next. So services see the
+    /// agreed time instead, which is derived from these timestamps and never goes back.
     /// </summary>
     public Instant Timestamp { get; } = timestamp;
 

@@ -8,7 +8,10 @@ internal enum ChunkKind : byte
     /// <summary>The <see cref="StateHeader"/> of the checkpoint with this sequence number.</summary>
     Header = 0,
 
-    /// <summary>The <see cref="ChangeSet"/> of the checkpoint with this sequence number.</summary>
+    /// <summary>
+    /// The <see cref="ChangeSet"/> of the checkpoint with this sequence number: the rows (key-value entries) that
+    /// differ from the previous checkpoint.
+    /// </summary>
     Changes = 1,
 
     /// <summary>The list of all key ranges of the state, with their digests. The chunk's number is always 0.</summary>

@@ -3,11 +3,12 @@ using System.Collections.Immutable;
 namespace OrleansPbft.Core;
 
 /// <summary>
-/// A FETCH-CHUNKS message: the sender is fetching the state at a checkpoint, and asks for some of its chunks.
+/// A FETCH-CHUNKS message: the sender is fetching the state at a checkpoint, and asks for some of its chunks (parts
+/// that can be verified separately).
 /// </summary>
 /// <param name="Ids">
-/// At most <see cref="MaxIds"/> distinct chunks. A message without ids gets no answer. It only renews the lease under
-/// which the receiver keeps that state.
+/// At most <see cref="MaxIds"/> distinct chunks. A message without ids gets no answer. It only asks the receiver to
+/// keep that state available for longer.
 /// </param>
 internal sealed record FetchChunks(SequenceNumber Sequence, ImmutableArray<ChunkId> Ids, ReplicaId Sender)
     : IPeerMessage
@@ -16,7 +17,8 @@ internal sealed record FetchChunks(SequenceNumber Sequence, ImmutableArray<Chunk
     public const int MaxIds = 256;
 
     /// <summary>
-    /// The checkpoint after which the sender may need headers and change sets; at most <see cref="Sequence"/>.
+    /// Asks the receiver to keep the header and the <see cref="ChangeSet"/> of each checkpoint after this one, because
+    /// the sender may need them to bring older data up to date. At most <see cref="Sequence"/>.
     /// </summary>
     public SequenceNumber Since { get; init; } = Sequence;
 

@@ -1,6 +1,8 @@
 namespace OrleansPbft.Core;
 
-/// <summary>Encodes one of this replica's own messages as an envelope.</summary>
+/// <summary>
+/// Encodes one of this replica's own messages as an envelope: the message's bytes with a header and a signature.
+/// </summary>
 internal delegate byte[] EnvelopeWriter(IPeerMessage message);
 
 /// <summary>
@@ -32,7 +34,7 @@ internal interface IPeerMessage : IMessage
 
     /// <summary>
     /// Returns the message with an envelope for each nested message. This replica's own nested messages lack an
-    /// envelope until then, because only the host signs.
+    /// envelope until then, because the state machine that made them has no signing key.
     /// </summary>
     IPeerMessage SignNested(EnvelopeWriter sign) => this;
 

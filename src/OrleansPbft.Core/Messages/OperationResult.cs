@@ -18,9 +18,10 @@ public enum OperationStatus : byte
     Rejected = 2,
 
     /// <summary>
-    /// The request had no room left for the operation: too few bytes for its result, or too few steps for a grain's
-    /// call. Nothing changed. After four such operations, the rest of the request is skipped with the same status. The
-    /// data may be a sentence with the size of the result and its limit, in UTF-8.
+    /// The operations of one request share a limit on result bytes, and a limit on the work that their grain calls may
+    /// do. Too little of either was left for this operation. Nothing changed. After four such operations, the rest of
+    /// the request is skipped with the same status. The data may be a sentence with the size of the result and its
+    /// limit, in UTF-8.
     /// </summary>
     ResultTooLarge = 3,
 }
@@ -33,9 +34,10 @@ public enum OperationStatus : byte
 public readonly record struct OperationResult(OperationStatus Status, ReadOnlyMemory<byte> Data)
 {
     /// <summary>
-    /// The operation's zero-based index in the ledger, which is needed to ask for its receipt. Null if the operation
-    /// was not ordered, if the cluster keeps no ledger, or if the operation changed nothing and the ledger had no room
-    /// for it (docs/guides/receipts.md).
+    /// The operation's zero-based index in the ledger, the cluster's tamper-evident log of operations. The index is
+    /// needed to ask for a receipt, a signed proof that the ledger contains the operation. Null if the operation was
+    /// not ordered, if the cluster keeps no ledger, or if the operation changed nothing and the ledger had no room for
+    /// it (docs/guides/receipts.md).
     /// </summary>
     public long? LedgerIndex { get; init; }
 

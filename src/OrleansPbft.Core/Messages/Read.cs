@@ -4,6 +4,7 @@ namespace OrleansPbft.Core;
 
 /// <summary>
 /// A READ message: read-only operations that a client sends to all replicas, outside any session and without ordering.
+/// Each replica answers directly from its state.
 /// </summary>
 /// <remarks>The class is immutable. A replica answers all operations of one read from the same state.</remarks>
 internal sealed class Read(
@@ -28,15 +29,15 @@ internal sealed class Read(
     /// </summary>
     public ImmutableArray<ReadOnlyMemory<byte>> Operations { get; } = operations;
 
-    /// <summary>The signed envelope exactly as received.</summary>
+    /// <summary>The signed bytes of the message, exactly as received.</summary>
     public ReadOnlyMemory<byte> Envelope { get; } = envelope;
 
     /// <inheritdoc cref="Request.KeyGeneration"/>
     public long KeyGeneration { get; init; }
 
     /// <summary>
-    /// For a read that has waited at this replica: the highest sequence number that was prepared when it first arrived.
-    /// Otherwise null. It is not part of the message.
+    /// A replica may delay a read until it has executed every batch that was prepared when the read arrived. After such
+    /// a delay, this is the highest sequence number of those batches. Otherwise null. It is not part of the message.
     /// </summary>
     public SequenceNumber? WaitedFor { get; private init; }
 

@@ -34,15 +34,16 @@ internal sealed class ReadReply(
     public ReadStatus Status { get; } = status;
 
     /// <summary>
-    /// The results in their canonical encoding (<c>OperationResults</c>), or the retry hint of a busy replica.
+    /// The results in their canonical encoding (<c>OperationResults</c>), or a busy replica's suggested delay
+    /// (<see cref="RetryHint"/>).
     /// </summary>
     public ReadOnlyMemory<byte> Results { get; } = results;
 
     public ReplicaId Sender { get; } = sender;
 
     /// <summary>
-    /// The generation of the client's session key for authenticating this reply, or 0 if it must be signed. Not part of
-    /// the message (<see cref="Read.KeyGeneration"/>).
+    /// Identifies the client's short-lived Diffie-Hellman key from which this reply's MAC key is derived, or is 0 if
+    /// the reply must be signed. Not part of the message (<see cref="Read.KeyGeneration"/>).
     /// </summary>
     public long KeyGeneration { get; init; }
 

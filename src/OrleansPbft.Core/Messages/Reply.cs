@@ -1,6 +1,10 @@
 namespace OrleansPbft.Core;
 
-/// <summary>What became of a request as a whole. Only <see cref="Executed"/> has results.</summary>
+/// <summary>
+/// What became of a request as a whole. Only <see cref="Executed"/> has results. A client numbers its requests within a
+/// <see cref="Session"/>, which has an expiry. The session's window is the range of request numbers that the replicas
+/// currently accept.
+/// </summary>
 internal enum ReplyStatus : byte
 {
     /// <summary>Ordered and executed; <see cref="Reply.Results"/> has one result for each operation.</summary>
@@ -8,12 +12,14 @@ internal enum ReplyStatus : byte
 
     /// <summary>
     /// The session has expired. The request was not executed and never will be, so it can be sent in a new session. The
-    /// results are a <see cref="AgreedTimeEncoding"/>.
+    /// results hold the cluster's time (<see cref="AgreedTimeEncoding"/>).
     /// </summary>
     SessionExpired = 2,
 
-    /// <summary>The session expired so long ago that nobody knows whether the request was executed. The results are a
-    /// <see cref="AgreedTimeEncoding"/>.</summary>
+    /// <summary>
+    /// The session expired so long ago that the replicas may have deleted it, so they cannot tell whether the request
+    /// was executed. The results hold the cluster's time (<see cref="AgreedTimeEncoding"/>).
+    /// </summary>
     SessionUnknown = 3,
 
     /// <summary>
@@ -25,7 +31,8 @@ internal enum ReplyStatus : byte
     AboveWindow = 5,
 
     /// <summary>
-    /// There is no room now, for the request or for its session. <see cref="Reply.Results"/> holds the retry hint.
+    /// There is no room now, for the request or for its session. <see cref="Reply.Results"/> holds the suggested delay
+    /// (<see cref="RetryHint"/>).
     /// </summary>
     Busy = 6,
 
@@ -58,7 +65,10 @@ internal enum ReplyStatus : byte
 /// </summary>
 /// <param name="View">The sender's last active view, which tells the client who the primary is.</param>
 /// <param name="Sequence">The sequence number at which the request was executed, or zero if it was not.</param>
-/// <param name="Results">The results in their canonical encoding (<see cref="OperationResults"/>), or a hint.</param>
+/// <param name="Results">
+/// The results in their canonical encoding (<see cref="OperationResults"/>), or the data that <see cref="ReplyStatus"/>
+/// describes for a refusal.
+/// </param>
 internal sealed record Reply(
     View View,
     RequestId Request,
@@ -93,8 +103,8 @@ internal sealed record Reply(
         MessageEncoding.MinReplyBodyBytes + Results.Length + (IsExecution(Status) ? Digest.Bytes : 0);
 
     /// <summary>
-    /// The generation of the client's session key for authenticating this reply, or 0 if it must be signed. Not part of
-    /// the message (<see cref="Request.KeyGeneration"/>).
+    /// Identifies the client's short-lived Diffie-Hellman key from which this reply's MAC key is derived, or is 0 if
+    /// the reply must be signed. Not part of the message (<see cref="Request.KeyGeneration"/>).
     /// </summary>
     public long KeyGeneration { get; init; }
 

@@ -43,8 +43,9 @@ internal sealed class Request(
     public ReadOnlyMemory<byte> Envelope { get; } = envelope;
 
     /// <summary>
-    /// The generation of the client's session key, if the request came with a good MAC for this replica: the answer can
-    /// use the same key. 0 if the answer must be signed. Only this replica knows it; it is not part of the message.
+    /// If the request came with a valid MAC for this replica, identifies the client's short-lived Diffie-Hellman key
+    /// from which the MAC key was derived. The reply can then carry a MAC too. Otherwise 0, and the reply must be
+    /// signed. The receiver sets this value, so it may differ between replicas.
     /// </summary>
     public long KeyGeneration { get; init; }
 

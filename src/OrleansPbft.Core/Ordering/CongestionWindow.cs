@@ -1,18 +1,19 @@
 namespace OrleansPbft.Core;
 
 /// <summary>
-/// Keeps a leader from proposing more bytes than its links carry in a short time (ADR 0038). The primary's votes and
-/// heartbeats queue behind its proposals, so too many bytes in flight would make the backups suspect it.
+/// Keeps the primary from proposing more bytes than its network links carry in a short time (ADR 0038). The primary's
+/// votes and heartbeats queue behind its proposals, so too many bytes in flight would make the backups suspect it.
 /// </summary>
 /// <remarks>
-/// The limit begins low in each view. It grows while batches are executed quickly, and shrinks when a batch is slow.
-/// The network's base latency alone does not lower the limit.
+/// A batch is in flight from its proposal to its execution. The limit on the bytes in flight begins low in each view.
+/// It grows while batches are executed quickly, and shrinks when a batch is slow. The network's base latency alone does
+/// not lower the limit.
 /// </remarks>
 internal sealed class CongestionWindow(ProtocolOptions options)
 {
     /// <summary>
-    /// How many bytes we count on a link to carry within half of <see cref="ProtocolOptions.RequestTimeout"/>.
-    /// Operators are told to provide more.
+    /// The assumed minimum bandwidth: the bytes that a link carries in one period, which is half of
+    /// <see cref="ProtocolOptions.RequestTimeout"/>. The documented requirement for operators is higher.
     /// </summary>
     private const int MinBytesPerPeriod = 1 << 20;
 
@@ -58,7 +59,8 @@ internal sealed class CongestionWindow(ProtocolOptions options)
         // time to get them executed. Delayed votes can make either interval look too short.
         var took = TimeSpans.Max(mark.ProposingTime, now.Since(mark.Since));
         var unexplained = took - (_period * ((double)mark.BytesInFlight / MinBytesPerPeriod));
-        // The base latency is capped at three message delays, one for each phase, of a tenth of the period each.
+        // Cap the estimate of the base latency, so that a slow link is not mistaken for a distant one. The cap allows a
+        // tenth of the period for each of the three phases.
         _baseLatency = TimeSpans.Min(TimeSpans.Min(took, _period * 0.3), TimeSpans.Max(unexplained, _baseLatency));
 
         var allowed = _baseLatency + (_period / 5);

@@ -98,9 +98,10 @@ internal sealed class Leader(ReplicaId self, ProtocolOptions options)
     {
         Advance(now);
 
-        // The state has changed so much that execution defers every request until the next checkpoint (_defersUntil).
-        // Fill the sequence numbers up to there with empty batches. They ignore the pipeline limit, so the queued
-        // requests wait for one round of votes instead of up to CheckpointInterval / Pipeline rounds.
+        // The state's changes since the last checkpoint have reached their memory limit. So until the next checkpoint
+        // (_defersUntil), execution would skip ("defer") every request. Fill the sequence numbers up to there with
+        // empty batches. They ignore the pipeline limit, so the queued requests wait for one round of votes instead of
+        // up to CheckpointInterval / Pipeline rounds.
         while (_leads && Queued > 0 && _next <= _defersUntil && _next <= _stableCheckpoint.Plus(_options.LogWindow))
             Propose([], output);
         while (IsTimeToPropose(output))
@@ -168,7 +169,8 @@ internal sealed class Leader(ReplicaId self, ProtocolOptions options)
     }
 
     /// <summary>
-    /// Removes the executed proposals from the outstanding ones. Their deferred requests go back into the queue.
+    /// Removes the executed proposals from the outstanding ones. Requests that execution has deferred, because a limit
+    /// on work or memory was reached, go back into the queue.
     /// </summary>
     private void Finish(IReadOnlySet<RequestId>? deferred)
     {
@@ -225,8 +227,9 @@ internal sealed class Leader(ReplicaId self, ProtocolOptions options)
         _queue.ComputeShares(_now, areShared: _load.IsBusy);
         if (_queue.Ready == 0 && _outstanding.Count == 0)
         {
-            // Only throttled clients have requests waiting. If the cluster stays idle, end their pause early: backups
-            // that see requests wait while nothing is executed would suspect this primary.
+            // All waiting requests belong to clients that are paused for using too much of the replica's time. If the
+            // cluster stays idle, end their pause early: backups that see requests wait while nothing is executed would
+            // suspect this primary.
             var idleSince = Instant.Max(_executedAt, _viewBeganAt);
             if (!IsDue(Instant.Min(_queue.PausedUntil, idleSince.Plus(_options.RequestTimeout / 4)), output))
                 return false;
@@ -234,8 +237,8 @@ internal sealed class Leader(ReplicaId self, ProtocolOptions options)
             return true;
         }
 
-        // Every waiting client is paused or has its whole share in flight. No timer is needed, because the replica
-        // sends an update when an outstanding batch is executed.
+        // Every waiting client is paused or already has as many requests in flight as it may (RequestQueue.Share). No
+        // timer is needed, because the replica sends an update when an outstanding batch is executed.
         if (_queue.Ready == 0)
             return false;
         if (_queue.Ready >= _options.MaxBatchSize || _queue.ReadyBytes >= _options.MaxBatchBytes)
@@ -267,8 +270,9 @@ internal sealed class Leader(ReplicaId self, ProtocolOptions options)
     /// <see cref="ProtocolOptions.MaxBatchDelay"/>.
     /// </summary>
     /// <remarks>
-    /// Only requests within their client's share prolong the wait. The wait counts as a busy pipeline, so that the
-    /// shares stay in force. One client therefore cannot prolong the wait with more requests than its share.
+    /// Only requests within their client's <see cref="RequestQueue.Share"/> prolong the wait. Shares apply only while
+    /// the pipeline is busy, so the wait counts as busy time. One client therefore cannot prolong the wait with more
+    /// requests than its share.
     /// </remarks>
     private Instant BurstEnds(TimeSpan hold)
     {

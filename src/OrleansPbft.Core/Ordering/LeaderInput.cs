@@ -1,6 +1,8 @@
 namespace OrleansPbft.Core;
 
-/// <summary>What can happen to a <see cref="Leader"/>.</summary>
+/// <summary>
+/// The kinds of input for a <see cref="Leader"/>, the state machine that makes the primary's batches.
+/// </summary>
 internal enum LeaderInputKind : byte
 {
     /// <summary>Nothing; never a valid input.</summary>
@@ -22,7 +24,10 @@ internal enum LeaderInputKind : byte
     /// <summary>The whole cluster is about to stop: propose up to the next checkpoint, and nothing after it.</summary>
     Close,
 
-    /// <summary>A client has used more than its share of the node's time, so its requests wait while others are served.</summary>
+    /// <summary>
+    /// A client has used more than its fair share of the replica's processing time, so the leader proposes the requests
+    /// of other clients first.
+    /// </summary>
     Throttle,
 }
 

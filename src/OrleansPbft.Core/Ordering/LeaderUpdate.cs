@@ -1,11 +1,12 @@
 namespace OrleansPbft.Core;
 
 /// <summary>
-/// A replica's view and progress, as reported to its own leader. Each update supersedes the earlier updates. If an
-/// update is lost, a request may be delayed until the replica hands it over again.
+/// A replica's view and progress, as reported to its own <see cref="Leader"/>, the state machine that makes the batches
+/// while the replica is the primary. Each update supersedes the earlier updates. If an update is lost, a request may be
+/// delayed until the replica hands it over again.
 /// </summary>
 /// <param name="IsPrimary">
-/// True if the leader leads: this replica is the primary of the view, and the view is active.
+/// True if the leader may propose: this replica is the primary of the view, and the view is active.
 /// </param>
 /// <param name="NextSequence">The first sequence number that was free to propose when the view became active, or when the leader was replaced.</param>
 internal sealed record LeaderUpdate(
@@ -23,8 +24,8 @@ internal sealed record LeaderUpdate(
     public IReadOnlyList<RequestId>? Evicted { get; init; }
 
     /// <summary>
-    /// Requests that were in an executed batch but were deferred, and so must be proposed again. Null if there are
-    /// none.
+    /// Requests that were in an executed batch but were skipped because a limit on work or memory was reached. They
+    /// must be proposed again. Null if there are none.
     /// </summary>
     public IReadOnlySet<RequestId>? Deferred { get; init; }
 

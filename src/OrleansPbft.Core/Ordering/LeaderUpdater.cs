@@ -1,6 +1,9 @@
 namespace OrleansPbft.Core;
 
-/// <summary>Tells the replica's own <see cref="Leader"/> whether it leads, and what became of its proposals.</summary>
+/// <summary>
+/// Keeps the replica's own <see cref="Leader"/> informed. The leader is the state machine that makes the batches while
+/// this replica is the primary. It learns here whether it may propose, and what became of its proposals.
+/// </summary>
 internal sealed class LeaderUpdater(ReplicaContext context, ReplicatedState state) : ReplicaComponent(context)
 {
     private SequenceNumber _firstFree; // the leader proposes from here on

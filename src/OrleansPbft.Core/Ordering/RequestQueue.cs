@@ -9,9 +9,9 @@ namespace OrleansPbft.Core;
 /// than <see cref="TurnBytes"/> puts its client in debt, and the client skips turns until the debt is paid. So clients
 /// also share the bytes evenly. Each operation after a request's first counts as <see cref="OperationBytes"/> more
 /// bytes, because even a short operation takes time.</para>
-/// <para>A client has at most <see cref="Share"/> requests in flight, so a flooding client cannot fill every batch and
-/// slow down light clients. The queue has no limit of its own: the replica hands over only the requests that it has
-/// admitted.</para>
+/// <para>A client has at most <see cref="Share"/> requests in flight (proposed and not yet executed), so a flooding
+/// client cannot fill every batch and slow down light clients. The queue has no limit of its own: the replica hands
+/// over only the requests that it has admitted.</para>
 /// </remarks>
 internal sealed class RequestQueue
 {
@@ -24,7 +24,10 @@ internal sealed class RequestQueue
     /// </summary>
     public const int OperationBytes = 128;
 
-    /// <summary>The fixed cost of a batch, in requests (ADR 0017 has the measurement).</summary>
+    /// <summary>
+    /// The fixed overhead of agreeing on a batch, expressed as the number of requests that cost as much (ADR 0017 has
+    /// the measurement).
+    /// </summary>
     public const int BatchCost = 8;
 
     private readonly Dictionary<ClientId, Lane> _byClient = [];
@@ -120,7 +123,7 @@ internal sealed class RequestQueue
             Ready += ready;
             ReadyBytes += lane.Bytes * ready / lane.Count;
             // This client wants more than its share. Its requests join batches that are proposed anyway, and do not
-            // start the batch timer.
+            // count for ReadySince, so their age never causes an extra batch.
             if (ready < lane.Count)
                 continue;
             var since = Instant.Max(lane.OldestArrival, lane.ThrottledAt);
@@ -192,7 +195,10 @@ internal sealed class RequestQueue
         lane.Until = Instant.Max(lane.Until, until);
     }
 
-    /// <summary>Requeues a finished request that was deferred, ahead of all others of its client.</summary>
+    /// <summary>
+    /// Requeues a finished request that was deferred, ahead of all others of its client. A request is deferred if
+    /// execution skips it because a limit on work or memory was reached.
+    /// </summary>
     /// <remarks>
     /// The client's limit drops to one request in flight, and grows by one for each finished request. Otherwise the
     /// client's costly requests would fill each batch, only to be deferred again.

@@ -13,12 +13,16 @@ namespace OrleansPbft.Core;
 /// </remarks>
 internal sealed class Pacemaker(ReplicaContext context) : ReplicaComponent(context)
 {
-    /// <summary>How often a suspicion is sent within its lease, so that a lost message does not end it.</summary>
+    /// <summary>
+    /// How often a SUSPECT is sent within the time for which it counts (<see cref="Lease"/>), so that one lost message
+    /// does not let the suspicion expire.
+    /// </summary>
     private const int SendsPerLease = 4;
 
-    // Fractions of the primary's term. A resignation, or f + 1 suspicions, after that fraction is reported as the
-    // planned rotation instead of a failure. The two are really due at 0.8 and 1, but the term may have begun a little
-    // earlier at other replicas.
+    // The primary rotates after a fixed time, its term. These constants are fractions of the term. If the primary
+    // resigns, or f + 1 replicas suspect it, after that fraction, the event is reported as the planned rotation instead
+    // of a failure. The two events are due at 0.8 and 1. The constants are lower because the term may have begun a
+    // little earlier at other replicas.
     private const double PlannedResignation = 0.6;
     private const double PlannedSuspicion = 0.9;
 
@@ -120,7 +124,8 @@ internal sealed class Pacemaker(ReplicaContext context) : ReplicaComponent(conte
     }
 
     /// <summary>
-    /// Ends our term a little early. Right after a checkpoint, the next view has the least to propose again.
+    /// Resigns if this replica is the primary and its term is nearly over. Right after a checkpoint, the next view has
+    /// the least to propose again.
     /// </summary>
     public void OnCheckpointStable()
     {

@@ -1,7 +1,8 @@
 namespace OrleansPbft.Core;
 
 /// <summary>
-/// The three time-outs that end a view: its primary is absent, it makes no progress, or its term is over.
+/// The three time-outs that end a view: its primary is absent, it makes no progress, or its term is over. The term is
+/// the fixed time after which the next replica becomes the primary.
 /// </summary>
 /// <remarks>
 /// The first two time-outs double with each view that makes no progress, up to a limit, so that a slow network

@@ -1,6 +1,8 @@
 namespace OrleansPbft.Core;
 
-/// <summary>Names a session among those of its client. The client chooses it (ADR 0044).</summary>
+/// <summary>
+/// Identifies a session, which is a numbered series of one client's requests. The client chooses it (ADR 0044).
+/// </summary>
 /// <param name="Value">
 /// The expiry in seconds since 1970 (32 bits), then 31 random bits. The random bits keep apart the sessions of programs
 /// that share a client key.
@@ -13,7 +15,10 @@ internal readonly record struct SessionId(long Value)
     /// <summary>The placeholder for reads, which belong to no session.</summary>
     public static SessionId None => new(0);
 
-    /// <summary>No request of the session is executed at this agreed time, or later.</summary>
+    /// <summary>
+    /// No request of the session is executed once the cluster's agreed time, which follows the batches' timestamps, has
+    /// reached this instant.
+    /// </summary>
     public Instant Expiry => new((Value >> RandomBits) * MicrosecondsPerSecond);
 
     /// <summary>Makes an id. The expiry is rounded down to a second.</summary>

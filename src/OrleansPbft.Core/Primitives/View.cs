@@ -1,8 +1,8 @@
 namespace OrleansPbft;
 
 /// <summary>
-/// A period in which one replica is the primary: the replica whose index is the view's number modulo n. Each epoch
-/// starts in view 0, and its view only grows.
+/// A period in which one replica is the primary: the replica whose index is the view's number modulo n. The number
+/// starts at 0, and only grows until the cluster's configuration changes. It then starts at 0 again.
 /// </summary>
 /// <param name="Number">0 or more. One view change a second would take 292 billion years to exhaust it.</param>
 public readonly record struct View(long Number) : IComparable<View>

@@ -2,9 +2,9 @@ namespace OrleansPbft.Core;
 
 /// <summary>Admits requests, and keeps them until they are executed (OSDI 1999, section 4.1).</summary>
 /// <remarks>
-/// The primary hands the requests to its <see cref="Leader"/>. A backup tells the client who the primary is, and
-/// forwards the requests at a limited rate. Forwarding serves clients that cannot reach the primary. It also keeps a
-/// faulty client from deposing a correct primary by sending a request only to the backups.
+/// The primary hands the requests to its <see cref="Leader"/>, which puts them into batches. A backup tells the client
+/// who the primary is, and forwards the requests at a limited rate. Forwarding serves clients that cannot reach the
+/// primary. It also keeps a faulty client from deposing a correct primary by sending a request only to the backups.
 /// </remarks>
 internal sealed class RequestPool(ReplicaContext context) : ReplicaComponent(context)
 {

@@ -1,6 +1,9 @@
 namespace OrleansPbft.Core;
 
-/// <summary>Lets the host decide when a replica's costly work is done, and measure whom it is done for (ADR 0019).</summary>
+/// <summary>
+/// Lets the host decide when a replica's costly work is done, and measure whom it is done for (ADR 0019). The host is
+/// the code that runs the replica. To step the replica is to let it handle one input.
+/// </summary>
 /// <remarks>A scheduler can delay work, as a slow network can. It cannot change a vote, a result or a digest.</remarks>
 internal interface IReplicaScheduler
 {
@@ -11,7 +14,8 @@ internal interface IReplicaScheduler
     bool TryBeginBatch();
 
     /// <summary>
-    /// Queues a read whose awaited batch is executed. The host delivers the read again when its client's turn comes.
+    /// Queues a read that had to wait for a batch, which is now executed. The host shares the replica's time between
+    /// clients, and delivers the read again when it next schedules the read's client.
     /// </summary>
     /// <returns>False if the read is to be answered at once.</returns>
     bool TryRequeue(Read read);

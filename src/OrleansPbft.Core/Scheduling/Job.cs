@@ -1,9 +1,14 @@
 namespace OrleansPbft.Core;
 
-/// <summary>A computation that is too long for a step, such as hashing a checkpoint. It reads only immutable data.</summary>
+/// <summary>
+/// A background computation that would block the replica's message handling for too long, such as hashing a checkpoint.
+/// It reads only immutable data.
+/// </summary>
 internal abstract class Job(StateSnapshot state)
 {
-    /// <summary>The rows that the job reads. The storage keeps them until the job is done.</summary>
+    /// <summary>
+    /// The snapshot's rows (key-value entries) that the job reads. The storage keeps them until the job is done.
+    /// </summary>
     public RowOverlay Rows { get; } = state.Rows.Pin();
 
     /// <summary>The peer that has asked for the job, and is charged for its time; null for the replica's own work.</summary>

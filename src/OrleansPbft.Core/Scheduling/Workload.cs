@@ -3,22 +3,28 @@ namespace OrleansPbft.Core;
 /// <summary>What a replica's thread spends its time on.</summary>
 internal enum WorkloadKind
 {
-    /// <summary>Time-outs, the leader, and whatever has no other kind.</summary>
+    /// <summary>Time-outs, making batches, and whatever has no other kind.</summary>
     Protocol = 0,
 
-    /// <summary>Verifying and handling one envelope of a peer or a client.</summary>
+    /// <summary>Verifying and handling one message of a peer or a client.</summary>
     Message,
 
     /// <summary>Executing one ordered request.</summary>
     Request,
 
-    /// <summary>Executing a poll for work that is due: reminders, one-way calls, and purging deleted rows.</summary>
+    /// <summary>
+    /// Executing an operation that only runs work which earlier operations have scheduled: reminders, one-way grain
+    /// calls, and purging deleted data.
+    /// </summary>
     ScheduledWork,
 
-    /// <summary>The rest of a batch: expiring sessions, pruning the ledger, and committing the changes.</summary>
+    /// <summary>
+    /// The work for a batch outside of its requests: expiring client sessions, pruning the log of operations (the
+    /// ledger), and collecting the state's changes.
+    /// </summary>
     Batch,
 
-    /// <summary>Sealing a checkpoint, or storing a stable one.</summary>
+    /// <summary>Collecting the changes for a checkpoint's digest, or storing a stable checkpoint.</summary>
     Checkpoint,
 
     /// <summary>Verifying and storing the state that this replica fetches.</summary>

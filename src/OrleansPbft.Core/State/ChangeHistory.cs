@@ -2,11 +2,14 @@ using System.Buffers.Binary;
 
 namespace OrleansPbft.Core;
 
-/// <summary>The headers and change sets of the last checkpoints, for peers that are behind. Not thread-safe.</summary>
+/// <summary>
+/// Keeps the <see cref="StateHeader"/> and the change set (the differences from the previous checkpoint) of each recent
+/// checkpoint. A lagging peer can then fetch the changes instead of the whole state. Not thread-safe.
+/// </summary>
 /// <remarks>
-/// The history takes at most a quarter of the state's size, and keeps nothing for longer than a day of agreed time.
-/// While a peer is catching up from it, the history may grow as large as the state. The history is not replicated, so
-/// it may differ between replicas.
+/// The history takes at most a quarter of the state's size, and keeps nothing for longer than a day, by the
+/// checkpoints' timestamps. While a peer is catching up from it, the history may grow as large as the state. The
+/// history is not replicated, so it may differ between replicas.
 /// </remarks>
 /// <param name="minBytes">How many bytes the history may take, however small the state is.</param>
 internal sealed class ChangeHistory(IStateStorage storage, long minBytes)
@@ -30,7 +33,9 @@ internal sealed class ChangeHistory(IStateStorage storage, long minBytes)
     /// <summary>The oldest checkpoint from which a peer is catching up; null for none.</summary>
     public SequenceNumber? NeededAfter { get; set; }
 
-    /// <summary>The key of the row whose version field stores <see cref="Bytes"/>.</summary>
+    /// <summary>
+    /// The storage key under which <see cref="Bytes"/> is saved, in the <see cref="Row.Version"/> field.
+    /// </summary>
     private static ReadOnlySpan<byte> SizeKey => "history"u8;
 
     /// <inheritdoc cref="IRowReader.Get"/>
@@ -105,8 +110,8 @@ internal sealed class ChangeHistory(IStateStorage storage, long minBytes)
 
     /// <summary>Writes the change set of a checkpoint, if the writes of <see cref="Add"/> have kept its header.</summary>
     /// <remarks>
-    /// The storage holds an atomic write in memory twice, so the change set is no part of the checkpoint's write. If a
-    /// crash comes between the two, peers fetch this change set from another replica.
+    /// The storage holds an atomic write in memory twice, so the change set, which may be large, is written separately
+    /// from the checkpoint. If a crash comes between the two, peers fetch this change set from another replica.
     /// </remarks>
     public void WriteChanges(SequenceNumber sequence, ChangeSet changes)
     {

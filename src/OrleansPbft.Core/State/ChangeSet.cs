@@ -2,12 +2,17 @@ using Blake3;
 
 namespace OrleansPbft.Core;
 
-/// <summary>The rows that differ between a checkpoint and the one before it.</summary>
+/// <summary>
+/// The rows (key-value entries) of the replicated state that differ between a checkpoint and the one before it.
+/// </summary>
 /// <remarks>Encoded: (table (u8) ‖ row)*, in ascending order of table and key.</remarks>
 /// <param name="Tables">The changes of each table that has any.</param>
 internal sealed record ChangeSet(WriteBatch[] Tables)
 {
-    /// <summary>Decodes a change set. The caller must have verified the bytes against a certified header.</summary>
+    /// <summary>
+    /// Decodes a change set. The caller must have verified the bytes against the digest in a certified
+    /// <see cref="StateHeader"/>.
+    /// </summary>
     public static ChangeSet Decode(ReadOnlySpan<byte> bytes)
     {
         List<WriteBatch> tables = [];

@@ -2,10 +2,17 @@ using System.Collections.Immutable;
 
 namespace OrleansPbft.Core;
 
-/// <summary>A key's row at the last checkpoint, and its row now. A removal stands for an absent row.</summary>
+/// <summary>
+/// A key's row (its version and value) at the last checkpoint, and its row now. A <see cref="Row.Removal"/> stands for
+/// an absent row.
+/// </summary>
 internal readonly record struct RowChange(Row Before, Row After);
 
-/// <summary>Computes a checkpoint from the previous one and the changes since: its ranges, hashes and digest.</summary>
+/// <summary>
+/// Computes a checkpoint from the previous one and the changes since: its ranges, hashes and digest. Each table of the
+/// state is divided into key ranges that have their own hashes. A range that grows too large is split, which requires
+/// reading its rows.
+/// </summary>
 /// <remarks>That takes microseconds for each changed row. The builder is immutable, so a <see cref="Job"/> can do it.</remarks>
 /// <param name="header">The agreed time and the tables of the new checkpoint.</param>
 /// <param name="tables">The changes of each table, in any order, each key once.</param>

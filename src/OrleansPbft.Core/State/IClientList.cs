@@ -28,7 +28,10 @@ internal interface IClientList
     /// </summary>
     static string AddTo(string services, bool isListed) => isListed ? $"{services},{ServiceName}" : services;
 
-    /// <summary>How many clients are in the cluster file. They always stay on the list, and may allow others.</summary>
+    /// <summary>
+    /// How many clients the cluster file (the cluster's configuration) names. Only a new configuration can remove them,
+    /// and they may add other clients to the list.
+    /// </summary>
     int PermanentClients { get; }
 
     /// <summary>

@@ -1,9 +1,13 @@
 namespace OrleansPbft.Core;
 
-/// <summary>The service whose state is the cluster's configuration. It decides when an epoch ends (ADR 0049).</summary>
+/// <summary>
+/// The service whose state is the cluster's configuration. It decides when an epoch, the period with one configuration,
+/// ends (ADR 0049).
+/// </summary>
 /// <remarks>
-/// The header of its table is the digest of the configuration that applies after this state. So the certificate of an
-/// epoch's last checkpoint also proves which configuration follows.
+/// The service's <see cref="StateTable.Header"/>, which the state's digest covers, is the digest of the configuration
+/// that applies after this state. So the certificate of an epoch's last checkpoint also proves which configuration
+/// follows.
 /// </remarks>
 internal interface IConfigurationService
 {
@@ -25,6 +29,9 @@ internal interface IConfigurationService
     /// </summary>
     bool IsProgramAgreed { get; }
 
-    /// <summary>The last batch that asked for a checkpoint. A hint for the leader, not part of the state.</summary>
+    /// <summary>
+    /// The last batch in which a client asked for a checkpoint. An idle primary then proposes empty batches to reach
+    /// the next checkpoint. This is only a hint, and not part of the replicated state.
+    /// </summary>
     SequenceNumber CheckpointRequestedAt => SequenceNumber.Zero;
 }

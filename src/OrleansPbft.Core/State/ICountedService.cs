@@ -1,13 +1,14 @@
 namespace OrleansPbft.Core;
 
 /// <summary>
-/// A service that limits how much work the operations of one request may cause together. Otherwise a bundle of a
-/// thousand expensive ones would stop all replicas for many seconds.
+/// A service that limits how much work the operations of one request may cause together. Otherwise a request with a
+/// thousand expensive operations would stop all replicas for many seconds.
 /// </summary>
 internal interface ICountedService
 {
     /// <summary>
-    /// How many steps the operations of the current request or read took. Each is a unit of <see cref="Work"/>.
+    /// The work that the operations of the current request or read have done so far. A step is one unit of
+    /// <see cref="Work"/>, and is counted identically at every replica.
     /// </summary>
     int Steps { get; }
 

@@ -1,6 +1,9 @@
 namespace OrleansPbft.Core;
 
-/// <summary>Records ordered operations in a Merkle log (ADR 0055). It is exempt from the quota.</summary>
+/// <summary>
+/// The ledger: a service that records ordered operations as the entries of a Merkle log (ADR 0055). Its size does not
+/// count against <see cref="ProtocolOptions.MaxStateMiB"/>.
+/// </summary>
 internal interface ILedger
 {
     /// <summary>
@@ -22,7 +25,10 @@ internal interface ILedger
 
     /// <summary>Records the operation that has just ended.</summary>
     /// <param name="operation">The operation, with its <see cref="ServiceAddress"/>.</param>
-    /// <param name="isPrivileged">True if the operation succeeded with <see cref="IStateMachine.WasLastPrivileged"/>.</param>
+    /// <param name="isPrivileged">
+    /// True if the operation succeeded, and needed a permission to change the state
+    /// (<see cref="IStateMachine.WasLastPrivileged"/>).
+    /// </param>
     /// <returns>False if the operation gets no entry. A privileged operation always gets an entry.</returns>
     bool TryAppend(
         in OperationContext context,

@@ -64,13 +64,15 @@ public interface IStateMachine
     internal Digest Root => State.Root;
 
     /// <summary>
-    /// True if the replica leaves <see cref="StateQuota"/> to this service, which applies it itself or is exempt.
+    /// True if the replica need not enforce the state's size limit (<see cref="StateQuota"/>) for this service, because
+    /// the service enforces the limit itself or is exempt.
     /// </summary>
     internal bool ChecksQuota => false;
 
     /// <summary>
     /// False if the last successful <see cref="Apply"/> needed no permission to change anything. Any client can send
-    /// such operations, so the ledger limits the space that they take. A service without access rules leaves this true.
+    /// such operations, so the ledger (the cluster's log of operations) limits the space that they take. A service
+    /// without access rules leaves this true.
     /// </summary>
     internal bool WasLastPrivileged => true;
 
@@ -131,7 +133,7 @@ public interface IStateMachine
     /// </returns>
     /// <remarks>
     /// The replica calls this method at each start, after a state transfer, and to roll back an operation that exceeds
-    /// the quota. So the method should not read all entries.
+    /// <see cref="ProtocolOptions.MaxStateMiB"/>. So the method should not read all entries.
     /// </remarks>
     bool Restore(StateTable state);
 }

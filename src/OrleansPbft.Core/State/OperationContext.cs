@@ -15,7 +15,10 @@ public readonly record struct OperationContext
     /// <summary>The client that signed the request.</summary>
     public ClientId Client { get; init; }
 
-    /// <summary>The agreed time, in UTC and whole microseconds. It is later than that of every batch before it.</summary>
+    /// <summary>
+    /// The time on which the replicas have agreed for this batch, in UTC and whole microseconds. It follows the
+    /// primary's clock. It is later than that of every batch before it.
+    /// </summary>
     public DateTimeOffset Time
     {
         get => Timestamp.ToDateTimeOffset();
@@ -37,6 +40,8 @@ public readonly record struct OperationContext
     /// <inheritdoc cref="Time"/>
     internal Instant Timestamp { get; init; }
 
-    /// <summary>True if the state had reached its quota when this batch began.</summary>
+    /// <summary>
+    /// True if the state had reached its size limit (<see cref="ProtocolOptions.MaxStateMiB"/>) when this batch began.
+    /// </summary>
     internal bool IsStateFull { get; init; }
 }

@@ -5,8 +5,9 @@ using System.Collections.Immutable;
 namespace OrleansPbft.Core;
 
 /// <summary>
-/// The canonical encoding of a bundle's results: count (u32) ‖ count × (status (u8) ‖ length (u32) ‖ bytes),
-/// little-endian. If a ledger is kept, the index of the request's first entry (i64) follows.
+/// The canonical encoding of the results of a request's operations: count (u32) ‖ count × (status (u8) ‖ length (u32) ‖
+/// bytes), little-endian. If the cluster keeps a ledger (a log with an entry for each operation), the index of the
+/// request's first entry (i64) follows.
 /// </summary>
 internal static class OperationResults
 {
@@ -261,8 +262,8 @@ internal sealed class OperationResultsBuilder : IBufferWriter<byte>
 }
 
 /// <summary>
-/// The request has no room left for an operation's result or steps. The replica turns this exception into
-/// <see cref="OperationStatus.ResultTooLarge"/>.
+/// An operation needs more result bytes, or more counted work, than its request has left. The replica turns this
+/// exception into <see cref="OperationStatus.ResultTooLarge"/>.
 /// </summary>
 /// <param name="sizes">A sentence with the result's size and the limit; empty if they are not known.</param>
 internal sealed class ResultTooLargeException(string sizes = "")

@@ -7,16 +7,17 @@ namespace OrleansPbft.Core;
 internal delegate void OperationFailureHandler(ReadOnlySpan<byte> operation, Exception failure);
 
 /// <summary>
-/// Everything that replicas must agree on: the services, the sessions with their replies, and the agreed time. Executes
-/// batches.
+/// Everything that replicas must agree on: the services, the client sessions with their cached replies, and the agreed
+/// time, which follows the batches' timestamps. Each service keeps its data in a table of rows (key-value entries).
+/// This class executes the batches.
 /// </summary>
 /// <remarks>
-/// One replica owns it and calls it in its own steps, so execution is part of the state machine (ADR 0001). Not
+/// One replica owns it and calls it synchronously, so execution is part of the state machine (ADR 0001). Not
 /// thread-safe.
 /// </remarks>
 internal sealed class ReplicatedState
 {
-    /// <summary>About how much memory the unchanged rows of one table may take by default.</summary>
+    /// <summary>About how much memory the cache of unchanged rows of one table may take by default.</summary>
     public const long DefaultCacheBytes = 16 << 20;
 
     private readonly ProtocolOptions _options;
@@ -73,7 +74,7 @@ internal sealed class ReplicatedState
         _ledger = services.OfType<ILedger>().SingleOrDefault();
         _sessions = new(options);
         // A configuration service keeps the settings in the state itself. They must not enter the digest separately
-        // then, because the next epoch starts from the same digest under other settings.
+        // then, because after a change of the settings, the replicas must continue from the same digest.
         Configuration = _configuration is null ? DigestOf(options, cluster) : Digest.Zero;
         Store = new(storage, options.MinHistoryBytes);
         _cacheBytes = cacheBytes;
@@ -108,7 +109,10 @@ internal sealed class ReplicatedState
     /// </summary>
     public bool IsLost => Store.Storage.Damage != _repairedDamage;
 
-    /// <summary>The bytes that count against the quota: those of all services but the ledger.</summary>
+    /// <summary>
+    /// The bytes that count against <see cref="ProtocolOptions.MaxStateMiB"/>: those of all services except the
+    /// <see cref="ILedger"/>.
+    /// </summary>
     public long Size
     {
         get
@@ -122,7 +126,10 @@ internal sealed class ReplicatedState
 
     public SequenceNumber LastExecuted { get; private set; }
 
-    /// <summary>True when the epoch has ended. <see cref="LastExecuted"/> is then its last checkpoint.</summary>
+    /// <summary>
+    /// True when the epoch, the period with the current cluster configuration, has ended. <see cref="LastExecuted"/> is
+    /// then its last checkpoint.
+    /// </summary>
     public bool HasEnded => !IsLost && _configuration?.HasEnded == true;
 
     /// <summary>
@@ -132,8 +139,8 @@ internal sealed class ReplicatedState
         _configuration?.CheckpointRequestedAt.RoundUp(_options.CheckpointInterval) ?? SequenceNumber.Zero;
 
     /// <summary>
-    /// The checkpoint up to which all requests are deferred, because the changes since the last checkpoint have reached
-    /// their memory limit; zero for none.
+    /// The checkpoint up to which all requests are <see cref="Deferred"/>, because the changes since the last
+    /// checkpoint have reached their memory limit; zero for none.
     /// </summary>
     public SequenceNumber DefersUntil =>
         _buffer.ChangedWeight >= _options.MaxChangedWeight
@@ -319,7 +326,10 @@ internal sealed class ReplicatedState
 
     /// <inheritdoc cref="Execute(SequenceNumber, Batch, View, ReplicaId, EffectBuffer)"/>
     /// <remarks>The caller computes the checkpoint: see <see cref="IsCheckpointDue"/>.</remarks>
-    /// <param name="isOwnProposal">True if this replica has chosen the requests. It affects only who pays for time.</param>
+    /// <param name="isOwnProposal">
+    /// True if this replica has chosen the requests. It affects only whether clients are charged for the time spent on
+    /// requests that are not executed.
+    /// </param>
     internal bool Execute(
         SequenceNumber sequence,
         Batch batch,
@@ -414,8 +424,9 @@ internal sealed class ReplicatedState
         };
         foreach (var request in batch.Requests)
         {
-            // A faulty primary can propose a correct client's request again and again. So only the proposer charges
-            // for a request that is not executed.
+            // A client that is charged much processing time gets throttled. A faulty primary could cause that by
+            // proposing a correct client's request again and again. So only the replica that proposed the batch charges
+            // the client for a request that is not executed.
             using var measured = new WorkloadScope(scheduler, WorkloadKind.Request, isOwnProposal ? request : null);
             if (
                 Execute(batch, request, context with { Client = request.Id.Client }, view, self, scheduler) is { } reply
@@ -684,8 +695,8 @@ internal sealed class ReplicatedState
     /// </summary>
     /// <remarks>
     /// Such a failure must not become an operation's result, because this replica would diverge. A read-only query
-    /// changes nothing, so there it may. Allocating an array beyond .NET's maximum length counts too, because only the
-    /// exception's message tells it from a real lack of memory.
+    /// changes nothing, so there the failure may become the result. Allocating an array beyond .NET's maximum length
+    /// counts too, because only the exception's message tells it from a real lack of memory.
     /// </remarks>
     internal static bool IsOfThisMachine(Exception failure)
     {

@@ -20,7 +20,10 @@ internal enum RequestState
 /// <param name="Results">Its encoded results; null when they were dropped to save room.</param>
 internal sealed record CachedReply(long Number, SequenceNumber Sequence, Digest Request, ReadOnlyMemory<byte>? Results);
 
-/// <summary>One session: its window of executed requests, and their results. Part of the replicated state.</summary>
+/// <summary>
+/// A numbered series of one client's requests, as part of the replicated state. The session remembers which numbers in
+/// its window (the most recent request numbers) were executed, and their results, so that no request executes twice.
+/// </summary>
 /// <remarks>
 /// <para>The replies are stored only in <paramref name="table"/>, so a session takes the same memory however many
 /// replies it keeps. A method that reads replies throws <see cref="DamagedStateException"/> if a row is damaged.</para>

@@ -1,7 +1,8 @@
 namespace OrleansPbft.Core;
 
 /// <summary>
-/// All sessions, as part of the replicated state. They make each request execute at most once (ADR 0044).
+/// All client sessions, as part of the replicated state. A session remembers which of a client's numbered requests were
+/// executed, so that each request executes at most once (ADR 0044).
 /// </summary>
 /// <remarks>
 /// <para>A session begins with its first executed request. It is never removed before its expiry, and executes nothing
@@ -120,10 +121,10 @@ internal sealed class SessionTable(ProtocolOptions options)
 
     /// <summary>Opens a session. Returns null if there is no room for this client.</summary>
     /// <remarks>
-    /// Each client in the cluster file has an equal share of the table. Without an access list, the whole table is one
-    /// share. Any single client may use a quarter of a share. All clients that a share's owner has added to the list
-    /// may together use the other three quarters. So with a list, no organisation can lock another out, however many
-    /// keys it makes.
+    /// Each client that the cluster's configuration names has an equal share of the table. Without an access list, the
+    /// whole table is one share. Any single client may use a quarter of a share. All clients that a share's owner has
+    /// added to the list may together use the other three quarters. So with a list, no organisation can lock another
+    /// out, however many keys it makes.
     /// </remarks>
     public Session? TryOpen(RequestId id, IClientList? clients = null)
     {

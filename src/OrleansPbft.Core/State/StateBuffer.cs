@@ -33,7 +33,10 @@ internal sealed class StateBuffer
         }
     }
 
-    /// <summary>The checkpoint that is sealed and not yet computed; null if there is none.</summary>
+    /// <summary>
+    /// The builder of the checkpoint whose changes <see cref="Seal"/> has frozen, and whose digest is not computed yet;
+    /// null if there is none.
+    /// </summary>
     public CheckpointBuilder? Sealed { get; private set; }
 
     /// <summary>Ends a checkpoint interval. Later changes belong to the next one, and need not wait for the digest.</summary>
@@ -47,7 +50,9 @@ internal sealed class StateBuffer
 
     /// <summary>Returns the checkpoint that would follow now. It stays in memory until it is saved.</summary>
     /// <param name="rangeBytes">The <see cref="ProtocolOptions.RangeBytes"/>.</param>
-    /// <exception cref="DamagedStateException">A range that must be split cannot be read.</exception>
+    /// <exception cref="DamagedStateException">
+    /// A <see cref="StateRange"/> has grown so large that it must be split, but cannot be read.
+    /// </exception>
     public StateSnapshot TakeSnapshot(SequenceNumber sequence, Instant time, in Digest configuration, int rangeBytes) =>
         Capture(sequence, time, configuration, rangeBytes).Build(Checkpoint.Rows);
 

@@ -12,8 +12,8 @@ public sealed class StateEntry
     public const int MaxBytes = 256 << 10;
 
     /// <summary>
-    /// The most bytes of a key. The limit is lower than that of an entry, because the state's index uses keys as the
-    /// bounds of its ranges.
+    /// The most bytes of a key. The limit is lower than that of an entry, because replicas divide the state into key
+    /// ranges, and keep the boundary keys of all ranges in memory.
     /// </summary>
     public const int MaxKeyBytes = 16 << 10;
 

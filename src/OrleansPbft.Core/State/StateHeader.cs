@@ -9,12 +9,12 @@ namespace OrleansPbft.Core;
 /// ADR 0053).
 /// </summary>
 /// <remarks>
-/// The first table holds the sessions and has no name. The other tables belong to the services and have their names.
-/// The header is the first chunk of every state transfer. Encoded: time (i64) ‖ previous sequence number (i64) ‖
-/// previous digest ‖ changes ‖ index ‖ count (u8) ‖ count × (length (u8) ‖ name ‖ entries (i64) ‖ size (i64) ‖ length
-/// (u16) ‖ table header).
+/// A state consists of tables of key-value entries. The first table holds the client sessions and has no name. The
+/// other tables belong to the services and have their names. The header is the first part of every state transfer.
+/// Encoded: time (i64) ‖ previous sequence number (i64) ‖ previous digest ‖ changes ‖ index ‖ count (u8) ‖ count ×
+/// (length (u8) ‖ name ‖ entries (i64) ‖ size (i64) ‖ length (u16) ‖ table header).
 /// </remarks>
-/// <param name="Timestamp">The agreed time.</param>
+/// <param name="Timestamp">The replicated clock, which follows the batches' timestamps.</param>
 internal readonly record struct StateHeader(Instant Timestamp, ImmutableArray<StateHeader.Table> Tables)
 {
     /// <summary>The most tables that a state has, and the most bytes of a service's name.</summary>

@@ -4,8 +4,8 @@ using System.Collections.Immutable;
 namespace OrleansPbft.Core;
 
 /// <summary>
-/// The rows of one table between two keys. It is the unit of transfer, repair, scrubbing and backup, and is verified by
-/// itself (a partition in TOCS 2002, section 6.2.1).
+/// The rows (key-value entries) between two keys, in one table of the replicated state. A range has its own hash, so it
+/// can be transferred, verified, repaired and backed up separately (a partition in TOCS 2002, section 6.2.1).
 /// </summary>
 /// <param name="Size">The bytes of its encoded rows.</param>
 /// <param name="Checksum">The checksum of the <see cref="LtHash"/> of the range's rows.</param>

@@ -4,8 +4,11 @@ namespace OrleansPbft.Core;
 
 #pragma warning disable RS0030 // The core must do no I/O. This file uses only an exception type of System.IO.
 
-/// <summary>Reads the chunks of <see cref="StateSnapshot.ReadAll"/>, and verifies each before its use.</summary>
-/// <remarks>It keeps the index and one range, so the state can be larger than memory.</remarks>
+/// <summary>
+/// Reads the chunks of <see cref="StateSnapshot.ReadAll"/>, and verifies each before its use. The chunks are the
+/// state's header, its index (the list of key ranges with their checksums), and then the contents of each range.
+/// </summary>
+/// <remarks>Only the index and one range are in memory at a time, so the state can be larger than memory.</remarks>
 internal sealed class StateReader : IDisposable
 {
     private readonly IEnumerator<Chunk> _chunks;

@@ -3,7 +3,10 @@ using System.Text;
 
 namespace OrleansPbft.Core;
 
-/// <summary>The state at one checkpoint. Any thread may read it, while its replica keeps or leases it.</summary>
+/// <summary>
+/// The replicated state at one checkpoint, as tables of rows (key-value entries). Any thread may read it, but only
+/// while the replica keeps the storage from freeing those rows, for example with <see cref="Replica.Lease"/>.
+/// </summary>
 /// <param name="ranges">The state's index: all its key ranges, in order.</param>
 /// <param name="storage">The storage in which the state is saved, or will be saved.</param>
 internal sealed class StateSnapshot(

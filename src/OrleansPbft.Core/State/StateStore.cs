@@ -3,14 +3,19 @@ using System.Collections.Immutable;
 
 namespace OrleansPbft.Core;
 
-/// <summary>The one certified checkpoint that a storage holds (ADR 0053). Not thread-safe.</summary>
+/// <summary>
+/// The one certified checkpoint that a storage holds (ADR 0053). It consists of a <see cref="StateHeader"/>, the rows
+/// (key-value entries), and an index that lists the rows' key ranges with their hashes. Not thread-safe.
+/// </summary>
 /// <remarks>
 /// After any crash, the stored rows either match the stored header or are marked as unverified, because each step is
 /// one atomic write. Nothing is executed from unverified rows.
 /// </remarks>
 internal sealed class StateStore
 {
-    /// <summary>The space of the index. Its rows are those of <see cref="StateRange.ToRow"/>.</summary>
+    /// <summary>
+    /// The key space in which the storage keeps the index. Its rows are those of <see cref="StateRange.ToRow"/>.
+    /// </summary>
     public const byte IndexSpace = 0xF0;
 
     /// <summary>
@@ -169,8 +174,8 @@ internal sealed class StateStore
     }
 
     /// <summary>
-    /// Makes a checkpoint the target of a transfer by ranges. The rows are marked as unverified until
-    /// <see cref="Finish"/>.
+    /// Makes a checkpoint the target of a state transfer that replaces one key range at a time. The rows are marked as
+    /// unverified until <see cref="Finish"/>.
     /// </summary>
     public void Begin(CheckpointId id, StateHeader header, ImmutableArray<StateRange> ranges)
     {

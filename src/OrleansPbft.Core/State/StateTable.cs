@@ -54,7 +54,9 @@ public sealed class StateTable
     /// <summary>How many entries there are.</summary>
     public long LongCount { get; private set; }
 
-    /// <summary>How many bytes count against the quota: keys, values, and 14 for each entry.</summary>
+    /// <summary>
+    /// How many bytes count against <see cref="ProtocolOptions.MaxStateMiB"/>: keys, values, and 14 for each entry.
+    /// </summary>
     public long Size { get; private set; }
 
     /// <summary>
@@ -68,8 +70,8 @@ public sealed class StateTable
         Digest.Of([(byte)Header.Length, .. Header, .. Row.EncodeAll([.. Fork().Scan(KeyRange.All)])]);
 
     /// <summary>
-    /// The bytes of all rows that were read, plus <see cref="Work.SeekBytes"/> for each search. The count is equal at
-    /// every replica, whether the rows came from a cache or from the disk.
+    /// The bytes of all rows (encoded entries) that were read, plus <see cref="Work.SeekBytes"/> for each search. The
+    /// count is equal at every replica, whether the rows came from a cache or from the disk.
     /// </summary>
     internal long BytesVisited { get; set; }
 
@@ -178,7 +180,8 @@ public sealed class StateTable
 
     /// <summary>
     /// Makes <paramref name="buffer"/> this table's base if both have the same header and entries. Otherwise returns
-    /// false. The previous base is not read after a successful move.
+    /// false. The base is the buffer on top of which the table keeps its pending changes. The previous base is not read
+    /// after a successful move.
     /// </summary>
     internal bool TryMoveTo(TableBuffer buffer)
     {

@@ -4,8 +4,8 @@ using System.Runtime.InteropServices;
 namespace OrleansPbft.Core;
 
 /// <summary>
-/// One table after the last batch: a checkpoint's rows, the changes since, and a cache of unchanged rows. Not
-/// thread-safe.
+/// One table of the replicated state after the last executed batch: a checkpoint's rows (key-value entries), the
+/// changes since, and a cache of unchanged rows. Not thread-safe.
 /// </summary>
 /// <remarks>
 /// At the end of a checkpoint interval, its changes are <i>sealed</i>: they are set aside while a background job hashes
@@ -45,8 +45,8 @@ internal sealed class TableBuffer
     public long Size { get; private set; }
 
     /// <summary>
-    /// The weight of this interval's changes, counted as <see cref="StateRange.Weight"/> is. The replaced rows count too,
-    /// because they stay in memory until they are hashed.
+    /// The bytes of the rows changed in this checkpoint interval, plus <see cref="StateRange.RowWeight"/> for each. The
+    /// replaced rows count too, because they stay in memory until they are hashed.
     /// </summary>
     public long ChangedWeight { get; private set; }
 
@@ -77,8 +77,8 @@ internal sealed class TableBuffer
 
     /// <summary>Sets or removes a row.</summary>
     /// <param name="isOfChangeSet">
-    /// True to record the change even if the row stays the same. A fetched change set has such rows if one batch
-    /// changed a row and another changed it back, and its digest covers them.
+    /// True to record the change even if the row stays the same. A <see cref="ChangeSet"/> that was fetched from a peer
+    /// has such rows if one batch changed a row and another changed it back, and its digest covers them.
     /// </param>
     /// <inheritdoc cref="IRowReader.Get"/>
     public void Apply(Row change, bool isOfChangeSet = false)

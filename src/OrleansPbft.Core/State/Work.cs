@@ -1,8 +1,8 @@
 namespace OrleansPbft.Core;
 
 /// <summary>
-/// What running operations costs, counted in the same way at every replica. A byte of a result is one unit, and so is a
-/// step of a grain.
+/// What running operations costs, counted in the same way at every replica. A byte of a result is one unit. So is a
+/// step of a replicated grain, whose code is instrumented at build time to count its steps.
 /// </summary>
 internal static class Work
 {
@@ -11,7 +11,7 @@ internal static class Work
     /// </summary>
     public const int OfFailure = 16 << 10;
 
-    /// <summary>How many bytes of rows the key-value store may read for one unit.</summary>
+    /// <summary>How many bytes of stored keys and values the key-value store may read for one unit.</summary>
     public const int RowBytesPerUnit = 32;
 
     /// <summary>
@@ -19,7 +19,10 @@ internal static class Work
     /// </summary>
     public const int SeekBytes = 1024;
 
-    /// <summary>What a scan costs for its start and for each row, because it may have to seek past tombstones each time.</summary>
+    /// <summary>
+    /// What a scan costs for its start and for each row, because it may have to seek past tombstones (markers of
+    /// deleted keys) each time.
+    /// </summary>
     public const int OfScannedRow = 1024;
 
     /// <summary>

@@ -1,6 +1,8 @@
 namespace OrleansPbft.Core;
 
-/// <summary>Pulls the batches that this replica lacks, and serves those that its peers lack (ADR 0043).</summary>
+/// <summary>
+/// Pulls the batches that this replica lacks, and answers its peers' requests for batches (ADR 0043).
+/// </summary>
 /// <remarks>
 /// This replica has at most one request outstanding with each peer, so large answers never pile up on a slow link.
 /// </remarks>
@@ -37,8 +39,8 @@ internal sealed class BatchFetcher(ReplicaContext context) : ReplicaComponent(co
     }
 
     /// <summary>
-    /// Marks the open slots as overdue, so that a missing batch is fetched from a peer that voted for it. That includes
-    /// the slots whose votes the peers are about to resend.
+    /// Marks the log's unexecuted slots (sequence numbers) as overdue, so that a missing batch is fetched from a peer
+    /// that voted for it. That includes the slots whose votes the peers are about to resend.
     /// </summary>
     public void OnStalled() =>
         _overdueUpTo = SequenceNumber.Max(
@@ -49,7 +51,8 @@ internal sealed class BatchFetcher(ReplicaContext context) : ReplicaComponent(co
     public void OnViewEntered() => _overdueUpTo = _proposedUpTo = SequenceNumber.Zero;
 
     /// <summary>
-    /// Serves a batch. If it is the current proposal, the peer gets the primary's signature too, and can vote for it.
+    /// Sends a peer the batch that it asked for. If it is the current proposal, the peer gets the primary's signature
+    /// too, and can vote for it.
     /// </summary>
     public void OnFetchBatch(FetchBatch fetch)
     {

@@ -2,10 +2,14 @@ using System.Collections.Immutable;
 
 namespace OrleansPbft.Core;
 
-/// <summary>Serves the state transfers of peers, and tells the storage which old snapshots it may free.</summary>
+/// <summary>
+/// Sends chunks (separately verifiable parts of a checkpoint's state) to peers that fetch the state, and tells the
+/// storage which old snapshots it may free.
+/// </summary>
 /// <remarks>
-/// A peer's request gives it a lease. The lease keeps the requested state, and the change sets that lead there from the
-/// peer's own state. Each peer has at most one lease, which bounds what a faulty peer can make us keep.
+/// A peer's request gives it a lease. The lease keeps the requested state, and the change sets (differences between
+/// checkpoints) that lead there from the peer's own state. Each peer has at most one lease, which bounds what a faulty
+/// peer can make us keep.
 /// </remarks>
 internal sealed class StateDonor(ReplicaContext context, ReplicatedState state) : ReplicaComponent(context)
 {
@@ -20,7 +24,10 @@ internal sealed class StateDonor(ReplicaContext context, ReplicatedState state) 
     ];
     private (CheckpointId? Stored, Instant Until) _retained;
 
-    /// <summary>The snapshots that the host is reading. A snapshot appears once for each lease.</summary>
+    /// <summary>
+    /// The snapshots that code outside the replica is reading (<see cref="Replica.Lease"/>). A snapshot appears once
+    /// for each lease.
+    /// </summary>
     public List<StateSnapshot> LeasedByHost { get; } = [];
 
     private StateStore Store => state.Store;
@@ -202,8 +209,8 @@ internal sealed class StateDonor(ReplicaContext context, ReplicatedState state) 
         )
             return null;
 
-        // The peer accuses a replica that sends a wrong range. So if our own rows are unverified, verify the range
-        // before sending it.
+        // The peer reports a replica as faulty if a key range from it does not match the certified digest. Our own data
+        // may be wrong during a transfer or repair, so in that case verify the range before sending it.
         var rows = range.TryRead(reader);
         return rows is not null && (isVerified || range.Verify(rows) is not null) ? Row.EncodeAll(rows) : null;
     }

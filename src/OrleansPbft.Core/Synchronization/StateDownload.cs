@@ -4,7 +4,9 @@ namespace OrleansPbft.Core;
 
 /// <summary>
 /// Brings a <see cref="StateStore"/> to one certified checkpoint, the target. The donors, which are the peers that send
-/// the chunks, need not be trusted.
+/// the chunks, need not be trusted. A chunk is a checkpoint's header, its change set (the rows, or key-value entries,
+/// that differ from the previous checkpoint), its index (the list of key ranges with their checksums), or the rows of
+/// one range.
 /// </summary>
 /// <remarks>
 /// <para>The download follows the chain of headers from the target back to the stored checkpoint, and applies the

@@ -4,12 +4,14 @@ using System.Collections.Immutable;
 namespace OrleansPbft.Core;
 
 /// <summary>
-/// Fetches the state at the stable checkpoint when this replica lacks it, or the ranges of it that are damaged.
+/// Fetches the state at the stable checkpoint when this replica lacks it, or the key ranges of that state that are
+/// damaged on its disk.
 /// </summary>
 /// <remarks>
-/// <para>Chunks come from several peers, the donors, at once. Each chunk is verified against the certified digest (TOCS
-/// 2002, section 6.2), so a faulty donor can only waste time. Unless its state has diverged, the replica keeps voting
-/// meanwhile. That is safe, because a vote depends on the log and not on the state.</para>
+/// <para>Chunks, which are separately verifiable parts of the state, come from several peers, the donors, at once. Each
+/// chunk is verified against the certified digest (TOCS 2002, section 6.2), so a faulty donor can only waste time.
+/// Unless its state has diverged, the replica keeps voting meanwhile. That is safe, because a vote depends on the log
+/// and not on the state.</para>
 /// <para>If the stable checkpoint advances, the current download is still finished. The next download needs only the
 /// changes since, so the replica catches up as long as it fetches changes faster than the cluster makes them.</para>
 /// <para>A transfer or repair is reported as complete only when the journal has saved its state.</para>
@@ -17,7 +19,8 @@ namespace OrleansPbft.Core;
 internal sealed class StateTransfer(ReplicaContext context, ReplicatedState state) : ReplicaComponent(context)
 {
     /// <summary>
-    /// How many status intervals a donor has for its answer. Each answer that it still owes doubles this.
+    /// A donor's time-out, as a multiple of <see cref="ProtocolOptions.StatusInterval"/>. It doubles for each earlier
+    /// request that the donor has not answered.
     /// </summary>
     private const int TimeoutIntervals = 4;
 
@@ -27,8 +30,8 @@ internal sealed class StateTransfer(ReplicaContext context, ReplicatedState stat
     public const int MaxRequests = 32;
 
     /// <summary>
-    /// How many local rows are applied or verified in one step. The work then pauses for a quarter of the time that the
-    /// step took, so that the replica can handle messages.
+    /// How many local rows (key-value entries) are applied or verified in one uninterrupted step, or slice. The work
+    /// then pauses for a quarter of the time that the step took, so that the replica can handle messages.
     /// </summary>
     private const int RowsPerSlice = 4096;
 
@@ -254,8 +257,8 @@ internal sealed class StateTransfer(ReplicaContext context, ReplicatedState stat
     }
 
     /// <summary>
-    /// Asks the idle donors to keep the target state. Their leases could otherwise expire while this replica spends a
-    /// long time verifying its own rows.
+    /// Asks the idle donors to keep the target state. A donor keeps that state only for a limited time after each
+    /// request, which could otherwise run out while this replica spends a long time verifying its own rows.
     /// </summary>
     private void RenewLeases()
     {

@@ -4,7 +4,7 @@ namespace OrleansPbft.Core;
 /// <remarks>
 /// Only small messages are pushed. <see cref="BatchFetcher"/> pulls batches, and <see cref="StateTransfer"/> states.
 /// The retransmission timer follows TCP's (RFC 6298). A cluster that is merely slow stops retransmitting, and a replica
-/// with open work never waits longer than 16 status intervals (ADR 0043).
+/// that waits for a message never waits longer than 16 status intervals (ADR 0043).
 /// </remarks>
 internal sealed class Synchronizer(ReplicaContext context) : ReplicaComponent(context)
 {
@@ -43,8 +43,8 @@ internal sealed class Synchronizer(ReplicaContext context) : ReplicaComponent(co
 
     /// <summary>The time-out before any back-off.</summary>
     /// <remarks>
-    /// A view change takes much longer than a batch, because a NEW-VIEW has q VIEW-CHANGEs. To retransmit too early
-    /// costs most here: every peer would relay the NEW-VIEW to every replica that still waits for it.
+    /// A view change takes much longer than a batch, because a NEW-VIEW has a quorum of VIEW-CHANGEs. To retransmit too
+    /// early costs most here: every peer would relay the NEW-VIEW to every replica that still waits for it.
     /// </remarks>
     private TimeSpan Timeout => TimeSpans.Max(_estimate * (_isViewNew ? Cluster.Quorum : 1), Options.StatusInterval);
 
@@ -102,9 +102,10 @@ internal sealed class Synchronizer(ReplicaContext context) : ReplicaComponent(co
 
         answeredAt = Now;
 
-        // The sender has left our view, and may be waiting for replicas that have not heard that we gave the view up.
-        // So tell all replicas again. One broadcast serves all such senders. A broadcast for each sender would cost n³
-        // messages in the cluster.
+        // The sender has left our view, and may be waiting for replicas that have not heard that we gave the view up
+        // (permanently voted to end it). They leave the view only when a quorum has done so. So tell all replicas
+        // again. One broadcast serves all such senders. A broadcast for each sender would cost n³ messages in the
+        // cluster.
         var isAwaited = Replica.WantedView > Replica.View && peer.View > Replica.View;
         if (isAwaited && Now >= _announcedAt.Plus(Options.StatusInterval / 2))
         {

@@ -6,7 +6,10 @@ using OrleansPbft.Storage;
 
 namespace OrleansPbft.Node;
 
-/// <summary>Runs one member's replica, epoch after epoch (ADR 0049).</summary>
+/// <summary>
+/// Runs the replica of one member (an organisation in the cluster) across epochs. An epoch is a period with fixed
+/// members, keys, options and application code (ADR 0049).
+/// </summary>
 /// <remarks>
 /// <para>Each epoch has a new replica and a new journal. When the replica has certified the end of its epoch, or a peer
 /// has sent that certificate, the manager performs a handover: it stops the replica, advances the
@@ -48,17 +51,19 @@ internal sealed class EpochManager(INodeEnvironment host, NodeScheduler schedule
     public MemberStanding Standing { get; private set; }
 
     /// <summary>
-    /// The newest cluster file that the member knows. The member may not have entered the file's last epoch yet.
+    /// The newest cluster file (the certified history of all epochs) that the member knows. The member may not have
+    /// entered the file's last epoch yet.
     /// </summary>
     public ClusterFile Newest => _newest;
 
-    /// <summary>The digest of the process's program, in hexadecimal digits.</summary>
+    /// <summary>The digest of this process's application code, in hexadecimal digits.</summary>
     public string ProgramDigest => field ??= ConfigurationChanges.Of(host.Program).Digest.ToHex();
 
     /// <summary>Opens the member's directory, and enters its epoch.</summary>
     /// <param name="exchange">
     /// Receives the newest known cluster file, and returns it with any later epochs that the process knows. It is
-    /// called before the identity key is chosen.
+    /// called before the epoch is entered, because the newest epoch decides which of the member's identity keys is
+    /// used.
     /// </param>
     /// <exception cref="JournalException">The directory is lost, in use, damaged, or another member's.</exception>
     public void Start(Func<ClusterFile, ClusterFile>? exchange = null)
@@ -303,7 +308,8 @@ internal sealed class EpochManager(INodeEnvironment host, NodeScheduler schedule
 
     private async Task HandOverAsync(ClusterFile newest, ReplicaHost? replica)
     {
-        // This build does not support the new epoch's formats. It would create that epoch's journal in an older format.
+        // Stay in the old epoch if this build does not support the new epoch's data formats, because the build would
+        // create the new journal in an older format.
         if (FormatVersions.FindUnsupported(newest.Current.Options) is { } unsupported)
         {
             if (_reportedUnsupported != newest.Current.Epoch)
@@ -312,9 +318,10 @@ internal sealed class EpochManager(INodeEnvironment host, NodeScheduler schedule
             return;
         }
 
-        // After a halt or a premature upgrade, this process cannot replay its journal. That journal may be one of the
-        // last from which the next epoch's initial state can be computed, and a handover cannot be undone. So the
-        // handover waits until f + 1 replicas, at least one of them correct, report that they have that state.
+        // If the replica has halted, or the silo was restarted with new application code too early, this process cannot
+        // replay its journal to compute the next epoch's initial state. Few other journals may have that state, and a
+        // handover gives up this journal for good. So the handover waits until f + 1 replicas, at least one of them
+        // correct, report that they have the state.
         var working = replica is { Halted: null } ? replica : null;
         if (working is null && Standing == MemberStanding.Voting && !await HasWeakQuorumAsync(newest))
         {
@@ -366,7 +373,7 @@ internal sealed class EpochManager(INodeEnvironment host, NodeScheduler schedule
         }
 
         Enter(endsForUpgrade);
-        await Task.Yield(); // pending calls should not wait for the folder's update, so step the new replica first
+        await Task.Yield(); // let the new replica handle waiting requests before the file write below
         UpdateFolder();
     }
 

@@ -6,8 +6,9 @@ using OrleansPbft.Storage;
 namespace OrleansPbft.Node;
 
 /// <summary>
-/// The files, network and factories that a member's node gets from its process, which is a silo or a simulation. An
-/// implementation makes no decisions about epochs.
+/// The files, network and factories that a <see cref="PbftNode"/> gets from its process, which is a silo or a
+/// simulation. The node runs the replica of one member (organisation), and builds a new replica for each epoch (a
+/// period with a fixed configuration). Only the node decides when the epoch changes.
 /// </summary>
 /// <remarks>The methods are called on the node's thread, so long operations must be asynchronous.</remarks>
 internal interface INodeEnvironment
@@ -44,18 +45,22 @@ internal interface INodeEnvironment
     /// </summary>
     void TryConnections(EpochContext cluster, ReplicaHost replica, KeyPair identity);
 
-    /// <summary>Moves the rest of the process into an epoch. The replica sends from its next step on.</summary>
+    /// <summary>
+    /// Switches the rest of the process, such as its connections, to a new epoch. The replica may send messages as soon
+    /// as this method has returned.
+    /// </summary>
     /// <param name="replica">
     /// Null if the member runs no replica. <see cref="EpochContext.Inactive"/> then gives the reason.
     /// </param>
     void Enter(EpochContext cluster, ReplicaHost? replica);
 
     /// <summary>
-    /// Checks that the upgraded program can read the initial state of its epoch, and disposes of the lease.
+    /// After an upgrade, checks that the new application code can read the initial state of its epoch. Disposes of
+    /// <paramref name="lease"/>, which keeps that state readable.
     /// </summary>
     void CheckUpgrade(long epoch, StateLease lease);
 
-    /// <summary>Ends the process, because the cluster has switched to another program.</summary>
+    /// <summary>Ends the process, because the cluster has switched to another build of the application.</summary>
     void StopForUpgrade();
 
     /// <summary>Called once, when the member has been removed and a quorum is running without it.</summary>
@@ -65,7 +70,10 @@ internal interface INodeEnvironment
     void OnFailed(Exception failure);
 }
 
-/// <summary>A member's folder: its name, its identity key, and a copy of the cluster file. It may be read-only.</summary>
+/// <summary>
+/// A member's configuration folder: its name, its identity key, and a copy of the cluster file, which lists the
+/// configurations of all epochs. The folder may be read-only.
+/// </summary>
 internal interface IMemberFolder
 {
     string Path { get; }
@@ -92,7 +100,10 @@ internal interface IMemberFolder
     /// <summary>Loads the identity key that a configuration names; null if the folder lacks it. The caller disposes of it.</summary>
     KeyPair? LoadIdentityOf(ClusterConfiguration configuration);
 
-    /// <summary>Reads which program is installed for the next start; null if the folder does not say.</summary>
+    /// <summary>
+    /// Reads the <see cref="INodeEnvironment.Program"/> of the build that is installed for the next start; null if the
+    /// folder does not say.
+    /// </summary>
     IReadOnlyDictionary<string, string>? LoadNextProgram();
 
     /// <summary>Updates the folder's cluster file.</summary>

@@ -8,8 +8,9 @@ using OrleansPbft.Storage;
 namespace OrleansPbft.Node;
 
 /// <summary>
-/// Submits the configuration commands that need no administrator. They declare which program this silo runs, and
-/// confirm that the silo is ready for a proposed configuration.
+/// Submits the configuration commands that need no administrator, on behalf of the member (organisation) that runs this
+/// silo. The commands declare the silo's program (its build of the application), and confirm that the silo is ready for
+/// a proposed change of the cluster's configuration.
 /// </summary>
 internal sealed class MemberAgent(INodeEnvironment host, EpochManager epochs, NodeScheduler scheduler)
 {
@@ -23,7 +24,7 @@ internal sealed class MemberAgent(INodeEnvironment host, EpochManager epochs, No
     /// <summary>The name of this silo's member.</summary>
     public string Member => Folder.Member;
 
-    /// <summary>The open proposals, as this silo's replica has them.</summary>
+    /// <summary>The pending proposals to change the configuration, according to this silo's replica.</summary>
     public Proposal[] Proposals =>
         epochs.Replica?.InspectService(
             static (ConfigurationService service) => service.HasEnded ? [] : service.Proposals.ToArray()
@@ -145,8 +146,8 @@ internal sealed class MemberAgent(INodeEnvironment host, EpochManager epochs, No
     }
 
     /// <summary>
-    /// Reports that a removed member may stop, once a quorum is running in the new epoch. Until then, the removed
-    /// member may hold the only copy of the epoch's certificate.
+    /// Reports that a removed member may stop, once a quorum is running with the new configuration. Until then, the
+    /// removed member may hold the only copy of the certificate that the others need to adopt that configuration.
     /// </summary>
     private async Task ReportSafeToStopAsync(EpochContext cluster)
     {

@@ -2,7 +2,10 @@ using System.Collections.Concurrent;
 
 namespace OrleansPbft.Node;
 
-/// <summary>Runs a member's asynchronous methods on its node's thread, between two iterations of the loop.</summary>
+/// <summary>
+/// Runs the asynchronous methods of a <see cref="PbftNode"/>, which handle configuration changes, on the thread of the
+/// replica's event loop, between two iterations of that loop.
+/// </summary>
 /// <remarks>
 /// The methods therefore need no locks against the replica, and a simulation can repeat them from its seed.
 /// </remarks>

@@ -45,11 +45,13 @@ internal sealed class ActiveFault
         }
     }
 
-    /// <summary>Shows an incoming envelope to the fault. Returns false if the envelope must be dropped.</summary>
+    /// <summary>
+    /// Shows an incoming envelope (an encoded message) to the fault. Returns false if the envelope must be dropped.
+    /// </summary>
     public bool Receives(in IncomingEnvelope envelope)
     {
         if (envelope.Origin == _self.Index)
-            return true; // a proposal from the replica's own leader
+            return true; // the primary's own PRE-PREPARE, which no fault affects
         if (IsPaused)
             return false;
         lock (_gate)

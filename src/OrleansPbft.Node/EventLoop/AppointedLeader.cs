@@ -3,8 +3,8 @@ using OrleansPbft.Core;
 namespace OrleansPbft.Node;
 
 /// <summary>
-/// Holds the <see cref="Leader"/>, with its queue of requests and its proposals, until the replica appoints a new
-/// leader. Not thread-safe.
+/// Holds one instance of <see cref="Leader"/>, the state machine that queues requests and puts them into batches for
+/// the primary. The instance is discarded when the replica makes a new appointment. Not thread-safe.
 /// </summary>
 internal sealed class AppointedLeader(LeaderAppointment appointment)
 {
@@ -17,7 +17,10 @@ internal sealed class AppointedLeader(LeaderAppointment appointment)
     /// <summary>Passes an input to the leader: a request to queue, or an update from the replica.</summary>
     public void Take(Instant now, in LeaderInput input) => _machine.Take(now, input);
 
-    /// <summary>Ends a round: makes the batches that are due, and gives each the next sequence number.</summary>
+    /// <summary>
+    /// Called after all inputs of one call from the replica (a round). Makes the batches that are due, and gives each
+    /// the next sequence number.
+    /// </summary>
     public LeaderAnswer ProposeBatches(Instant now)
     {
         _machine.Poll(now, _effects);
@@ -27,7 +30,10 @@ internal sealed class AppointedLeader(LeaderAppointment appointment)
     }
 }
 
-/// <summary>Does the ordering of the leader grain without a grain call, in a federation and in a simulation.</summary>
+/// <summary>
+/// Runs the leader on the replica's own thread instead of in a leader grain. Simulations use it, and so do silos that
+/// share no Orleans cluster (a federation).
+/// </summary>
 internal sealed class InlineLeader
 {
     private AppointedLeader? _leader;

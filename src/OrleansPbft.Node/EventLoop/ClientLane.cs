@@ -3,19 +3,23 @@ using OrleansPbft.Core;
 namespace OrleansPbft.Node;
 
 /// <summary>
-/// The inbox queue that all clients share. Clients are served round-robin. A client with waiting envelopes may add more
-/// only while it occupies less than the remaining free space, so no client can fill the queue. Not thread-safe.
+/// The queue of the replica's inbox that holds the envelopes (encoded messages) of all clients. Clients take turns. A
+/// client with waiting envelopes may add more only while it occupies less than the remaining free space, so no client
+/// can fill the queue. Not thread-safe.
 /// </summary>
 /// <remarks>
-/// The public key in an envelope identifies its client. The lane need not verify that key: either the client port has
-/// verified it, or the envelope comes from a client grain of this process.
+/// The public key in an envelope identifies its client. This queue need not verify that key: either the silo's listener
+/// for client connections has verified it, or the envelope comes from a client grain of this process.
 /// </remarks>
 internal sealed class ClientLane(LaneBounds bounds, WireLimits limits) : Lane(bounds)
 {
     private readonly Dictionary<ClientId, Share> _shares = [];
     private readonly Queue<ClientId> _turns = [];
 
-    /// <summary>Gives the turn to the first client that is within its share of the node's time.</summary>
+    /// <summary>
+    /// Moves the first client that is not throttled (for using too much of the replica's time) to the front of the
+    /// round-robin order.
+    /// </summary>
     public override Instant Peek(TimeShares shares, Instant now, out Account payer)
     {
         payer = default;

@@ -2,7 +2,10 @@ using OrleansPbft.Core;
 
 namespace OrleansPbft.Node;
 
-/// <summary>Limits each client's share of a node's processing time (ADR 0019). Thread-safe.</summary>
+/// <summary>
+/// Limits each client's share of a replica's processing time (ADR 0019). A client is charged the time that its messages
+/// take, and must wait once it has exceeded its share. Thread-safe.
+/// </summary>
 /// <remarks>
 /// While another client is active and within its share, no client gets more than 40 % of the time. A client is not
 /// charged for time that no other client could have used.
@@ -15,7 +18,10 @@ internal sealed class ClientShares(HostClock clock)
     /// </summary>
     private const double Fraction = 0.4;
 
-    /// <summary>Smaller than a client's share, because the client that queues the work uses its own share too.</summary>
+    /// <summary>
+    /// The share for the work that grains schedule, such as reminders. It is smaller than a client's share, because the
+    /// client whose calls schedule that work uses its own share in addition.
+    /// </summary>
     private const double ScheduledFraction = 0.25;
 
     private const int MaxActive = 4;
@@ -76,8 +82,8 @@ internal sealed class ClientShares(HostClock clock)
     }
 
     /// <summary>
-    /// Charges for a request that polls for scheduled work. That work has its own share, because the polling client has
-    /// not caused it.
+    /// Charges for a poll, which is a request that a silo sends as a client to make the replicas run the due scheduled
+    /// work. That work has its own share, because the polling client has not caused it.
     /// </summary>
     /// <returns>
     /// The part of the cost that the polling client must also pay, because it polled before
@@ -131,7 +137,8 @@ internal sealed class ClientShares(HostClock clock)
             return share;
         if (_shares.Count >= _pruneAt)
         {
-            // Only a few clients can be in debt at a time, because each has used at least a whole burst.
+            // Forget the clients that are not throttled. Few clients remain, because a client is throttled only after
+            // it has used at least Burst of the replica's time.
             foreach (var (known, _) in _shares.Where(entry => entry.Value.ThrottledUntil <= now))
                 _shares.Remove(known);
             _pruneAt = _shares.Count + MinPruned;

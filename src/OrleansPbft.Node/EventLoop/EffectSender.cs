@@ -32,8 +32,8 @@ internal sealed class EffectSender(LoopContext context)
     private ActiveFault? Fault => context.Faults?.Current;
 
     /// <summary>
-    /// Adds an effect, which is sent by the next <see cref="Flush"/> at the latest. Only replies may wait for a later
-    /// flush.
+    /// Adds an effect: a message that the replica has asked to send. The next <see cref="Flush"/> sends it at the
+    /// latest, except that replies may wait for a later flush.
     /// </summary>
     public void Add(Instant now, in Effect effect, string? traceParent)
     {
@@ -96,7 +96,7 @@ internal sealed class EffectSender(LoopContext context)
         if (effect.Kind != EffectKind.Broadcast)
             return ReplicaSet.Empty.With(effect.To);
         var all = context.Options.Cluster.All;
-        var toSelf = !effect.IsVote && effect.Message is PrePrepare; // a leader's proposal is for its own replica too
+        var toSelf = !effect.IsVote && effect.Message is PrePrepare; // the primary also receives its own PRE-PREPARE
         return toSelf ? all : all.Without(context.Replica);
     }
 }

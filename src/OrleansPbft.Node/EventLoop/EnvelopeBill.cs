@@ -3,8 +3,9 @@ using OrleansPbft.Core;
 namespace OrleansPbft.Node;
 
 /// <summary>
-/// Adds up the costs of one envelope other than the measured processing time, and decides whether its sender is
-/// charged.
+/// Adds up the costs of one received envelope (one or more messages, authenticated together) other than the measured
+/// processing time. Also decides whether the costs are charged to the sender's share of the replica's time. A sender
+/// that exceeds its share is throttled.
 /// </summary>
 /// <param name="envelopeBytes">The size of the envelope.</param>
 internal struct EnvelopeBill(int envelopeBytes)
@@ -24,10 +25,12 @@ internal struct EnvelopeBill(int envelopeBytes)
     /// <summary>What the envelope's requests will cost later, or at other replicas.</summary>
     public TimeSpan Surcharge { get; private set; }
 
-    /// <summary>How many answers and reports the envelope has caused.</summary>
+    /// <summary>How many answers to the sender, and reports of ignored messages, the envelope has caused.</summary>
     public int Effects { get; private set; }
 
-    /// <summary>True if the envelope had only proposals and votes that were new, or chunks that were asked for.</summary>
+    /// <summary>
+    /// True if the envelope had only new PRE-PREPAREs and votes, or parts of the state that this replica asked for.
+    /// </summary>
     /// <remarks>
     /// Such messages are not charged, because the protocol limits their number. So a correct vote is never throttled,
     /// however busy the cluster is.
@@ -75,7 +78,10 @@ internal struct EnvelopeBill(int envelopeBytes)
         _needed += isNeeded ? 1 : 0;
     }
 
-    /// <summary>True for a slot's first proposal that is kept without a vote. A correct peer may have relayed it.</summary>
+    /// <summary>
+    /// True if the replica stored a sequence number's first PRE-PREPARE, but did not vote for it. The sender is not
+    /// charged, because a correct peer may have relayed that message from a faulty primary.
+    /// </summary>
     private static bool IsKept(in ProtocolEvent ignored) =>
         ignored.IgnoreReason is IgnoreReason.UnauthenticatedRequest or IgnoreReason.TimestampOutOfBounds;
 

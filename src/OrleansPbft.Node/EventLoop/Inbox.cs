@@ -2,7 +2,9 @@ using OrleansPbft.Core;
 
 namespace OrleansPbft.Node;
 
-/// <summary>Holds the envelopes that wait for a replica's loop, in several queues called lanes.</summary>
+/// <summary>
+/// Holds the envelopes (received, encoded messages) that wait for a replica's loop, in several queues called lanes.
+/// </summary>
 /// <remarks>
 /// Every origin has its own lanes, bounded in messages and bytes, and the lanes are served round-robin. So a sender
 /// that floods the replica loses only its own envelopes. A lane whose sender has exceeded its share of the node's time
@@ -37,9 +39,9 @@ internal sealed class Inbox
         _replicas = options.Cluster.Replicas;
         _lanes = new Lane[(LanesPerPeer * _replicas) + 1];
 
-        // A message lane holds a peer's votes and proposals for two log windows, and several envelopes of the maximum
-        // size. A lane of forwarded requests holds several bursts, because a network delay can make them arrive
-        // together.
+        // A lane of protocol messages holds a peer's votes and proposals for twice the watermark window, and several
+        // envelopes of the maximum size. A backup forwards requests in bursts, and their lane holds several bursts,
+        // because a network delay can make them arrive together.
         var envelopeBytes = LargestEnvelopes * limits.MaxEnvelopeBytes;
         var messages = new LaneBounds(
             (8 * options.LogWindow) + options.MaxPendingRequests,

@@ -2,7 +2,10 @@ using OrleansPbft.Core;
 
 namespace OrleansPbft.Node;
 
-/// <summary>An envelope that has reached a replica, with the transport's information about it.</summary>
+/// <summary>
+/// An envelope (encoded messages with their signature or MAC) that has reached a replica, with the transport's
+/// information about it.
+/// </summary>
 /// <param name="Bytes">The whole envelope. The bytes must not be modified afterwards.</param>
 /// <param name="Origin">The id of the replica that delivered the envelope, or <see cref="FromClients"/>.</param>
 /// <param name="TraceParent">The envelope's W3C trace context, if any.</param>
@@ -19,7 +22,10 @@ internal readonly record struct IncomingEnvelope(
     /// <summary>The <see cref="Origin"/> of envelopes that come from clients.</summary>
     public const int FromClients = -1;
 
-    /// <summary>True for a <see cref="Verified"/> message that the loop has put back, to wait for its sender's turn.</summary>
+    /// <summary>
+    /// True for a <see cref="Verified"/> message that the replica's loop has put back into its inbox, where the message
+    /// waits until its sender is next in the round-robin order and is not throttled.
+    /// </summary>
     public bool IsRequeued { get; init; }
 }
 

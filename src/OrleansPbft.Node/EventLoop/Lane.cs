@@ -1,6 +1,9 @@
 namespace OrleansPbft.Node;
 
-/// <summary>The waiting envelopes of one origin, in order. Not thread-safe.</summary>
+/// <summary>
+/// One queue of a replica's <see cref="Inbox"/>: the envelopes (encoded messages) from one sender that wait to be
+/// processed. Not thread-safe.
+/// </summary>
 internal class Lane(LaneBounds bounds, Account account = default)
 {
     private readonly Queue<IncomingEnvelope> _envelopes = [];
@@ -9,7 +12,8 @@ internal class Lane(LaneBounds bounds, Account account = default)
     public int Count { get; private set; }
 
     /// <summary>
-    /// True if the last <see cref="Peek"/> found that the sender had exceeded its share of the node's time.
+    /// True if the last <see cref="Peek"/> found that the sender had exceeded its share of the replica's processing
+    /// time.
     /// </summary>
     public bool IsThrottled { get; private set; }
 
@@ -30,8 +34,8 @@ internal class Lane(LaneBounds bounds, Account account = default)
     }
 
     /// <summary>
-    /// Finds the account that is charged for the next envelope, and returns the earliest time at which that account may
-    /// be served.
+    /// Finds whose share of the processing time pays for the next envelope, and returns the time until which that payer
+    /// is throttled. The envelope may be processed from then on.
     /// </summary>
     public virtual Instant Peek(TimeShares shares, Instant now, out Account payer)
     {

@@ -3,8 +3,9 @@ using OrleansPbft.Core;
 namespace OrleansPbft.Node;
 
 /// <summary>
-/// Identifies one instance of a replica's leader, by reference equality. A replica makes a new appointment when it
-/// starts, and whenever its leader has failed or lost its state.
+/// Identifies one instance of a replica's leader, by reference equality. The leader is the state machine that batches
+/// requests while the replica is the primary. A replica makes a new appointment when it starts, and whenever its leader
+/// has failed or lost its state.
 /// </summary>
 internal sealed class LeaderAppointment(ReplicaId replica, ProtocolOptions options)
 {
@@ -13,12 +14,15 @@ internal sealed class LeaderAppointment(ReplicaId replica, ProtocolOptions optio
     public ProtocolOptions Options => options;
 }
 
-/// <summary>All inputs that one iteration of a replica passes to its leader, in one call.</summary>
-/// <param name="Now">The replica's steady clock. The leader has no clock of its own.</param>
+/// <summary>One call from a replica to its leader, with all inputs from one iteration of the replica's loop.</summary>
+/// <param name="Now">The time of the replica's monotonic clock. The leader has no clock of its own.</param>
 internal sealed record LeaderRound(LeaderAppointment Appointment, Instant Now, LeaderInput[] Inputs);
 
 /// <summary>A leader's answer to a <see cref="LeaderRound"/>.</summary>
-/// <param name="Effects">The leader's effects, in order. The replica checks and performs them.</param>
+/// <param name="Effects">
+/// The actions that the leader asks for, such as broadcasting a PRE-PREPARE, in order. The replica checks and performs
+/// them.
+/// </param>
 /// <param name="Rounds">
 /// How many rounds the leader has processed. The replica compares this with its own count to detect lost rounds.
 /// </param>

@@ -3,8 +3,9 @@ using OrleansPbft.Core;
 namespace OrleansPbft.Node;
 
 /// <summary>
-/// A replica's side of the calls to its leader. The supervisor gathers the inputs of each call (a round), has the
-/// replica check each answer, and appoints a new leader if the current leader has failed or lost its state (ADR 0058).
+/// A replica's side of the calls to its leader, which batches requests while the replica is the primary and may run in
+/// a separate grain. The supervisor gathers the inputs of each call (a round), has the replica check each answer, and
+/// appoints a new leader if the current leader has failed or lost its state (ADR 0058).
 /// </summary>
 /// <remarks>Only the loop calls its methods, except <see cref="Close"/>. Any thread may read <see cref="IsDrained"/>.</remarks>
 internal sealed class LeaderSupervisor(Replica replica, LoopContext context)
@@ -66,8 +67,8 @@ internal sealed class LeaderSupervisor(Replica replica, LoopContext context)
     /// </remarks>
     public LeaderRound? TakeRound(Instant now, Instant wallTime)
     {
-        // A tick makes the leader report its next time-out again. A new primary needs a tick too, because the ticks
-        // that fell due while it was a backup were dropped.
+        // The leader answers a tick with the time of its next time-out, so _tickAt can be cleared here. A replica that
+        // has just become the primary sends a tick too, because ticks were dropped while it was a backup.
         if (now >= _tickAt || _isClosing != _isClosed || _isPrimary != _wasPrimary)
         {
             (_tickAt, _isClosed) = (Instant.Never, _isClosing);

@@ -14,10 +14,10 @@ internal sealed record LoopContext
 
     public required HostClock Clock { get; init; }
 
-    /// <summary>Keeps the records of the replica and of its leader.</summary>
+    /// <summary>The write-ahead log, which makes votes and proposals durable before they are sent.</summary>
     public required IReplicaJournal Journal { get; init; }
 
-    /// <summary>Verifies the envelopes that arrive.</summary>
+    /// <summary>Verifies the signatures and MACs of the envelopes (encoded messages) that arrive.</summary>
     public required IEnvelopeVerifier Verifier { get; init; }
 
     /// <summary>Authenticates and sends messages.</summary>
@@ -31,15 +31,18 @@ internal sealed record LoopContext
     /// <summary>Runs a <see cref="Core.Job"/>: on another thread in a silo, and later in a simulation. By default, at once.</summary>
     public Action<Action> RunInBackground { get; init; } = static job => job();
 
-    /// <summary>The session keys, which are announced to peers at the start; null to sign everything.</summary>
+    /// <summary>
+    /// The Diffie-Hellman keys from which MAC keys are derived. The loop announces the public key to its peers when it
+    /// starts. Null to sign all messages instead.
+    /// </summary>
     public SessionKeys? Sessions { get; init; }
 
     /// <summary>Can make the replica faulty; null if fault injection is disabled.</summary>
     public FaultSwitch? Faults { get; init; }
 
     /// <summary>
-    /// The limit on the envelopes that one iteration handles, and on the batches that it executes. One flush serves the
-    /// whole iteration.
+    /// The limit on the envelopes that one iteration of the loop handles, and on the batches that it executes. The
+    /// journal is flushed only once for each iteration.
     /// </summary>
     public int EnvelopesPerIteration { get; init; } = DefaultEnvelopesPerIteration;
 

@@ -4,8 +4,10 @@ using OrleansPbft.Core;
 
 namespace OrleansPbft.Node;
 
-/// <summary>How long an iteration of a loop took without its flush, and what took most of that time.</summary>
-/// <param name="Costliest">The account of the longest single message or request.</param>
+/// <summary>
+/// How long an iteration of a replica's loop took without flushing the journal, and what took most of that time.
+/// </summary>
+/// <param name="Costliest">The peer or client whose single message or request took the longest.</param>
 internal readonly record struct IterationCost(TimeSpan Duration, WorkloadKind Cause, Account Costliest)
 {
     public string DescribeCause() =>
@@ -24,7 +26,7 @@ internal readonly record struct IterationCost(TimeSpan Duration, WorkloadKind Ca
 
 /// <summary>
 /// Keeps the iterations of a <see cref="ReplicaLoop"/> short, and charges their time to the peers and clients that
-/// cause the work.
+/// cause the work. A peer or client that exceeds its share of the time is throttled.
 /// </summary>
 /// <remarks>Only for the loop's thread. Jobs run on other threads, and the loop collects them when they have ended.</remarks>
 internal sealed class LoopScheduler(LoopContext context, Inbox inbox, TimeShares shares) : IReplicaScheduler
@@ -57,7 +59,8 @@ internal sealed class LoopScheduler(LoopContext context, Inbox inbox, TimeShares
     private TimeSpan _execution = MaxIteration;
 
     /// <summary>
-    /// The clients that were found to exceed their time shares in this iteration. The leader is told to throttle them.
+    /// The clients that were found to exceed their time shares in this iteration. The primary delays ordering their
+    /// requests.
     /// </summary>
     public HashSet<ClientId> Overdrawn { get; } = [];
 
@@ -101,7 +104,8 @@ internal sealed class LoopScheduler(LoopContext context, Inbox inbox, TimeShares
     }
 
     /// <summary>
-    /// Stops measuring the time spent on an envelope, and charges the payer unless the envelope is free.
+    /// Stops measuring the time spent on a received envelope of messages. Charges the payer, unless agreement needed
+    /// all of those messages (<see cref="EnvelopeBill.IsFree"/>).
     /// </summary>
     public void Charge(in Account payer, in EnvelopeBill bill)
     {
@@ -188,7 +192,8 @@ internal sealed class LoopScheduler(LoopContext context, Inbox inbox, TimeShares
         });
 
     /// <summary>
-    /// Charges for a request's execution. A request that polls for scheduled work is charged in several parts.
+    /// Charges for a request's execution. A request that triggers scheduled work, such as reminders, is charged in
+    /// several calls, because that work is measured separately and has its own share.
     /// </summary>
     private void ChargeRequest(Request request, WorkloadKind kind, TimeSpan execution, bool hasEnded)
     {
@@ -210,7 +215,8 @@ internal sealed class LoopScheduler(LoopContext context, Inbox inbox, TimeShares
 
     /// <remarks>
     /// The cost of batches and checkpoints is distributed over requests in proportion to their execution time. A
-    /// request's size would be the wrong measure, because a short grain call can change thousands of rows.
+    /// request's size would be the wrong measure, because a small request can change thousands of stored values, which
+    /// the next checkpoint must hash and write.
     /// </remarks>
     private TimeSpan SurchargeFor(TimeSpan execution) =>
         (execution * (_overhead / _execution)) + TimeShares.LongPartOf(execution);

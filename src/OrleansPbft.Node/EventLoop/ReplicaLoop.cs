@@ -6,8 +6,9 @@ using OrleansPbft.Storage;
 namespace OrleansPbft.Node;
 
 /// <summary>
-/// The one loop around a <see cref="Replica"/>. An iteration verifies what has arrived, steps the replica, asks the
-/// leader for proposals, makes all records durable with one flush, and only then sends.
+/// The event loop of a <see cref="Replica"/>. An iteration verifies the envelopes (encoded messages) that have arrived,
+/// and passes each message to the replica (a step). At the primary, it then makes one call (a round) to the leader,
+/// which puts requests into batches. Finally it makes all journal records durable with one flush, and only then sends.
 /// </summary>
 /// <remarks>
 /// The loop has no thread. After <see cref="LoopContext.Wake"/> and at <see cref="WakeAt"/>, its owner calls
@@ -16,7 +17,10 @@ namespace OrleansPbft.Node;
 /// </remarks>
 internal sealed class ReplicaLoop
 {
-    /// <summary>How far the wall clock may drift from the steady clock before the replica is told again.</summary>
+    /// <summary>
+    /// How far the wall clock may drift from the steady (monotonic) clock before the replica is given the wall time
+    /// again.
+    /// </summary>
     private const long WallClockSlackMicroseconds = 10_000;
 
     private readonly Replica _replica;
@@ -87,12 +91,12 @@ internal sealed class ReplicaLoop
     public int WaitingReplies => _sender.Waiting;
 
     /// <summary>
-    /// The stable checkpoint with which the epoch has ended; null until the journal records that produce it are
-    /// durable.
+    /// The stable checkpoint with which this replica's epoch (the period of one cluster configuration) has ended; null
+    /// until the journal records that produce the checkpoint are durable.
     /// </summary>
     /// <remarks>
-    /// The replica itself knows the checkpoint before the flush. An epoch certificate made that early could name a
-    /// state that a crash then loses.
+    /// The replica itself knows the checkpoint before the flush. But the next epoch starts from this state, so
+    /// publishing the checkpoint that early could start an epoch whose state a crash then loses.
     /// </remarks>
     public EpochEnd? End => _end;
 
@@ -365,7 +369,10 @@ internal sealed class ReplicaLoop
         envelope is { Origin: IncomingEnvelope.FromClients, Verified: null }
         && EnvelopeEncoding.IsRequest(envelope.Bytes.Span);
 
-    /// <summary>Verifies the requests that no client port has verified, on all cores if they are many.</summary>
+    /// <summary>
+    /// Verifies and handles the client requests that were not already verified on their connection. Many requests are
+    /// verified on all cores.
+    /// </summary>
     private void StepSignedRequests()
     {
         if (_signedRequests.Count > 0)
@@ -402,7 +409,10 @@ internal sealed class ReplicaLoop
             : _context.Verifier.TryVerify(envelope.Bytes, inputs);
     }
 
-    /// <summary>Steps the replica with the messages of an envelope, and charges for all that it has cost.</summary>
+    /// <summary>
+    /// Steps the replica with the messages of an envelope, and charges the cost to the sender's share of the loop's
+    /// time.
+    /// </summary>
     private void StepEnvelope(in IncomingEnvelope envelope, in Account payer, RejectReason reason, List<Input> inputs)
     {
         if (reason != RejectReason.None)
@@ -462,7 +472,7 @@ internal sealed class ReplicaLoop
     {
         Leader.Add(LeaderInput.Of(request));
         if (Shares.Clients.ThrottledUntil(request.Id.Client) > now)
-            _scheduler.Overdrawn.Add(request.Id.Client); // the debt may date from before this replica was the primary
+            _scheduler.Overdrawn.Add(request.Id.Client); // a new leader does not know of earlier throttling
     }
 
     /// <summary>Tells the replica what the wall clock shows: at the start, and when it has drifted.</summary>

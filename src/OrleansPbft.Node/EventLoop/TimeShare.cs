@@ -1,6 +1,9 @@
 namespace OrleansPbft.Node;
 
-/// <summary>One party's share of a node's time, as a token bucket that may go into debt. Not thread-safe.</summary>
+/// <summary>
+/// One party's (a peer's or a client's) share of a replica's processing time, as a token bucket that may go into debt.
+/// Not thread-safe.
+/// </summary>
 /// <remarks>
 /// The cost of work is known only afterwards. So the party is served first, and must then wait if it has exceeded its
 /// share.
@@ -14,7 +17,7 @@ internal sealed class TimeShare(TimeSpan burst, TimeSpan maxWait)
 {
     /// <summary>
     /// The waits for several charges add up to at most this multiple of the longest single wait. They must add up, or a
-    /// party would gain by filling the pipeline with costly requests.
+    /// party could submit many costly requests before the first is charged, and wait only once for all of them.
     /// </summary>
     private const int MaxWaits = 4;
 

@@ -33,7 +33,10 @@ internal readonly record struct Account(AccountKind Kind, ReplicaId Peer = defau
         };
 }
 
-/// <summary>Gives each peer and each client a share of a node's measured time (ADR 0019). Only for the node's thread.</summary>
+/// <summary>
+/// Gives each peer and each client a share of a replica's processing time. Work is charged to whoever caused it, and a
+/// sender that exceeds its share must wait (ADR 0019). Only for the thread of the replica's loop.
+/// </summary>
 /// <remarks>
 /// A peer has two shares, so that its votes never wait because it is fetching the state. The shares of f peers add up
 /// to a quarter of the time.
@@ -44,15 +47,18 @@ internal sealed class TimeShares(ClusterSize cluster, HostClock clock)
     private const double RequestFraction = 0.2;
 
     /// <summary>
-    /// A peer's share for envelopes that are dropped on arrival. It covers 2.5 MB a second, and a correct peer forwards
-    /// at most 1 MB a second.
+    /// A peer's share for messages that are dropped on arrival because its queue is full. At <see cref="CostOfBytes"/>
+    /// this allows 2.5 MB a second, and a correct peer forwards at most 1 MB of requests a second.
     /// </summary>
     private const double DroppedFraction = 0.01;
 
     private const int MinDroppedBytes = 1024;
     private const int LongReadSurcharge = 3;
 
-    /// <summary>An ordered byte is also proposed, hashed several times, and flushed to the journal.</summary>
+    /// <summary>
+    /// A byte of an ordered request costs this many times as much as a byte that is only received, because it is also
+    /// sent in a PRE-PREPARE, hashed several times, and flushed to the journal.
+    /// </summary>
     private const int OrderedByteFactor = 24;
 
     /// <summary>
@@ -83,7 +89,9 @@ internal sealed class TimeShares(ClusterSize cluster, HostClock clock)
     /// <summary>The part of a client's work that is charged extra, because all other clients stand still meanwhile.</summary>
     public static TimeSpan LongPartOf(TimeSpan cost) => TimeSpans.Max(TimeSpan.Zero, cost - LongWork);
 
-    /// <summary>Charges for receiving an envelope for which a peer's lane had no room. Call it under the inbox's lock.</summary>
+    /// <summary>
+    /// Charges for receiving a message for which the peer's queue had no room. Call it under the inbox's lock.
+    /// </summary>
     public void ChargeDropped(ReplicaId peer, int bytes) =>
         _dropped[peer.Index].Charge(clock.Now, CostOfBytes(Math.Max(bytes, MinDroppedBytes)), DroppedFraction);
 
@@ -115,8 +123,9 @@ internal sealed class TimeShares(ClusterSize cluster, HostClock clock)
                 _requests[account.Peer.Index].Charge(clock.Now, cost, RequestFraction / _faulty);
                 break;
             case AccountKind.Client:
-                // Long reads cost extra. All replicas execute an ordered request at the same time, but with reads a
-                // client can block one replica after another, and each time delay the whole cluster.
+                // Long reads cost extra. All replicas execute an ordered request at the same time, but reads are not
+                // ordered. So a client can use reads to block one replica after another, and each time delay the whole
+                // cluster.
                 Clients.Charge(account.Client, cost, LongReadSurcharge * LongPartOf(cost));
                 break;
         }

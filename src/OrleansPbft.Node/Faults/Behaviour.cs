@@ -3,7 +3,10 @@ using OrleansPbft.Core;
 
 namespace OrleansPbft.Node;
 
-/// <summary>Alters the input and output of a correct replica, so that the replica appears faulty.</summary>
+/// <summary>
+/// Alters the input of a correct replica and the envelopes (encoded, signed messages) that it sends, so that the
+/// replica appears faulty.
+/// </summary>
 /// <remarks>
 /// <para>The replica's state machines stay correct. This base class alters nothing, and each fault mode overrides the
 /// methods that it needs.</para>
@@ -23,7 +26,7 @@ internal abstract class Behaviour(BehaviourContext context)
     /// <summary>How long the host delays each envelope to a peer or client. The host preserves their order.</summary>
     public virtual TimeSpan Delay => TimeSpan.Zero;
 
-    /// <summary>True if the host should stop stepping the replica and its leader.</summary>
+    /// <summary>True if the host should stop running the replica, as if its process were suspended.</summary>
     public virtual bool IsPaused => false;
 
     protected BehaviourContext Context { get; } = context;

@@ -5,7 +5,7 @@ namespace OrleansPbft.Node;
 /// outgoing messages are changed.
 /// </summary>
 /// <remarks>
-/// No mode changes what a replica sends to itself: its own leader's proposals arrive unchanged and at once.
+/// No mode changes what a replica sends to itself: a primary gets its own PRE-PREPAREs unchanged and at once.
 /// </remarks>
 internal enum FaultMode : byte
 {
@@ -57,10 +57,10 @@ internal enum FaultMode : byte
     /// <summary>The replica also resends old messages that it has sent or received.</summary>
     Replay,
 
-    /// <summary>The replica damages some of its envelopes.</summary>
+    /// <summary>The replica flips a bit in some of its outgoing messages.</summary>
     Corrupt,
 
-    /// <summary>The replica loses a fraction of its outgoing envelopes.</summary>
+    /// <summary>The replica loses a fraction of its outgoing messages.</summary>
     Drop,
 
     /// <summary>

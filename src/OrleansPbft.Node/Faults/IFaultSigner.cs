@@ -7,7 +7,7 @@ namespace OrleansPbft.Node;
 /// </summary>
 internal interface IFaultSigner
 {
-    /// <summary>Authenticates a vote or message that the correct machine sends.</summary>
+    /// <summary>Authenticates a vote or message exactly as the replica's state machine produced it.</summary>
     byte[] Sign(in Effect effect);
 
     /// <summary>Authenticates a vote of this replica.</summary>

@@ -6,7 +6,7 @@ namespace OrleansPbft.Node;
 /// <summary>Describes a replica's message log for operators.</summary>
 internal static class MessageLogReport
 {
-    /// <summary>Copies the log. Call it only between two steps of the replica.</summary>
+    /// <summary>Copies the log. Call it only while the replica is not processing an input.</summary>
     public static MessageLogDocument Of(ReplicaId id, Replica replica) =>
         new(
             id.Index,

@@ -64,7 +64,7 @@ internal sealed class ProtocolHistory
 
     private DiagramScope Scope => new(_cluster, _hosted, _clock.Now.Microseconds);
 
-    /// <summary>Lists the newest traces.</summary>
+    /// <summary>Lists the newest traces. A trace is the diagram of one batch, view change or checkpoint.</summary>
     /// <param name="kind">The <see cref="TraceDocument.Kind"/> to list; null for all.</param>
     public TraceListDocument List(int limit, string? kind = null)
     {
@@ -151,7 +151,7 @@ internal sealed class ProtocolHistory
             log.AnsweredDifferently(reply.Sender, operation, reply.Sequence, other);
     }
 
-    /// <summary>The timelines of a replica of this process.</summary>
+    /// <summary>The recorded message and phase times of a replica of this process.</summary>
     internal ReplicaTimelines TimelinesOf(ReplicaId replica) => _timelines[replica.Index]!;
 
     /// <summary>Records the events of a replica of this process; null if no history is kept.</summary>

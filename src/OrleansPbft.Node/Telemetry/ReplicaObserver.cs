@@ -7,8 +7,8 @@ using OrleansPbft.Core;
 namespace OrleansPbft.Node;
 
 /// <summary>
-/// Observes everything that one replica receives, does and sends. It records that in the replica's timelines, and
-/// writes spans, metrics, events and log lines from them.
+/// Observes everything that one replica receives, does and sends. The observer records the times in a timeline for each
+/// slot (sequence number), view change and checkpoint, and derives spans, metrics, events and log lines from them.
 /// </summary>
 /// <remarks>If no history is kept and nobody listens, it costs only a few comparisons.</remarks>
 internal sealed class ReplicaObserver : ILoopObserver
@@ -70,8 +70,8 @@ internal sealed class ReplicaObserver : ILoopObserver
     private bool TimesSlots => _events is not null || _metrics.TimesPhases || _source.HasListeners();
 
     /// <summary>
-    /// Records how long the replica took to recover from its journal. The span is written at the replica's first
-    /// step, because nobody listens before.
+    /// Records how long the replica took to recover from its journal. The span is written only when the replica begins
+    /// to run, because no trace listener is attached before that.
     /// </summary>
     public void OnRecovered(Instant began, Instant ended) => _recovered = (began, ended);
 
@@ -170,14 +170,14 @@ internal sealed class ReplicaObserver : ILoopObserver
     /// </summary>
     public ICallRecorder? Calls { get; init; }
 
-    /// <summary>The grain that runs the leader, for the names of spans.</summary>
+    /// <summary>The name of the grain that puts requests into batches, for the names of spans.</summary>
     public string OrderingGrain { get; init; } = GrainNames.Leader;
 
     public void OnPerformed() => _executions.Clear();
 
     /// <summary>
-    /// Records which slots one step executed, and when. The matching protocol events are handled later in the
-    /// iteration.
+    /// Records which slots the replica executed while it handled one input, and when. The replica's Executed events
+    /// reach <see cref="OnReported"/> only after the journal flush, too late to measure these times.
     /// </summary>
     public void OnExecuted(SequenceNumber after, SequenceNumber last, Instant began, Instant ended) =>
         _executions.Add((after.Value, last.Value, began.Microseconds, ended.Microseconds));

@@ -2,7 +2,10 @@ using OrleansPbft.Client;
 
 namespace OrleansPbft.ReplicatedGrains;
 
-/// <summary>A grain's record, or an entry of one of its collections, as a projection sees it.</summary>
+/// <summary>
+/// A grain's record (the JSON object with its fields and states), or one entry of a grain's collection, as read by a
+/// client that copies grain data into a database.
+/// </summary>
 /// <param name="Location">The key of the record or entry in the replicated state.</param>
 /// <param name="Json">The current value; null if the value does not exist.</param>
 internal sealed record GrainChange(string Location, byte[]? Json)
@@ -13,12 +16,13 @@ internal sealed record GrainChange(string Location, byte[]? Json)
     public (string Name, long Id)? Collection { get; } =
         CollectionHeader.Locate(Location) is var (_, name, id, _) ? (name, id) : null;
 
-    /// <summary>Gets a member of a record; null if it has none.</summary>
+    /// <summary>Gets one JSON property of the grain's record; null if the record has no such property.</summary>
     public ReadOnlyMemory<byte>? Find(string member) => Json is null ? null : new GrainRecord(Json).Find(member);
 }
 
 /// <summary>
-/// Reads the <see cref="ChangeFeed"/> from a client. An answer is accepted only if f + 1 replicas gave it.
+/// Reads the <see cref="ChangeFeed"/>, the replicas' log of changed grain data, from a client. An answer is accepted
+/// only if f + 1 replicas gave it.
 /// </summary>
 /// <param name="sources">
 /// The data to read. Each source is a grain type, a slash, and the stored name of the fields, a state or a collection.

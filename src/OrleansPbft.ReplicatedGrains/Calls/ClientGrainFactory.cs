@@ -25,7 +25,8 @@ internal sealed class ClientGrainFactory(IPbftClient client) : GrainFactoryBase
     /// The dispatcher of the signing client's observers; null if the method takes no observers.
     /// </param>
     /// <param name="tester">
-    /// The tester that executes the call, if any, which supplies the stack trace of the grain's exception.
+    /// In a unit test, the in-process client that executes the call and supplies the stack trace of the grain's
+    /// exception.
     /// </param>
     public static async Task<object?> SendAsync(
         IGrainCaller caller,

@@ -9,7 +9,8 @@ namespace OrleansPbft.ReplicatedGrains;
 /// </summary>
 internal class GrainProxy : DispatchProxy, IGrainBase
 {
-    private static readonly ConditionalWeakTable<Type, GrainProxy> Prototypes = []; // cloning is much faster
+    // One proxy for each interface. Cloning a proxy is much faster than DispatchProxy.Create.
+    private static readonly ConditionalWeakTable<Type, GrainProxy> Prototypes = [];
 
     private GrainFactoryBase _factory = null!;
     private GrainInterface _contract = null!;

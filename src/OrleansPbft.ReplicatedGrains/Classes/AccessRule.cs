@@ -10,8 +10,8 @@ internal sealed class AccessRule
 {
     private readonly GrainsOnlyAttribute[] _grains;
 
-    // One entry for each [Authorize]. A client needs one role of each entry, or only a name if the entry lists no
-    // roles.
+    // One element for each [Authorize], all of which a client must satisfy. The client needs any one of the element's
+    // roles. If the element lists no roles, the client only needs to have been registered under a name.
     private readonly (string[] Roles, AllowGrainsAttribute[] Exempt)[] _roles;
 
     /// <param name="declared">
@@ -35,7 +35,8 @@ internal sealed class AccessRule
                 .SelectMany(static member => member.GetCustomAttributes<GrainsOnlyAttribute>(inherit: true)),
             .. joins ? [new GrainsOnlyAttribute()] : Array.Empty<GrainsOnlyAttribute>(),
         ];
-        // A type's [AllowGrains] does not lift the stricter rule of a method.
+        // [AllowGrains] exempts calling grains from [Authorize]. On a class or an interface, it does not exempt them
+        // from an [Authorize] on the method itself.
         _roles =
         [
             .. RulesOf(methods, exempting: methods),

@@ -4,8 +4,9 @@ using System.Reflection;
 namespace OrleansPbft.ReplicatedGrains;
 
 /// <summary>
-/// Resolves the stream and outbox callbacks of a grain class. No grain stays in memory between calls, so a callback is
-/// stored as the name of a method.
+/// Resolves the callbacks with which a grain class receives stream items and the answers of external systems
+/// (<see cref="GrainOutbox"/>). No grain stays in memory between calls, so a callback is stored as the name of a
+/// method.
 /// </summary>
 internal sealed class GrainCallbacks(Type grain)
 {

@@ -54,8 +54,10 @@ internal sealed class GrainClass
         ];
         foreach (var entry in Methods)
             _byName.TryAdd(entry.Method.Name, entry);
+        // Overloaded methods are called by their signature. A caller with a newer interface may see an overload that
+        // this version lacks, so every method is also registered under its signature.
         foreach (var entry in Methods)
-            _byName.TryAdd(entry.Method.Signature, entry); // a newer caller with an overload sends the signature
+            _byName.TryAdd(entry.Method.Signature, entry);
         Callbacks = new(type);
         ImplicitSubscriptions = [.. type.GetCustomAttributes<ImplicitStreamSubscriptionAttribute>(inherit: true)];
         _readers = [.. type.GetCustomAttributes<AllowReadAttribute>(inherit: true)];
@@ -80,7 +82,9 @@ internal sealed class GrainClass
                 .Order(StringComparer.Ordinal),
         ];
 
-    /// <summary>The name of the grain type in calls, which is also the key prefix of its grains' records.</summary>
+    /// <summary>
+    /// The name of the grain type in calls, which is also the prefix of the keys under which its grains are stored.
+    /// </summary>
     public string Name => Interface.Name;
 
     public Codecs Codecs { get; }
@@ -114,7 +118,8 @@ internal sealed class GrainClass
     public (GrainMethod Method, AccessRule Rule)[] Methods { get; }
 
     /// <summary>
-    /// True if the weaver has added metering to the class's assembly. Otherwise nothing stops an endless loop.
+    /// True if the weaver (a build tool) has inserted the work counters of <see cref="GrainMeter"/> into the class's
+    /// assembly. Otherwise nothing stops an endless loop.
     /// </summary>
     public bool IsCounted => GrainMeter.IsCounted(Type.Assembly);
 

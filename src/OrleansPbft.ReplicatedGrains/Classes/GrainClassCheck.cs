@@ -15,7 +15,9 @@ internal static class GrainClassCheck
         && !type.IsAssignableTo(typeof(GrainReference))
         && (type.IsAssignableTo(typeof(ReplicatedGrain)) || type.IsAssignableTo(typeof(IReplicatedGrain)));
 
-    /// <summary>Checks the classes of an assembly. The weaver calls this by reflection.</summary>
+    /// <summary>
+    /// Checks the classes of an assembly. The build tool OrleansPbft.Weaver calls this by reflection.
+    /// </summary>
     public static IReadOnlyList<(Type Type, string Problem)> FindProblems(Assembly assembly) =>
         Run(assembly.GetTypes().Where(IsGrain), container: null).Problems;
 

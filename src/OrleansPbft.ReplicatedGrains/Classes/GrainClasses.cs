@@ -44,7 +44,10 @@ internal sealed class GrainClasses
     /// <summary>The names of the grain types whose changes the <see cref="ChangeFeed"/> records.</summary>
     public string[] Fed { get; }
 
-    /// <summary>The names of the grain types whose code is not metered, because their assembly was not woven.</summary>
+    /// <summary>
+    /// The names of the grain types whose code runs without limits, because the build did not insert the work counters
+    /// of <see cref="GrainMeter"/> into their assembly.
+    /// </summary>
     public string[] Uncounted => [.. _all.Where(static grain => !grain.IsCounted).Select(static grain => grain.Name)];
 
     /// <summary>Finds a class by the name of its interface, or of a base interface that no other class has.</summary>

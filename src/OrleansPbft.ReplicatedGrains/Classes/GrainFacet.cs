@@ -4,7 +4,10 @@ using Orleans.Transactions.Abstractions;
 
 namespace OrleansPbft.ReplicatedGrains;
 
-/// <summary>A state or collection that the grains of a class have.</summary>
+/// <summary>
+/// Describes one persistent state or durable collection of a grain class. Each is a property of the grain's record, the
+/// JSON object that is stored for the grain.
+/// </summary>
 /// <param name="Codec">The codec of the state, or of one entry of the collection.</param>
 /// <param name="Create">Makes the object that a grain uses for one call.</param>
 internal sealed record GrainFacet(string Name, Codec Codec, Func<GrainActivation, GrainFacet, IGrainStorage> Create)

@@ -8,8 +8,9 @@ namespace OrleansPbft.ReplicatedGrains;
 internal readonly record struct GrainPath(string Name, string Key)
 {
     /// <summary>
-    /// The key prefix for the grain's data outside its record, such as collection entries and reminders. The prefix
-    /// includes the length of the grain's key, because that key may contain slashes.
+    /// The storage key prefix for the data that is stored separately from the grain's fields and states, such as
+    /// collection entries and reminders. The prefix includes the length of the grain's key, because that key may
+    /// contain slashes.
     /// </summary>
     public string Prefix => FormattableString.Invariant($"{Name}/{Key.Length}/{Key}/");
 

@@ -4,8 +4,8 @@ using System.Diagnostics.CodeAnalysis;
 namespace OrleansPbft.ReplicatedGrains.CompilerServices;
 
 /// <summary>
-/// Charges a grain call's memory budget for new arrays and objects. The weaver inserts the calls of these methods
-/// during the build.
+/// Charges a grain call's memory budget for new arrays and objects. The build rewrites grain code to call these methods
+/// for each allocation.
 /// </summary>
 [EditorBrowsable(EditorBrowsableState.Never)]
 [Experimental("PBFT903")]

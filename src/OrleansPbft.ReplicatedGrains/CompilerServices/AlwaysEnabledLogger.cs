@@ -42,8 +42,8 @@ internal sealed class AlwaysEnabledLogger(ILogger inner) : ILogger
             )
             .ToArray();
 
-        // Charge for the string values. The length of the whole message can differ between replicas, because a logged
-        // exception contains file paths of the machine.
+        // Charge the call's work budget for the string arguments only. The charge must be equal at all replicas, but
+        // the length of the whole message can differ, because a logged exception contains file paths of the machine.
         Costs.Scan(values.Sum(static pair => Sizes.Of(pair.Value as string)));
         return values;
     }

@@ -7,9 +7,9 @@ using Microsoft.Extensions.Logging;
 namespace OrleansPbft.ReplicatedGrains.CompilerServices;
 
 /// <summary>
-/// Changes or refuses arguments that would make a .NET method depend on the machine. The weaver inserts these filters
-/// before the calls in grain code, as it does for <see cref="Costs"/>. Outside of a replicated call, the filters change
-/// nothing.
+/// Changes or refuses arguments that would make a .NET method depend on the machine. The weaver, a build tool that
+/// rewrites compiled code, inserts these filters before the calls in grain code, as it does for <see cref="Costs"/>.
+/// Outside of a replicated call (a grain call that a replica executes), the filters change nothing.
 /// </summary>
 [EditorBrowsable(EditorBrowsableState.Never)]
 [Experimental("PBFT903")]
@@ -71,8 +71,9 @@ public static class ArgumentFilters
             return date;
         for (var at = 0; at < date.Length; at++)
         {
-            // Test whether this number is the year by substituting it twice. The calendar repeats every 400 years, so
-            // the date stays valid. A year taken from the clock cannot match both substitutes.
+            // To test whether this four-digit number is the year, shift it into 2000-2399 and then into 2400-2799, and
+            // check that the parsed year follows both times. A year taken from the clock cannot match both. Each shift
+            // is a multiple of 400 years, after which the calendar repeats, so the date stays valid.
             if (IsNumberAt(date, at) && IsYear(date, at, 2000) && IsYear(date, at, 2400))
                 return date;
         }

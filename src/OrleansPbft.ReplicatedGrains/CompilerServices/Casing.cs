@@ -5,9 +5,9 @@ using System.Globalization;
 namespace OrleansPbft.ReplicatedGrains.CompilerServices;
 
 /// <summary>
-/// Stands in for the methods that change the case of letters. Newer versions of ICU know more letters. So a replicated
-/// call changes only Latin, Greek, Cyrillic and Armenian letters that all versions know. See
-/// <see cref="Replacements"/>.
+/// Stands in for the methods that change the case of letters. Newer versions of ICU know more letters. Replicas with
+/// different versions must get the same result, so a call of a replicated grain changes only Latin, Greek, Cyrillic and
+/// Armenian letters that all versions know. See <see cref="Replacements"/>.
 /// </summary>
 [EditorBrowsable(EditorBrowsableState.Never)]
 [Experimental("PBFT903")]

@@ -6,8 +6,9 @@ using System.Numerics;
 namespace OrleansPbft.ReplicatedGrains.CompilerServices;
 
 /// <summary>
-/// Charges a grain call's budget of steps and memory for a .NET method, before that method runs. AllowList.txt assigns
-/// these costs to .NET methods, and the weaver inserts the calls during the build.
+/// Charges a grain call's budget of steps and memory for a .NET method, before that method runs. A step is a unit of
+/// work, about one method call or loop iteration. AllowList.txt assigns these costs to .NET methods, and the weaver (a
+/// build tool) inserts the calls into grain code.
 /// </summary>
 /// <remarks>
 /// The weaver chooses the first overload that fits. A <see langword="long"/> parameter receives the size of an argument
@@ -25,7 +26,10 @@ public static class Costs
     private const int PairsPerStep = 256;
     private const int StepsPerNestedQuery = 1000;
 
-    /// <summary>Charges for wrapping a read-only wrapper again, which slows every use and takes stack.</summary>
+    /// <summary>
+    /// Charges for putting a read-only wrapper around a collection that is already such a wrapper. Each layer slows
+    /// every access and deepens the stack, so the high charge limits a call to about 200 layers.
+    /// </summary>
     public static void Wrap(object? collection) =>
         GrainMeter.Charge(
             collection?.GetType().Namespace == "System.Collections.ObjectModel" ? GrainMeter.MaxSteps / 200 : 0

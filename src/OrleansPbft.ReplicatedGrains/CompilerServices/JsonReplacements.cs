@@ -9,8 +9,8 @@ using System.Text.Json.Serialization.Metadata;
 namespace OrleansPbft.ReplicatedGrains.CompilerServices;
 
 /// <summary>
-/// Replaces the methods of System.Text.Json in grain code with versions that are metered, and behave the same on every
-/// machine.
+/// Replaces the methods of System.Text.Json in grain code with versions that charge their work to the call's budget
+/// (<see cref="GrainMeter"/>), and behave the same on every machine.
 /// </summary>
 [EditorBrowsable(EditorBrowsableState.Never)]
 [Experimental("PBFT903")]
@@ -39,7 +39,9 @@ public static class JsonReplacements
     {
         if (!GrainMeter.IsReplicated)
             return JsonSerializer.SerializeToUtf8Bytes(value, options);
-        using var output = new ChargedStream(); // charged as it grows, since shared objects can make it huge
+        // The output is charged as it grows. An object is written once for each reference to it, so a small value can
+        // produce huge JSON.
+        using var output = new ChargedStream();
         JsonSerializer.Serialize(output, value, ContractOf<TValue>(options));
         return output.ToArray();
     }
@@ -83,7 +85,7 @@ public static class JsonReplacements
 
     /// <summary>
     /// Gets the serialization metadata of a type. Building it is not charged, because only the first use in a process
-    /// does that work.
+    /// does that work, and all replicas must charge a call the same amount.
     /// </summary>
     private static JsonTypeInfo<T> ContractOf<T>(JsonSerializerOptions? options) =>
         GrainMeter.Paused(() =>

@@ -5,7 +5,10 @@ using System.Text.RegularExpressions;
 
 namespace OrleansPbft.ReplicatedGrains.CompilerServices;
 
-/// <summary>Makes regular expressions run in linear time, and charges for them. See <see cref="Costs"/>.</summary>
+/// <summary>
+/// Makes the regular expressions in grain code run in linear time, and charges them to the call's work budget. See
+/// <see cref="Costs"/>.
+/// </summary>
 [EditorBrowsable(EditorBrowsableState.Never)]
 [Experimental("PBFT903")]
 public static class RegularExpressions

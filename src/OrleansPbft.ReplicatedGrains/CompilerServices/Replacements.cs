@@ -10,8 +10,9 @@ using Microsoft.Extensions.Options;
 namespace OrleansPbft.ReplicatedGrains.CompilerServices;
 
 /// <summary>
-/// Stands in for methods of .NET whose result would differ between replicas. The first parameter is the receiver.
-/// Outside of a replicated call, each does what the original does.
+/// Stands in for methods of .NET whose result would differ between replicas. The build redirects the calls in grain
+/// code to this class. For an instance method, the first parameter is the instance. Unless a replica is executing a
+/// grain call, each method does what the original does.
 /// </summary>
 [EditorBrowsable(EditorBrowsableState.Never)]
 [Experimental("PBFT903")]
@@ -93,8 +94,8 @@ public static partial class Replacements
         source.Select(selector).Max(ArgumentFilters.Ordinal<TResult>(null));
 
     /// <summary>
-    /// Replaces <see cref="IOptions{T}.Value"/>. Only the first use in a process computes the value, so the call is not
-    /// charged for that work.
+    /// Replaces <see cref="IOptions{T}.Value"/>. Only the first use in a process computes the value, so that work is
+    /// not charged to the grain call's budget, which must be used up equally at all replicas.
     /// </summary>
     public static T Value<T>(IOptions<T> options)
         where T : class => GrainMeter.Paused(() => options.Value);

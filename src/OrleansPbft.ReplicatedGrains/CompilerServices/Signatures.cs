@@ -5,7 +5,10 @@ using OrleansPbft.Security;
 
 namespace OrleansPbft.ReplicatedGrains.CompilerServices;
 
-/// <summary>Limits signatures to the keys that every machine supports, and charges for them. See <see cref="Costs"/>.</summary>
+/// <summary>
+/// Limits signature verification in grain code to the key types that every machine supports, so that replicas agree on
+/// the result. Also charges the verification to the call's work budget. See <see cref="Costs"/>.
+/// </summary>
 [EditorBrowsable(EditorBrowsableState.Never)]
 [Experimental("PBFT903")]
 public static class Signatures

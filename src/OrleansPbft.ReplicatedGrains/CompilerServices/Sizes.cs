@@ -10,7 +10,8 @@ using System.Text;
 namespace OrleansPbft.ReplicatedGrains.CompilerServices;
 
 /// <summary>
-/// Measures the arguments of a .NET method, for the methods of <see cref="Costs"/> that charge by size.
+/// Measures the arguments of a .NET method, for the methods of <see cref="Costs"/> that charge a grain call's work
+/// budget by size.
 /// </summary>
 [EditorBrowsable(EditorBrowsableState.Never)]
 [Experimental("PBFT903")]
@@ -31,7 +32,8 @@ public static class Sizes
     public static long Of(BigInteger number) => number.GetByteCount();
 
     /// <summary>
-    /// The number of characters or elements; 0 for a lazy query, and for a custom collection whose own code is metered.
+    /// The number of characters or elements; 0 for a lazy query, and for a custom collection of the application, whose
+    /// code is charged as it runs.
     /// </summary>
     public static long Of(object? value) =>
         value switch

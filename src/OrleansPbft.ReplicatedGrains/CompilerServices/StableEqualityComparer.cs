@@ -5,7 +5,8 @@ namespace OrleansPbft.ReplicatedGrains.CompilerServices;
 /// <summary>
 /// The default equality of a type, with hash codes from <see cref="StableHashes"/>. .NET seeds the hash codes of tuples
 /// and structs differently in each process. Different keys would then collide at each replica, and the application's
-/// metered <c>Equals</c> would run a different number of times.
+/// <c>Equals</c> would run a different number of times. Each run is metered against the call's work limit, so the call
+/// could fail at only some replicas.
 /// </summary>
 internal sealed class StableEqualityComparer<T> : IEqualityComparer<T>
 {
@@ -18,7 +19,9 @@ internal sealed class StableEqualityComparer<T> : IEqualityComparer<T>
 
     public bool Equals(T? x, T? y)
     {
-        GrainMeter.Charge(1); // keys that differ only in members without a stable hash code all collide
+        // Charge for each comparison, because there can be many: keys that differ only in members without a stable hash
+        // code all collide.
+        GrainMeter.Charge(1);
         return EqualityComparer<T>.Default.Equals(x, y);
     }
 

@@ -9,8 +9,9 @@ namespace OrleansPbft.ReplicatedGrains.CompilerServices;
 
 /// <summary>
 /// Hash codes that are the same in every process. With .NET's randomized hash codes, different keys would collide at
-/// each replica, so the metered cost of their <c>Equals</c> calls would differ. Stable hash codes are used outside of
-/// replicated calls too, because a dictionary that a grain reads may be filled there.
+/// each replica, so <c>Equals</c> would run a different number of times, and a grain call could exceed its work limit
+/// at only some replicas. Stable hash codes are used outside of replicated calls too, because a dictionary that a grain
+/// reads may be filled there.
 /// </summary>
 [EditorBrowsable(EditorBrowsableState.Never)]
 [Experimental("PBFT903")]
@@ -154,8 +155,8 @@ internal enum HashSource
     Own,
 
     /// <summary>
-    /// The fields by which the type is compared. This applies to structs, and to records of a library that is not
-    /// woven.
+    /// The fields by which the type is compared. This applies to structs, and to records of a library whose hash code
+    /// methods the build has not rewritten.
     /// </summary>
     Fields,
 

@@ -6,8 +6,9 @@ namespace OrleansPbft.ReplicatedGrains.CompilerServices;
 
 /// <summary>
 /// Wraps a static constructor whose fields grains use. The constructor runs once in a process, and either a grain call
-/// or the host may trigger it. In both cases the constructor gets the same limits and culture, and no call is charged
-/// for it.
+/// or the host may trigger it. In both cases the constructor gets the same limits and culture, and its work is not
+/// charged to any call's budget (<see cref="GrainMeter"/>). Otherwise a call's result could depend on whether a replica
+/// has already run the constructor.
 /// </summary>
 [EditorBrowsable(EditorBrowsableState.Never)]
 [Experimental("PBFT903")]

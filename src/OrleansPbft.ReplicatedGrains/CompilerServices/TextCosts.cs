@@ -9,7 +9,10 @@ using System.Text.RegularExpressions;
 
 namespace OrleansPbft.ReplicatedGrains.CompilerServices;
 
-/// <summary>Charges for a string before .NET builds it. See <see cref="Costs"/>.</summary>
+/// <summary>
+/// Charges a grain call's budget of work and memory for a string, before .NET builds the string. See
+/// <see cref="Costs"/>.
+/// </summary>
 [EditorBrowsable(EditorBrowsableState.Never)]
 [Experimental("PBFT903")]
 public static class TextCosts
@@ -60,7 +63,7 @@ public static class TextCosts
                 Print((PartOf(value, "Key"), PartOf(value, "Value")));
                 break;
             case BigInteger number:
-                Costs.Repeat(Sizes.Of(number), 3); // digits for each byte
+                Costs.Repeat(Sizes.Of(number), 3); // each byte yields at most three decimal digits
                 Costs.Pairs(Sizes.Of(number), Sizes.Of(number));
                 break;
             case ITuple tuple:

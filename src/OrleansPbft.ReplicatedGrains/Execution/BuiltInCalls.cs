@@ -16,8 +16,8 @@ internal sealed class BuiltInCalls(GrainTransaction transaction, ImmutableArray<
     private readonly ClientDirectory _clients = new(transaction.State);
 
     /// <summary>
-    /// The topics of a long poll: the reply is held back until one of them changes. Null if the reply can be sent at
-    /// once.
+    /// Set if the call waits for new events. The replica then holds the reply back until one of these topics, which
+    /// name event logs or keys in them, gets an event. Null if the reply can be sent at once.
     /// </summary>
     public string[]? Awaited { get; private set; }
 
@@ -227,8 +227,8 @@ internal sealed class BuiltInCalls(GrainTransaction transaction, ImmutableArray<
     }
 
     /// <summary>
-    /// Returns a grain's record as JSON, with member names in place of numeric ids, and only the count of each
-    /// collection. Returns a JSON null if the grain does not exist.
+    /// Returns a grain's stored fields and states as JSON, with member names in place of numeric ids, and only the
+    /// count of each collection. Returns a JSON null if the grain does not exist.
     /// </summary>
     private byte[] GetState(GrainCall call, GrainClass grain)
     {

@@ -6,8 +6,9 @@ using OrleansPbft.Services;
 namespace OrleansPbft.ReplicatedGrains;
 
 /// <summary>
-/// The running calls of a transaction. It promises that a call which throws has changed nothing, whether or not its
-/// caller catches the exception, and that this exception has the same message at every replica.
+/// The running grain calls of a transaction, which is one call from outside with all its nested calls. This class
+/// guarantees that a call which throws has changed nothing, whether or not its caller catches the exception, and that
+/// this exception has the same message at every replica.
 /// </summary>
 internal sealed class CallStack(GrainTransaction transaction, CallBudget budget, GrainOperation? operation)
 {
@@ -31,7 +32,7 @@ internal sealed class CallStack(GrainTransaction transaction, CallBudget budget,
 
     private HashSet<Exception> Deterministic => field ??= new(ReferenceEqualityComparer.Instance);
 
-    /// <summary>Runs a call with a savepoint.</summary>
+    /// <summary>Runs a call. If the call throws, the replicated state is rolled back to where the call began.</summary>
     public void Run(Invocation call)
     {
         if (_running.Count == MaxDepth)
@@ -136,7 +137,7 @@ internal sealed class CallStack(GrainTransaction transaction, CallBudget budget,
     private GrainActivation Activate(Invocation call)
     {
         var (outerReadOnly, reads) = (ReadOnlyMethod, transaction.EnvironmentReads);
-        ReadOnlyMethod = null; // an activation may write, also in a read
+        ReadOnlyMethod = null; // OnActivateAsync may write, even during a read-only call
         var grain = call.Grain = new(transaction, call.Class, call.Path);
         if (grain.NeedsActivation)
             Await(call, ((IGrainBase)grain.Instance).OnActivateAsync(CancellationToken.None));
@@ -197,12 +198,14 @@ internal sealed class CallStack(GrainTransaction transaction, CallBudget budget,
             throw budget.Abort(
                 $"{call} waits for something outside. A replicated grain may only wait for other replicated grains."
             );
-        // The grain's own exceptions are deterministic. An exception that was never thrown comes from the grain's
+        // An exception that grain code created has the same message at every replica. That covers the last exception
+        // that grain code threw, and an exception that was never thrown, which the grain must have passed to
         // Task.FromException.
         if (task.Exception?.InnerException is { } failure && (failure == budget.Thrown || !HasBeenThrown(failure)))
             Deterministic.Add(failure);
         task.GetAwaiter().GetResult(); // the task is complete, so this only rethrows its exception
-        return budget.Failure is null ? task : throw budget.Failure; // the grain may have caught the abort
+        // A call that was aborted, for example at a limit, fails even if the grain caught the exception.
+        return budget.Failure is null ? task : throw budget.Failure;
     }
 
     private static bool HasBeenThrown(Exception failure) => failure.TargetSite is not null;

@@ -2,7 +2,10 @@ using OrleansPbft.Services;
 
 namespace OrleansPbft.ReplicatedGrains;
 
-/// <summary>One ordered operation. It is one transaction, or several if it runs reminders.</summary>
+/// <summary>
+/// The context in which a replica executes one operation of an ordered request. The operation is either one call with
+/// its nested calls, or a poll that runs the due reminders and other scheduled work, each as its own transaction.
+/// </summary>
 internal sealed class GrainOperation(OperationContext context, HashSet<string> topics)
 {
     public const int MaxTracedErrorChars = 500;
@@ -21,12 +24,14 @@ internal sealed class GrainOperation(OperationContext context, HashSet<string> t
     /// </summary>
     public bool HasScheduled { get; set; }
 
-    /// <summary>True if the operation has changed the outbox.</summary>
+    /// <summary>
+    /// True if the operation has changed the outbox, which stores the grains' requests to external systems.
+    /// </summary>
     public bool HasChangedOutbox { get; set; }
 
     /// <summary>
-    /// The topics of the event logs that were appended to, used to wake waiting readers. Some of the events may have
-    /// been rolled back.
+    /// Names the event logs, and the keys in them, that were appended to. Clients that wait for events under these
+    /// names are woken. Some of the events may have been rolled back.
     /// </summary>
     public HashSet<string> Topics => topics;
 
@@ -43,7 +48,9 @@ internal sealed class GrainOperation(OperationContext context, HashSet<string> t
     /// <summary>The first failure of a call between grains, which the calling grain may have ignored.</summary>
     public (string Call, Exception Failure)? NestedFailure { get; set; }
 
-    /// <summary>Returns the position for the next event or one-way call.</summary>
+    /// <summary>
+    /// Returns a new position in the cluster-wide order of events, for the next event or one-way call.
+    /// </summary>
     public EventPosition NextPosition() => new(context.Sequence.Value, context.Position, _positions++);
 
     /// <summary>Notes that a call begins; returns null if there are too many.</summary>

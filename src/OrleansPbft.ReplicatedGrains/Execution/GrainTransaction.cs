@@ -14,12 +14,15 @@ namespace OrleansPbft.ReplicatedGrains;
 /// </remarks>
 internal sealed class GrainTransaction : GrainFactoryBase, IDisposable
 {
-    /// <summary>The charge for one look-up in the replicated state.</summary>
+    /// <summary>
+    /// The charge for one look-up in the replicated state, in steps. A step is the unit of a call's work budget, about
+    /// one method call or loop iteration.
+    /// </summary>
     public const int StepsPerEntry = 100;
 
     private const int BytesPerReference = 256;
     private const int StepsPerCall = 200; // dispatching a nested call takes a few microseconds
-    private const int StepsPerRecord = 1000; // a reminder, an event or a one-way call changes several entries
+    private const int StepsPerRecord = 1000; // a reminder, an event or a one-way call needs several writes
 
     [ThreadStatic]
     private static GrainTransaction? _current;
@@ -114,10 +117,16 @@ internal sealed class GrainTransaction : GrainFactoryBase, IDisposable
     /// <summary>False for code that was left running after the call, or runs on another thread.</summary>
     public bool IsOpen => !_isOver && Environment.CurrentManagedThreadId == _thread;
 
-    /// <summary>How often the transaction has read the agreed time or random values.</summary>
+    /// <summary>
+    /// How often grain code in this transaction has read the clock or the random generator. Both give the same values
+    /// at all replicas, but other values in a later call.
+    /// </summary>
     public int EnvironmentReads { get; private set; }
 
-    /// <summary>How many loaded grains and values were initialized from the agreed time or random values.</summary>
+    /// <summary>
+    /// How many times <see cref="OnLoaded"/> has returned true. If the count grows during a read-only call, the grain
+    /// is saved instead of rolled back.
+    /// </summary>
     public int EnvironmentDefaults { get; private set; }
 
     // The ordered operation, which supplies the agreed time and random values. An unordered read has none, so the
@@ -155,7 +164,10 @@ internal sealed class GrainTransaction : GrainFactoryBase, IDisposable
         return invocation.Result;
     }
 
-    /// <summary>Runs a reminder, a one-way call, a stream delivery or an outbox callback.</summary>
+    /// <summary>
+    /// Runs a reminder, a one-way call, a stream delivery or the callback for an external system's answer
+    /// (<see cref="GrainOutbox"/>).
+    /// </summary>
     /// <inheritdoc cref="Run(GrainCall, GrainPath?)"/>
     public ReadOnlyMemory<byte> Run(ScheduledWork work)
     {
@@ -163,7 +175,9 @@ internal sealed class GrainTransaction : GrainFactoryBase, IDisposable
         var sender = work is QueuedWork { Sender: { } name } ? GrainPath.Parse(name) : null;
         if (work is OneWayCall call)
         {
-            // After a revocation the call still runs, without a caller, because it may be the second half of a transfer.
+            // The client that caused this one-way call may have lost its access since. The call then still runs, but
+            // without a caller and so without that client's rights. Dropping the call could leave work half done, such
+            // as a transfer that has debited one account but not credited the other.
             if (new ClientDirectory(State).Readmit(call.Caller, ListedClients) is { } caller)
                 (Caller, User) = caller;
             return Run(new(call.Grain, call.Key, call.Name, call.Args), sender);
@@ -182,7 +196,7 @@ internal sealed class GrainTransaction : GrainFactoryBase, IDisposable
             {
                 if (waiting.Error is null)
                     throw new OperationRejectedException(refusal);
-                sender = null; // the subscriber learns of the gap, but not the publisher's key
+                sender = null; // the error handler runs, but must not learn which grain published
             }
         }
 
@@ -247,9 +261,12 @@ internal sealed class GrainTransaction : GrainFactoryBase, IDisposable
     }
 
     /// <summary>
-    /// Records that a grain or a value was loaded. Returns true if its initialization used the time or random values.
-    /// Such a value must be stored, because the next load would produce a different value.
+    /// Called after a grain, a state or a collection element has been constructed or deserialized. Returns true if that
+    /// ran code which read the clock or the random generator, such as the initializer <c>Id = Guid.NewGuid()</c>. The
+    /// object must then be stored even if the call does not change it. Otherwise the next call would run the
+    /// initializer again, and see another id.
     /// </summary>
+    /// <param name="readsBefore">The value of <see cref="EnvironmentReads"/> before the loading began.</param>
     public bool OnLoaded(int readsBefore)
     {
         if (EnvironmentReads == readsBefore)
@@ -268,8 +285,9 @@ internal sealed class GrainTransaction : GrainFactoryBase, IDisposable
     }
 
     /// <summary>
-    /// Checks that the call may write, charges for one change of scheduled work with this many characters, and returns
-    /// the schedule.
+    /// Prepares a change to a reminder or other scheduled work, and returns the store of that work. Checks that the
+    /// call may write, and charges a fixed cost plus one step for each of the <paramref name="chars"/> characters to
+    /// store.
     /// </summary>
     public Reminders ChangeReminders(int chars)
     {

@@ -33,7 +33,10 @@ internal abstract class Invocation(GrainClass grain, GrainPath path, string name
     public override string ToString() => $"{Path.Name}.{Name}";
 }
 
-/// <summary>A call of a method that is in no grain interface: a reminder, an item of a stream, or a result of the outbox.</summary>
+/// <summary>
+/// A call of a method that is in no grain interface: a reminder, an item of a stream, or an external system's answer
+/// (<see cref="GrainOutbox"/>).
+/// </summary>
 internal sealed class CallbackInvocation(
     GrainClass grain,
     GrainPath path,

@@ -1,7 +1,8 @@
 namespace OrleansPbft.ReplicatedGrains;
 
 /// <summary>
-/// Tracks when this process should poll the cluster to run due reminders. All replicas in the process share one clock.
+/// Tracks when this process should poll the cluster to run due reminders. A poll is an ordered request, so that all
+/// replicas run the reminders at the same sequence number. All replicas in the process share one clock.
 /// </summary>
 internal sealed class ReminderClock
 {
@@ -21,7 +22,7 @@ internal sealed class ReminderClock
 
     /// <summary>
     /// Records when a replica's earliest scheduled work is due. The due time only moves earlier, because the reporting
-    /// replica may lag behind the others.
+    /// replica may lag behind the others, and not yet know of earlier work that they have reported.
     /// </summary>
     public void OnScheduled(long? microseconds)
     {
@@ -36,7 +37,8 @@ internal sealed class ReminderClock
 
     /// <summary>Notes when the next work is due, after a replica has executed a poll.</summary>
     /// <param name="hasRun">
-    /// False if the poll found nothing due at the agreed time. Waiters are then woken only if the due time has changed.
+    /// False if the poll found nothing due by the replicated clock, which can lag behind this machine's clock. Waiters
+    /// are then woken only if the due time has changed.
     /// </param>
     public void OnPolled(long? microseconds, bool hasRun)
     {

@@ -19,14 +19,18 @@ internal interface IGrainServiceObserver
     /// <summary>A reminder, a one-way call or a nested call has failed, and no client learns of it.</summary>
     void OnFailed(string call, Exception failure);
 
-    /// <summary>The outbox may have new requests.</summary>
+    /// <summary>The outbox, which stores the grains' requests to external systems, may have new requests.</summary>
     void OnOutboxChanged();
 
     /// <summary>A call has exhausted this machine's memory or stack, which halts the replica.</summary>
     void OnHalting(string call, in OperationContext context, Exception failure);
 }
 
-/// <summary>The service that runs replicated grains. Each call from outside is one transaction.</summary>
+/// <summary>
+/// The service that runs replicated grains. Each call from outside is one transaction. Scheduled work, such as
+/// reminders and one-way calls, runs only in a poll: an ordered <see cref="GrainCall.Remind"/> operation that a silo
+/// sends when work is due.
+/// </summary>
 /// <param name="clock">Is told when scheduled work is due; null if nobody polls for reminders.</param>
 internal sealed class ReplicatedGrainService(GrainClasses classes, ReminderClock? clock = null)
     : IStateMachine,
@@ -68,7 +72,9 @@ internal sealed class ReplicatedGrainService(GrainClasses classes, ReminderClock
     /// <summary>The clients that may use the cluster; null if all may.</summary>
     public IClientList? ListedClients { get; set; }
 
-    /// <summary>The members to which grains can send outbox requests.</summary>
+    /// <summary>
+    /// The members (the organisations that run the replicas) to which grains can send outbox requests.
+    /// </summary>
     public MemberKeys Members { get; set; } = MemberKeys.None;
 
     public IReadOnlyDictionary<string, int> Waiting => _waiting;
@@ -76,8 +82,8 @@ internal sealed class ReplicatedGrainService(GrainClasses classes, ReminderClock
     public IGrainServiceObserver? Observer { get; init; }
 
     /// <summary>
-    /// When the next poll for scheduled work is needed, in microseconds of agreed time; null if nothing is scheduled. A
-    /// poll is due at once if outbox requests wait for a former member.
+    /// When the next poll for scheduled work is needed, in microseconds on the replicated clock; null if nothing is
+    /// scheduled. A poll is due at once if outbox requests wait for a former member, because the poll ends that wait.
     /// </summary>
     private long? NextDue => _waiting.Keys.Except(Members.Names).Any() ? 0 : new Reminders(Values).FirstDue;
 
@@ -86,13 +92,15 @@ internal sealed class ReplicatedGrainService(GrainClasses classes, ReminderClock
     public int Steps => Meter.Steps;
 
     /// <summary>
-    /// This service enforces the state quota itself, for calls and reminders. One-way calls were accepted earlier, so
-    /// they always run.
+    /// This service, and not the replica, enforces the quota on the size of the state, for calls and reminders. One-way
+    /// calls were accepted earlier, so they always run.
     /// </summary>
     bool IStateMachine.ChecksQuota => true;
 
     /// <summary>
     /// True if the last operation changed the state, apart from storing the result of a call with an idempotency key.
+    /// Any client can send operations that change nothing, so the ledger (the log of executed operations) limits the
+    /// space for such operations.
     /// </summary>
     public bool WasLastPrivileged { get; private set; }
 
@@ -136,7 +144,10 @@ internal sealed class ReplicatedGrainService(GrainClasses classes, ReminderClock
 
     bool IStateMachine.IsPoll(ReadOnlySpan<byte> operation) => operation.SequenceEqual(EncodedRemind);
 
-    /// <summary>Requests another poll while the entries of cleared collections still have to be purged.</summary>
+    /// <summary>
+    /// Requests another poll while the entries of cleared collections still have to be purged. Clearing a large
+    /// collection only hides its entries, and each poll deletes a limited number of them.
+    /// </summary>
     void IStateMachine.EndBatch()
     {
         _hasPurgedInBatch = false;
@@ -177,8 +188,8 @@ internal sealed class ReplicatedGrainService(GrainClasses classes, ReminderClock
         _store.Commit();
         _hasFollowedClasses = true;
 
-        // Only polls purge the entries of cleared collections, because polls are limited to a share of the time.
-        // Otherwise one large cleared collection would slow every batch.
+        // Only polls purge the entries of cleared collections, because silos delay their polls so that scheduled work
+        // takes only a fraction of the replicas' time. Otherwise one large cleared collection would slow every batch.
         if (ordered.ScheduledRuns is not null && !_hasPurgedInBatch)
         {
             _store.Purge();
@@ -244,8 +255,9 @@ internal sealed class ReplicatedGrainService(GrainClasses classes, ReminderClock
     }
 
     /// <remarks>
-    /// The rules of the called grain's class decide, because another grain that the call has changed may allow more
-    /// readers.
+    /// Decides whether a client may see another client's call in the ledger. Only the read rules of the directly called
+    /// grain count. Otherwise a less protected grain that the call also changed would expose the call's arguments and
+    /// result.
     /// </remarks>
     bool IHistorySource.MayRead(ClientId reader, ReadOnlySpan<byte> operation)
     {
@@ -327,8 +339,8 @@ internal sealed class ReplicatedGrainService(GrainClasses classes, ReminderClock
     {
         if (call is { Grain: "", Call: nameof(GrainCall.Remind) })
             return TrackChanges(() => ServiceJson.Encode(RunScheduled(operation)));
-        // The result of an ordered operation becomes part of the replicated state. The result of Describe differs
-        // between silos during an upgrade, so Describe must never be ordered.
+        // The result of an ordered operation is kept in the reply cache, which is part of the replicated state. The
+        // result of Describe differs between silos during an upgrade, so Describe must never be ordered.
         if (call is { Grain: "", Call: nameof(GrainCall.Describe) })
             throw new OperationRejectedException(
                 "The replicas did not agree in time on which grains there are. Try again."
@@ -382,7 +394,10 @@ internal sealed class ReplicatedGrainService(GrainClasses classes, ReminderClock
         });
     }
 
-    /// <summary>Runs one transaction within the remaining step budget of the request.</summary>
+    /// <summary>
+    /// Runs one transaction within the remaining work budget of the request, which <see cref="GrainMeter"/> counts in
+    /// steps.
+    /// </summary>
     /// <exception cref="OperationRejectedException">
     /// The transaction failed. The message ends with the serialized details of the exception.
     /// </exception>
@@ -475,8 +490,9 @@ internal sealed class ReplicatedGrainService(GrainClasses classes, ReminderClock
     /// </summary>
     private void RunScheduled(GrainOperation operation, Reminders scheduled, ScheduledWork work)
     {
-        // A request that still exists has reached its deadline. Remove it before the savepoint, so that no late answer
-        // is accepted even if the callback fails.
+        // Answered outbox requests are removed at once. So if this callback's request still exists, the callback is due
+        // because the request has timed out. Remove the request before the savepoint, so that no late answer is
+        // accepted even if the callback fails and is rolled back.
         if (work is OutboxCallback callback && new OutboxStore(Values).Find(callback.Id) is { } expired)
         {
             new OutboxStore(Values).Remove(expired);

@@ -4,12 +4,12 @@ using OrleansPbft.Services;
 namespace OrleansPbft.ReplicatedGrains;
 
 /// <summary>
-/// Counts the <see cref="Work"/> of one request or read: the metered steps of its grain calls, plus the overhead of
-/// decoding and storage access.
+/// Counts the <see cref="Work"/> of one request or read: the steps (about one for each method call or loop iteration)
+/// of its grain calls, plus the overhead of decoding and storage access.
 /// </summary>
 /// <remarks>
-/// The rows and records are counted where they are accessed, so a built-in call or a piece of housekeeping cannot forget
-/// to charge. That overhead never fails a call. It only keeps further calls of the request from starting.
+/// <see cref="ServiceState"/> itself counts every storage access, so no code that uses the storage can forget to
+/// charge. That overhead never fails a call. It only keeps further calls of the request from starting.
 /// </remarks>
 internal sealed class RequestMeter(ServiceState state)
 {
@@ -47,7 +47,8 @@ internal sealed class RequestMeter(ServiceState state)
     }
 
     /// <summary>
-    /// Charges for a failure inside an operation that itself succeeds, such as a failed reminder in a poll.
+    /// Charges for a failure inside an operation that itself succeeds, such as one failed reminder in the operation
+    /// that runs all due reminders.
     /// </summary>
     public void ChargeFailure() => _overhead += Work.OfFailure;
 }

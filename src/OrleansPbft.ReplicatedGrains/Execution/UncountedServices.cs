@@ -4,7 +4,8 @@ using OrleansPbft.Services;
 namespace OrleansPbft.ReplicatedGrains;
 
 /// <summary>
-/// Resolves injected services without charging the call, because another replica may have created them already.
+/// Resolves injected services without charging the grain call's work budget. All replicas must charge the same amount,
+/// but one replica may have to create a singleton that another replica already has.
 /// </summary>
 internal sealed class UncountedServices(IServiceProvider services) : IKeyedServiceProvider
 {

@@ -4,12 +4,12 @@ using OrleansPbft.Services;
 namespace OrleansPbft.ReplicatedGrains;
 
 /// <summary>
-/// Logs which grain records and collection entries each transaction has changed, for the classes that allow
-/// <see cref="GrainData.Changes"/>.
+/// Logs which grain records (the stored fields and states of one grain) and collection entries each transaction has
+/// changed, for the classes that allow <see cref="GrainData.Changes"/>.
 /// </summary>
 /// <remarks>
 /// The feed stores only the keys, so its cost does not depend on the size of a value. A reader receives the current
-/// values, and not the values at the time of the change.
+/// values, and not the values at the time of the change. A value's key in the replicated state is called its location.
 /// </remarks>
 internal sealed class ChangeFeed(ServiceState state, GrainClasses classes)
 {
@@ -29,8 +29,8 @@ internal sealed class ChangeFeed(ServiceState state, GrainClasses classes)
         location.StartsWith('~') ? CollectionHeader.OwnerOf(location) : GrainPath.Parse(location);
 
     /// <summary>
-    /// Expires the positions of all readers if an upgrade has changed which classes the feed covers. The readers may
-    /// have missed changes, and must scan again.
+    /// If an upgrade has changed which classes the feed covers, marks all earlier positions in the feed as expired.
+    /// Readers may have missed changes, and the expiry makes them copy all data again with <see cref="Scan"/>.
     /// </summary>
     public void FollowClasses(GrainOperation operation)
     {
@@ -42,7 +42,8 @@ internal sealed class ChangeFeed(ServiceState state, GrainClasses classes)
     }
 
     /// <summary>
-    /// Charges the running call for the feed entries that <see cref="Record"/> will later write for its changes.
+    /// Charges the running call's work budget for the feed entries that <see cref="Record"/> will later write for its
+    /// changes.
     /// </summary>
     public void Charge(Savepoint beforeCall)
     {

@@ -13,7 +13,10 @@ namespace OrleansPbft.ReplicatedGrains;
 /// </param>
 internal sealed record StoredCaller(string Client, GrainUser? User);
 
-/// <summary>The names and roles that the role authority has given to clients.</summary>
+/// <summary>
+/// Stores the names and roles of clients. They are assigned by the role authority: the clients that the cluster's
+/// configuration allows to do so.
+/// </summary>
 internal sealed class ClientDirectory(ServiceState state)
 {
     public const string ById = "~client/";
@@ -21,7 +24,7 @@ internal sealed class ClientDirectory(ServiceState state)
     private const int MaxRoles = 32;
     private const int MaxChars = 64;
     private const int MaxUserChars = 320;
-    private const int PageSize = 8; // so that a page fits into a result
+    private const int PageSize = 8; // so that a page stays within the size limit of a reply
 
     public ClientInfo? Find(ClientId client) => state.Get<ClientInfo>($"{ById}{client}");
 

@@ -6,11 +6,13 @@ using OrleansPbft.Services;
 namespace OrleansPbft.ReplicatedGrains;
 
 /// <summary>
-/// Describes a non-empty durable collection in the grain's record. The JSON form is <c>[id, count, head]</c>.
+/// Describes a non-empty durable collection in the grain's record, the JSON object that is stored for the grain. The
+/// collection's entries are stored under separate keys. The header's JSON form is <c>[id, count, head]</c>.
 /// </summary>
 /// <param name="Id">
-/// The revision of the state at which the collection got its first entry. The id is part of the entries' key prefix, so
-/// the collection can be refilled while the entries from before a <c>Clear</c> are still being deleted.
+/// The value of the replicated state's write counter at which the collection got its first entry. The id is part of the
+/// entries' key prefix, so the collection can be refilled while the entries from before a <c>Clear</c> are still being
+/// deleted.
 /// </param>
 /// <param name="Head">For a queue, the index of its oldest element.</param>
 internal readonly record struct CollectionHeader(long Id, int Count, long Head)
@@ -18,8 +20,8 @@ internal readonly record struct CollectionHeader(long Id, int Count, long Head)
     public const string Entries = "~entry/";
 
     /// <summary>
-    /// Up to this many entries are deleted individually. A larger collection has its key prefix hidden and purged
-    /// later, which slows all reads in the meantime.
+    /// Up to this many entries are deleted individually. For a larger collection, the key prefix is only marked as
+    /// deleted, and the entries are removed later. Until then every read must check that mark, which is slower.
     /// </summary>
     private const int MaxDeletedAtOnce = 32;
 
@@ -60,7 +62,8 @@ internal readonly record struct CollectionHeader(long Id, int Count, long Head)
     public byte[] ToJson() => Encoding.ASCII.GetBytes(FormattableString.Invariant($"[{Id},{Count},{Head}]"));
 
     /// <summary>
-    /// Deletes the collection's entries, and charges for at most <see cref="MaxDeletedAtOnce"/> of them.
+    /// Deletes the collection's entries, and charges the call's work budget for at most <see cref="MaxDeletedAtOnce"/>
+    /// of them.
     /// </summary>
     public void DeleteEntries(ServiceState state, GrainPath grain, string collection)
     {

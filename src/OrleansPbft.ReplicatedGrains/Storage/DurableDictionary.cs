@@ -2,7 +2,10 @@ using System.Diagnostics.CodeAnalysis;
 
 namespace OrleansPbft.ReplicatedGrains;
 
-/// <summary>Stores each key with its value, under its <see cref="OrderedKey"/>.</summary>
+/// <summary>
+/// A grain's persistent dictionary. Each key-value pair is stored separately in the replicated state, under the
+/// sortable encoding of its key (<see cref="OrderedKey"/>).
+/// </summary>
 internal sealed class DurableDictionary<TKey, TValue>(GrainActivation activation, GrainFacet facet)
     : EntryTable(activation, facet),
         IDurableDictionary<TKey, TValue>,

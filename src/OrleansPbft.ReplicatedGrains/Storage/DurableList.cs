@@ -1,6 +1,8 @@
 namespace OrleansPbft.ReplicatedGrains;
 
-/// <summary>Stores each element under its index.</summary>
+/// <summary>
+/// A grain's persistent list. Each element is stored separately in the replicated state, under its index.
+/// </summary>
 internal sealed class DurableList<T>(GrainActivation activation, GrainFacet facet)
     : EntryTable(activation, facet),
         IDurableList<T>,

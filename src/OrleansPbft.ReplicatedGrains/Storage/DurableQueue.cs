@@ -2,7 +2,10 @@ using System.Diagnostics.CodeAnalysis;
 
 namespace OrleansPbft.ReplicatedGrains;
 
-/// <summary>Stores each element under an index that only grows.</summary>
+/// <summary>
+/// A grain's persistent queue. The elements are stored separately in the replicated state, under consecutive indexes.
+/// Dequeuing advances the first index, so no element has to move.
+/// </summary>
 internal sealed class DurableQueue<T>(GrainActivation activation, GrainFacet facet)
     : EntryTable(activation, facet),
         IDurableQueue<T>,

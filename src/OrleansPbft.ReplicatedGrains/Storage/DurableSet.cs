@@ -2,7 +2,10 @@ using OrleansPbft.ReplicatedGrains.CompilerServices;
 
 namespace OrleansPbft.ReplicatedGrains;
 
-/// <summary>Stores each element under its <see cref="OrderedKey"/>.</summary>
+/// <summary>
+/// A grain's persistent set. Each element is stored separately in the replicated state, under its sortable encoding
+/// (<see cref="OrderedKey"/>).
+/// </summary>
 internal sealed class DurableSet<T>(GrainActivation activation, GrainFacet facet)
     : EntryTable(activation, facet),
         IDurableSet<T>,

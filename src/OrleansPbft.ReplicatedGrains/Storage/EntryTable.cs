@@ -4,15 +4,17 @@ using OrleansPbft.Services;
 namespace OrleansPbft.ReplicatedGrains;
 
 /// <summary>
-/// The entries of a durable collection. Each entry is a separate value in the replicated state, so the cost of an
-/// access does not depend on the number of entries. That number is stored in the grain's record.
+/// Stores the elements (entries) of a grain's durable dictionary, list, set or queue. Each entry is a separate value in
+/// the replicated state, so the cost of an access does not depend on the number of entries. That number is stored with
+/// the grain's fields, in a <see cref="CollectionHeader"/>.
 /// </summary>
 internal abstract class EntryTable(GrainActivation activation, GrainFacet facet) : IGrainStorage
 {
     private const int MaxKeyChars = 1024;
 
     /// <summary>
-    /// The cost of changing an entry, in addition to its look-up. Each changed row is sorted, hashed and stored.
+    /// The charge to the call's work budget for changing an entry, in addition to its look-up. For the next checkpoint,
+    /// each changed entry must be sorted, hashed and stored.
     /// </summary>
     private const int StepsPerChange = 300;
 
@@ -99,7 +101,10 @@ internal abstract class EntryTable(GrainActivation activation, GrainFacet facet)
     protected bool Has(string key) => Locate(key) is { } location && State.Contains(location);
 
     /// <summary>Gets an entry; null if there is none.</summary>
-    /// <param name="isTracked">True to get the same object for the whole call, and to keep changes inside it.</param>
+    /// <param name="isTracked">
+    /// True to return the same object for the rest of the grain call, and to store changes to that object when the call
+    /// ends.
+    /// </param>
     protected TrackedValue? Find(string key, bool isTracked = true)
     {
         var location = Locate(key);

@@ -4,8 +4,8 @@ namespace OrleansPbft.ReplicatedGrains;
 
 /// <summary>
 /// A bounded log of the latest events (ADR 0048). There is a log for each grain class, for each stream namespace, for
-/// all observer calls, and for the change feed. Replicas do not track subscribers, so a slow subscriber cannot cause
-/// backpressure.
+/// all observer calls, and for the <see cref="ChangeFeed"/>. Replicas do not track subscribers, so a slow subscriber
+/// cannot cause backpressure.
 /// </summary>
 internal sealed class EventLog(ServiceState state, string log)
 {
@@ -44,11 +44,13 @@ internal sealed class EventLog(ServiceState state, string log)
     public static IEnumerable<string> PublishersIn(ServiceState state) => state.Keys(HeaderPrefix);
 
     /// <summary>
-    /// Returns the topics whose changes wake a waiting reader of one key, or of all keys if the key is null.
+    /// Returns the topics for which a reader waits, if it wants new events of one grain or stream key, or of all keys
+    /// if the key is null. A topic is a name that <see cref="Append"/> reports in order to wake such readers.
     /// </summary>
     /// <remarks>
-    /// A reader of one key is also woken whenever a quarter of the log's capacity has been written. Otherwise the
-    /// events of other keys would make its position expire.
+    /// A reader of one key is also woken whenever a quarter of the log's capacity has been written. The reader then
+    /// advances its position. Otherwise the events of other keys would push that position out of the log, and the
+    /// reader could not tell whether it had missed an event.
     /// </remarks>
     public string[] TopicsOf(string? key) => key is null ? [log] : [$"{log}/{key}", _header];
 
@@ -90,7 +92,10 @@ internal sealed class EventLog(ServiceState state, string log)
             topics.Add(_header);
     }
 
-    /// <summary>Makes all earlier positions expire.</summary>
+    /// <summary>
+    /// Treats all events up to this position as dropped, so that a reader at an earlier position is told that it has
+    /// missed events.
+    /// </summary>
     public void Expire(EventPosition position) =>
         state.Put(_header, Load() with { Dropped = position, Latest = position });
 

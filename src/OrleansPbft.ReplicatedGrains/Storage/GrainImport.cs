@@ -6,7 +6,10 @@ using OrleansPbft.Services;
 
 namespace OrleansPbft.ReplicatedGrains;
 
-/// <summary>Builds the initial state of the grains from the lines of an export, which may be in any order.</summary>
+/// <summary>
+/// Builds the initial state of the grains from the lines of an export, which may be in any order. Each line is one key
+/// and value of the replicated state.
+/// </summary>
 /// <remarks>
 /// The import checks that the grain classes can read everything that it accepts. Indexes are rebuilt. Events and the
 /// stored results of idempotent calls are left out.
@@ -31,7 +34,7 @@ internal sealed class GrainImport(GrainClasses classes, OrderedStore store)
     private readonly ServiceState _state = new(store);
     private readonly List<byte[]> _hidden = [];
 
-    /// <summary>How many events and results of calls with ids were left out.</summary>
+    /// <summary>How many events and stored results of idempotent calls were left out.</summary>
     public long LeftOut { get; private set; }
 
     public long Grains { get; private set; }
@@ -39,7 +42,7 @@ internal sealed class GrainImport(GrainClasses classes, OrderedStore store)
     /// <summary>How many named clients were imported.</summary>
     public long Clients { get; private set; }
 
-    /// <summary>The first pass: writes a line.</summary>
+    /// <summary>The first pass: writes the key and value of one line to the store.</summary>
     /// <exception cref="InvalidDataException">The line cannot be imported.</exception>
     public void Write(Row entry)
     {
@@ -62,7 +65,8 @@ internal sealed class GrainImport(GrainClasses classes, OrderedStore store)
     }
 
     /// <summary>
-    /// Deletes the entries of cleared collections that had not yet been purged when the export was made.
+    /// Deletes the leftover entries of cleared collections. A large collection is deleted gradually, so an export can
+    /// still contain such entries.
     /// </summary>
     public void EndWriting() => _hidden.ForEach(prefix => store.DeletePrefix(prefix));
 
@@ -153,7 +157,9 @@ internal sealed class GrainImport(GrainClasses classes, OrderedStore store)
                 || _state.Keys(header.PrefixIn(path, member[..^1])).Count() != header.Count
             )
                 return $"'{member}' must be [id, count, 0], with the id and the number of its entries.";
-            store.Revision = Math.Max(store.Revision, header.Id); // no later collection may get this id
+            // New collections take their ids from the store's revision counter. Advance it, so that this id is not
+            // reused.
+            store.Revision = Math.Max(store.Revision, header.Id);
         }
 
         return check.FindLoss(path, record, readsEntries: false);

@@ -22,7 +22,7 @@ internal sealed class IdempotencyStore(ServiceState state, OperationContext cont
 
     /// <summary>Executes a call, or returns its first result if this client has made it with that id before.</summary>
     /// <exception cref="OperationRejectedException">
-    /// The id belongs to another call, or the quota is used up.
+    /// The id belongs to another call, or the client has used up its daily space for stored results.
     /// </exception>
     public ReadOnlyMemory<byte> GetOrRun(GrainCall call, Func<ReadOnlyMemory<byte>> execute)
     {
@@ -94,7 +94,7 @@ internal sealed class IdempotencyStore(ServiceState state, OperationContext cont
     /// <param name="Result">The result, as JSON.</param>
     private sealed record StoredResult(string Call, string Result);
 
-    /// <param name="At">When the call was executed, in microseconds of agreed time.</param>
+    /// <param name="At">When the call was executed, in microseconds on the replicated clock.</param>
     /// <param name="UsageKey">The key of the counter of the bytes that the client stored on that day.</param>
     private sealed record Expiry(long At, string Key, [property: JsonPropertyName("room")] string UsageKey, int Bytes);
 }

@@ -8,15 +8,19 @@ using OrleansPbft.Services;
 
 namespace OrleansPbft.ReplicatedGrains;
 
-/// <summary>The members of the cluster in one epoch of its configuration.</summary>
+/// <summary>
+/// The current members of the cluster, which are the organisations that run the replicas. Through the outbox, grains
+/// ask members to call external systems.
+/// </summary>
 /// <param name="Keys">
-/// The members' voting keys. Empty in a tester, which does not check the signatures of answers.
+/// The public keys that verify the members' votes and outbox answers. Empty in unit tests of grains, which do not check
+/// the signatures of answers.
 /// </param>
 internal sealed record MemberKeys(ImmutableArray<string> Names, ImmutableArray<PublicKey> Keys)
 {
     public static MemberKeys None { get; } = new([], []);
 
-    /// <summary>The name of a replica's member in a local cluster.</summary>
+    /// <summary>The member name of a replica in a local cluster, which runs all replicas in one process.</summary>
     public static string LocalName(int replica) => FormattableString.Invariant($"replica-{replica}");
 
     /// <summary>The bytes that a member signs to authenticate its answer.</summary>
@@ -33,7 +37,7 @@ internal sealed record MemberKeys(ImmutableArray<string> Names, ImmutableArray<P
 /// <param name="Name">The name of the request's class.</param>
 /// <param name="Waiting">The members that have not answered.</param>
 /// <param name="Needed">How many equal answers decide the request: 1, or f + 1 if all members were asked.</param>
-/// <param name="Deadline">In microseconds of agreed time; null for none.</param>
+/// <param name="Deadline">When the request expires, in microseconds on the replicated clock; null for never.</param>
 internal sealed record OutboxRequest(
     Guid Id,
     string Grain,

@@ -5,7 +5,10 @@ using OrleansPbft.Services;
 
 namespace OrleansPbft.ReplicatedGrains;
 
-/// <summary>A transaction that runs at an agreed time, whether or not a client calls.</summary>
+/// <summary>
+/// A grain call that is stored to run later, as a transaction of its own. Times are in agreed time: the replicated
+/// clock, which follows the timestamps of the ordered batches.
+/// </summary>
 /// <param name="Grain">The name of the grain's interface.</param>
 /// <param name="Name">The name of the reminder, or of the method.</param>
 /// <param name="Due">When it is due, in microseconds of agreed time.</param>
@@ -106,7 +109,9 @@ internal sealed record Reminder(
 
 /// <summary>Work that runs once.</summary>
 /// <param name="Position">Orders the work items that are due at the same time.</param>
-/// <param name="Sender">The path of the grain that has caused the work; null for the outbox.</param>
+/// <param name="Sender">
+/// The path of the grain that has caused the work; null for an <see cref="OutboxCallback"/>.
+/// </param>
 internal abstract record QueuedWork(
     string Grain,
     string Key,
@@ -118,8 +123,9 @@ internal abstract record QueuedWork(
 
 /// <summary>A call of a <c>[OneWay]</c> method that a grain has made.</summary>
 /// <param name="Caller">
-/// The caller of the sender's transaction; null if there was none. No other scheduled work has a caller, because only
-/// here does the sender choose both the receiver and the method.
+/// The client whose call made the sending grain send this call; null if there was none. The one-way call runs with that
+/// client's rights. Other scheduled work gets no client's rights, because only here does the sender choose both the
+/// receiver and the method that will use the rights.
 /// </param>
 internal sealed record OneWayCall(
     string Grain,
@@ -163,11 +169,12 @@ internal sealed record StreamItem(
 }
 
 /// <summary>
-/// The outcome of an outbox request, on its way to the grain. The callback is retried until it succeeds.
+/// The outcome of a grain's request to an external system (<see cref="GrainOutbox"/>), on its way back to the grain.
+/// The callback is retried until it succeeds.
 /// </summary>
 /// <param name="Name">The name of the grain's method.</param>
 /// <param name="Answers">
-/// The equal answers that decided the request; empty if it expired or the members disagreed.
+/// The equal answers that decided the request; empty if it expired or the answering organisations disagreed.
 /// </param>
 internal sealed record OutboxCallback(
     string Grain,
@@ -242,7 +249,7 @@ internal sealed class Reminders(ServiceState state)
 
     public bool Has(GrainPath grain, string name) => state.Contains(IdOf(grain, name));
 
-    /// <summary>The names of a grain's reminders. The current call is charged for each.</summary>
+    /// <summary>The names of a grain's reminders. The current call's work budget is charged for each.</summary>
     public IEnumerable<string> NamesOf(GrainPath grain)
     {
         foreach (var name in state.Keys(IdOf(grain, "")))

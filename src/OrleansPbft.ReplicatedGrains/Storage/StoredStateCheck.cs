@@ -27,7 +27,8 @@ internal sealed class StoredStateCheck(GrainTransaction transaction, string reme
         using var scan = new GrainTransaction(classes, service.Values, operation: null, caller: null, budget: null);
         var check = new StoredStateCheck(scan);
         var losses = new SortedDictionary<string, string>(StringComparer.Ordinal);
-        // Keys that begin with a tilde hold other data than grain records.
+        // A grain's record holds its fields and states. All other data, such as reminders, has keys that begin with a
+        // tilde.
         foreach (var (key, json) in service.Values.RangeJson("").Where(static entry => !entry.Key.StartsWith('~')))
         {
             var path = GrainPath.Parse(key)!.Value;
@@ -82,7 +83,9 @@ internal sealed class StoredStateCheck(GrainTransaction transaction, string reme
     /// <summary>Describes why the current classes cannot run scheduled work; null if they can.</summary>
     public string? FindLoss(ScheduledWork work) => FindLoss(work.Path, grain => FindLoss(grain, work));
 
-    /// <summary>Describes why the current classes cannot serve a stream subscription; null if they can.</summary>
+    /// <summary>
+    /// Describes why the current classes cannot receive the items of a stream subscription; null if they can.
+    /// </summary>
     public string? FindLoss(GrainPath path, Subscription subscription) => FindLoss(path, grain => (
                 subscription.OnNext is not null ? Passes(grain.Callbacks.Get(subscription.OnNext, parameters: 2))
                 : grain

@@ -1,6 +1,9 @@
 namespace OrleansPbft.ReplicatedGrains;
 
-/// <summary>An object that was loaded from its bytes, and that a grain may change in place.</summary>
+/// <summary>
+/// An object, such as a state or a collection element, that was deserialized for a grain call. The grain may change the
+/// object in place, so changes are detected by serializing the object again and comparing the bytes.
+/// </summary>
 internal sealed class TrackedValue(GrainActivation activation, Codec codec)
 {
     private ReadOnlyMemory<byte> _clean;
@@ -14,14 +17,16 @@ internal sealed class TrackedValue(GrainActivation activation, Codec codec)
     {
         var reads = activation.Transaction.EnvironmentReads;
         (Value, _clean) = (Read(json), json);
+        // A property that the stored JSON lacks may have been initialized from the clock or from random values. Take a
+        // snapshot then, so that a read-only method is not blamed for that difference.
         if (activation.Transaction.OnLoaded(reads))
-            Mark(); // a new member got its default from the time or from random values
+            Mark();
         return this;
     }
 
     /// <summary>
     /// Initializes a value that has never been stored. The value counts as unchanged, unless creating it used the time
-    /// or random values.
+    /// or random values. Such a value must be stored, because the next call would create a different default.
     /// </summary>
     public TrackedValue LoadDefault(Func<object?> create)
     {
@@ -34,17 +39,22 @@ internal sealed class TrackedValue(GrainActivation activation, Codec codec)
         return this;
     }
 
-    /// <summary>Writes the value, which counts as unchanged from then on.</summary>
+    /// <summary>Serializes the value, which counts as unchanged from then on.</summary>
     public ReadOnlyMemory<byte> Write(ObjectOwners owners) => _clean = ValueWriter.ToBytes(codec, Value, What, owners);
 
-    /// <summary>Writes the value if it differs from what was last loaded or written; otherwise returns null.</summary>
+    /// <summary>
+    /// Serializes the value, and returns the bytes if they differ from what was last loaded or written; otherwise
+    /// returns null.
+    /// </summary>
     public ReadOnlyMemory<byte>? WriteIfChanged(ObjectOwners owners)
     {
         var before = _clean;
         return Write(owners).Span.SequenceEqual(before.Span) ? default(ReadOnlyMemory<byte>?) : _clean;
     }
 
-    /// <summary>Takes a snapshot before a read-only method runs.</summary>
+    /// <summary>
+    /// Takes a snapshot before a read-only method runs, so that <see cref="HasChanged"/> can detect a forbidden change.
+    /// </summary>
     public void Mark() => _marked = Snapshot(Value);
 
     /// <summary>

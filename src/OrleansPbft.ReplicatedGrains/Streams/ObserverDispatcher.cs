@@ -6,7 +6,10 @@ using OrleansPbft.Client;
 
 namespace OrleansPbft.ReplicatedGrains;
 
-/// <summary>Calls the observers of one client, one call at a time and in order. Thread-safe.</summary>
+/// <summary>
+/// Delivers the calls that replicated grains make to one client's grain observers. The dispatcher reads the calls from
+/// an event log at the replicas, and delivers them one at a time and in order. Thread-safe.
+/// </summary>
 /// <param name="orleans">
 /// In a silo, the factory that resolves observer references created with Orleans, and the reader for their arguments;
 /// otherwise null.
@@ -32,8 +35,9 @@ internal sealed partial class ObserverDispatcher(
 
     /// <summary>Registers an observer, and returns the reference to pass to grains.</summary>
     /// <param name="reader">
-    /// Deserializes the observer's arguments. All users of a server share this dispatcher, and the grain references
-    /// that a user's observer receives must call as that user.
+    /// Deserializes the observer's arguments. Each observer has its own reader, because one client, such as a web
+    /// server, may act for many users. Grain references in the arguments must make their calls with the rights of the
+    /// observer's user.
     /// </param>
     public TObserver Add<TObserver>(IGrainObserver observer, ValueReader reader)
     {

@@ -41,8 +41,8 @@ internal partial class ObserverProxy : DispatchProxy
     {
         var (method, type) = (GrainMethod.Of(targetMethod!), targetMethod!.DeclaringType!);
         var arguments = method.CreateCall(new("", ""), args, id: null).Args;
-        // Strip the assembly versions from the type name. They may differ between replicas, because the program digest
-        // that replicas agree on does not cover them.
+        // Strip the assembly versions from the type name, which is stored and so must be equal at all replicas.
+        // Replicas must run the same code, but their assemblies may have different version numbers.
         var call = ServiceJson.EncodeRecord(
             new ObserverCall(Id, Versions().Replace(type.AssemblyQualifiedName!, ""), arguments)
         );

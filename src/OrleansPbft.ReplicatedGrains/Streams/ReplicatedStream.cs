@@ -77,7 +77,10 @@ internal sealed class ReplicatedStream<T>(StreamPath path) : AsyncStream<T>(path
             ? Subscribe(observer, isResumed: false)
             : throw new OperationRejectedException("A replicated grain misses no item, so it resumes without a token.");
 
-    /// <param name="isResumed">True to keep the caller that made the subscription, whoever calls now.</param>
+    /// <param name="isResumed">
+    /// True if an existing subscription is resumed. Items are then still checked against the read rights of the client
+    /// that made the subscription, whichever client calls now.
+    /// </param>
     public Task<StreamSubscriptionHandle<T>> Subscribe(IAsyncObserver<T> observer, bool isResumed)
     {
         var grain = GrainTransaction.Running;

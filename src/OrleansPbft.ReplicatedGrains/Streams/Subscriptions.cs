@@ -20,8 +20,8 @@ internal sealed class Subscriptions(ServiceState state)
     public const string ByStream = "~subscriber/";
 
     /// <summary>
-    /// The limit on the explicit subscribers of a stream. One call's step budget suffices to publish the largest item
-    /// to this many grains.
+    /// The limit on the explicit subscribers of a stream. One call's work budget (<see cref="GrainMeter"/>) suffices to
+    /// publish the largest item to this many grains.
     /// </summary>
     public const int MaxSubscribers = 500;
 

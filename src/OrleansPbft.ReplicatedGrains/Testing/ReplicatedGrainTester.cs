@@ -11,8 +11,8 @@ namespace OrleansPbft.Testing;
 /// exceptions of a cluster that has the default options.
 /// </summary>
 /// <remarks>
-/// Two replicas execute each call. If they differ in their result, their state or their count of metered steps, the
-/// call throws <see cref="ReplicasDisagreeException"/>. The tester is thread-safe.
+/// Two replicas execute each call. If they differ in their result, their state or the amount of work that they counted,
+/// the call throws <see cref="ReplicasDisagreeException"/>. The tester is thread-safe.
 /// </remarks>
 /// <example>
 /// <code>
@@ -53,8 +53,8 @@ public sealed class ReplicatedGrainTester : IPbftClient, IFailureSource
         : this(null, grains) { }
 
     /// <summary>
-    /// The agreed time of the next call. The time starts at noon UTC on 1 January 2026, and changes only when the test
-    /// sets it.
+    /// The time that grains see in the next call. The time starts at noon UTC on 1 January 2026, and changes only when
+    /// the test sets it.
     /// </summary>
     public DateTimeOffset Time { get; set; } = new(2026, 1, 1, 12, 0, 0, TimeSpan.Zero);
 
@@ -64,8 +64,8 @@ public sealed class ReplicatedGrainTester : IPbftClient, IFailureSource
     public ClientId Client { get; set; } = new(1);
 
     /// <summary>
-    /// The names of the members to which grains can send outbox requests. The default is <c>replica-0</c> to
-    /// <c>replica-3</c>.
+    /// The names of the simulated members (the organisations that run the replicas), to which grains can send requests
+    /// through their <see cref="GrainOutbox"/>. The default is <c>replica-0</c> to <c>replica-3</c>.
     /// </summary>
     public IReadOnlyList<string> Members { get; set; } = [.. Enumerable.Range(0, 4).Select(MemberKeys.LocalName)];
 

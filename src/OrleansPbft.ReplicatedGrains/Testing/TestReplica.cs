@@ -7,8 +7,8 @@ using OrleansPbft.Services;
 
 namespace OrleansPbft.ReplicatedGrains;
 
-/// <summary>An operation for the replicas of a tester.</summary>
-/// <param name="Microseconds">The agreed time.</param>
+/// <summary>An operation for the replicas of a <c>ReplicatedGrainTester</c>, which runs grains in unit tests.</summary>
+/// <param name="Microseconds">The time that the grains see, in microseconds since the Unix epoch.</param>
 /// <param name="Sequence">Its sequence number; 0 for a read that is not ordered.</param>
 /// <param name="Import">The lines of an export that replace the state first; null for none.</param>
 internal sealed record TestOperation(
@@ -21,7 +21,9 @@ internal sealed record TestOperation(
 );
 
 /// <summary>Everything about an operation that replicas must agree on.</summary>
-/// <param name="Work">The metered cost of the operation, mostly the steps of grain code.</param>
+/// <param name="Work">
+/// The metered cost of the operation, mostly the method calls and loop iterations of grain code.
+/// </param>
 /// <param name="State">The digest of the state after the operation.</param>
 internal sealed record TestOutcome(byte[] Results, long Work, string State)
 {
@@ -46,7 +48,7 @@ internal sealed class TestReplica : IGrainServiceObserver
         };
     }
 
-    /// <summary>The role authority of every tester.</summary>
+    /// <summary>The client that may assign names and roles to other clients in a test.</summary>
     public static ClientId Authority { get; } = new(UInt128.MaxValue);
 
     /// <summary>
@@ -66,7 +68,7 @@ internal sealed class TestReplica : IGrainServiceObserver
             .DefaultIfEmpty()
             .Max();
 
-    /// <summary>Makes the table of the grains from the lines of an export.</summary>
+    /// <summary>Builds the grains' replicated state from an export in JSON Lines.</summary>
     /// <exception cref="InvalidDataException">A line is malformed, or of another format.</exception>
     public StateTable Parse(string lines)
     {
@@ -126,7 +128,7 @@ internal sealed class TestReplica : IGrainServiceObserver
     // Nothing to report: the exception propagates to the test.
     public void OnHalting(string call, in OperationContext context, Exception failure) { }
 
-    /// <summary>True if the answer to a read would wait for a change.</summary>
+    /// <summary>True if a replica would hold back its answer to this read until there are new events.</summary>
     public bool IsAwaited(ReadOnlySpan<byte> read, ClientId client)
     {
         _state.RunAlone(read, default(OperationContext) with { Client = client }, isRead: true, out _);

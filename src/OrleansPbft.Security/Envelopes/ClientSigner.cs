@@ -19,7 +19,10 @@ internal sealed class ClientSigner
     /// <summary>Makes a signer for one client of one cluster.</summary>
     /// <param name="keyPair">The client's keys. The signer does not dispose them.</param>
     /// <param name="signatures">The process's cache of signatures, if replicas run in it, too.</param>
-    /// <param name="sessions">The client's session keys; null to leave out the MACs.</param>
+    /// <param name="sessions">
+    /// The client's session keys, the short-lived Diffie-Hellman keys from which its MAC keys are derived; null to
+    /// leave out the MACs.
+    /// </param>
     public ClientSigner(
         ClusterId cluster,
         KeyPair keyPair,
@@ -38,13 +41,13 @@ internal sealed class ClientSigner
 
     public ClientId Client { get; }
 
-    /// <summary>How many bytes the MACs take in each envelope.</summary>
+    /// <summary>How many bytes the MACs take in each envelope (encoded message).</summary>
     public int AuthenticatorBytes => _sessions is null ? 0 : EnvelopeEncoding.AuthenticatorBytes(_limits.Replicas);
 
     /// <summary>Authenticates a request of one or more operations.</summary>
     /// <param name="number">The request's number in the session, 1 or more.</param>
     /// <param name="operations">
-    /// The bundle, 1 to <see cref="WireLimits.MaxOperationsPerRequest"/> operations. They are copied.
+    /// From 1 to <see cref="WireLimits.MaxOperationsPerRequest"/> operations. They are copied.
     /// </param>
     /// <exception cref="ArgumentException">
     /// A number is out of range, there are no or too many operations, or they are too long together.
@@ -88,7 +91,7 @@ internal sealed class ClientSigner
     /// <summary>Authenticates a read of one or more operations.</summary>
     /// <param name="number">1 or more. The client must not use it for another read.</param>
     /// <param name="operations">
-    /// The bundle, 1 to <see cref="WireLimits.MaxOperationsPerRequest"/> operations. They are copied.
+    /// From 1 to <see cref="WireLimits.MaxOperationsPerRequest"/> operations. They are copied.
     /// </param>
     /// <exception cref="ArgumentException">
     /// The number is below 1, there are no or too many operations, or they are too long together.

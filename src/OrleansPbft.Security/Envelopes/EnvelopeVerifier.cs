@@ -4,7 +4,8 @@ using OrleansPbft.Core;
 namespace OrleansPbft.Security;
 
 /// <summary>
-/// Turns received bytes into inputs with a proven sender, or says why not. Thread-safe. Never throws.
+/// Turns received envelopes (encoded messages with a signature or MAC) into state machine inputs with a proven sender,
+/// or says why not. Thread-safe. Never throws.
 /// </summary>
 /// <remarks>
 /// Cheap checks come first: lengths, cluster and sender, then the signature or the MAC, then the contents. The results
@@ -15,7 +16,8 @@ namespace OrleansPbft.Security;
 /// <param name="signatures">Shared by all verifiers of a process.</param>
 /// <param name="access">The clients that are allowed; by default all.</param>
 /// <param name="sessions">
-/// The session keys of the replica or client that verifies. Without them no MAC can be checked.
+/// The session keys (short-lived Diffie-Hellman keys, from which MAC keys are derived) of the replica or client that
+/// verifies. Without them no MAC can be checked.
 /// </param>
 internal sealed class EnvelopeVerifier(
     Membership membership,
@@ -59,8 +61,8 @@ internal sealed class EnvelopeVerifier(
     public WireLimits Limits { get; } = new(options);
 
     /// <summary>
-    /// True if other threads help to verify the signatures of a batch. Those threads may then send SESSION-KEY
-    /// messages, so the sink must be thread-safe.
+    /// True if other threads help to verify the signatures of a batch. Those threads may then ask a client for its
+    /// session key, so the <see cref="IEnvelopeSink"/> of the session keys must be thread-safe.
     /// </summary>
     public bool VerifiesInParallel { get; init; }
 
@@ -72,7 +74,10 @@ internal sealed class EnvelopeVerifier(
 
     /// <summary>Verifies one envelope and adds what it says to <paramref name="inputs"/>. If the envelope
     /// is refused, adds nothing and returns the reason.</summary>
-    /// <remarks>A PACK adds several inputs. A SESSION-KEY adds none, because it is handled here.</remarks>
+    /// <remarks>
+    /// A PACK, which carries several messages under one MAC, adds several inputs. A SESSION-KEY, which announces a
+    /// party's session key, adds none, because it is handled here.
+    /// </remarks>
     public RejectReason TryVerify(ReadOnlyMemory<byte> envelope, ICollection<Input> inputs)
     {
         var reason = EnvelopeFrame.TryRead(envelope, Limits, out var frame);
@@ -262,8 +267,9 @@ internal sealed class EnvelopeVerifier(
 
     private RejectReason VerifyReplica(in EnvelopeFrame frame)
     {
-        // The authenticated bytes include the epoch's id. Views restart in each epoch, so without this check a vote
-        // could be replayed in another epoch, or in another cluster that uses the same key.
+        // The authenticated bytes include the id of the epoch, the period with one cluster configuration. Views restart
+        // in each epoch, so without this check a vote could be replayed in another epoch, or in another cluster that
+        // uses the same key.
         if (frame.Cluster != membership.Id)
             return RejectReason.WrongCluster;
         if (frame.IsFromClient)
@@ -313,8 +319,8 @@ internal sealed class EnvelopeVerifier(
     }
 
     /// <summary>
-    /// Finds out which client authenticated an envelope. <paramref name="keyGeneration"/> is the generation of the
-    /// client's session key if the envelope has a good MAC for this replica, else 0.
+    /// Finds out which client authenticated an envelope. <paramref name="keyGeneration"/> identifies the client's
+    /// session key if the envelope has a good MAC for this replica, else 0.
     /// </summary>
     private RejectReason VerifyClient(
         in EnvelopeFrame frame,
@@ -438,8 +444,9 @@ internal sealed class EnvelopeVerifier(
             if (reason == RejectReason.BadSignature)
             {
                 // The request's MACs may still be valid for other replicas. So keep the batch, without voting for it,
-                // in case a quorum commits it. Verifying the other requests would change nothing, and a correct peer
-                // that relays the proposal would pay for each copy, because bad signatures are not cached.
+                // in case a quorum commits it. Verifying the other requests would change nothing, but would take time
+                // for each copy of the proposal, because bad signatures are not cached. A correct peer that relays the
+                // proposal could be throttled for that time.
                 isUnauthenticated = true;
                 proof = Proof.None;
                 reason = TryVerifyRequest(nested, ClientAccess.Open, proof, out request);

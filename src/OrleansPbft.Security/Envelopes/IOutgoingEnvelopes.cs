@@ -2,7 +2,10 @@ using OrleansPbft.Core;
 
 namespace OrleansPbft.Security;
 
-/// <summary>Authenticates and sends the messages of a correct replica. One caller at a time.</summary>
+/// <summary>
+/// Authenticates and sends the messages of a correct replica. Messages travel in envelopes, each with one signature or
+/// MAC. One caller at a time.
+/// </summary>
 /// <remarks>Processes use <see cref="OutgoingEnvelopes"/>, most simulations a cheaper implementation.</remarks>
 internal interface IOutgoingEnvelopes
 {
@@ -15,6 +18,9 @@ internal interface IOutgoingEnvelopes
     /// <summary>Sends replies to clients.</summary>
     void Answer(ReadOnlySpan<Reply> replies, ReadOnlySpan<ReadReply> reads);
 
-    /// <summary>Sends the messages that still wait to share an envelope.</summary>
+    /// <summary>
+    /// Sends the buffered messages. They were held back so that the messages for one receiver can share an envelope and
+    /// its MAC.
+    /// </summary>
     void Flush();
 }

@@ -30,8 +30,8 @@ internal sealed class ReplicaSigner(
     }
 
     /// <summary>
-    /// Authenticates a message to peers. Its payload follows the tag. The replica's own messages within it are
-    /// authenticated first.
+    /// Encodes and signs a message to peers, and returns the bytes to send (the envelope). A batch in the message
+    /// follows the signature. Nested messages of this replica, such as its VIEW-CHANGE in a NEW-VIEW, are signed first.
     /// </summary>
     public byte[] Sign(IPeerMessage message)
     {

@@ -1,9 +1,15 @@
 namespace OrleansPbft.Security;
 
-/// <summary>The names of the files in the folder that each member or client of a federation has.</summary>
+/// <summary>
+/// The names of the files in the folder that each member or client of a federation has. A federation is a cluster in
+/// which each organisation, or member, runs one replica in its own silo.
+/// </summary>
 internal static class ConfigFolder
 {
-    /// <summary>The founding document, and the certificates of the later epochs. Public.</summary>
+    /// <summary>
+    /// The cluster's first configuration, and a certificate for each later change of the configuration. The file is not
+    /// secret.
+    /// </summary>
     public const string Cluster = "cluster.json";
 
     /// <summary>A member's name, address and first public keys. Public.</summary>
@@ -18,8 +24,8 @@ internal static class ConfigFolder
     public const string IdentityKey = "identity.pem";
 
     /// <summary>
-    /// A replica's voting key. It is kept in the journal's directory, so that a replica that loses its journal also
-    /// loses the key, and cannot contradict its forgotten votes.
+    /// The private key with which a replica signs protocol messages. It is kept in the journal's directory, so that a
+    /// replica that loses its journal also loses the key, and cannot contradict its forgotten votes.
     /// </summary>
     public const string VotingKey = "voting.pem";
 

@@ -28,8 +28,8 @@ internal sealed class ClientAccess
     }
 
     /// <summary>
-    /// Returns true if the cluster has an access list and the client is on it. An attacker can generate any number of
-    /// keys, but not listed keys.
+    /// Returns true if the cluster has an access list and the client is on it. Unlike <see cref="Allows"/>, this is
+    /// false in an open cluster, where an attacker can pose as any number of clients by generating keys.
     /// </summary>
     public bool Lists(ClientId client) => _isListed?.Invoke(client) ?? false;
 

@@ -4,7 +4,8 @@ using OrleansPbft.Core;
 namespace OrleansPbft.Security;
 
 /// <summary>
-/// The public keys of the n replicas of one epoch, in the order of their ids. The epoch's id is computed from them.
+/// The public keys of the n replicas of one epoch (a period with one cluster configuration), in the order of their ids.
+/// The epoch's id is computed from them.
 /// </summary>
 internal sealed class Membership
 {
@@ -33,13 +34,15 @@ internal sealed class Membership
     /// <summary>The epoch's number, from 0.</summary>
     public long Epoch { get; init; }
 
-    /// <summary>The replicas' TLS keys; by default their voting keys.</summary>
+    /// <summary>
+    /// The replicas' identity keys, with which they authenticate in TLS; by default the same as <see cref="Replicas"/>.
+    /// </summary>
     public ImmutableArray<PublicKey> Identities { get; init; }
 
     /// <summary>The number of replicas, and the quorum sizes that follow from it.</summary>
     public ClusterSize Cluster { get; }
 
-    /// <summary>The replicas' voting keys, in the order of their ids.</summary>
+    /// <summary>The public keys that verify the replicas' protocol messages, in the order of their ids.</summary>
     public ImmutableArray<PublicKey> Replicas { get; }
 
     /// <summary>The digest of everything else that all replicas agree on.</summary>

@@ -3,11 +3,12 @@ using OrleansPbft.Core;
 namespace OrleansPbft.Security;
 
 /// <summary>
-/// The body of a SESSION-KEY: generation (i64) ‖ key (64 bytes) ‖ to (16 bytes) ‖ asks (u8). The signed envelope names
+/// The body of a SESSION-KEY, the message with which a replica or client announces a short-lived Diffie-Hellman key for
+/// deriving MAC keys. Encoded: generation (i64) ‖ key (64 bytes) ‖ to (16 bytes) ‖ asks (u8). The signed envelope names
 /// the sender.
 /// </summary>
 /// <param name="Generation">1 or more. Of one sender's keys, the one with the higher generation is newer.</param>
-/// <param name="Key">The public half of a key that is used only for this session.</param>
+/// <param name="Key">The public half of the Diffie-Hellman key.</param>
 /// <param name="To">The client to which a replica sends the announcement; zero in an announcement to replicas.</param>
 /// <param name="Asks">True if the receiver should announce its own key.</param>
 internal readonly record struct KeyAnnouncement(long Generation, PublicKey Key, ClientId To, bool Asks)

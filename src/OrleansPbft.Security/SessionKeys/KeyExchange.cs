@@ -3,7 +3,8 @@ using OrleansPbft.Core;
 namespace OrleansPbft.Security;
 
 /// <summary>
-/// Announces this party's session key in signed SESSION-KEY messages, and accepts those of others. Not thread-safe.
+/// Announces this party's session key in signed SESSION-KEY messages, and accepts those of others. A party is a replica
+/// or a client. Its session key is a short-lived Diffie-Hellman key, from which MAC keys are derived. Not thread-safe.
 /// </summary>
 /// <remarks>
 /// <para>The exchange repairs itself. A party that lacks a peer's key, or gets a MAC under an unknown key, announces

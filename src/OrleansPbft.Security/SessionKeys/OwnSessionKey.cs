@@ -3,7 +3,8 @@ using System.Security.Cryptography;
 namespace OrleansPbft.Security;
 
 /// <summary>
-/// A session key of this side, with the keys that were derived from it. Disposing it zeroes them all. Not thread-safe.
+/// A session key (a short-lived Diffie-Hellman key) of this replica or client, with the MAC keys that were derived from
+/// it. Disposing it zeroes them all. Not thread-safe.
 /// </summary>
 internal sealed class OwnSessionKey : IDisposable
 {

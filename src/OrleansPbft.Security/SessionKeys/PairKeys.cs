@@ -3,7 +3,10 @@ using OrleansPbft.Core;
 
 namespace OrleansPbft.Security;
 
-/// <summary>The two keys that two parties derive from their announced session keys: one for each direction.</summary>
+/// <summary>
+/// The two MAC keys, one for each direction, that two parties derive from the Diffie-Hellman keys which they have
+/// announced to each other.
+/// </summary>
 internal sealed class PairKeys
 {
     private const int KeyBytes = 32;

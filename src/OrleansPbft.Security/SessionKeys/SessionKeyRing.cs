@@ -4,8 +4,9 @@ using OrleansPbft.Core;
 namespace OrleansPbft.Security;
 
 /// <summary>
-/// The session keys of one party: its own current and previous one, those that others announced, and the MAC keys
-/// derived from them. Secrets are zeroed when they are dropped. Not thread-safe.
+/// The session keys (short-lived Diffie-Hellman keys) that one replica or client holds: its own current and previous
+/// one, those that others announced, and the MAC keys derived from them. Secrets are zeroed when they are dropped. Not
+/// thread-safe.
 /// </summary>
 /// <remarks>Times are timestamps of the monotonic clock.</remarks>
 internal sealed class SessionKeyRing : IDisposable
@@ -76,7 +77,10 @@ internal sealed class SessionKeyRing : IDisposable
         return added;
     }
 
-    /// <summary>Adds a key that a peer announced. Its older keys end after the overlap.</summary>
+    /// <summary>
+    /// Adds a key that a peer announced. The peer's older keys expire after <see cref="SessionKeyOptions.Overlap"/>, so
+    /// that messages already on their way can still be verified.
+    /// </summary>
     public void Add(SessionPeer peer, PeerSessionKey key, long now)
     {
         if (peer.Add(key, now + _overlap) is { } removed)

@@ -5,7 +5,8 @@ namespace OrleansPbft.Security;
 
 /// <summary>Makes and checks the MACs of one replica or client (ADR 0013). Thread-safe.</summary>
 /// <remarks>
-/// Each side has a short-lived Diffie-Hellman key, which <see cref="KeyExchange"/> announces. From two announced keys,
+/// Each side has a short-lived Diffie-Hellman key, its session key, which <see cref="KeyExchange"/> announces. A number
+/// that grows with each new key, the generation, identifies the key. From two announced keys,
 /// <see cref="SessionKeyRing"/> derives one MAC key for each direction. This class guards both with one lock, and
 /// computes MACs outside it.
 /// </remarks>
@@ -183,7 +184,10 @@ internal sealed class SessionKeys : IDisposable
             return _keys.IsOwn(_keys.Find(SessionParty.Of(client))?.Find(generation, Now)?.Confirmed);
     }
 
-    /// <summary>Writes the tag with the MAC of a signed part. False if there is no session with the receiver.</summary>
+    /// <summary>
+    /// Computes the MAC of <paramref name="signed"/>, and writes it to <paramref name="tag"/> together with the
+    /// generations of both session keys. Returns false if no MAC key is shared with the receiver.
+    /// </summary>
     /// <param name="generation">Which of a client's session keys to use. For a replica it is always the newest.</param>
     internal bool TryWriteTag(in SessionParty to, long generation, ReadOnlySpan<byte> signed, Span<byte> tag)
     {
@@ -214,7 +218,7 @@ internal sealed class SessionKeys : IDisposable
 
     /// <summary>
     /// Writes generation ‖ count ‖ a MAC for each replica, which a client adds to its signature. The MAC is zero for a
-    /// replica without a session, and all are zero once this is disposed.
+    /// replica whose session key is unknown, and all are zero once this is disposed.
     /// </summary>
     internal void WriteAuthenticator(in Digest hash, Span<byte> destination)
     {
@@ -300,7 +304,7 @@ internal sealed class SessionKeys : IDisposable
     {
         var mac = frame.Macs.Span.Slice((int)_self.Id * EnvelopeEncoding.MacBytes, EnvelopeEncoding.MacBytes);
         if (!mac.ContainsAnyExcept((byte)0))
-            return false; // the client has no session with us yet
+            return false; // the client does not know our session key yet
         var from = SessionParty.Of(client);
         SessionMacKey key;
         SessionMacKey? previousKey;

@@ -3,7 +3,7 @@ using OrleansPbft.Core;
 
 namespace OrleansPbft.Security;
 
-/// <summary>The MAC key for one direction of a session. Thread-safe.</summary>
+/// <summary>The MAC key for the messages in one direction between two parties. Thread-safe.</summary>
 /// <remarks>
 /// The prepared hash is kept for the next MAC, because preparing one costs more than computing the MAC of an envelope.
 /// </remarks>
@@ -28,8 +28,9 @@ internal sealed class SessionMacKey : IDisposable
     private static ReadOnlySpan<byte> Tag => "OrleansPbft/1 mac\0"u8;
 
     /// <summary>
-    /// Computes the MAC of an envelope's signed part, which names cluster, kind and sender. The MAC also covers a
-    /// domain-separation prefix, the receiver and both key generations, so it is valid in no other context
+    /// Computes the MAC of the signed part of an envelope (an encoded message), which is its header and body. The
+    /// header names cluster, kind and sender. The MAC also covers a domain-separation prefix, the receiver and the
+    /// generations (version numbers) of the two Diffie-Hellman keys behind this key, so it is valid in no other context
     /// (docs/reference/wire-format.md).
     /// </summary>
     /// <param name="signed">The signed part; from a client, its signing hash.</param>

@@ -2,7 +2,7 @@ using OrleansPbft.Core;
 
 namespace OrleansPbft.Security;
 
-/// <summary>One end of a session: a replica or a client of the cluster.</summary>
+/// <summary>One of the two parties that share MAC keys: a replica or a client of the cluster.</summary>
 /// <param name="Id">The replica's number, or the client's id.</param>
 internal readonly record struct SessionParty(bool IsClient, UInt128 Id)
 {

@@ -1,6 +1,9 @@
 namespace OrleansPbft.Security;
 
-/// <summary>What is known about one party that this side has sessions with. Not thread-safe.</summary>
+/// <summary>
+/// The session keys that another replica or client has announced. They are short-lived Diffie-Hellman keys from which
+/// MAC keys are derived, and a newer key has a higher generation. Not thread-safe.
+/// </summary>
 /// <param name="bucket">Limits how often a new key is accepted.</param>
 internal sealed class SessionPeer(SessionParty party, int maxKeys, TokenBucket bucket)
 {
@@ -13,7 +16,10 @@ internal sealed class SessionPeer(SessionParty party, int maxKeys, TokenBucket b
     /// <summary>When this side last announced its own key to the party, by the monotonic clock.</summary>
     public long AnnouncedAt { get; set; } = long.MinValue;
 
-    /// <summary>When this side last sent the party's newest announcement back to it.</summary>
+    /// <summary>
+    /// When this side last sent the party's newest announcement back to it. That tells a party which has announced an
+    /// outdated key to choose a higher generation.
+    /// </summary>
     public long EchoedAt { get; set; } = long.MinValue;
 
     /// <summary>The party's newest session key; null if none is known.</summary>

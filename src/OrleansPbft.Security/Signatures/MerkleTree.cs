@@ -2,8 +2,10 @@ using OrleansPbft.Core;
 
 namespace OrleansPbft.Security;
 
-/// <summary>The tree under a batch signature. A node without a right neighbour moves up unchanged, so the
-/// index and the count determine the shape of a path.</summary>
+/// <summary>
+/// A Merkle tree over many replies, so that one signature of its root authenticates all of them. A node without a right
+/// neighbour moves up unchanged, so the index and the count determine the shape of a path.
+/// </summary>
 internal sealed class MerkleTree
 {
     private readonly Digest[][] _levels;

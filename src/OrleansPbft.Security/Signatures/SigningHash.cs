@@ -19,10 +19,15 @@ internal static class SigningHash
 
     private static ReadOnlySpan<byte> BatchTag => "OrleansPbft/1 batch signature\0"u8;
 
-    /// <summary>The hash that a plain signature signs: the signed part of one envelope.</summary>
+    /// <summary>
+    /// The hash that a plain signature signs: it covers the header and body of one envelope (encoded message).
+    /// </summary>
     public static Digest OfEnvelope(ReadOnlySpan<byte> signed) => OfTagged(SignatureTag, signed);
 
-    /// <summary>The leaf for the signed part of one envelope under a batch signature.</summary>
+    /// <summary>
+    /// The leaf for the signed part of one envelope under a batch signature. A batch signature authenticates many
+    /// envelopes by signing the root of their Merkle tree.
+    /// </summary>
     public static Digest OfLeaf(ReadOnlySpan<byte> signed) => OfTagged(LeafTag, signed);
 
     /// <summary>The hash of an inner node of the Merkle tree, from its two children.</summary>

@@ -7,7 +7,10 @@ using OrleansPbft.Security;
 
 namespace OrleansPbft.Server;
 
-/// <summary>Gives each connection of the client port a <see cref="ClientGrain"/>, in a local or an Orleans cluster.</summary>
+/// <summary>
+/// Gives each connection to the client port (the WebSocket endpoint for outside clients) a <see cref="ClientGrain"/>,
+/// which relays its requests. Used when all replicas are in one Orleans cluster.
+/// </summary>
 internal sealed record ClientGrainGateway(
     CurrentEpoch Epochs,
     SiloNodes Nodes,
@@ -47,7 +50,7 @@ internal sealed class RelayLimits(HostClock clock)
 /// <remarks>The first authenticated request activates the grain, so a stranger's connection costs no activation.</remarks>
 internal sealed class RelayedConnection(ClientGrainGateway gateway, IReplyReceiver socket) : IClientLink, IReplySink
 {
-    /// <summary>The approximate memory that a queued grain call takes, excluding its envelope.</summary>
+    /// <summary>The approximate memory that a queued grain call takes, excluding the request's bytes.</summary>
     private const int CallBytes = 1024;
 
     private IClientGrain? _grain;
@@ -55,7 +58,7 @@ internal sealed class RelayedConnection(ClientGrainGateway gateway, IReplyReceiv
     private int _uses = 1; // a reference count: 1 for the open connection, plus 1 for each pending call
     private bool _hasFailed;
 
-    /// <summary>The replicas of the epoch in which the connection began.</summary>
+    /// <summary>Reaches the replicas that the cluster had when the connection began.</summary>
     public ReplicaRouter Replicas { get; } = gateway.Routes.Of(gateway.Epoch);
 
     /// <summary>

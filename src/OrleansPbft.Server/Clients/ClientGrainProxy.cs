@@ -45,7 +45,7 @@ internal sealed class ClientGrainProxy(
                 }
                 catch (TimeoutException)
                 {
-                    return false; // a wait may end early, so Orleans' shorter time-out is no error
+                    return false; // a long poll may return early, so Orleans' time-out is no error
                 }
             },
             MakeCall([operation], cancellationToken)

@@ -65,7 +65,8 @@ internal sealed class GatewayTransport(
                 failures = 0;
                 foreach (var reply in replies)
                     receiver.OnEnvelope(reply);
-                // Perhaps nobody answers because the epoch has ended.
+                // Perhaps nobody answers because the cluster has changed its configuration (begun a new epoch), and
+                // rejects requests for the old one. Ask the silo for newer epochs.
                 if (replies.IsEmpty && receiver.IsWaiting && follower is not null)
                     await follower.FollowAsync(
                         async (from, stop) =>

@@ -36,7 +36,8 @@ internal sealed class GrainConnector(
         }
     }
 
-    // The random part keeps the application's sessions, which can have any name, apart from the silo's.
+    // The random suffix keeps this grain key from colliding with a session name that the application passes to
+    // GetPbftClient.
     public IPbftClient OpenSession(string name, KeyPair? key = null) =>
         new ClientGrainProxy(
             grains.GetGrain<IClientGrain>($"{name}-{Guid.NewGuid():N}"),

@@ -2,10 +2,13 @@ using System.Threading.Channels;
 
 namespace OrleansPbft.Server;
 
-/// <summary>Connects the clients inside a silo with the replicas: by grain calls, or over TLS in a federation.</summary>
+/// <summary>
+/// Connects the clients inside a silo with the replicas: by grain calls, or over TLS in a federation, whose silos share
+/// no Orleans cluster.
+/// </summary>
 /// <remarks>
-/// A federation admits only listed client keys, so all clients inside a federation's silo sign with the key in the
-/// silo's folder.
+/// A federation may admit only listed client keys. So all clients inside a federation's silo sign with the client key
+/// in the silo's configuration folder, and the <c>key</c> parameters are ignored.
 /// </remarks>
 internal interface IClientConnector
 {
@@ -14,7 +17,10 @@ internal interface IClientConnector
     /// <param name="mailbox">Gets the replies, unless the transport has a thread of its own that verifies them.</param>
     ConnectedClient Connect(KeyPair? key, ChannelWriter<ArrivedReply> mailbox);
 
-    /// <summary>Opens a session for the silo's own use. It lasts as long as the silo.</summary>
+    /// <summary>
+    /// Opens a session (a client with its own series of request numbers) for the silo's own use. It lasts as long as
+    /// the silo.
+    /// </summary>
     /// <param name="name">A name that is unique among the silo's sessions.</param>
     /// <param name="key">Signs the requests; null if any key will do.</param>
     IPbftClient OpenSession(string name, KeyPair? key = null);

@@ -9,12 +9,14 @@ public static class PbftClientGrainExtensions
     /// Gets a client whose requests are signed and sent by a client grain, which also collects the replies.
     /// </summary>
     /// <remarks>
-    /// In a local cluster or an Orleans cluster, each activation of the client grain signs with a new key, so the
-    /// client has no lasting identity. In a federation, it signs with the client key in the silo's folder.
+    /// If all replicas are in one Orleans cluster, each activation of the client grain signs with a new key, so the
+    /// client has no lasting identity. On a silo that uses <c>AddPbftFederationMember</c>, it signs with the client key
+    /// in the folder that was passed to that method.
     /// </remarks>
     /// <param name="grains">The silo's grain factory.</param>
     /// <param name="session">
-    /// The session's name. Callers on the same silo that give the same name share the session.
+    /// Any name, which becomes the client grain's key. Callers on the same silo that give the same name share that
+    /// grain.
     /// </param>
     /// <returns>A client that needs no disposal. Nothing is sent until its first call.</returns>
     /// <exception cref="ArgumentNullException"><paramref name="grains"/> is null.</exception>

@@ -4,17 +4,18 @@ using OrleansPbft.Core;
 namespace OrleansPbft.Server;
 
 /// <summary>
-/// Compares the replies that pass through a member's silo, so that an event names a nondeterministic operation.
+/// Compares the replies of different replicas to the same request as they pass through this silo. A difference is
+/// recorded as a diagnostic event that names the operation, which is probably nondeterministic.
 /// </summary>
 /// <remarks>
-/// In an Orleans cluster, those are the replies to all clients of this silo. In a federation, they are the replies to
-/// the silo's own clients.
+/// If the replicas share an Orleans cluster, the monitor sees the replies to all clients that connect through this
+/// silo. Otherwise it sees only the replies to clients inside this silo.
 /// </remarks>
 internal sealed class ReplyMonitor(CurrentEpoch epochs, ILogger<ReplyMonitor> log) : IClientObserver
 {
     /// <summary>
-    /// Reads the replies in an envelope on its way to a client. Only the client can verify the envelope. Unverified
-    /// replies are acceptable here, because they only lead to a diagnostic event.
+    /// Reads the replies in an envelope (encoded, authenticated messages) on its way to a client. Only the client can
+    /// verify the envelope. Unverified replies are acceptable here, because they only lead to a diagnostic event.
     /// </summary>
     public void OnRouted(ReadOnlyMemory<byte> envelope)
     {
@@ -36,7 +37,8 @@ internal sealed class ReplyMonitor(CurrentEpoch epochs, ILogger<ReplyMonitor> lo
             Read(frame.InPack((MessageKind)kind, body));
     }
 
-    // The results are copied, because the comparison keeps them, and would keep their whole envelope.
+    // The results are a slice of the envelope's buffer. Copy them, because the comparison retains them, which would
+    // otherwise keep the whole buffer alive.
     public void OnReply(Reply reply)
     {
         var epoch = epochs.Value;

@@ -19,10 +19,16 @@ internal sealed class SiloClients(IClientConnector cluster, CallerKey callerKey,
     );
     private uint _turn;
 
-    /// <summary>Calls replicated grains with the silo's lasting key. Only for a cluster that has such grains.</summary>
+    /// <summary>
+    /// Calls replicated grains, and signs with the silo's persistent client key. Only for a cluster that has such
+    /// grains.
+    /// </summary>
     public GrainClient Grains => _grains.Value;
 
-    /// <summary>Calls the configuration service. Not available in a local cluster.</summary>
+    /// <summary>
+    /// Calls the replicated service that changes the cluster's configuration. Not available if all replicas run in this
+    /// process.
+    /// </summary>
     public ConfigurationClient Configuration => _configuration.Value;
 
     /// <summary>Gets a session for a caller of the HTTP API. The sessions take turns, so that signing uses all cores.</summary>

@@ -5,7 +5,9 @@ using OrleansPbft.Storage;
 
 namespace OrleansPbft.Server;
 
-/// <summary>A backup of a certified state. The state stays readable until the lease is disposed of.</summary>
+/// <summary>
+/// A backup of the state at a stable checkpoint. The state stays readable until the lease is disposed of.
+/// </summary>
 /// <param name="Pieces">The bytes of the backup file.</param>
 /// <param name="Missing">
 /// How many batches the backup lags behind what the cluster had executed when the backup was requested; null if the
@@ -35,7 +37,7 @@ internal sealed class BackupSource(
 
     /// <summary>
     /// How long a backup waits for a replica that makes no progress. This is long enough for a view change, or for the
-    /// leader's pause between requested checkpoints.
+    /// minimum interval that the primary keeps between checkpoints that clients request.
     /// </summary>
     private TimeSpan StallTimeout => 2.5 * epochs.Cluster.Options.CheckpointRequestPause;
 
@@ -43,7 +45,8 @@ internal sealed class BackupSource(
         nodes.Own?.Gauges is { } gauges ? (gauges.LastExecuted, gauges.StableCheckpoint) : default;
 
     /// <summary>
-    /// Has the cluster reach a checkpoint if it can, and leases the newest state that this replica has certified.
+    /// Asks the cluster to take a checkpoint now, and then leases the state of this replica's newest stable checkpoint,
+    /// even if that request has failed.
     /// </summary>
     /// <returns>The backup; null if this silo has no replica with a stable state.</returns>
     public async Task<Backup?> TakeAsync(CancellationToken cancellationToken)
@@ -84,7 +87,7 @@ internal sealed class BackupSource(
         }
         catch (DamagedStateException damaged)
         {
-            if (nodes.Own == backup.Replica) // otherwise the backup's epoch has ended, and so has the lease
+            if (nodes.Own == backup.Replica) // otherwise the read may have failed because the replica was replaced
                 backup.Lease.ReportDamage();
             log.BackupAborted(damaged.Message);
             return false;
@@ -110,8 +113,9 @@ internal sealed class BackupSource(
         if (await WaitUntilStableAsync(wanted, cancellationToken) || Position.Executed < wanted.Value)
             return;
 
-        // A faulty primary may ignore the request for a checkpoint. But a primary that does not order requests is
-        // replaced, so repeating the request uses up the sequence numbers until the next regular checkpoint.
+        // A faulty primary may order the request without advancing to a checkpoint. But it must keep ordering requests,
+        // or be replaced. Each repeated request takes a sequence number, so repeat the request until the next regular
+        // checkpoint is reached.
         var checkpoint = wanted.RoundUp(epochs.Cluster.Options.CheckpointInterval);
         if (Position.Executed >= checkpoint.Value)
             return;

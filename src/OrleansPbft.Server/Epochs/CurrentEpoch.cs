@@ -6,7 +6,10 @@ using OrleansPbft.Node;
 
 namespace OrleansPbft.Server;
 
-/// <summary>The objects that a silo creates anew for each epoch.</summary>
+/// <summary>
+/// The objects that a silo creates anew for each epoch, which is a period in which the cluster's members, keys and
+/// options are fixed.
+/// </summary>
 [SuppressMessage(
     "Design",
     "CA1001:Types that own disposable fields should be disposable",
@@ -31,7 +34,10 @@ internal sealed class SiloEpoch(EpochContext cluster, ClusterKind kind, PbftOpti
     /// <summary>The replicas on other silos of the same Orleans cluster.</summary>
     public ImmutableArray<ReplicaId> OnOtherSilos { get; } = [.. kind.CallableIn(cluster).Except(cluster.Hosted)];
 
-    /// <summary>A member's replica in this epoch; null if the member runs none, and in a local cluster.</summary>
+    /// <summary>
+    /// This silo's only replica in this epoch; null if the silo runs no replica, or runs all replicas (a local
+    /// cluster).
+    /// </summary>
     public ReplicaHost? Replica { get; set; }
 
     /// <summary>Cancelled when another epoch has replaced this epoch.</summary>
@@ -39,7 +45,7 @@ internal sealed class SiloEpoch(EpochContext cluster, ClusterKind kind, PbftOpti
 
     /// <summary>
     /// Cancels <see cref="Ended"/> asynchronously. The token's callbacks close all client connections, which must not
-    /// delay the node's thread.
+    /// delay the calling thread, because that thread runs the replica.
     /// </summary>
     public void End() => _ended.CancelAsync().Ignore();
 }

@@ -6,10 +6,14 @@ using OrleansPbft.Services;
 
 namespace OrleansPbft.Server;
 
-/// <summary>How a member's silo reaches the other members. An Orleans cluster and a federation each have a subclass.</summary>
+/// <summary>
+/// How the silo of one member (organisation) reaches the other members, to follow changes of the cluster's
+/// configuration. Each configuration lasts for one epoch. One subclass uses grain calls within an Orleans cluster, and
+/// the other uses TLS between independent silos.
+/// </summary>
 /// <remarks>
-/// The asynchronous methods run on the thread pool, because handshakes and signatures would block the node's thread for
-/// milliseconds.
+/// The asynchronous methods run on the thread pool, because handshakes and signatures would block the calling thread,
+/// which runs the replica, for milliseconds.
 /// </remarks>
 internal abstract class MemberNetwork(SiloClients clients, IHostApplicationLifetime lifetime) : IMemberNetwork
 {

@@ -7,8 +7,9 @@ using OrleansPbft.Storage;
 namespace OrleansPbft.Server;
 
 /// <summary>
-/// Runs the <see cref="OfflineTask"/> for which the console has started this program, if any, and then ends the
-/// process. The task runs before any port or the member's own journal is opened.
+/// Runs an <see cref="OfflineTask"/> (an import, a recovery or an upgrade check) and then ends the process, if the
+/// <c>pbft</c> command-line tool has started this program for that purpose. Such tasks need the application's code. The
+/// task runs before any port or the silo's own journal is opened.
 /// </summary>
 internal sealed class OfflineTaskRunner(AddedServices services, IServiceProvider provider) : LifecycleService
 {

@@ -13,7 +13,9 @@ using OrleansPbft.Services;
 namespace OrleansPbft.Server;
 
 /// <summary>
-/// A member's validated folder, with its keys and the cluster file. <c>pbft keys member</c> creates such a folder.
+/// The validated configuration folder of a member (an organisation that runs one replica). It holds the member's keys
+/// and the cluster file, which lists all members and the agreed settings. <c>pbft keys member</c> creates such a
+/// folder.
 /// </summary>
 /// <remarks>
 /// The folder may be read-only, such as a mounted secret. Its cluster file then becomes older than the copy in the
@@ -234,14 +236,15 @@ internal sealed class ReplicaFolder : IMemberFolder
         public X509Certificate2 Certificate { get; } = TlsCertificate.Create(Key);
 
         /// <summary>
-        /// Loads the identity key. If a read-only folder prevents renaming the next key's file, that key is loaded
-        /// under its present name.
+        /// Loads the identity key. A replacement key (the next key) waits in a second file, which is renamed once the
+        /// cluster has adopted that key. If a read-only folder prevents the renaming, the key is loaded from the second
+        /// file.
         /// </summary>
         public static Credentials Load(string path, PublicKey? wanted)
         {
             var next = ConfigFolder.NextOf(path);
-            // If the current key is lost, the silo runs with the next key, so that it can confirm the proposal that
-            // installs that key.
+            // If the current key is lost, the silo runs with the next key, so that it can confirm the configuration
+            // change that installs that key.
             if (!System.IO.File.Exists(path) && KeyFile.PublicKeyIn(next) is { } waiting && waiting != wanted)
                 return new(KeyFile.Load(next), NotErased: null);
             try

@@ -3,7 +3,10 @@ using OrleansPbft.Services;
 
 namespace OrleansPbft.Server;
 
-/// <summary>A cluster file that the silos of an Orleans cluster with TLS share.</summary>
+/// <summary>
+/// A copy of the cluster file (the signed history of the cluster's members and keys) that all silos of an Orleans
+/// cluster with TLS read and update.
+/// </summary>
 /// <remarks>
 /// Those silos accept connections only from members. So a silo that has missed a change of members or identity keys
 /// cannot ask the other silos, and reads the change from this file. The file need not be trusted, because its
@@ -16,7 +19,8 @@ internal sealed class SharedClusterFile(string path, TimeProvider time, ILogger<
     private string? _problem;
 
     /// <summary>
-    /// The epoch manager that is kept in sync with the file. The host sets this before the silo starts.
+    /// Holds this silo's newest known cluster file, which is kept in sync with the shared file. The host sets this
+    /// before the silo starts.
     /// </summary>
     public EpochManager? Epochs { get; set; }
 
@@ -44,7 +48,7 @@ internal sealed class SharedClusterFile(string path, TimeProvider time, ILogger<
         }
     }
 
-    // The file is polled here and not on the node's thread, because a shared file system may hang.
+    // The file is polled here and not on the replica's thread, because a shared file system may hang.
     protected override ValueTask OnTickAsync(CancellationToken stop)
     {
         try

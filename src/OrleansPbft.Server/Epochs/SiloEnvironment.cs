@@ -8,7 +8,10 @@ using OrleansPbft.Storage;
 
 namespace OrleansPbft.Server;
 
-/// <summary>Gives a member's node the disk, the network and the application of its silo.</summary>
+/// <summary>
+/// Gives a <see cref="PbftNode"/> the disk, the network and the application of its silo. The node runs the replica of
+/// one member (organisation), and replaces it in each new epoch, that is, whenever the cluster's configuration changes.
+/// </summary>
 internal sealed class SiloEnvironment : LifecycleService, INodeEnvironment, INodeProvider, IDisposable
 {
     /// <summary>
@@ -187,8 +190,8 @@ internal sealed class SiloEnvironment : LifecycleService, INodeEnvironment, INod
     }
 
     /// <remarks>
-    /// Values that were stored after the members checked the new program may be unreadable for that program. Such
-    /// values are only logged, because refusing the program now would halt the cluster.
+    /// Before an upgrade, the members check that the new build can read the state. Data that was stored after that
+    /// check may still be unreadable. Such data is only logged, because refusing the build now would halt the cluster.
     /// </remarks>
     public void CheckUpgrade(long epoch, StateLease lease) =>
         _ = Task.Run(() => // in the background, because the check reads the whole state
@@ -209,8 +212,8 @@ internal sealed class SiloEnvironment : LifecycleService, INodeEnvironment, INod
 
     public void OnSafeToStop()
     {
-        // The other silos now refuse this silo's key. This silo must leave, because no silo can join an Orleans cluster
-        // unless it can reach all active silos.
+        // This member was removed, so the other silos now refuse its TLS key. This silo must leave the Orleans cluster,
+        // because no silo can join unless it can reach all active silos.
         if (_shared is not null)
             Stop(SiloExitCode.Done);
     }
@@ -233,7 +236,10 @@ internal sealed class SiloEnvironment : LifecycleService, INodeEnvironment, INod
         _ = Task.Run(_lifetime.StopApplication);
     }
 
-    /// <summary>Loads the state with which a recovered cluster begins; null for any other cluster or epoch.</summary>
+    /// <summary>
+    /// Loads the initial state of a cluster that was founded from a backup, old journals or an import; null for any
+    /// other cluster, and after the first epoch.
+    /// </summary>
     private StateSnapshot? LoadRecoveredState(IStateStorage storage)
     {
         if (_folder.File.Current.Epoch > 0 || _folder.File.Start == default)

@@ -4,7 +4,10 @@ using OrleansPbft.Node;
 
 namespace OrleansPbft.Server;
 
-/// <summary>Connects the clients of a federation directly with this silo's replica, on the node's thread.</summary>
+/// <summary>
+/// Connects outside clients directly with this silo's replica, on the replica's thread and without grain calls. Used in
+/// a federation, whose silos share no Orleans cluster.
+/// </summary>
 internal sealed record FederationGateway(CurrentEpoch Epochs, SiloNodes Nodes, ReplyRouter Router, NodeThread Thread)
     : ClientGateway(Epochs, Nodes)
 {

@@ -6,7 +6,10 @@ using OrleansPbft.Services;
 
 namespace OrleansPbft.Server;
 
-/// <summary>Reaches the other members of a federation by links, and asks them over HTTPS.</summary>
+/// <summary>
+/// Reaches the other members of a federation (independent silos with one replica each). Protocol messages use one
+/// long-lived TLS connection to each peer (a link). Queries for status and configuration changes use HTTPS.
+/// </summary>
 internal sealed class FederationMemberNetwork(
     ReplicaFolder folder,
     ReplicaLinks links,

@@ -4,9 +4,10 @@ using OrleansPbft.Node;
 namespace OrleansPbft.Server;
 
 /// <summary>
-/// Runs the node of a federation's member on one thread, for the grain activation that holds the node's lease. The
-/// thread waits for the sockets, reads them, steps the replica and its leader, flushes and sends. So no message has to
-/// move between threads (ADR 0058).
+/// Runs a replica on one dedicated thread, in a federation (independent silos with one replica each). The thread lasts
+/// as long as the replica grain's activation holds the lease, which is the exclusive right to run the replica. It waits
+/// for the sockets, reads them, runs the protocol, flushes the journal and sends. So no message has to move between
+/// threads (ADR 0058).
 /// </summary>
 internal sealed class NodeThread(HostClock clock) : IDisposable, IThreadPoolWorkItem
 {
@@ -36,7 +37,9 @@ internal sealed class NodeThread(HostClock clock) : IDisposable, IThreadPoolWork
         }
     }
 
-    /// <summary>Leaves the connections to the thread pool. The node must have stopped.</summary>
+    /// <summary>
+    /// Stops polling, so that the thread pool serves the remaining connections. The replica must have stopped.
+    /// </summary>
     public void Dispose() => Poller.Dispose();
 
     void IThreadPoolWorkItem.Execute()
@@ -46,8 +49,8 @@ internal sealed class NodeThread(HostClock clock) : IDisposable, IThreadPoolWork
     }
 
     /// <remarks>
-    /// While the thread pool is busy, its other work probably brings more messages. So the wake-up queues behind that
-    /// work, and one iteration takes all the messages.
+    /// Pending work items of the thread pool probably deliver more messages to the replica. So the wake-up queues
+    /// behind those items, and the thread then handles all the messages with one journal flush.
     /// </remarks>
     private void Wake()
     {

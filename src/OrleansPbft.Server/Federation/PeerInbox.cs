@@ -3,7 +3,10 @@ using OrleansPbft.Node;
 
 namespace OrleansPbft.Server;
 
-/// <summary>Passes messages from the links of one epoch to this silo's replica in that epoch.</summary>
+/// <summary>
+/// Passes messages from the peers' TLS connections to this silo's replica. Each change of the cluster's configuration
+/// creates a new replica, new connections and a new instance of this class.
+/// </summary>
 /// <remarks>
 /// The messages bypass the replica grain, because a faulty peer could fill a grain's unbounded queue.
 /// </remarks>

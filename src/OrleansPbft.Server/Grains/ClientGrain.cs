@@ -19,7 +19,10 @@ namespace OrleansPbft.Server;
 [RequiresReplica]
 internal sealed class ClientGrain(IClientConnector cluster) : Grain, IClientGrain, IAsyncDisposable
 {
-    /// <summary>If more replies than this wait, the mailbox refuses new replies, and a session asks again.</summary>
+    /// <summary>
+    /// If more replies than this wait, the mailbox refuses new replies. A client that misses its replies retransmits
+    /// its request.
+    /// </summary>
     private const int MaxWaitingReplies = 16_384;
 
     // Replies arrive here and not as calls. Orleans holds calls back while a deactivation waits for a pending Submit,
@@ -28,8 +31,9 @@ internal sealed class ClientGrain(IClientConnector cluster) : Grain, IClientGrai
         new BoundedChannelOptions(MaxWaitingReplies) { SingleReader = true, AllowSynchronousContinuations = true }
     );
 
-    // The two clients, each with its pending requests and their replies. Callers from other processes cannot pass the
-    // silo's key, so they always use _withOwnKey.
+    // Two PBFT clients, each with its pending requests. One signs with this activation's temporary key, and the other
+    // with the silo's persistent key. Callers from other processes cannot pass the silo's key, so they always use
+    // _withOwnKey.
     private ConnectedClient? _withOwnKey;
     private ConnectedClient? _withSiloKey;
 
@@ -41,7 +45,7 @@ internal sealed class ClientGrain(IClientConnector cluster) : Grain, IClientGrai
 
     public Task<BundleOutcome> Submit(ClientCall call)
     {
-        using var caller = Spans.Adopt(call.TraceParent); // the client reads the caller's span before it returns
+        using var caller = Spans.Adopt(call.TraceParent); // SubmitAsync reads this span before its first await
         return ClientFor(call).SubmitAsync(call.Operations, call.Cancellation);
     }
 
@@ -85,8 +89,9 @@ internal sealed class ClientGrain(IClientConnector cluster) : Grain, IClientGrai
     }
 
     /// <summary>
-    /// Takes the replies from the mailbox, in this grain's turns. A session verifies and counts each reply, and the
-    /// (f + 1)th equal reply completes its <see cref="Submit"/>. A connection sends each reply to its client.
+    /// Takes the replies from the mailbox, on this grain's scheduler. If this grain is the client, each reply is
+    /// verified and counted, and the (f + 1)th equal reply completes the <see cref="Submit"/> call. Replies for an
+    /// outside client are passed to its connection.
     /// </summary>
     private async Task CollectRepliesAsync()
     {

@@ -4,8 +4,8 @@ using Orleans.Concurrency;
 namespace OrleansPbft.Server;
 
 /// <summary>
-/// The way into the cluster for one session or one connection. Its grain key is the session's name, which can be any
-/// text. Each silo has its own activation for a name.
+/// Sends requests to the replicas, for callers inside the silo or for one connection of an outside client. The grain
+/// key is a session name that the caller chooses freely. Each silo has its own activation for a name.
 /// </summary>
 /// <remarks>
 /// <see cref="PbftClientGrainExtensions.GetPbftClient"/> wraps the grain in an <see cref="IPbftClient"/>. Several
@@ -26,8 +26,8 @@ internal interface IClientGrain : IGrainWithStringKey
     Task<BundleOutcome> Submit(ClientCall call);
 
     /// <summary>
-    /// Answers read-only operations from one state of the service. They are ordered only if a read without ordering is
-    /// not possible.
+    /// Executes read-only operations, which all see the same state of the service. They go through the three phases
+    /// only if a quorum of replicas cannot answer them directly.
     /// </summary>
     /// <inheritdoc cref="Submit"/>
     [Alias("Query")]
@@ -40,7 +40,10 @@ internal interface IClientGrain : IGrainWithStringKey
     [Alias("Wait")]
     Task Wait(ClientCall call);
 
-    /// <summary>Gets the text of a receipt. The call has no operations.</summary>
+    /// <summary>
+    /// Gets the text of a receipt: a quorum's signed proof that the ledger (the log of executed operations) has an
+    /// entry at this index. The call has no operations.
+    /// </summary>
     /// <exception cref="PbftException">There is no receipt; the type says why.</exception>
     /// <exception cref="NotSupportedException">The cluster keeps no ledger.</exception>
     [Alias("GetReceipt")]
@@ -80,5 +83,5 @@ internal sealed record ClientCall(
     public CancellationToken Cancellation { get; init; }
 }
 
-/// <summary>An authenticated envelope of an outside client, for one replica.</summary>
+/// <summary>An authenticated request of an outside client, for one replica.</summary>
 internal sealed record RelayedRequest(RelayedConnection Connection, ReplicaId To, Envelope Envelope);

@@ -4,12 +4,18 @@ using OrleansPbft.Node;
 
 namespace OrleansPbft.Server;
 
-/// <summary>The leader of one replica. It has the same grain key as that replica, and only that replica calls it.</summary>
+/// <summary>
+/// Puts requests into batches and broadcasts them while its replica is the primary. Each replica has its own leader
+/// grain, with the same grain key, and only that replica calls it.
+/// </summary>
 [Alias("OrleansPbft.ILeaderGrain")]
 internal interface ILeaderGrain : IGrainWithIntegerKey
 {
     /// <summary>Takes new requests and the replica's progress, and proposes the batches that are due.</summary>
-    /// <returns>The proposals, which the replica must check, journal and sign, and the leader's other effects.</returns>
+    /// <returns>
+    /// The proposals, which the replica must check, journal and sign, and other outputs such as the leader's next
+    /// time-out.
+    /// </returns>
     [Alias("Order")]
     Task<InProcess<LeaderAnswer>> Order(InProcess<LeaderRound> round);
 

@@ -5,8 +5,9 @@ using OrleansPbft.Admin;
 namespace OrleansPbft.Server;
 
 /// <summary>
-/// One replica of the cluster. The grain key numbers the members in the order in which they joined. It equals the
-/// replica's id in the first epoch, and does not change when a later epoch renumbers the replicas.
+/// One replica of the cluster. The grain key numbers the members (organisations) in the order in which they joined. It
+/// equals the replica's id at first, and stays the same when a change of the configuration (a new epoch) renumbers the
+/// replicas.
 /// </summary>
 [Alias("OrleansPbft.IReplicaGrain")]
 internal interface IReplicaGrain : IGrainWithIntegerKey
@@ -15,7 +16,9 @@ internal interface IReplicaGrain : IGrainWithIntegerKey
     [Alias("Start")]
     Task Start();
 
-    /// <summary>Delivers an envelope of a peer or a client. Never waits, never fails.</summary>
+    /// <summary>
+    /// Delivers an envelope (encoded, authenticated messages) from a peer or a client. Never waits, never fails.
+    /// </summary>
     /// <param name="envelope">
     /// The envelope, which the replica verifies. An envelope that fails verification is dropped and counted.
     /// </param>
@@ -57,12 +60,15 @@ internal interface IReplicaGrain : IGrainWithIntegerKey
     Task<MessageLogDocument> GetLog();
 
     /// <summary>
-    /// Gets the certificates that this replica's silo has from an epoch on, as <c>GET /v1/epochs</c> does.
+    /// Gets the certificates that prove each change of epoch, from the given epoch on, as <c>GET /v1/epochs</c> does.
     /// </summary>
     [Alias("GetEpochs")]
     Task<byte[]> GetEpochs(long from);
 
-    /// <summary>Gets what this replica's silo knows of a trace. Null if it keeps no such trace.</summary>
+    /// <summary>
+    /// Gets this silo's message sequence diagram of a batch, view change or checkpoint. Null if the silo keeps no such
+    /// diagram.
+    /// </summary>
     /// <param name="id">A <see cref="TraceDocument.Id"/>, or <see cref="TraceDocument.Last"/>.</param>
     [Alias("GetTrace")]
     Task<TraceDocument?> GetTrace(string id);
@@ -71,7 +77,7 @@ internal interface IReplicaGrain : IGrainWithIntegerKey
     [Alias("GetFault")]
     Task<FaultDocument> GetFault();
 
-    /// <summary>Injects a fault, from the next iteration of the loop on.</summary>
+    /// <summary>Injects a fault into the running replica.</summary>
     /// <param name="mode">A fault such as <c>lie</c> or <c>drop:0.3</c>; null ends the fault.</param>
     /// <returns>The replica's fault after the change.</returns>
     /// <exception cref="ArgumentException">There is no such fault. The message lists all of them.</exception>

@@ -2,8 +2,8 @@ namespace OrleansPbft.Server;
 
 /// <summary>Passes an object by reference in a grain call that must not leave its silo.</summary>
 /// <remarks>
-/// The object is never serialized. So neither another silo nor an Orleans client can make such a call, and cannot
-/// instruct this silo's leader or sign with this silo's key.
+/// The object is never serialized. So neither another silo nor an Orleans client can make such a call, for example to
+/// make this silo's primary propose a batch, or to sign with this silo's key.
 /// </remarks>
 [GenerateSerializer(IncludePrimaryConstructorParameters = false)]
 [Immutable]

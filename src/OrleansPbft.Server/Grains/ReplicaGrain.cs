@@ -19,7 +19,10 @@ namespace OrleansPbft.Server;
 /// So the activation owns its replica through a <see cref="NodeLease"/>, and the next activation continues with the
 /// same log and votes (ADR 0058).</para>
 /// </remarks>
-/// <param name="federationThread">In a federation, runs the iterations and reads the links, without grain calls.</param>
+/// <param name="federationThread">
+/// Only in a federation, whose silos share no Orleans cluster: a thread that runs the replica in place of
+/// <see cref="RunAsync"/>, and also reads the peers' connections.
+/// </param>
 [Reentrant] // messages must not wait for a query
 [KeepAlive]
 [Immovable]
@@ -36,8 +39,8 @@ internal sealed class ReplicaGrain(
 ) : Grain, IReplicaGrain, IDisposable
 {
     /// <summary>
-    /// How long the replica first waits for its leader before replacing it. The time is short, because the replica
-    /// does nothing else meanwhile.
+    /// How long the primary first waits for its leader grain, which batches the requests, before resetting that grain's
+    /// state. The time is short, because the replica does nothing else meanwhile.
     /// </summary>
     private static readonly TimeSpan MinLeaderTimeout = TimeSpan.FromSeconds(1);
 
@@ -52,7 +55,10 @@ internal sealed class ReplicaGrain(
 
     private long Key => this.GetPrimaryKeyLong();
 
-    /// <summary>The view, the message log and the replicated state of this epoch; null while the member runs no replica.</summary>
+    /// <summary>
+    /// The view, the message log and the replicated state. They are replaced in each new epoch, that is, when the
+    /// cluster's configuration changes. Null while this silo runs no replica.
+    /// </summary>
     private ReplicaHost? Replica => _node.Replica;
 
     private ReplicaHost RunningReplica =>
@@ -105,7 +111,10 @@ internal sealed class ReplicaGrain(
         }
     }
 
-    /// <summary>Calls the leader grain. Returns null if the call fails, which makes the replica appoint a new leader.</summary>
+    /// <summary>
+    /// Calls the leader grain. Returns null if the call fails. The replica then resets the leader's state, and passes
+    /// it the waiting requests again.
+    /// </summary>
     private async Task<LeaderAnswer?> OrderAsync(LeaderRound round, NodeLease lease)
     {
         try
@@ -136,7 +145,8 @@ internal sealed class ReplicaGrain(
 
     public Task<bool> DeliverAll(int silo, ImmutableArray<Envelope> envelopes)
     {
-        // The sender may be in another epoch. The replica refuses its envelopes then.
+        // The sender may be in another epoch, so its id may not exist in this epoch. Its messages can be dropped then,
+        // because the replica would reject them anyway.
         var (epoch, sender) = (epochs.Value, new ReplicaId(silo));
         if (Replica is not { } replica || !epoch.Cluster.Options.Cluster.Contains(sender))
             return Task.FromResult(true);
@@ -166,8 +176,8 @@ internal sealed class ReplicaGrain(
     public async Task<ReplicaStatusDocument> GetStatus()
     {
         var cluster = epochs.Cluster;
-        // Read the status on the thread pool. It waits for the current step, and the grain must keep accepting messages
-        // meanwhile.
+        // Read the status on the thread pool. Reading waits while the replica is processing messages, and the grain
+        // must keep accepting messages meanwhile.
         var status = Replica is { } replica
             ? await Task.Run(replica.Monitor.GetStatus)
             : ReplicaStatusDocument.Without(cluster.ReplicaOf(Key)?.Index ?? 0, ReplicaStatusDocument.Inactive) with

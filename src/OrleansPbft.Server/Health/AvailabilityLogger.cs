@@ -6,8 +6,8 @@ namespace OrleansPbft.Server;
 internal sealed class AvailabilityLogger(ILogger log)
 {
     /// <summary>
-    /// How many seconds of reduced availability cause a warning. A start, a peer's restart and a change of epoch take
-    /// less time.
+    /// How many seconds of reduced availability cause a warning. A start, a peer's restart and a change of the
+    /// cluster's configuration take less time.
     /// </summary>
     private const int Grace = 20;
 
@@ -29,7 +29,7 @@ internal sealed class AvailabilityLogger(ILogger log)
         if (now < _reported)
         {
             log.Ready(detail);
-            _reported = _reported == Unready ? 0 : now; // unavailable peers have had no warning of their own yet
+            _reported = _reported == Unready ? 0 : now; // after Unready, still warn of unavailable peers
         }
 
         _score = now > _reported ? _score + Weight : Math.Max(0, _score - 1);

@@ -28,8 +28,8 @@ internal sealed class HealthMonitor(CurrentEpoch epochs, SiloNodes nodes, TimePr
             );
 
     /// <summary>
-    /// Reports unhealthy if only a restart can help: a member's replica has halted, or so many replicas of a local
-    /// cluster have halted that no quorum remains.
+    /// Reports unhealthy if only a restart can help: this silo's only replica has halted or, in a local cluster (all
+    /// replicas in this process), so many have halted that no quorum remains.
     /// </summary>
     public HealthCheckResult CheckLiveness()
     {

@@ -8,13 +8,14 @@ using OrleansPbft.Services;
 namespace OrleansPbft.Server;
 
 /// <summary>
-/// Sets up the silo of one organisation in a federation: one replica, and one port for peers and clients.
+/// Sets up the silo of one organisation in a federation, whose silos share no Orleans cluster: one replica, and one TLS
+/// port for peers and clients.
 /// </summary>
 internal static class FederationSetup
 {
     /// <summary>
-    /// Registers a federation's transport, in which the node's own thread serves the TLS connections of peers and
-    /// clients.
+    /// Registers a federation's transport, in which the replica's own thread reads and writes the TLS connections of
+    /// peers and clients.
     /// </summary>
     public static void AddFederation(this IServiceCollection services)
     {
@@ -37,7 +38,9 @@ internal static class FederationSetup
             );
     }
 
-    /// <summary>Listens for peers and clients over TLS, and for the operator at the usual addresses.</summary>
+    /// <summary>
+    /// Listens for peers and clients over TLS, and for the operator at the addresses of the <c>Urls</c> setting.
+    /// </summary>
     public static void ListenForFederation(
         this WebApplicationBuilder builder,
         ReplicaFolder folder,
@@ -60,8 +63,9 @@ internal static class FederationSetup
     }
 
     /// <summary>
-    /// Limits what others can reach. Over TLS there are only the links, the client port, this replica's status and
-    /// the certificates of past epochs. Everything else is for the operator.
+    /// Limits what other organisations can reach. The TLS port offers only the endpoints for peers and clients, this
+    /// replica's status, and the certificates that prove each change of the configuration (each epoch). Everything else
+    /// is for the operator.
     /// </summary>
     public static void UseFederation(this WebApplication app, CurrentEpoch epochs)
     {

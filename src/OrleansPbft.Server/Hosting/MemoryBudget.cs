@@ -21,11 +21,12 @@ internal sealed class MemoryBudget(ProtocolOptions protocol, HttpOptions http, l
     private const long KiB = 1 << 10;
     private const long MiB = 1 << 20;
 
-    // What decoding adds to the bytes of an envelope: an object for the request, and a slice for each operation.
+    // What decoding adds to the bytes of a request: an object for the request, and a slice for each operation.
     private const int RequestBytes = 128;
     private const int OperationBytes = 16;
 
-    // The tables of the state: sessions, key-value store, grains, ledger, list of clients and configuration.
+    // The replicated state has six tables of rows (key-value pairs): sessions, key-value store, grains, ledger, list of
+    // clients and configuration.
     private const int Tables = 6;
 
     // Estimates of what .NET, Kestrel and OpenSSL take.
@@ -90,16 +91,16 @@ internal sealed class MemoryBudget(ProtocolOptions protocol, HttpOptions http, l
     }
 
     /// <summary>
-    /// The changes of all checkpoints in the log. RocksDB holds them three times at worst: in a write batch, in a
-    /// memtable, and as the history in the next memtable.
+    /// The state changes of all checkpoints that the message log can span. RocksDB holds them three times at worst: in
+    /// a write batch, in a memtable, and in the next memtable as the history of changes.
     /// </summary>
     private long UnsavedBytes =>
         2L * protocol.LogWindow / protocol.CheckpointInterval * protocol.MaxChangedWeightInBatch;
 
     /// <summary>
     /// The heap for changed rows. An executing replica holds each change as a row and, briefly, in the history of
-    /// changes. A replica in a state transfer instead holds a change set from each peer, in a buffer that grows by
-    /// doubling.
+    /// changes. A replica in a state transfer instead downloads one checkpoint's changed rows from each peer, into a
+    /// buffer that grows by doubling.
     /// </summary>
     private long Changes =>
         (2 * protocol.MaxChangedWeightInBatch) + (2 * Math.Max(UnsavedBytes, Peers * protocol.MaxChangedWeightInBatch));
@@ -109,8 +110,8 @@ internal sealed class MemoryBudget(ProtocolOptions protocol, HttpOptions http, l
         ((long)protocol.MaxPendingBytes / sizeof(uint) * OperationBytes) + (protocol.MaxPendingRequests * RequestBytes);
 
     /// <summary>
-    /// The memory for queued messages: the inbox, the client grains' queues and, for each peer, the link's send queue
-    /// and the range of the state that the peer is fetching.
+    /// The memory for queued messages: the replica's inbox, the client grains' queues and, for each peer, its
+    /// connection's send queue and the piece of the state that the peer is fetching.
     /// </summary>
     private long Messages =>
         Inbox.MaxBytes(protocol)
@@ -119,8 +120,9 @@ internal sealed class MemoryBudget(ProtocolOptions protocol, HttpOptions http, l
         + (Peers * (new ReplicaLinkOptions().MaxQueueBytes + (2L * protocol.RangeBytes)));
 
     /// <summary>
-    /// The heap for connections. A member listens at a public address and at an address for its operator, but only the
-    /// address with the client port buffers messages and replies.
+    /// The heap for connections. A silo listens at a public address and at an address for its operator, so the
+    /// connections count twice. Buffered requests and replies count once, because PBFT clients connect to only one of
+    /// the addresses.
     /// </summary>
     private long Connections => ConnectionGuard.MaxHeldBytes + (2 * http.MaxConnections * ConnectionHeapBytes);
 

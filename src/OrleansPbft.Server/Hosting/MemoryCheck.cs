@@ -3,8 +3,8 @@ using Microsoft.Extensions.Options;
 namespace OrleansPbft.Server;
 
 /// <summary>
-/// Warns if a member's process has less memory than its configured limits may require. The check runs at the start and
-/// in each new epoch.
+/// Warns if this silo's process has less memory than its configured limits may require. The check runs at the start,
+/// and whenever the cluster's configuration changes.
 /// </summary>
 internal sealed class MemoryCheck(
     CurrentEpoch epochs,

@@ -5,7 +5,8 @@ using OrleansPbft.Server;
 namespace OrleansPbft;
 
 /// <summary>
-/// Adds the dashboard, the HTTP API and the client port, which the console uses, to an application's silo.
+/// Adds the dashboard, the HTTP API and the client port to an application's silo. The client port is the WebSocket
+/// endpoint for PBFT clients outside the silo, such as the <c>pbft</c> command-line tool.
 /// </summary>
 /// <remarks>
 /// These endpoints get their own web server and addresses. So they do not affect the application's endpoints, and the
@@ -27,8 +28,8 @@ public static class PbftEndpoints
     /// </remarks>
     /// <param name="builder">The builder of a silo that has replicas.</param>
     /// <param name="urls">
-    /// The HTTP addresses to listen at, separated by ';'. The default is the address in the member's folder, if any,
-    /// and otherwise http://127.0.0.1:5080.
+    /// The HTTP addresses to listen at, separated by ';'. The default is the address in the folder that was passed to
+    /// <c>AddPbftReplica</c> or <c>AddPbftFederationMember</c>, if any, and otherwise http://127.0.0.1:5080.
     /// </param>
     /// <returns>The same builder, for chaining.</returns>
     /// <exception cref="ArgumentNullException"><paramref name="builder"/> is null.</exception>
@@ -47,7 +48,9 @@ public static class PbftEndpoints
     }
 
     /// <summary>Configures a web server that is dedicated to this library's endpoints.</summary>
-    /// <param name="federation">The member's folder in a federation; else null.</param>
+    /// <param name="federation">
+    /// The silo's configuration folder if its peers connect to this server (a federation); otherwise null.
+    /// </param>
     internal static void AddEndpoints(
         this WebApplicationBuilder builder,
         EndpointSettings settings,

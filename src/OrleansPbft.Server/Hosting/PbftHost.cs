@@ -4,8 +4,9 @@ using OrleansPbft.Server;
 namespace OrleansPbft;
 
 /// <summary>
-/// Runs a silo with replicas of your grains, the dashboard, the HTTP API, and the port for clients. With
-/// <c>--config</c> it takes part in a federation.
+/// Runs a silo with replicas of your grains, the dashboard, the HTTP API, and the port for clients. By default all
+/// replicas run in this process. With <c>--config</c> the silo runs one organisation's replica, and connects to the
+/// other organisations' silos.
 /// </summary>
 public static class PbftHost
 {
@@ -20,7 +21,7 @@ public static class PbftHost
     /// </param>
     /// <returns>
     /// The process's exit code: 0 if the silo was stopped on request, 1 if it could not run or its replica has halted,
-    /// 2 if the configuration is invalid, and 3 if the cluster has switched to another program.
+    /// 2 if the configuration is invalid, and 3 if the cluster has been upgraded to another build of the application.
     /// </returns>
     /// <example>A complete Program.cs: <code>return OrleansPbft.PbftHost.Run(args);</code></example>
     public static int Run(string[] args, Action<ISiloBuilder>? configure = null)

@@ -16,6 +16,10 @@ using OrleansPbft.Services;
 namespace Orleans.Hosting;
 
 /// <summary>Hosts PBFT replicas on a silo.</summary>
+/// <remarks>
+/// In a cluster of several silos, each replica belongs to a member: an organisation with its own folder. That folder
+/// holds the member's keys and the cluster file, which lists all members and the options that they have agreed on.
+/// </remarks>
 public static class PbftSiloBuilderExtensions
 {
     /// <summary>
@@ -106,8 +110,9 @@ public static class PbftSiloBuilderExtensions
     ) => builder.AddReplica(builder.LoadFolder(folder), configure);
 
     /// <summary>
-    /// Runs one organisation's replica of a federation, with TLS links to its peers, the dashboard and the HTTP API. To
-    /// serve the dashboard and the API at other addresses than those in the folder, also call <c>AddPbftEndpoints</c>.
+    /// Runs one organisation's replica of a federation, in which the silos share no Orleans cluster and connect to each
+    /// other over TLS. Also serves the dashboard and the HTTP API. To serve those at other addresses than the folder
+    /// specifies, also call <c>AddPbftEndpoints</c>.
     /// </summary>
     /// <param name="builder">
     /// The silo's builder. The silo must be alone in its Orleans cluster, as with <c>UseOneProcess</c>.
@@ -246,8 +251,8 @@ public static class PbftSiloBuilderExtensions
         builder.Services.PostConfigure<Orleans.Configuration.SiloOptions>(silo =>
             silo.SiloName = ReplicaPlacement.NameOf(folder.Member, folder.File.Id)
         );
-        // PostConfigure places this middleware inside any TLS middleware, so that an unauthenticated connection cannot
-        // trigger a check of the primary.
+        // A closed silo connection makes PrimaryMonitor check whether the primary is still alive. PostConfigure places
+        // this middleware inside any TLS middleware, so that an unauthenticated connection cannot trigger that check.
         builder.Services.PostConfigure<SiloConnectionOptions>(static connections =>
         {
             connections.ConfigureSiloInboundConnection(PrimaryMonitor.Watch);
@@ -390,7 +395,8 @@ public static class PbftSiloBuilderExtensions
     }
 
     /// <summary>
-    /// Registers <see cref="CurrentEpoch"/>, which begins with the epoch that <paramref name="create"/> returns.
+    /// Registers <see cref="CurrentEpoch"/>, which holds the cluster's current configuration (its epoch).
+    /// <paramref name="create"/> returns the initial value.
     /// </summary>
     private static void AddFirstEpoch(this IServiceCollection services, Func<PbftOptions, EpochContext> create) =>
         services.AddSingleton(provider =>
@@ -400,7 +406,10 @@ public static class PbftSiloBuilderExtensions
             )
         );
 
-    /// <summary>Has the three grains carry all messages, as they do in a local cluster and in an Orleans cluster.</summary>
+    /// <summary>
+    /// Has the client, leader and replica grains carry all messages, as they do in a local cluster and in an Orleans
+    /// cluster.
+    /// </summary>
     private static void AddGrainTransport(this IServiceCollection services)
     {
         services.TryAddSingleton<IPeers, GrainPeers>();

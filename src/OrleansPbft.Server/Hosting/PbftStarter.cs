@@ -8,7 +8,7 @@ namespace OrleansPbft.Server;
 /// and need not wait for a first request.
 /// </summary>
 /// <remarks>
-/// The nodes have opened their journals by then. So a problem with a journal stops the start, and does not
+/// The replicas' journals are already open by then. So a problem with a journal stops the host's start, and does not
 /// appear later in a grain.
 /// </remarks>
 internal sealed class PbftStarter(

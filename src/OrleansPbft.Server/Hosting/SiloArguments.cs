@@ -1,7 +1,9 @@
 namespace OrleansPbft.Server;
 
 /// <summary>A silo's command line.</summary>
-/// <param name="Folder">The member's folder, from <c>--config</c>; null for a local cluster.</param>
+/// <param name="Folder">
+/// The folder with the silo's keys and configuration, from <c>--config</c>; null to run all replicas in this process.
+/// </param>
 internal sealed record SiloArguments(string? Folder, string[] Settings)
 {
     private const string FolderOption = "--config";

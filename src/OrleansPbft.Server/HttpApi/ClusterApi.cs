@@ -5,7 +5,7 @@ namespace OrleansPbft.Server;
 
 /// <summary>
 /// <c>/v1/cluster</c>, <c>/v1/status</c>, <c>/v1/replicas</c>, <c>/v1/links</c>: the replicas, their status and their
-/// links.
+/// links (TLS connections to peers).
 /// </summary>
 internal static class ClusterApi
 {
@@ -59,7 +59,8 @@ internal static class ClusterApi
             return missing;
         var replica = await silo.Status.ReadAsync(cluster, new(id), context.RequestAborted);
         var caller = Caller.Of(context);
-        // The clients that the configuration lists under the name of a member are that member's silo and console.
+        // Members (the organisations that run replicas) may see private details. A client key that is listed under a
+        // member's name belongs to that member's silo and command-line tool.
         var isMember =
             cluster.Configuration is { } current
             && current.Clients.Any(client =>
@@ -83,8 +84,8 @@ internal static class ClusterApi
     }
 
     /// <summary>
-    /// Removes the names of grains and the addresses of machines from a status, because anybody may request the status
-    /// of a federation's replica.
+    /// Removes the names of grains and the addresses of machines from a status, because a silo with a public TLS port
+    /// lets anybody request its replica's status.
     /// </summary>
     private static ReplicaStatusDocument WithoutPrivate(ReplicaStatusDocument replica) =>
         replica.Health is not { } health

@@ -14,8 +14,8 @@ internal abstract record Agreed
     public long View { get; set; }
 
     /// <summary>
-    /// The sequence number at which the operation was executed. For a quorum read: the last one whose effects the
-    /// answer includes.
+    /// The sequence number at which the operation was executed. For a read that was not ordered: the last sequence
+    /// number whose effects the answer includes.
     /// </summary>
     public long Sequence { get; set; }
 
@@ -28,10 +28,15 @@ internal abstract record Agreed
     /// </summary>
     public string? Read { get; set; }
 
-    /// <summary>The operation's place in the ledger, if it was ordered and the cluster keeps one.</summary>
+    /// <summary>
+    /// The operation's index in the ledger (the log of executed operations), if the operation was ordered and the
+    /// cluster keeps a ledger.
+    /// </summary>
     public long? LedgerIndex { get; set; }
 
-    /// <summary>The text of the operation's receipt, if a receipt was requested.</summary>
+    /// <summary>
+    /// A quorum's signed proof that the ledger contains the operation, if such a receipt was requested.
+    /// </summary>
     public string? Receipt { get; set; }
 
     /// <summary>Why the receipt that was asked for is missing.</summary>
@@ -47,7 +52,9 @@ internal sealed record PutRequest
     /// <summary>The value as bytes in base64.</summary>
     public byte[]? ValueBase64 { get; init; }
 
-    /// <summary>Write only if the entry has this version. 0: only if there is no entry.</summary>
+    /// <summary>
+    /// Write only if the key-value store's entry for the key has this version. 0: only if the key has no entry.
+    /// </summary>
     public long? IfVersion { get; init; }
 }
 

@@ -79,7 +79,8 @@ internal sealed class EventStreams : IDisposable
     }
 
     /// <summary>
-    /// Sends events to one listener, until it leaves or stops reading, or the silo or its epoch ends.
+    /// Sends events to one listener, until the listener leaves or stops reading, the silo stops, or the cluster's
+    /// configuration changes.
     /// </summary>
     /// <param name="after">The number of the last protocol event that the listener has received.</param>
     public async Task SendAsync(HttpContext context, long after)
@@ -89,8 +90,8 @@ internal sealed class EventStreams : IDisposable
             _stopping,
             _epochs.Value.Ended
         );
-        // A number above the newest event dates from before a restart or an earlier epoch, so all events are new to the
-        // listener.
+        // Event numbers begin at 1 again after a restart or a configuration change. A number above the newest event
+        // dates from before that, so all events are new to the listener.
         var listener = new Listener(after > History.LastEvent ? 0 : after);
         using var timer = new PeriodicTimer(Interval, _time);
         try

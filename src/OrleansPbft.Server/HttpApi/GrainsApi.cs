@@ -136,7 +136,8 @@ internal static class GrainsApi
                 {
                     EventId = $"{after = published.Position}",
                 };
-            // Events of other grains also advance the position, so send the position even if no event matched.
+            // The listener resumes from its last position in the stream of all events. Events of other grains also
+            // advance that position, so send it even if no event matched.
             if (isFirst || page.Position != after)
                 yield return new($"{page.Position}", "position") { EventId = $"{after = page.Position}" };
         }

@@ -35,7 +35,8 @@ internal static class HttpApi
     public static void AddHttpApi(this WebApplicationBuilder builder, HttpOptions http, bool isFederation)
     {
         var services = builder.Services;
-        // A federation sets up each endpoint itself.
+        // In a federation (independent silos that connect over TLS), FederationSetup limits the connections of each
+        // endpoint separately.
         builder.LimitConnections(http, onAllEndpoints: !isFederation);
         services.ConfigureHttpJsonOptions(static json =>
         {
@@ -44,7 +45,8 @@ internal static class HttpApi
             json.SerializerOptions.TypeInfoResolverChain.Insert(2, FaultJson.Default);
             json.SerializerOptions.TypeInfoResolverChain.Insert(3, TraceJson.Default);
             json.SerializerOptions.DefaultIgnoreCondition = JsonIgnoreCondition.WhenWritingNull;
-            // A misspelt ifVersion must not be ignored.
+            // Reject unknown properties. Ignoring a misspelt "ifVersion" would turn a conditional write into an
+            // unconditional write.
             json.SerializerOptions.UnmappedMemberHandling = JsonUnmappedMemberHandling.Disallow;
             json.SerializerOptions.AllowDuplicateProperties = false;
             json.SerializerOptions.NumberHandling = JsonNumberHandling.Strict;
@@ -163,7 +165,9 @@ internal static class HttpApi
         );
     }
 
-    /// <summary>Derives the body limit from the current <c>MaxRequestBytes</c>, which a new epoch may raise.</summary>
+    /// <summary>
+    /// Derives the body limit from the current <c>MaxRequestBytes</c>, which the cluster can raise while the silo runs.
+    /// </summary>
     private sealed class BodyLimit(CurrentEpoch epochs) : IRequestSizeLimitMetadata
     {
         public long? MaxRequestBodySize => MaxBodyBytes(epochs.Cluster.Options.MaxRequestBytes);

@@ -4,7 +4,7 @@ using Microsoft.AspNetCore.Http.Features;
 
 namespace OrleansPbft.Server;
 
-/// <summary>Reads the key of an entry from the request's path as it was sent.</summary>
+/// <summary>Reads a key of the key-value store from the raw, undecoded path of an HTTP request.</summary>
 /// <remarks>
 /// ASP.NET Core decodes the path, but keeps the escapes of <c>%2F</c> and of bytes that are not valid UTF-8. So
 /// different keys could look the same in the decoded path.

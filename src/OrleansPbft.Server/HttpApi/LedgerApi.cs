@@ -6,7 +6,9 @@ using OrleansPbft.Services;
 namespace OrleansPbft.Server;
 
 /// <summary>
-/// <c>/v1/receipts</c> and <c>/v1/history</c>. The operator may read all that this silo's replica has.
+/// The endpoints of the ledger, which is the log of executed operations. <c>/v1/receipts</c> returns a quorum's signed
+/// proof of one entry, and <c>/v1/history</c> lists the calls that changed a key or grain. The operator may read all
+/// entries that this silo's replica has.
 /// </summary>
 internal static class LedgerApi
 {

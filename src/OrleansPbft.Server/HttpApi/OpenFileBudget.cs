@@ -14,7 +14,7 @@ internal sealed record OpenFileBudget(long Limit, int Journals, int Replicas)
     public const int AdvisedLimit = 65_536;
 
     private const int RuntimeFiles = 480; // each loaded assembly takes two file descriptors
-    private const int FilesPerJournal = 256 + 32; // RocksDB's tables, its other files, and the segments
+    private const int FilesPerJournal = 256 + 32; // RocksDB's SST files, its other files, and journal segments
     private const int FilesPerPeer = 10;
     private const int MinConnections = 16;
     private const string LimitsFile = "/proc/self/limits";

@@ -3,8 +3,8 @@ using OrleansPbft.Admin;
 namespace OrleansPbft.Server;
 
 /// <summary>
-/// Asks the other silos of the same Orleans cluster what their replicas recorded. In a local cluster or a federation
-/// there are no such silos.
+/// Asks the other silos of the same Orleans cluster for the message traces that their replicas recorded. Returns
+/// nothing if this silo is alone in its Orleans cluster.
 /// </summary>
 internal sealed class OtherSilos(CurrentEpoch epochs, IGrainFactory grains, TimeProvider time)
 {

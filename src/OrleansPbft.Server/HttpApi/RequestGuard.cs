@@ -16,7 +16,7 @@ internal static class RequestGuard
     public static Task InvokeAsync(HttpContext context, RequestDelegate next)
     {
         var caller = Caller.Of(context);
-        // A federation's TLS port serves only the endpoints for peers and clients, which make their own checks.
+        // The TLS port offers only the endpoints for peers and PBFT clients, which make their own checks.
         if (caller.IsOverTls)
             return next(context);
         if (caller.AsksByForeignName)
@@ -44,8 +44,8 @@ internal static class RequestGuard
             : RefuseAsync(context, caller.HasWrongToken);
     }
 
-    // A browser lets another site's page send requests, and only hides the responses. That protects plain reads, but
-    // not writes, WebSocket upgrades or ordered reads.
+    // A browser lets another site's page send requests, and only hides the responses. That protects plain reads. It
+    // does not protect writes, WebSocket upgrades, or reads that the replicas order and record like writes.
     private static bool MayChangeSomething(HttpRequest request) =>
         !(
             HttpMethods.IsGet(request.Method)

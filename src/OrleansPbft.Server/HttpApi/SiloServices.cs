@@ -8,9 +8,13 @@ namespace OrleansPbft.Server;
 /// Bundles the silo's services that the HTTP endpoints use. The endpoints may run in a web server with its own service
 /// container (ADR 0035), in which this object is then registered.
 /// </summary>
-/// <param name="Member">The environment of the member's node; null in a local cluster.</param>
+/// <param name="Member">
+/// Hosts this silo's only replica; null in a local cluster, where all replicas run in this process.
+/// </param>
 /// <param name="Backups">Makes backups of the member's state; null in a local cluster.</param>
-/// <param name="Links">The TLS links to the peers; null except in a federation.</param>
+/// <param name="Links">
+/// The TLS connections to the peers; null except in a federation, whose silos share no Orleans cluster.
+/// </param>
 internal sealed record SiloServices(
     ClusterKind Kind,
     CurrentEpoch Epochs,
@@ -28,13 +32,19 @@ internal sealed record SiloServices(
     ReplicaLinks? Links = null
 )
 {
-    /// <summary>The epoch that the silo is in now. Do not keep it beyond a request.</summary>
+    /// <summary>
+    /// The cluster's current configuration (its epoch). It can change while the silo runs, so do not keep it beyond a
+    /// request.
+    /// </summary>
     public EpochContext Cluster => Epochs.Cluster;
 
     /// <summary>What the silo's replicas have recorded in the current epoch.</summary>
     public ProtocolHistory History => Epochs.Value.History;
 
-    /// <summary>The member's folder in a federation, whose web server also has the TLS port; else null.</summary>
+    /// <summary>
+    /// The silo's configuration folder in a federation, where this web server also accepts the peers' TLS connections;
+    /// otherwise null.
+    /// </summary>
     public ReplicaFolder? Federation => (Kind as FederationKind)?.Folder;
 
     /// <summary>Gets the services in an endpoint filter, which has no parameters to bind.</summary>

@@ -5,8 +5,9 @@ using OrleansPbft.Storage;
 namespace OrleansPbft.Server;
 
 /// <summary>
-/// Brings all replicas of a local cluster to the same checkpoint before the cluster stops, and saves the state at that
-/// checkpoint. The next start then replays no requests, so it may use different code or another quota (ADR 0039).
+/// Brings all replicas of a local cluster (all in this process) to the same checkpoint before the cluster stops, and
+/// saves the state at that checkpoint. The next start then replays no requests, so it may use different code or another
+/// limit on the state's size without changing past results (ADR 0039).
 /// </summary>
 internal sealed class FinalCheckpoint(SiloNodes nodes, ILogger<FinalCheckpoint> log)
 {
@@ -53,7 +54,8 @@ internal sealed class FinalCheckpoint(SiloNodes nodes, ILogger<FinalCheckpoint> 
     }
 
     /// <summary>
-    /// Closes the leaders, and waits until all replicas have the same stable checkpoint and nothing beyond it.
+    /// Makes the primary propose batches up to the next checkpoint and then stop. Waits until all replicas have the
+    /// same stable checkpoint and nothing beyond it.
     /// </summary>
     /// <returns>Why the replicas cannot reach such a checkpoint; null once they have reached it.</returns>
     private async Task<string?> ReachAsync(CancellationToken cancellationToken)
@@ -93,7 +95,7 @@ internal sealed class FinalCheckpoint(SiloNodes nodes, ILogger<FinalCheckpoint> 
     {
         var sequence = replicas[0].Gauges.LastExecuted;
         return replicas.All(replica =>
-            // Before its first step, a replica's gauges show 0, whatever its journal contains.
+            // Until a replica has begun to run, its gauges show 0, whatever its journal contains.
             replica is { Monitor.HasStepped: true, Gauges: { InFlight: 0 } gauges }
             && gauges.LastExecuted == sequence
             && gauges.StableCheckpoint == sequence

@@ -7,8 +7,8 @@ using OrleansPbft.Storage;
 namespace OrleansPbft.Server;
 
 /// <summary>
-/// Opens the journals of a local cluster before its nodes are created, and closes the journals after the nodes have
-/// stopped.
+/// Opens the journals (write-ahead logs) of a local cluster, whose replicas all run in this process, before the
+/// replicas are created. Closes the journals after the replicas have stopped.
 /// </summary>
 /// <param name="options">The silo's options, which name the journal directory, if any.</param>
 /// <param name="log">Receives messages about missing journals and changed programs.</param>
@@ -71,8 +71,9 @@ internal sealed class LocalJournals(
     }
 
     /// <summary>
-    /// Throws if a different program wrote the journal, unless this program would replay no request and can read all
-    /// stored data. Replaying requests with different code could change results that clients have already received.
+    /// Throws if a different program (build of the application) wrote the journal, unless this program would replay no
+    /// request and can read all stored data. Replaying requests with different code could change results that clients
+    /// have already received.
     /// </summary>
     private void RequireCompatible(ReplicaId replica, ApplicationProgram program, ProgramIdentity identity)
     {

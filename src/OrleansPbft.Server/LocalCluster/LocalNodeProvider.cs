@@ -2,7 +2,9 @@ using OrleansPbft.Node;
 
 namespace OrleansPbft.Server;
 
-/// <summary>Creates and owns all nodes of a local cluster.</summary>
+/// <summary>
+/// Creates and owns the nodes of a local cluster. Each node runs one replica, and all run in this process.
+/// </summary>
 internal sealed class LocalNodeProvider : INodeProvider, IDisposable
 {
     private readonly List<HostedNode> _nodes = [];
@@ -35,8 +37,8 @@ internal sealed class LocalNodeProvider : INodeProvider, IDisposable
 
         _nodes.ForEach(nodes.Add);
 
-        // Each flush blocks a thread of the pool, and all replicas flush at the same time. By itself, the pool would
-        // take seconds to add threads for the grain calls.
+        // Each journal flush blocks a thread of the pool, and all replicas flush at the same time, which can leave no
+        // thread for grain calls. The pool would take seconds to grow by itself, so raise its minimum.
         ThreadPool.GetMinThreads(out var workers, out var completionPorts);
         ThreadPool.SetMinThreads(Math.Max(workers, Environment.ProcessorCount + recovered.Count), completionPorts);
     }

@@ -6,14 +6,19 @@ namespace OrleansPbft.Server;
 /// <summary>The section <c>Pbft:Links</c>.</summary>
 internal sealed class LinksOptions
 {
-    /// <summary>Where a federation's silo listens for peers and clients; empty for its agreed address.</summary>
+    /// <summary>
+    /// Where the silo listens for the TLS connections of peers and clients; empty to use its address in cluster.json.
+    /// </summary>
     public string Listen { get; set; } = "";
 }
 
 /// <summary>The section <c>Pbft:Silos</c>: several silos on this machine that are one Orleans cluster.</summary>
 internal sealed class SilosOptions
 {
-    /// <summary>The file that lists the silos, relative to the member's folder; empty in a federation.</summary>
+    /// <summary>
+    /// The file with Orleans' membership table, relative to the <c>--config</c> folder; empty if the silos share no
+    /// Orleans cluster.
+    /// </summary>
     public string File { get; set; } = "";
 
     /// <summary>The port for Orleans clients is the port for other silos plus this offset.</summary>

@@ -6,7 +6,11 @@ namespace OrleansPbft;
 /// <summary>
 /// The section <c>Pbft</c> of the configuration. The settings of the protocol must be the same for all replicas.
 /// </summary>
-/// <remarks>Times are written as <c>hours:minutes:seconds</c>, as in <c>00:00:00.250</c>.</remarks>
+/// <remarks>
+/// <para>A local cluster runs all replicas in one process. In any other cluster, each silo runs the replica of one
+/// member (organisation), and reads the agreed settings from the cluster file in that member's folder.</para>
+/// <para>Times are written as <c>hours:minutes:seconds</c>, as in <c>00:00:00.250</c>.</para>
+/// </remarks>
 public sealed class PbftOptions
 {
     /// <summary>The section's name.</summary>
@@ -39,7 +43,9 @@ public sealed class PbftOptions
     /// </value>
     public string RoleAuthority { get; set; } = "";
 
-    /// <summary>How long a session key is used for MACs before it is replaced.</summary>
+    /// <summary>
+    /// How long a replica uses one Diffie-Hellman key, from which its MAC keys are derived, before replacing it.
+    /// </summary>
     /// <value>1 h by default; 1 s to 7 days. Replicas may use different values.</value>
     public TimeSpan SessionKeyLifetime { get; set; } = TimeSpan.FromHours(1);
 
@@ -65,7 +71,8 @@ public sealed class PbftOptions
     public string JournalDirectory { get; set; } = "";
 
     /// <summary>
-    /// About how many MiB of entries a replica caches for each service, such as the grains. Replicas may differ in this.
+    /// About how many MiB of stored state a replica caches in memory for each service. All replicated grains together
+    /// are one service. Replicas may use different values.
     /// </summary>
     /// <value>16 by default; 1 or more.</value>
     public int StateCacheMiB { get; set; } = 16;

@@ -3,8 +3,9 @@ using System.Net.Sockets;
 namespace OrleansPbft.Server;
 
 /// <summary>
-/// Checks that this member's replica does not already run elsewhere, before the silo joins its Orleans cluster. Two
-/// processes with the same key could contradict each other, and Orleans would declare the first process dead.
+/// Checks that this silo's replica does not already run in another process, before the silo joins its Orleans cluster.
+/// Two processes with the same signing key could cast conflicting votes, and Orleans would declare the first process
+/// dead.
 /// </summary>
 internal sealed class DuplicateSiloCheck(ReplicaFolder folder, TimeProvider time, IMembershipTable? table = null)
     : LifecycleService

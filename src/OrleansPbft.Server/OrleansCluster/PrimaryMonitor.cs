@@ -74,7 +74,7 @@ internal sealed class PrimaryMonitor(
             {
                 await CheckPrimaryAsync();
             }
-            catch (Exception failure) // usual while this silo starts or stops. SilenceTimeout still applies
+            catch (Exception failure) // usual at start and stop; the replica's own time-out still applies
             {
                 log.PrimaryNotChecked(failure);
             }

@@ -9,8 +9,8 @@ namespace OrleansPbft.Server;
 /// <remarks>
 /// Orleans' default directory is spread over the silos. After a silo's crash, replicas on other silos could not be
 /// found until Orleans noticed the crash, and would then be deactivated. The default directory also guards against
-/// duplicate activations. A replica does not need that, because only the holder of its <see cref="NodeLease"/> can step
-/// it.
+/// duplicate activations. A replica does not need that, because only the one activation that holds its
+/// <see cref="NodeLease"/> can run it.
 /// </remarks>
 internal sealed class ReplicaDirectory : IGrainDirectory
 {

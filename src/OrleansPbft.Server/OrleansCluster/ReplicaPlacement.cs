@@ -23,12 +23,12 @@ internal sealed class ReplicaPlacement(CurrentEpoch epochs, IClusterMembershipSe
     public const string NameStart = "pbft-";
 
     /// <summary>
-    /// The grain key of a silo's own node while its organisation is no member. Such a node has no replica, but must run
-    /// to follow the epochs.
+    /// The key of this silo's replica grain while the silo's organisation is not a member of the cluster. The grain
+    /// then has no replica, but must run to notice a new configuration (epoch) that adds the organisation.
     /// </summary>
     private const long NonMemberKey = -1;
 
-    /// <summary>Returns the key of the grain that runs a member's node in an epoch.</summary>
+    /// <summary>Returns the key of this silo's own replica grain in the given epoch.</summary>
     public static long OwnKeyIn(EpochContext cluster) =>
         cluster.Hosted is [var own] ? cluster.GrainKeyOf(own) : NonMemberKey;
 

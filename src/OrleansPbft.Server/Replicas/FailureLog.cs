@@ -6,9 +6,9 @@ namespace OrleansPbft.Server;
 /// Logs the exceptions of failed operations with their stacks, which their callers do not get. Thread-safe.
 /// </summary>
 /// <remarks>
-/// Any client can cause failures, and every replica of a local cluster reports the same failure. So each combination of
+/// Any client can cause failures, and every replica in this process reports the same failure. So each combination of
 /// method and exception type is logged only once in a period, and at most <see cref="MaxPerPeriod"/> failures are
-/// logged in all.
+/// logged in that period.
 /// </remarks>
 internal sealed class FailureLog(TimeProvider time, ILogger<FailureLog> log)
 {

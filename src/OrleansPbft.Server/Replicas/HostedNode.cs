@@ -2,11 +2,14 @@ using OrleansPbft.Node;
 
 namespace OrleansPbft.Server;
 
-/// <summary>Keeps a node for the life of the process, and leases it to one activation of its grain at a time. Thread-safe.</summary>
+/// <summary>
+/// Keeps a node (the object that runs one replica) for the life of the process, and leases it to one activation of the
+/// replica grain at a time. Thread-safe.
+/// </summary>
 /// <remarks>
 /// The node must outlive activations, because a replica without a journal would otherwise forget its votes. It must
-/// also exist earlier, because the silo needs the member's directory before Orleans starts. Other processes are
-/// excluded by the journal's file lock.
+/// also exist before any activation, because the silo needs the cluster's membership from the node's directory before
+/// Orleans starts. Other processes are excluded by the journal's file lock.
 /// </remarks>
 internal sealed class HostedNode : IDisposable
 {
@@ -48,7 +51,9 @@ internal sealed class HostedNode : IDisposable
     public Task Returned => _returned;
 
     /// <summary>Revokes the current lease, and starts a new holder on the thread pool once that lease is returned.</summary>
-    /// <param name="holder">Steps the node until its lease is revoked. The end of its task returns the lease.</param>
+    /// <param name="holder">
+    /// Runs the node's event loop until its lease is revoked. The end of its task returns the lease.
+    /// </param>
     /// <remarks>The newest activation wins, because Orleans sends no calls to an activation that it has abandoned.</remarks>
     public NodeLease Lease(Func<PbftNode, NodeLease, Task> holder)
     {
@@ -72,7 +77,10 @@ internal sealed class HostedNode : IDisposable
     /// <summary>Tells the holder that the node has new work. A new holder looks for work without being woken.</summary>
     public void Wake() => _newest?.Wake();
 
-    /// <summary>Stops the node for good. Completes when its last iteration has ended, which takes as long as its flush.</summary>
+    /// <summary>
+    /// Stops the node for good. Completes when the current iteration of its loop has ended, which includes any flush of
+    /// the journal.
+    /// </summary>
     public Task StopAsync()
     {
         lock (_gate)

@@ -2,7 +2,10 @@ using System.Diagnostics.CodeAnalysis;
 
 namespace OrleansPbft.Server;
 
-/// <summary>The exclusive right to step a node, from <see cref="HostedNode.Lease"/>. Thread-safe.</summary>
+/// <summary>
+/// The exclusive right to run the iterations of a replica's event loop, from <see cref="HostedNode.Lease"/>.
+/// Thread-safe.
+/// </summary>
 /// <remarks>
 /// A lease never expires by time. Revoking it only asks its holder to stop, and the next holder waits until that has
 /// happened. So a holder that is frozen in the middle of an iteration cannot overlap with its successor.
@@ -18,7 +21,10 @@ internal sealed class NodeLease
 
     public CancellationToken Revoked => _revoked.Token;
 
-    /// <summary>Says how the holder is woken. The holder must call this before it first reads <see cref="IsRevoked"/>.</summary>
+    /// <summary>
+    /// Sets how the holder is woken. The holder must call this before it first reads <see cref="IsRevoked"/>, or it
+    /// could sleep through a revocation.
+    /// </summary>
     public void WakeWith(Action wake) => Interlocked.Exchange(ref _wake, wake);
 
     public void Wake() => Volatile.Read(ref _wake)?.Invoke();

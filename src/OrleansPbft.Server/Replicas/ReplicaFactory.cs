@@ -19,7 +19,7 @@ internal sealed class ReplicaFactory(
     private readonly PbftOptions _options = options.Value;
 
     /// <param name="journal">The opened journal; null if the replica keeps its state only in memory.</param>
-    /// <param name="wake">Tells the owner of the replica's node that there is new work.</param>
+    /// <param name="wake">Tells whoever runs the replica's event loop that there is new work.</param>
     /// <exception cref="JournalException">The replica cannot recover from the journal.</exception>
     public ReplicaHost Create(
         SiloEpoch epoch,
@@ -36,7 +36,8 @@ internal sealed class ReplicaFactory(
             Network = new PeerSink(id, peers),
             Wake = wake,
 
-            // A job can take a second. On the thread pool, it would hold up sockets and timers.
+            // A background job, such as hashing a checkpoint, can take a second. On the thread pool, it would hold up
+            // sockets and timers.
             RunInBackground = static job =>
                 new Thread(job.Invoke) { IsBackground = true, Name = "pbft job" }.UnsafeStart(),
             Observe = Observe,

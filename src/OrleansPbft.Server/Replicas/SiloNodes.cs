@@ -5,8 +5,8 @@ using OrleansPbft.Node;
 namespace OrleansPbft.Server;
 
 /// <summary>
-/// Lists the nodes of this process, and keeps their replica grains active. A local cluster has all its nodes in one
-/// process, and a member's silo has a single node.
+/// Lists the nodes of this process, each of which runs one replica, and keeps their replica grains active. A local
+/// cluster has all its nodes in one process. Any other silo has a single node.
 /// </summary>
 /// <remarks>
 /// Probes and metrics read the replicas through this list, so that they work even when grain calls fail.
@@ -24,19 +24,21 @@ internal sealed class SiloNodes(IGrainFactory grains, HostClock clock, ILogger<S
     /// <summary>The replicas that this process runs now.</summary>
     public ImmutableArray<ReplicaHost> All => [.. _nodes.Select(static node => node.Replica).OfType<ReplicaHost>()];
 
-    /// <summary>The replica of a member's silo; null while it runs none.</summary>
+    /// <summary>
+    /// The replica of a silo with a single node; null while that node runs no replica, or if there are several nodes.
+    /// </summary>
     public ReplicaHost? Own => _nodes is [var only] ? only.Replica : null;
 
     /// <summary>True from the end of <see cref="StartAsync"/> on.</summary>
     public bool HaveStarted { get; private set; }
 
-    /// <summary>Is cancelled when the last iterations of all nodes have ended.</summary>
+    /// <summary>Is cancelled when the event loops of all nodes have ended.</summary>
     public CancellationToken Stopped => _stopped.Token;
 
     /// <summary>Adds a node before the silo starts. The caller disposes of the node.</summary>
     public void Add(HostedNode node) => _nodes = _nodes.Add(node);
 
-    /// <summary>Activates the replica grains, and completes when each replica has made its first step.</summary>
+    /// <summary>Activates the replica grains, and completes when each replica has begun to run.</summary>
     public async Task StartAsync(CancellationToken cancellationToken)
     {
         foreach (var node in _nodes)
@@ -72,7 +74,10 @@ internal sealed class SiloNodes(IGrainFactory grains, HostClock clock, ILogger<S
 
     private Task StartGrainAsync(HostedNode node) => grains.GetGrain<IReplicaGrain>(node.GrainKey).Start();
 
-    /// <summary>Starts the grain again whenever its lease is returned. Orleans would wait for a call, which may never come.</summary>
+    /// <summary>
+    /// Starts the replica grain again whenever its activation has stopped running the node. Orleans would reactivate
+    /// the grain only for a call, which may never come.
+    /// </summary>
     private async Task KeepRunningAsync(HostedNode node)
     {
         while (!node.IsStopped)

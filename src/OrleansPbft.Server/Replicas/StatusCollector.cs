@@ -4,8 +4,10 @@ using OrleansPbft.Node;
 
 namespace OrleansPbft.Server;
 
-/// <summary>Asks the replicas for their status: all of them, or in a federation only this silo's own.
-/// A replica that does not answer in time is reported as silent.</summary>
+/// <summary>
+/// Asks the replicas in this silo's Orleans cluster for their status. If the other replicas are on independent silos,
+/// only this silo's replica is asked. A replica that does not answer in time is reported as silent.
+/// </summary>
 internal sealed class StatusCollector(
     CurrentEpoch epochs,
     IGrainFactory grains,
@@ -47,7 +49,8 @@ internal sealed class StatusCollector(
             Service = cluster.Service,
             View = view.Number,
             Primary = size.PrimaryOf(view).Index,
-            // Views, events and traces begin anew in each epoch, as after a restart.
+            // A change of the configuration (a new epoch) resets the numbers of views, events and traces, as a restart
+            // does. So it changes the boot id too.
             BootId = cluster.Info.Epoch == 0 ? _bootId : $"{_bootId}-{cluster.Info.Epoch}",
             FaultInjection = options.Value.FaultInjection.Enabled,
             RequestTimeoutSeconds = cluster.Options.RequestTimeout.TotalSeconds,

@@ -4,8 +4,8 @@ namespace OrleansPbft.Server;
 
 /// <summary>Lets one asynchronous loop wait until it is signalled, or until a time. Any thread may signal.</summary>
 /// <remarks>
-/// The loop always continues at the back of the thread pool's queue. The work ahead of it probably brings more
-/// messages, and one iteration with one flush then serves them all.
+/// The waiting loop, which runs a replica, always continues at the back of the thread pool's queue. The work items
+/// ahead of it probably deliver more messages, so the replica can then handle them all with one journal flush.
 /// </remarks>
 internal sealed class WorkSignal : IDisposable
 {
@@ -79,7 +79,7 @@ internal sealed class WorkSignal : IDisposable
         void IThreadPoolWorkItem.Execute()
         {
             lock (signal._gate)
-                signal._isSet = false; // the iteration that follows serves all signals up to now
+                signal._isSet = false; // the loop is about to handle all work signalled so far
             _ended.SetResult();
         }
     }

@@ -1,11 +1,10 @@
-using OrleansPbft.Client;
 using OrleansPbft.ReplicatedGrains;
 
 namespace OrleansPbft.Server;
 
 /// <summary>
 /// Keeps the recent operations of replicated grains for this silo's operator, logs their failures, and signals changes
-/// of the outbox. Thread-safe.
+/// of the outbox (the grains' stored requests to external systems). Thread-safe.
 /// </summary>
 internal sealed class GrainMonitor(FailureLog failures, ILogger<GrainMonitor> log) : IGrainServiceObserver
 {
@@ -34,7 +33,7 @@ internal sealed class GrainMonitor(FailureLog failures, ILogger<GrainMonitor> lo
     {
         lock (_gate)
         {
-            // Every replica of a local cluster reports the same operation, so keep only the first report.
+            // Every replica in this process reports the same operation, so keep only the first report.
             if ((operation.Sequence, operation.Position).CompareTo(_newest) <= 0)
                 return;
             _newest = (operation.Sequence, operation.Position);

@@ -23,8 +23,8 @@ internal sealed class GrainsBackgroundService(
     private static readonly TimeSpan MaxWait = TimeSpan.FromDays(1); // timers have a limit
 
     /// <summary>
-    /// Each silo delays its poll for reminders by this time multiplied by its replica's id, so that usually only one
-    /// silo polls.
+    /// Reminders run when some silo sends the cluster a request for that purpose (a poll). Each silo delays its poll by
+    /// this time multiplied by its replica's id, so that usually only one silo polls.
     /// </summary>
     private static readonly TimeSpan Stagger = TimeSpan.FromMilliseconds(500);
 
@@ -44,7 +44,10 @@ internal sealed class GrainsBackgroundService(
             .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
     }
 
-    /// <summary>Serves the observers from before a restart, as soon as the cluster answers.</summary>
+    /// <summary>
+    /// Resumes notifying the grain observers that subscribed before this silo restarted, as soon as the cluster
+    /// answers.
+    /// </summary>
     private async Task ListenAsync(CancellationToken stop)
     {
         while (true)
@@ -77,8 +80,9 @@ internal sealed class GrainsBackgroundService(
                 continue;
             }
 
-            // Wait until scheduled work is within its time share. A silo that polls sooner is charged for the work
-            // itself, which would throttle its own callers.
+            // Reminders may use only a share of the replicas' time, so wait if they have exceeded it. If a silo polls
+            // sooner, the replicas charge the work to that silo's client key, which would throttle the silo's other
+            // calls.
             var delay = nodes.All.Max(static replica => (TimeSpan?)replica.Loop.Shares.Clients.ScheduledWorkDelay);
             if (delay > MinDelay)
             {
@@ -89,8 +93,8 @@ internal sealed class GrainsBackgroundService(
             try
             {
                 await client.RemindAsync(stop); // the replicas log a reminder that fails
-                // Pause before the next poll. The reminder may still appear due, because this silo's replica or the
-                // agreed time can lag behind.
+                // Pause before the next poll. The reminder may still appear due, because this silo's replica may not
+                // have executed the poll yet, or the batches' timestamps may lag behind this silo's clock.
                 await Task.WhenAny(changed, Task.Delay(Stagger, time, stop));
             }
             catch (PbftException failure)

@@ -7,8 +7,8 @@ using OrleansPbft.ReplicatedGrains;
 namespace OrleansPbft.Server;
 
 /// <summary>
-/// The key with which this silo signs the calls that it forwards to replicated grains. The key survives a restart, so
-/// that the replicas recognize a repeated call by its id.
+/// The key with which this silo signs the calls that it forwards to replicated grains. Replicas recognize a repeated
+/// call by its signing key and its id, so the key must survive a restart.
 /// </summary>
 internal sealed class CallerKey(Func<KeyPair> load)
 {

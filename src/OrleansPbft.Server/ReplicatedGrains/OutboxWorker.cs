@@ -7,8 +7,9 @@ using OrleansPbft.ReplicatedGrains;
 namespace OrleansPbft.Server;
 
 /// <summary>
-/// Runs the application's handlers for the outbox requests that are addressed to this silo's member, and retries each
-/// request while it is pending (ADR 0060).
+/// Runs the application's handlers for the requests in the outbox, where replicated grains store their calls to
+/// external systems. The worker handles the requests that are addressed to this silo's member (organisation), and
+/// retries each request while it is pending (ADR 0060).
 /// </summary>
 /// <remarks>
 /// The worker finds the requests in this silo's replica, which may be behind. So it asks the cluster whether a request
@@ -57,8 +58,8 @@ internal sealed class OutboxWorker(
                     : (default, new(MaxAttemptsAtOnce));
                 foreach (var request in ReadAfter(member, after))
                 {
-                    // Thousands of requests may wait for a slot, so their data is not kept in memory. Each attempt
-                    // reads the data again.
+                    // Thousands of requests may wait for one of the MaxAttemptsAtOnce slots, so their data is not kept
+                    // in memory. Each attempt reads the data again.
                     var withoutData = request with { Data = default, Answers = [] };
                     var task = Task.Run(
                         () => HandleAsync(withoutData, member, slots, stoppingToken),
@@ -98,8 +99,7 @@ internal sealed class OutboxWorker(
     }
 
     private OutboxRequest Read(Guid id) =>
-        nodes
-            .TryInspect((ReplicatedGrainService grains) => new OutboxStore(grains.Values).Find(id))
+        nodes.TryInspect((ReplicatedGrainService grains) => new OutboxStore(grains.Values).Find(id))
         ?? throw new InvalidOperationException("This silo's replica does not have the request now.");
 
     private async Task HandleAsync(OutboxRequest request, string member, SemaphoreSlim slots, CancellationToken stop)

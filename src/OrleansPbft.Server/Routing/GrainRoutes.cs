@@ -3,7 +3,8 @@ using System.Runtime.CompilerServices;
 namespace OrleansPbft.Server;
 
 /// <summary>
-/// Keeps a <see cref="ReplicaRouter"/> for each epoch, for as long as that epoch is referenced. Thread-safe.
+/// Keeps a <see cref="ReplicaRouter"/> for each epoch (a period with a fixed set of replicas), until that epoch's
+/// object is garbage-collected. Thread-safe.
 /// </summary>
 internal sealed class GrainRoutes(
     CurrentEpoch epochs,

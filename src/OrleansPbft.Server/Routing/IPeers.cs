@@ -4,8 +4,8 @@ using OrleansPbft.Core;
 namespace OrleansPbft.Server;
 
 /// <summary>
-/// Carries authenticated envelopes away from a replica: by grain calls in a local or an Orleans cluster, and by links
-/// in a federation.
+/// Carries envelopes (encoded, authenticated messages) away from a replica: by grain calls within one Orleans cluster,
+/// or over TLS connections (links) between independent silos.
 /// </summary>
 /// <remarks>
 /// Implementations must be thread-safe, and must neither block nor throw. They may drop an envelope that they cannot

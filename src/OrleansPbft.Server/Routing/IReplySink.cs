@@ -1,6 +1,6 @@
 namespace OrleansPbft.Server;
 
-/// <summary>Receives a client's replies: a connection of the client port, or a client grain.</summary>
+/// <summary>Receives a client's replies: the connection of an outside client, or a client grain.</summary>
 internal interface IReplySink
 {
     /// <summary>

@@ -5,8 +5,8 @@ using OrleansPbft.Node;
 namespace OrleansPbft.Server;
 
 /// <summary>
-/// Reaches the replicas of one epoch by their grains: those of this process directly, and those of other silos through
-/// queues.
+/// Sends envelopes (encoded messages) to replica grains: directly to those of this process, and through queues to those
+/// of other silos. A router lasts for one epoch, in which the set of replicas is fixed.
 /// </summary>
 internal sealed class ReplicaRouter
 {
@@ -88,7 +88,7 @@ internal sealed class ReplicaRouter
         var others = envelope.Origin == Envelope.FromClients ? _requests : _messages;
         if (others[to.Index] is { } queue)
             queue.Add(envelope);
-        else if (_cluster.Options.Cluster.Contains(to)) // a late broadcast may be for a larger, earlier epoch
+        else if (_cluster.Options.Cluster.Contains(to)) // a late message may name an earlier epoch's replica
             _ = Get(to).Deliver(envelope); // a one-way call, so there is nothing to wait for
     }
 

@@ -20,7 +20,7 @@ internal sealed class ReplyRouter(int maxClients = 65_536)
     private readonly FastConcurrentLru<ClientId, IReplySink[]> _sinks = new(maxClients);
     private readonly Lock _writing = new();
 
-    /// <summary>Sees each envelope that a listener gets, before the listener does.</summary>
+    /// <summary>Called with the bytes of each reply that has a listener, before the listeners get the reply.</summary>
     public Action<ReadOnlyMemory<byte>>? Watch { get; init; }
 
     /// <summary>How many clients are known now.</summary>

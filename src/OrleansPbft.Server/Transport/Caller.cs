@@ -88,9 +88,9 @@ internal sealed class Caller
     /// have proven the client's key.
     /// </summary>
     /// <remarks>
-    /// A faulty replica has the signed requests of all clients. Without this check, it could replay them at the client
-    /// port, read the replies, and reopen old sessions. It cannot do that over its peer link, because replicas are
-    /// stricter with forwarded requests.
+    /// A faulty replica has the signed requests of all clients. Without this check, it could connect as a client,
+    /// replay those requests, read the replies, and reopen other clients' old sessions. It cannot do that over its
+    /// connection as a peer, because replicas are stricter with forwarded requests.
     /// </remarks>
     internal bool MaySpeakFor(ClientId client) => !IsOverTls || Client == client;
 

@@ -84,8 +84,8 @@ internal sealed class ConnectionGuard
         connection =>
         {
             connection.Features.Get<ConnectionIdentity>()?.Place?.Dispose();
-            // A silo without a replica has no links, but members still ask it for certificates. So fall back to the
-            // gateway's membership to recognize them.
+            // A silo that runs no replica has no peer connections, but other silos still ask it for the certificates of
+            // configuration changes. So fall back to the gateway's membership to recognize their keys.
             var gateway = _services.GetService<IClientGateway>()?.Current;
             var connected = ConnectionIdentity.OfTls(
                 connection,

@@ -28,8 +28,9 @@ internal sealed class ConnectionIdentity
     public CallerKind Kind { get; private init; }
 
     /// <summary>
-    /// The party against which this connection counts in the connection limits. That is the key of a member or listed
-    /// client, and otherwise the IP address. An IPv6 /64 network counts as one address.
+    /// The party against which this connection counts in the connection limits. That is the connection's key if it
+    /// belongs to a replica or is on the cluster's list of clients, and otherwise the IP address. An IPv6 /64 network
+    /// counts as one address.
     /// </summary>
     public object Owner { get; private init; } = IPAddress.None;
 

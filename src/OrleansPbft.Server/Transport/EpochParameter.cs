@@ -2,7 +2,10 @@ using System.Globalization;
 
 namespace OrleansPbft.Server;
 
-/// <summary>The query parameter <c>epoch</c>, in which peers and clients name their epoch when they connect.</summary>
+/// <summary>
+/// The query parameter <c>epoch</c>, in which connecting peers and clients give the number of the cluster configuration
+/// that they use. Each change of the configuration begins the next epoch.
+/// </summary>
 internal static class EpochParameter
 {
     private static readonly TimeSpan MaxWait = TimeSpan.FromSeconds(1);

@@ -12,10 +12,11 @@ using OrleansPbft.Client;
 
 namespace OrleansPbft.Server;
 
-/// <summary>Kestrel's transport for a member's TLS port (ADR 0058).</summary>
+/// <summary>Kestrel's transport for the TLS port at which a silo accepts peers and clients (ADR 0058).</summary>
 /// <remarks>
 /// Kestrel's default transport reads each socket continuously on its own threads. This transport reads only on demand.
-/// So after the HTTP upgrade, a link can take over the connection and move it to the replica's thread.
+/// So after an HTTP upgrade, the replica's own thread can take over reading the socket, with a
+/// <see cref="SocketPoller"/>.
 /// </remarks>
 internal sealed class TlsListenerFactory : IConnectionListenerFactory, IConnectionListenerFactorySelector
 {
@@ -23,7 +24,7 @@ internal sealed class TlsListenerFactory : IConnectionListenerFactory, IConnecti
 
     private readonly List<IPEndPoint> _endpoints = [];
 
-    /// <summary>Has this transport serve an endpoint.</summary>
+    /// <summary>Makes Kestrel bind this endpoint with this transport.</summary>
     public void Add(ListenOptions listen) => _endpoints.Add(listen.IPEndPoint!);
 
     // Also match by port, because Kestrel binds "localhost" as two new endpoints, for IPv4 and IPv6.
@@ -93,7 +94,7 @@ internal sealed class TlsListenerFactory : IConnectionListenerFactory, IConnecti
 }
 
 /// <summary>
-/// One connection of a member's TLS port. It is available in the features of each request on the connection.
+/// One connection to the silo's TLS port. It is available in the features of each request on the connection.
 /// </summary>
 internal sealed class TlsConnection : ConnectionContext, ITlsConnectionFeature, IDuplexPipe
 {
@@ -175,14 +176,21 @@ internal sealed class TlsConnection : ConnectionContext, ITlsConnectionFeature, 
         }
     }
 
-    /// <summary>The connection of a request; null if no <see cref="SocketPoller"/> serves it.</summary>
+    /// <summary>
+    /// Returns the TCP stream beneath an HTTP request, so that the caller can move its reads to the replica's thread.
+    /// Null if the request did not arrive at the TLS port, or if the platform does not support
+    /// <see cref="SocketPoller"/>.
+    /// </summary>
     public static PolledStream? PolledStreamOf(HttpContext context) =>
         context.Features.Get<TlsConnection>()?._tcp as PolledStream;
 
     public Task<X509Certificate2?> GetClientCertificateAsync(CancellationToken cancellationToken) =>
         Task.FromResult(ClientCertificate);
 
-    /// <summary>Resets the connection, so that the kernel keeps nothing for a caller that does not read.</summary>
+    /// <summary>
+    /// Closes the connection with a TCP reset, so that the kernel does not keep unsent data for a caller that does not
+    /// read.
+    /// </summary>
     public override void Abort(ConnectionAbortedException abortReason)
     {
         try
@@ -274,7 +282,8 @@ internal sealed class TlsConnection : ConnectionContext, ITlsConnectionFeature, 
     {
         public bool IsUpgradableRequest => kestrel.IsUpgradableRequest;
 
-        // The other side sends nothing before it has this answer, so the pipes have read nothing beyond the request.
+        // Bypassing Kestrel's pipes loses no data. The other side sends nothing more until it has the upgrade response,
+        // so the pipes have read nothing beyond the request.
         public async Task<Stream> UpgradeAsync()
         {
             await kestrel.UpgradeAsync();

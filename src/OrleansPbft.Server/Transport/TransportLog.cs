@@ -1,6 +1,9 @@
 namespace OrleansPbft.Server;
 
-/// <summary>All log messages of links. The 3100s are about clients, the 3200s about replicas.</summary>
+/// <summary>
+/// The log messages of connections. The 3100s are about clients, and the 3200s about links (the connections between
+/// replicas).
+/// </summary>
 /// <remarks>
 /// A closed link is usually not a warning, because every restart of a peer closes links. <see cref="HealthMonitor"/>
 /// warns if a peer stays away.

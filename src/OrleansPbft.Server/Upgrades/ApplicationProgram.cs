@@ -62,7 +62,7 @@ internal sealed class ApplicationProgram(IServiceProvider provider, IStateMachin
     }
 
     /// <summary>Reads every grain in a saved state with this code.</summary>
-    /// <returns>A sentence for each kind of value that would be lost.</returns>
+    /// <returns>A sentence for each kind of stored data that this code cannot read, and would therefore lose.</returns>
     public IReadOnlyList<string> FindLosses(StateSnapshot state)
     {
         var table = state.OpenTables().Where((_, i) => state.Header.Tables[i].Name == Grains?.Name).SingleOrDefault();

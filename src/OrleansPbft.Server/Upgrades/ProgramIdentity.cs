@@ -21,8 +21,9 @@ internal sealed class ProgramIdentity
     public bool IsEmpty => _digests.Count == 0;
 
     /// <summary>
-    /// Returns this identity extended by the state's quota, the ledger's retention and the format version. These
-    /// options also affect the state, and a local cluster has no epochs in which to change them safely.
+    /// Returns this identity extended by the size limits of the state and the ledger, and by the format version.
+    /// Replaying a journal with other values could give other results, just as with other code. Only a local cluster
+    /// (all replicas in one process) needs this, because other clusters agree on when these options change.
     /// </summary>
     public ProgramIdentity WithLimits(ProtocolOptions options) =>
         new([

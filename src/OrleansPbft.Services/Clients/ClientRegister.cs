@@ -27,8 +27,8 @@ internal sealed record ListClients(string After) : ClientCommand;
 
 /// <summary>A client on the list.</summary>
 /// <param name="MayChange">
-/// True for a permanent client, which is named in the cluster file. Such a client may change the list, and cannot be
-/// removed by a command.
+/// True for a permanent client, which is named in the cluster's configuration. Such a client may change the list, and
+/// cannot be removed by a command.
 /// </param>
 /// <param name="By">
 /// The id of the permanent client that added this entry, and that alone may remove the entry. Empty for permanent
@@ -54,14 +54,14 @@ internal sealed class ClientRegister : IStateMachine, IClientList, ICountedServi
 
     private readonly OrderedStore _store = new();
 
-    // For each client of the cluster file, how many others it has allowed.
+    // For each permanent client, how many other clients it has added to the list.
     private readonly Dictionary<string, int> _allowedCounts = new(StringComparer.Ordinal);
 
     // A thread-safe copy of the list. Maps each client to the permanent client that added it, or to the default id if
     // the client is permanent itself.
     private volatile ConcurrentDictionary<ClientId, ClientId> _allowed = [];
 
-    /// <summary>Starts with the clients in the cluster file, which must be the same at all replicas.</summary>
+    /// <summary>Starts with the permanent clients, which must be the same at all replicas.</summary>
     public ClientRegister(IEnumerable<(ClientId Client, string Name)> permanent) => SetPermanent(permanent);
 
     public string Name => $"{IClientList.ServiceName}/1";
@@ -69,8 +69,8 @@ internal sealed class ClientRegister : IStateMachine, IClientList, ICountedServi
     public StateTable State => _store.State;
 
     /// <summary>
-    /// Exempts the list from the state quota. The list has its own size limit, and a membership change must be able to
-    /// update the list while the state is full.
+    /// Exempts the list from the quota on the size of the replicated state. The list has its own size limit, and a
+    /// membership change must be able to update the list while the state is full.
     /// </summary>
     bool IStateMachine.ChecksQuota => true;
 
@@ -85,7 +85,9 @@ internal sealed class ClientRegister : IStateMachine, IClientList, ICountedServi
     /// <summary>
     /// Replaces the permanent clients, and removes the clients that a departing permanent client had added.
     /// </summary>
-    /// <remarks>This runs at the end of every epoch, so it writes only the rows that change.</remarks>
+    /// <remarks>
+    /// This runs at every change of the cluster's configuration, so it writes only the entries that change.
+    /// </remarks>
     public void SetPermanent(IEnumerable<(ClientId Client, string Name)> clients)
     {
         ListedEntry[] permanent =

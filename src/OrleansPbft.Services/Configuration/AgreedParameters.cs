@@ -6,8 +6,8 @@ using OrleansPbft.Security;
 namespace OrleansPbft.Services;
 
 /// <summary>
-/// The options that must be equal at all replicas of a cluster. These options are hashed into the epoch's id, so
-/// replicas with different values reject each other's messages.
+/// The options that must be equal at all replicas of a cluster. These options are hashed into the id of the
+/// configuration, which every message carries, so replicas with different values reject each other's messages.
 /// </summary>
 /// <remarks>Time-outs are not included, because they may differ without harm to safety.</remarks>
 internal static class AgreedParameters
@@ -74,8 +74,8 @@ internal static class AgreedParameters
         With(own, agreed.Cluster, ValuesOf(agreed).AsSpan());
 
     /// <summary>
-    /// Computes the parameters digest for the <see cref="Membership"/> of a local cluster, which has no
-    /// <see cref="ClusterConfiguration"/> to supply a digest.
+    /// Computes the parameters digest for the <see cref="Membership"/> of a local cluster (all replicas in one
+    /// process), which has no <see cref="ClusterConfiguration"/> to supply a digest.
     /// </summary>
     /// <param name="service">The names of the services.</param>
     /// <param name="options">The cluster's options. Those in <see cref="Names"/> count.</param>

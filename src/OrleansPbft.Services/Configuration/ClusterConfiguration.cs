@@ -6,7 +6,8 @@ using OrleansPbft.Security;
 namespace OrleansPbft.Services;
 
 /// <summary>
-/// Everything that the replicas of one epoch agree on: members, services, options, clients and program (ADR 0049).
+/// Everything that the replicas of one epoch agree on: members, services, options, clients and program (ADR 0049). An
+/// epoch is a period with one configuration, and a member is an organisation that runs one replica.
 /// </summary>
 /// <remarks>
 /// A configuration is a set of named text settings, and its digest covers all of them. Only the canonical spelling of
@@ -82,7 +83,10 @@ internal sealed class ClusterConfiguration
     /// <summary>The names of the application's services, with commas.</summary>
     public string Service { get; }
 
-    /// <summary>The names of all services: the application's, the ledger, the client list, the configuration.</summary>
+    /// <summary>
+    /// The comma-separated names of all replicated services: the application's services, then the log of operations
+    /// (the ledger) and the clients' allow-list if the cluster has them, and last the configuration service.
+    /// </summary>
     public string AllServices =>
         $"{IClientList.AddTo(ILedger.AddTo(Service, Options), isListed: !Clients.IsEmpty)},{IConfigurationService.ServiceName}";
 
@@ -98,7 +102,7 @@ internal sealed class ClusterConfiguration
     /// </summary>
     public ImmutableArray<ListedClient> Clients { get; }
 
-    /// <summary>Which clients are served.</summary>
+    /// <summary>Whether the cluster accepts all clients, or only the clients on its allow-list.</summary>
     public AccessMode Access => Clients.IsEmpty ? AccessMode.Open : AccessMode.Listed;
 
     /// <summary>The clients that alone may give clients names and roles. Empty if nobody can have roles.</summary>
@@ -111,7 +115,8 @@ internal sealed class ClusterConfiguration
     public ImmutableSortedDictionary<string, string> Program { get; }
 
     /// <summary>
-    /// The checkpoint at which a recovered cluster began. The default value if the cluster began with an empty state.
+    /// The checkpoint at which the cluster began, if it was founded from existing data, such as a backup file. The
+    /// default value if the cluster began with an empty state.
     /// </summary>
     public CheckpointId Recovered { get; }
 

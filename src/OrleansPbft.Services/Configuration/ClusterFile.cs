@@ -9,11 +9,13 @@ using OrleansPbft.Security;
 namespace OrleansPbft.Services;
 
 /// <summary>
-/// The public history of a cluster: its founding document, and the certificate of each epoch that has ended. Every
-/// instance is verified, so whoever trusts the founding document can trust the current configuration.
+/// The public history of a cluster: its founding document (the first configuration), and a certificate for each epoch
+/// that has ended. An epoch is a period with one configuration, and its certificate is a quorum's signed proof of the
+/// next configuration. Every instance is verified, so whoever trusts the founding document can trust the current
+/// configuration.
 /// </summary>
 /// <remarks>
-/// The chain of trust assumes that at most f voting keys of each past epoch are ever stolen
+/// The chain of trust assumes that the signing keys of at most f replicas of each past epoch are ever stolen
 /// (docs/reference/cluster-file.md). Verification takes milliseconds for each epoch, so a process avoids verifying an
 /// epoch twice.
 /// </remarks>
@@ -178,8 +180,9 @@ internal sealed class ClusterFile
         Read(path, json => Parse(json, allowsUnsigned));
 
     /// <summary>
-    /// Reads and verifies a file that is needed only for its public keys. Receipts stay valid for ever, so this also
-    /// accepts the format of 1.0.0-rc.1, which differs only in its version number. No replica may run with the result.
+    /// Reads and verifies a file that is needed only for its public keys, for example to verify receipts (signed proofs
+    /// of executed calls). Receipts stay valid for ever, so this also accepts the format of 1.0.0-rc.1, which differs
+    /// only in its version number. No replica may run with the result.
     /// </summary>
     /// <inheritdoc cref="Load" path="/exception"/>
     public static ClusterFile LoadTrustAnchor(string path) =>

@@ -6,7 +6,8 @@ namespace OrleansPbft.Services;
 /// <summary>
 /// A command to the <see cref="ConfigurationService"/>. A command that changes anything carries a member's signature,
 /// so any client may submit it. The result is the member's <see cref="MemberRecord"/>, or the proposer's record for a
-/// <see cref="Respond"/>.
+/// <see cref="Respond"/>. A member is an organisation that runs one replica, and each change of the configuration
+/// begins a new epoch.
 /// </summary>
 [JsonDerivedType(typeof(ReadMember), "read")]
 [JsonDerivedType(typeof(RequestCheckpoint), "checkpoint")]
@@ -23,7 +24,8 @@ internal abstract record ConfigurationCommand(string Member)
 internal record ReadMember(string Member) : ConfigurationCommand(Member);
 
 /// <summary>
-/// Reads a member's record and, when ordered, makes the primary propose empty batches up to the next checkpoint.
+/// Reads a member's record and, if the command is sent as an ordered request, also makes the primary propose empty
+/// batches up to the next checkpoint.
 /// </summary>
 internal sealed record RequestCheckpoint(string Member) : ReadMember(Member);
 
@@ -68,8 +70,8 @@ internal enum ProposalResponse
     Withdraw,
 
     /// <summary>
-    /// The member's silo is running, and has built the proposed epoch as a trial. The silo signs this response with the
-    /// identity key that the member has in the proposed epoch.
+    /// The member's silo is running, and has checked that it could run with the proposed configuration. The silo signs
+    /// this response with the identity key (the silo's TLS key) that the member has in the proposed epoch.
     /// </summary>
     Ready,
 }
@@ -101,10 +103,13 @@ internal sealed record ProvenKey(string Key, byte[] Proof)
 }
 
 /// <summary>
-/// Replaces a member's voting key. The member's administrator signs the command, and no other member must approve.
+/// Replaces a member's voting key, with which its replica signs protocol messages. The member's administrator signs the
+/// command, and no other member must approve.
 /// </summary>
 /// <param name="Epoch">The only epoch in which the command is valid.</param>
-/// <param name="Time">The agreed time, in microseconds, at which the command's <see cref="Lifetime"/> starts.</param>
+/// <param name="Time">
+/// The agreed time (the replicated clock), in microseconds, at which the command's <see cref="Lifetime"/> starts.
+/// </param>
 /// <param name="Signature">The administrator's <see cref="SigningInput.Renewal"/>.</param>
 internal sealed record RenewVotingKey(string Member, long Epoch, long Time, ProvenKey Next, byte[] Signature)
     : ConfigurationCommand(Member)
@@ -229,7 +234,10 @@ internal sealed record Proposal(
     /// <summary>The name of the member that made the proposal with this id.</summary>
     public static string ProposerOf(string id) => id[..Math.Max(0, id.LastIndexOf('-'))];
 
-    /// <summary>Begins a new round if a quorum has approved.</summary>
+    /// <summary>
+    /// If a quorum has approved, begins a new round: a period of <see cref="RoundLength"/> in which the silos must
+    /// answer Ready. Earlier Ready answers no longer count.
+    /// </summary>
     public Proposal BeginRound(ClusterConfiguration current, Instant now) =>
         Approvals.Length < current.Membership.Cluster.Quorum
             ? this

@@ -2,10 +2,14 @@ using OrleansPbft.Security;
 
 namespace OrleansPbft.Services;
 
-/// <summary>Decides whether a proposed change of the configuration is allowed, and leaves a working cluster.</summary>
+/// <summary>
+/// Decides whether a proposed change of the configuration is allowed, and leaves a working cluster. Each change ends an
+/// epoch, the period with one configuration. A member is an organisation that runs one replica, which signs its
+/// messages with the member's voting key.
+/// </summary>
 internal static class ConfigurationRules
 {
-    private const int MaxChangesLength = 32_000; // a proposal must fit in one state entry, and in one result
+    private const int MaxChangesLength = 32_000; // a proposal must fit in one stored value, and in one reply
 
     private static readonly string[] Fixed =
     [

@@ -5,14 +5,19 @@ using OrleansPbft.Core;
 
 namespace OrleansPbft.Services;
 
-/// <summary>The cluster's configuration and the proposals to change it, as a replicated service (ADR 0049).</summary>
+/// <summary>
+/// The cluster's configuration and the proposals to change it, as a replicated service (ADR 0049). An epoch is a period
+/// with one configuration. A member is an organisation that runs one replica, which signs its messages with the
+/// member's voting key.
+/// </summary>
 /// <remarks>
-/// The service's table is empty in a new cluster. Later the table holds the members' records, the retired keys, and the
-/// changes that ended the last epoch. The table's header is then the digest of the resulting configuration.
+/// The service's table (its part of the replicated state) is empty in a new cluster. Later the table holds the members'
+/// records, the retired keys, and the changes that ended the last epoch. The table's header is then the digest of the
+/// resulting configuration.
 /// </remarks>
 /// <param name="clients">
-/// The allow-list, which gets the permanent clients of each new configuration. Null if the cluster is open to all
-/// clients.
+/// The allow-list, which is updated with the clients that each new configuration names. Null if the cluster is open to
+/// all clients.
 /// </param>
 internal sealed class ConfigurationService(ClusterConfiguration current, IClientList? clients)
     : IStateMachine,
@@ -36,8 +41,8 @@ internal sealed class ConfigurationService(ClusterConfiguration current, IClient
     public bool HasEnded => !State.Header.IsEmpty && new Digest(State.Header) != current.Digest;
 
     /// <summary>
-    /// Exempts this service from the state quota, because the members must be able to raise the quota when the state is
-    /// full.
+    /// Exempts this service from the quota on the size of the replicated state, because the members must be able to
+    /// raise the quota when the state is full.
     /// </summary>
     bool IStateMachine.ChecksQuota => true;
 
@@ -55,7 +60,10 @@ internal sealed class ConfigurationService(ClusterConfiguration current, IClient
 
     private static ReadOnlySpan<byte> LastChanges => "changes"u8;
 
-    /// <summary>Makes the certificate of an epoch that has ended.</summary>
+    /// <summary>
+    /// Makes the certificate of an epoch that has ended: its final checkpoint with a quorum's signatures, which proves
+    /// the next configuration.
+    /// </summary>
     /// <inheritdoc cref="CertifiedState.Of"/>
     public static EpochCertificate Certify(
         ClusterConfiguration configuration,
@@ -89,8 +97,9 @@ internal sealed class ConfigurationService(ClusterConfiguration current, IClient
     public void Apply(ReadOnlySpan<byte> operation, in OperationContext context, IBufferWriter<byte> result)
     {
         var (command, before) = (Read(operation), State.Fork());
-        // Any client can read. Every other command needs a member's signature and succeeds only once, so a client
-        // cannot use such commands to flood the ledger.
+        // The ledger (the log of executed operations) limits the space for unprivileged operations, which any client
+        // can send. Only reads are of that kind here. Every other command needs a member's signature and succeeds only
+        // once, so it cannot flood the ledger.
         WasLastPrivileged = command is not ReadMember;
         if (command is RequestCheckpoint)
             CheckpointRequestedAt = context.Sequence;
@@ -202,8 +211,9 @@ internal sealed class ConfigurationService(ClusterConfiguration current, IClient
     }
 
     /// <summary>
-    /// Counts a silo's Ready response. An old response does not show that the silo is still running, so a response
-    /// after the round's time limit starts a new round for all silos.
+    /// Counts a silo's response that it is ready to run the proposed configuration. An old response does not show that
+    /// the silo is still running, so all responses must arrive within one round of <see cref="Proposal.RoundLength"/>.
+    /// A later response starts a new round, in which the silos must respond again.
     /// </summary>
     private Proposal CountReady(Member member, Proposal proposal, byte[] signature, Instant now)
     {

@@ -4,7 +4,8 @@ using OrleansPbft.Core;
 namespace OrleansPbft.Services;
 
 /// <summary>
-/// A checkpoint certificate in the form that files use. Verifying it requires the configuration of its epoch.
+/// A checkpoint certificate in the form that files use. Verifying it requires the configuration of its epoch, which is
+/// a period with one set of members and keys.
 /// </summary>
 /// <param name="Signatures">
 /// The signatures of a quorum's CHECKPOINT messages, by member name. Empty for the initial state of an epoch.
@@ -13,7 +14,8 @@ internal sealed record CertifiedState(long Sequence, byte[] Header, Dictionary<s
 {
     /// <summary>Takes the signatures from a replica's certificate.</summary>
     /// <param name="votingKey">
-    /// The replica's voting key. A replica keeps its own CHECKPOINT unsigned, so that signature is created here.
+    /// The key with which the replica signs its protocol messages. A replica keeps its own CHECKPOINT unsigned, so that
+    /// signature is created here.
     /// </param>
     public static CertifiedState Of(
         ClusterConfiguration configuration,
@@ -116,7 +118,8 @@ internal sealed record EpochCertificate(ConfigurationChanges Changes, CertifiedS
     public ClusterConfiguration Verify(ClusterConfiguration current)
     {
         // A quorum includes a correct replica, which signs only a state that it has reached by execution. So the next
-        // configuration in that state has passed the rules for proposals, and f faulty members cannot forge an epoch.
+        // configuration in that state has passed the checks and approvals that a configuration change needs, and f
+        // faulty members cannot forge an epoch.
         State.Verify(current);
         var next = current.Next(Changes);
         // The signatures cover only the resulting configuration, and not the list of changes. So changes without an

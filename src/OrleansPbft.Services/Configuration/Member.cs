@@ -2,13 +2,17 @@ namespace OrleansPbft.Services;
 
 /// <summary>One organisation of a cluster, with its replica.</summary>
 /// <param name="Address">Where the member's silo listens for peers and clients.</param>
-/// <param name="AdminKey">Signs the founding document, approves proposals, and replaces the voting key.</param>
+/// <param name="AdminKey">
+/// The administrator's key, which signs the cluster's first configuration, approves proposals to change the
+/// configuration, and replaces the voting key.
+/// </param>
 /// <param name="IdentityKey">
-/// Authenticates the member's silo in TLS, and signs the silo's Ready responses to proposals.
+/// Authenticates the member's silo in TLS, and signs the silo's statement that it is ready for a proposed
+/// configuration.
 /// </param>
 /// <param name="VotingKey">
-/// Signs the replica's protocol messages. The private key is stored only with the journal that records the replica's
-/// votes.
+/// Signs the replica's protocol messages. The private key is stored only with the write-ahead log of the replica's
+/// votes. So a replica that loses the log also loses the key, and cannot contradict votes that it has forgotten.
 /// </param>
 internal sealed record Member(
     string Name,
@@ -48,7 +52,8 @@ internal static class Setting
     /// <summary>The value of <see cref="RecoveredFrom"/> for a state that was imported.</summary>
     public const string Imported = "import";
 
-    // These three are prefixes. The name of an option, a client or a part of the program follows.
+    // These three are prefixes. The name of an option, a client or a part of the replicated code, such as an assembly,
+    // follows.
     public const string Option = "option:";
     public const string Client = "client:";
     public const string Program = "program:";

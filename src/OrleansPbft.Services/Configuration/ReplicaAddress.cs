@@ -5,7 +5,7 @@ using System.Net.Sockets;
 
 namespace OrleansPbft.Services;
 
-/// <summary>Where a replica of a federation listens for its peers and for clients.</summary>
+/// <summary>Where the silo of a replica listens for its peers and for clients.</summary>
 /// <param name="Host">A host name or an IP address. An IPv6 address has no brackets here.</param>
 /// <param name="Port">1 to 65535.</param>
 internal readonly record struct ReplicaAddress(string Host, int Port)

@@ -7,8 +7,8 @@ using OrleansPbft.Security;
 namespace OrleansPbft.Services;
 
 /// <summary>
-/// The hash of a statement that a member signs, mostly about the configuration. Each kind of statement has its own tag,
-/// so a signature of one kind is never valid for another kind.
+/// The hash of a statement that a member (an organisation that runs one replica) signs, mostly about the configuration.
+/// Each kind of statement has its own tag, so a signature of one kind is never valid for another kind.
 /// </summary>
 internal readonly struct SigningInput
 {
@@ -16,7 +16,7 @@ internal readonly struct SigningInput
 
     private SigningInput(Digest hash) => _hash = hash;
 
-    /// <summary>The statement with which an administrator approves the founding document.</summary>
+    /// <summary>The statement with which an administrator approves the cluster's first configuration.</summary>
     public static SigningInput Founding(ClusterConfiguration founding) => Of("found", founding.Digest.ToHex());
 
     /// <summary>
@@ -26,7 +26,8 @@ internal readonly struct SigningInput
     public static SigningInput Possession(string member) => Of("possess", member);
 
     /// <summary>
-    /// The statement with which an administrator proposes and approves changes. It is valid only in the current epoch.
+    /// The statement with which an administrator proposes and approves changes. It is valid only until the
+    /// configuration changes.
     /// </summary>
     public static SigningInput Proposal(ClusterConfiguration current, string id, ConfigurationChanges changes) =>
         Of("propose", current.Digest.ToHex(), id, changes.Digest.ToHex());
@@ -43,28 +44,30 @@ internal readonly struct SigningInput
     ) => Of(response.ToString(), cluster.ToString(), id, changes.Digest.ToHex());
 
     /// <summary>
-    /// The statement that a silo is ready for a proposal, which is valid only in this round of this epoch. The silo
-    /// signs with the identity key that it has in the proposed epoch.
+    /// The statement that a silo is ready to run a proposed configuration. It covers the current configuration and the
+    /// time at which the cluster began to collect these statements, so an old statement cannot be replayed. The silo
+    /// signs with the identity key (its TLS key) that it has in the proposed configuration.
     /// </summary>
     public static SigningInput Ready(ClusterConfiguration current, Proposal proposal) =>
         Of("Ready", current.Digest.ToHex(), proposal.Id, proposal.Changes.Digest.ToHex(), Text(proposal.Round ?? 0));
 
     /// <summary>
-    /// The statement with which an administrator names the member's next voting key. It is bound to an epoch and an
-    /// agreed time.
+    /// The statement with which an administrator names the next voting key, with which the member's replica will sign
+    /// its messages. The statement is valid only in the current configuration, for a short period from
+    /// <paramref name="time"/>.
     /// </summary>
     public static SigningInput Renewal(ClusterConfiguration current, string key, long time) =>
         Of("renew", current.Digest.ToHex(), key, Text(time));
 
     /// <summary>
-    /// The statement with which the identity key of a silo in a new cluster declares the silo's program. The number of
-    /// earlier declarations prevents replays.
+    /// The statement with which a silo of a new cluster declares which build of the replicated code it runs. The silo
+    /// signs with its identity key. The number of earlier declarations prevents replays.
     /// </summary>
     public static SigningInput Program(ClusterId cluster, ConfigurationChanges program, long earlier) =>
         Of("run", cluster.ToString(), program.Digest.ToHex(), Text(earlier));
 
     /// <summary>
-    /// The statement with which a member's voting key signs an answer to a request in the grains' outbox.
+    /// The statement with which a member's voting key signs the answer to a grain's request to call an external system.
     /// </summary>
     public static SigningInput OutboxAnswer(Guid request, ReadOnlySpan<byte> answer) =>
         Of("answer", request.ToString(), Digest.Of(answer).ToHex());

@@ -6,7 +6,7 @@ namespace OrleansPbft;
 
 /// <summary>Encodes the operations of a <see cref="KeyValueStore"/>.</summary>
 /// <remarks>
-/// <para>Use these methods to build a bundle of several operations. For single operations, <c>KeyValueClient</c> is
+/// <para>Use these methods to submit several operations in one request. For single operations, <c>KeyValueClient</c> is
 /// simpler.</para>
 /// <para>The format is opcode (u8) ‖ key or prefix (u16 length ‖ bytes) ‖ the opcode's fields, little-endian
 /// (docs/reference/wire-format.md). These methods throw only for arguments that the format cannot hold. The store

@@ -9,7 +9,10 @@ using OrleansPbft.Security;
 
 namespace OrleansPbft.Services;
 
-/// <summary>The size and root of a ledger, as a signed note (c2sp.org/tlog-checkpoint, c2sp.org/signed-note).</summary>
+/// <summary>
+/// The size and Merkle root of the ledger (the cluster's log of executed operations), as a signed note
+/// (c2sp.org/tlog-checkpoint, c2sp.org/signed-note). This is not a PBFT checkpoint.
+/// </summary>
 /// <remarks>
 /// In the note, every key is named after the log's origin, and has signature type 2: ECDSA with P-256 and SHA-256. A
 /// signature consists of the key's id, followed by the ECDSA values r and s in DER. The id is the first 4 bytes of the
@@ -39,11 +42,15 @@ internal sealed record LedgerCheckpoint(string Origin, long Size, Digest Root)
     /// <summary>The body of the note, which the signatures cover.</summary>
     private string Text => FormattableString.Invariant($"{Origin}\n{Size}\n{NoteEncoding.ToBase64(Root)}\n");
 
-    // The note's format allows no domain separator. That is safe, because everything else that a voting key signs
-    // contains a zero byte, and so cannot be mistaken for a note.
+    // A replica signs notes with the same key as its protocol messages, and the note's format allows no domain
+    // separator. That is safe, because everything else that the key signs contains a zero byte, which a note never
+    // does.
     private Digest Hash => Digest.Of(Encoding.UTF8.GetBytes(Text));
 
-    /// <summary>The name of a cluster's log. It is the same in all epochs, and new after a recovery.</summary>
+    /// <summary>
+    /// The name of a cluster's log. The name survives changes of the configuration. A cluster that is founded anew from
+    /// a backup gets a new name.
+    /// </summary>
     public static string OriginOf(ClusterId cluster) => $"orleanspbft/{cluster}";
 
     /// <summary>Formats a public key for tools that verify signed notes: name+id+base64(type ‖ key).</summary>
@@ -97,7 +104,8 @@ internal sealed record LedgerCheckpoint(string Origin, long Size, Digest Root)
     }
 
     /// <summary>
-    /// Finds the replicas of an epoch that have signed this checkpoint. The signatures of other keys are ignored.
+    /// Finds the replicas of one configuration that have signed this checkpoint. The signatures of other keys are
+    /// ignored.
     /// </summary>
     /// <exception cref="InvalidDataException">A signature names a replica's key, but is not valid.</exception>
     public ReplicaSet FindSigners(Membership members)

@@ -4,7 +4,11 @@ using OrleansPbft.Core;
 
 namespace OrleansPbft.Services;
 
-/// <summary>An operation of the <see cref="LedgerService"/>, as JSON (docs/reference/ledger-format.md).</summary>
+/// <summary>
+/// An operation of the <see cref="LedgerService"/>, as JSON (docs/reference/ledger-format.md). The ledger is a Merkle
+/// log of ordered operations. An entry's body is one operation and its result, and the entry's leaf has the body's
+/// hash.
+/// </summary>
 [JsonDerivedType(typeof(ReadLedgerRange), "range")]
 [JsonDerivedType(typeof(ReadTiles), "tiles")]
 [JsonDerivedType(typeof(ReadEntry), "entry")]
@@ -34,10 +38,10 @@ internal abstract record LedgerCommand
 internal sealed record ReadLedgerRange : LedgerCommand;
 
 /// <summary>
-/// Asks for a byte range of the concatenated Merkle tiles of one level (c2sp.org/tlog-tiles). The result is truncated
-/// if the range does not fit in a reply.
+/// Asks for a byte range of the concatenated Merkle tiles of one level (c2sp.org/tlog-tiles). A tile is a block of up
+/// to 256 hashes. The result is truncated if the range does not fit in a reply.
 /// </summary>
-/// <param name="Level">The level of the hash tiles, or null for the entry bundles, which hold the leaves.</param>
+/// <param name="Level">The level of the hash tiles, or null for the blocks of encoded leaves.</param>
 internal sealed record ReadTiles(int? Level, long Offset, int Length) : LedgerCommand;
 
 /// <summary>
@@ -55,8 +59,8 @@ internal sealed record ReadHistory(string Service, string Name, long Before, int
 internal sealed record EraseBody(long Index) : LedgerCommand;
 
 /// <summary>
-/// Asks one replica to sign the checkpoint whose last entry has this index. The result is the signature (r ‖ s), and
-/// then the entry's inclusion proof.
+/// Asks one replica to sign the size and Merkle root of the ledger up to and including this entry. The result is the
+/// signature (r ‖ s), and then the entry's inclusion proof.
 /// </summary>
 internal sealed record SignCheckpoint(long Index) : LedgerCommand;
 

@@ -3,7 +3,10 @@ using OrleansPbft.Core;
 
 namespace OrleansPbft.Services;
 
-/// <summary>The leaf of the ledger's Merkle tree for one operation (docs/reference/ledger-format.md).</summary>
+/// <summary>
+/// The leaf of the ledger's Merkle tree for one operation (docs/reference/ledger-format.md). The ledger is the
+/// cluster's log of ordered operations.
+/// </summary>
 /// <remarks>
 /// Encoded: version (u8) ‖ sequence number (i64) ‖ time (i64) ‖ client ‖ SHA-256 of the <see cref="LedgerBody"/>.
 /// </remarks>
@@ -12,8 +15,8 @@ internal readonly record struct LedgerLeaf(SequenceNumber Sequence, Instant Time
     public const int Bytes = sizeof(byte) + (2 * sizeof(long)) + ClientId.Bytes + Digest.Bytes;
 
     /// <summary>
-    /// The size of a leaf in an entry bundle (c2sp.org/tlog-tiles), where each leaf has a length prefix (u16,
-    /// big-endian).
+    /// The size of a leaf in an entry bundle, which is the name in c2sp.org/tlog-tiles for a block of up to 256 leaves.
+    /// There, each leaf has a length prefix (u16, big-endian).
     /// </summary>
     public const int BundledBytes = sizeof(ushort) + Bytes;
 

@@ -10,7 +10,8 @@ namespace OrleansPbft.Services;
 
 /// <summary>
 /// The replicated service that records ordered operations in a Merkle log, and serves entries, histories and proofs
-/// (ADR 0055).
+/// (ADR 0055). An entry's body is the operation and its result, with a salt that keeps outsiders from guessing the body
+/// from its public hash.
 /// </summary>
 /// <remarks>
 /// All replicas give the same answers, except to <see cref="SignCheckpoint"/>. That command works only as an unordered
@@ -26,11 +27,14 @@ internal sealed class LedgerService(
     ImmutableArray<ClientId> authority
 ) : IStateMachine, ILedger, ICountedService
 {
-    /// <summary>The <see cref="Work"/> limit of one request or read. A byte of a block is one unit.</summary>
+    /// <summary>
+    /// The <see cref="Work"/> limit of one request or read. Each byte that is read from the ledger's storage is one
+    /// unit.
+    /// </summary>
     private const int MaxSteps = 1 << 20;
 
     /// <summary>
-    /// How many bytes at the end of a request's envelope seed the salts. That always includes the client's signature,
+    /// How many bytes at the end of an encoded request seed the salts. That always includes the client's signature,
     /// even if the MACs for the largest cluster follow the signature.
     /// </summary>
     private const int SaltSourceBytes = 4096;
@@ -58,7 +62,8 @@ internal sealed class LedgerService(
     public StateTable State => _store.State;
 
     /// <summary>
-    /// The cluster's id and the key for signing ledger checkpoints. If null, the service refuses to sign.
+    /// The cluster's id and the key for signing the ledger's size and Merkle root. If null, the service refuses to
+    /// sign.
     /// </summary>
     public (ClusterId Cluster, KeyPair Key)? Signer { get; set; }
 
@@ -215,8 +220,8 @@ internal sealed class LedgerService(
         && LedgerCommand.Decode(call.Operation.Span) is EraseBody;
 
     /// <summary>
-    /// Charges a new entry to the allowance of clients without rights, which are unnamed clients that make unprivileged
-    /// calls. Returns false if the allowance is used up.
+    /// Charges a new entry to the allowance, a byte budget for the unprivileged operations of clients that are not
+    /// registered under a name. Returns false if the allowance is used up, in which case the operation is not recorded.
     /// </summary>
     /// <remarks>
     /// <para>The allowance keeps such clients from pushing real history out of the ledger. The allowance is a quarter

@@ -5,12 +5,14 @@ using OrleansPbft.Core;
 namespace OrleansPbft.Services;
 
 /// <summary>
-/// The ledger's replicated state: the Merkle tree, the entries' bodies, and an index of the keys and grains that each
-/// entry changed. Not thread-safe.
+/// The replicated state of the ledger, the log whose entries are the ordered operations. It holds the Merkle tree, the
+/// entries' bodies (operation and result), and an index of the keys and grains that each entry changed. Not
+/// thread-safe.
 /// </summary>
 /// <remarks>
 /// The state consists of append-only streams. The blocks of <see cref="Hashes"/> and <see cref="Leaves"/> are the tiles
-/// and entry bundles of c2sp.org/tlog-tiles. docs/reference/ledger-format.md describes all streams.
+/// (256 hashes each) and entry bundles (256 leaves each) of c2sp.org/tlog-tiles. docs/reference/ledger-format.md
+/// describes all streams.
 /// </remarks>
 internal sealed class LedgerStore : MerkleLog
 {
@@ -21,8 +23,8 @@ internal sealed class LedgerStore : MerkleLog
     private const int ChangeBytes = sizeof(long) + sizeof(uint);
 
     /// <summary>
-    /// How much the ledger may shrink in one batch. This spreads the deletions over many batches after the retention is
-    /// lowered.
+    /// How much the ledger may shrink in one batch. This spreads the deletions over many batches after the ledger's
+    /// size limit is lowered.
     /// </summary>
     private const int MaxShrinkBytes = 1 << 20;
 
@@ -68,8 +70,8 @@ internal sealed class LedgerStore : MerkleLog
     public long First => Leaves.Start / LedgerLeaf.BundledBytes;
 
     /// <summary>
-    /// The used part, in bytes, of the room that <see cref="LedgerService"/> allows for unprivileged calls of unnamed
-    /// clients.
+    /// The used part, in bytes, of the room that <see cref="LedgerService"/> allows for calls that anybody can make:
+    /// calls that fail or need no right to write, from clients without a registered name.
     /// </summary>
     public long UsedAllowance { get; set; }
 
@@ -233,7 +235,8 @@ internal sealed class LedgerStore : MerkleLog
         Hashes(level).Append(bytes);
     }
 
-    // One name never has the same checksum in two services, because a CRC detects every change of one byte.
+    // Records store names without their service, so the checksum must tell services apart. It always does: the inputs
+    // for one name in two services differ in a single byte, and a CRC detects every such difference.
     private static uint ChecksumOf(int service, ReadOnlySpan<byte> name)
     {
         var checksum = BitOperations.Crc32C(uint.MaxValue, (byte)service);

@@ -6,7 +6,10 @@ namespace OrleansPbft.Services;
 /// The Merkle tree of a log (RFC 6962, section 2.1), over hashes that are kept in tiles (c2sp.org/tlog-tiles). Not
 /// thread-safe.
 /// </summary>
-/// <remarks>Level 0 has the leaf hashes. Each level above has the roots of the full tiles below it.</remarks>
+/// <remarks>
+/// A tile is a block of up to <see cref="TileWidth"/> consecutive hashes of one level. Level 0 has the leaf hashes.
+/// Each level above has the roots of the full tiles below it.
+/// </remarks>
 internal abstract class MerkleLog
 {
     public const int TileHeight = 8;

@@ -8,8 +8,13 @@ using OrleansPbft.Services;
 
 namespace OrleansPbft.Storage;
 
-/// <summary>The metadata at the start of a backup, which precedes the chunks of the state.</summary>
-/// <param name="Cluster">The cluster file, up to the epoch of the state.</param>
+/// <summary>
+/// The metadata at the start of a backup, which precedes the chunks (separately verifiable parts) of the state.
+/// </summary>
+/// <param name="Cluster">
+/// The cluster file, which is the certified history of the cluster's configurations, up to the epoch (period with one
+/// configuration) of the state.
+/// </param>
 internal sealed record BackupHead(ClusterFileContent Cluster, CertifiedState State);
 
 [JsonSourceGenerationOptions(
@@ -80,13 +85,15 @@ internal sealed class BackupFile : IDisposable
     /// </summary>
     public string[] Signers { get; }
 
-    /// <summary>Reads and verifies the entries.</summary>
+    /// <summary>Reads and verifies the state's key-value entries.</summary>
     public StateReader State { get; }
 
     private static byte[] Magic { get; } = Encoding.ASCII.GetBytes($"{Title}{Version}\n");
 
-    /// <summary>Opens a file, and verifies everything but its entries.</summary>
-    /// <param name="isCertified">False to accept the output of a recovery, which nobody has signed yet.</param>
+    /// <summary>Opens a file, and verifies everything but the state's key-value entries.</summary>
+    /// <param name="isCertified">
+    /// False to accept the output of an offline disaster recovery, which nobody has signed yet.
+    /// </param>
     /// <exception cref="InvalidDataException">
     /// The backup is damaged or forged, or has an unsupported version.
     /// </exception>

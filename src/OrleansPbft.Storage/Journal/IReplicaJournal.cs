@@ -18,8 +18,9 @@ internal interface IReplicaJournal
     Action<SequenceNumber> OnStateSaved { get; set; }
 
     /// <summary>
-    /// True if changed rows of the state are queued for the database. <see cref="Flush"/> writes the rows after the
-    /// records, but need not make the rows durable.
+    /// True if changed rows (key-value entries) of the replicated state are queued for the state database, which is
+    /// separate from the log. <see cref="Flush"/> writes the rows after the records, but need not make the rows
+    /// durable.
     /// </summary>
     bool HasUnwrittenRows => false;
 

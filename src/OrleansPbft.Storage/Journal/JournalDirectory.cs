@@ -13,7 +13,8 @@ namespace OrleansPbft.Storage;
 /// </remarks>
 internal sealed class JournalDirectory : IDisposable
 {
-    // The first segment of an epoch is small, because clients wait during an epoch change while it is preallocated.
+    // Each epoch (period with one cluster configuration) has its own journal. Its first segment file is small, because
+    // clients wait during an epoch change while that file is preallocated.
     private const int FirstSegmentBytes = 256 << 10;
 
     private readonly IJournalStorage _storage;
@@ -61,7 +62,7 @@ internal sealed class JournalDirectory : IDisposable
 
     /// <summary>Takes ownership of a journal in any storage.</summary>
     /// <param name="sharedState">
-    /// The state database that all epochs of a member share. By default, the journal has its own database in its
+    /// The state database that the journals of all epochs share. By default, the journal has its own database in its
     /// directory.
     /// </param>
     /// <exception cref="ArgumentException">An option is out of range.</exception>

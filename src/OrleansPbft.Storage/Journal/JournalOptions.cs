@@ -16,22 +16,23 @@ internal sealed record JournalOptions
     public int SegmentBytes { get; init; } = 16 << 20;
 
     /// <summary>
-    /// How many bytes must be appended after a snapshot before the next stable checkpoint is saved as a snapshot. This
-    /// bounds the replay at a restart, regardless of the size of the state.
+    /// How many bytes must be appended after a snapshot before the next stable checkpoint is saved as a snapshot.
+    /// Saving a snapshot flushes the state database, so that older records can be deleted. This bounds the replay at a
+    /// restart, regardless of the size of the state.
     /// </summary>
     /// <value>4 MiB by default; 0 or more.</value>
     public long MinSnapshotLogBytes { get; init; } = 4 << 20;
 
     /// <summary>
-    /// For simulations. If true, rows are written and snapshots are saved on the thread that flushes. Otherwise that is
-    /// done on the thread pool.
+    /// For simulations. If true, the state database is written and snapshots are saved on the thread that flushes.
+    /// Otherwise that is done on the thread pool.
     /// </summary>
     /// <value>False by default.</value>
     public bool Inline { get; init; }
 
     /// <summary>
-    /// Draws the random number that is in every record of a file. Peers and clients must not know it, or they could
-    /// forge a record inside a message.
+    /// Draws the random number that is in every record of a file. Peers and clients must not know it, because their
+    /// messages are stored in the file. They could otherwise embed bytes that recovery would mistake for a record.
     /// </summary>
     /// <value>A cryptographic generator by default; simulations give a seeded one.</value>
     public Func<ulong> DrawNonce { get; init; } =

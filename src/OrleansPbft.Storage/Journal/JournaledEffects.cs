@@ -3,8 +3,8 @@ using OrleansPbft.Core;
 namespace OrleansPbft.Storage;
 
 /// <summary>
-/// Enforces the write-ahead rule for a replica's effect buffer: no message is sent before the journal records that it
-/// relies on are durable.
+/// Enforces the write-ahead rule for a replica's effects (the actions that its state machine asks for): no message is
+/// sent before the journal records that it relies on are durable.
 /// </summary>
 /// <remarks>
 /// <para>A reply to a client need not wait for the Committed record. Every replica of the committing quorum flushed the
@@ -18,14 +18,17 @@ internal sealed class JournaledEffects(IReplicaJournal journal)
     private bool _hasUnflushed; // true while appended records are not durable
     private bool _needsFlush; // true while buffered effects rely on records that are not durable
 
-    /// <summary>Performs one effect that is neither a record nor a wake-up.</summary>
+    /// <summary>Performs one effect that is neither a journal record nor a timer request.</summary>
     public delegate void Performer(Instant now, in Effect effect);
 
     /// <summary>The effect buffer that the replica's steps write to.</summary>
     public EffectBuffer Buffer { get; } = new();
 
     /// <summary>Appends the records in the effect buffer to the journal.</summary>
-    /// <returns>True if a flush is needed: effects rely on the records, or rows wait to be written.</returns>
+    /// <returns>
+    /// True if a flush is needed: effects rely on the records, or changes of the state wait to be written to its
+    /// database.
+    /// </returns>
     /// <exception cref="JournalException">The journal has failed, or was fenced.</exception>
     public bool Append()
     {

@@ -6,8 +6,8 @@ namespace OrleansPbft.Storage;
 /// A journal that stores nothing, so the replica forgets its votes and its state when the process ends.
 /// </summary>
 /// <remarks>
-/// Use it only if all replicas start and end together, as in a local cluster. Every start is then a new cluster with
-/// new keys, so no earlier vote can be contradicted.
+/// Use it only if all replicas start and end together, as when they all run in one process. Every start is then a new
+/// cluster with new keys, so no earlier vote can be contradicted.
 /// </remarks>
 internal sealed class NullJournal : IReplicaJournal
 {

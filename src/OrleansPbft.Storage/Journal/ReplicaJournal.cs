@@ -8,7 +8,9 @@ namespace OrleansPbft.Storage;
 /// </summary>
 /// <remarks>
 /// An append only copies the record into memory. A flush is a group commit: it writes all appended records and flushes
-/// the disk once, on the calling thread. Snapshots are saved in the background.
+/// the disk once, on the calling thread. The state's rows (key-value entries) are in a separate database. In the
+/// background, the journal saves snapshots: it flushes that database at a checkpoint, so that older records can be
+/// deleted.
 /// </remarks>
 internal sealed class ReplicaJournal : IReplicaJournal, IDisposable
 {
@@ -260,8 +262,9 @@ internal sealed class ReplicaJournal : IReplicaJournal, IDisposable
                 return;
         }
 
-        // The fetched rows are flushed here, because a snapshot might not flush them. After a repair, the snapshot of
-        // the same checkpoint may already be saved, or may have started before these rows were written.
+        // The rows that a state transfer has fetched are flushed here, because a snapshot might not flush them. After a
+        // repair, the snapshot of the same checkpoint may already be saved, or may have started before these rows were
+        // written.
         _rows.Flush();
         lock (_gate)
             _hasFetchedState = false;

@@ -6,8 +6,8 @@ using OrleansPbft.Services;
 namespace OrleansPbft.Storage;
 
 /// <summary>
-/// Collects what the journals and backups in a disaster recovery claim about one epoch, and decides which claims are
-/// proven. Up to f sources may lie.
+/// Collects what the journals and backups in a disaster recovery claim about one epoch (a period with one cluster
+/// configuration), and decides which claims are proven. Up to f sources may lie.
 /// </summary>
 /// <remarks>
 /// Journals are counted by the replica id that they claim. So copies of a journal count once, and a forged journal with
@@ -93,7 +93,7 @@ internal sealed class EpochLog(ClusterConfiguration configuration)
     }
 
     /// <summary>
-    /// Returns true if a saved state has the header of a certified checkpoint. The state's rows can then be verified
+    /// Returns true if a saved state has the header of a certified checkpoint. The state's data can then be verified
     /// against that header.
     /// </summary>
     public bool Proves(StateSnapshot state) =>

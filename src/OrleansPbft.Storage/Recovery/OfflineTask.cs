@@ -4,9 +4,9 @@ using System.Text.Json.Serialization;
 namespace OrleansPbft.Storage;
 
 /// <summary>
-/// A job that the console delegates to the silo's executable, because only that executable has the application's code.
-/// The console saves the task in a directory, and passes the directory in the environment variable
-/// <see cref="Variable"/>. The executable then runs the task instead of starting a silo.
+/// A job that the console (the <c>pbft</c> command) delegates to the silo's executable, because only that executable
+/// has the application's code. The console saves the task in a directory, and passes the directory in the environment
+/// variable <see cref="Variable"/>. The executable then runs the task instead of starting a silo.
 /// </summary>
 /// <param name="IsRecovery">
 /// True to execute the journals and write <see cref="StateFile"/>. False to check that the program can read the backup.
@@ -22,8 +22,8 @@ internal sealed record OfflineTask(RecoverySources Sources, bool IsRecovery)
     public const string ProgressFile = "progress";
 
     /// <summary>
-    /// For an import, the path of the JSON Lines file. The task's directory then contains the new cluster's cluster
-    /// file.
+    /// If the task imports exported data into a new cluster, the path of the JSON Lines file with that data. The task's
+    /// directory then contains the new cluster's configuration file.
     /// </summary>
     public string? Import { get; init; }
 

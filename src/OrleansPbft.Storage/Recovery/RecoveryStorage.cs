@@ -3,8 +3,8 @@ using OrleansPbft.Core;
 namespace OrleansPbft.Storage;
 
 /// <summary>
-/// Owns the state databases of an offline task: the sources' databases, opened read-only, and working databases in a
-/// temporary directory.
+/// Owns the state databases of an <see cref="OfflineTask"/>, such as a disaster recovery: the databases of the stopped
+/// replicas (the sources), opened read-only, and working databases in a temporary directory.
 /// </summary>
 internal sealed class RecoveryStorage : IDisposable
 {
@@ -12,12 +12,12 @@ internal sealed class RecoveryStorage : IDisposable
     private readonly List<BufferedStateStorage> _storages = [];
     private readonly List<IStateStorage> _own = []; // the working databases, which are also in _storages
 
-    /// <summary>Opens the state of a member's directory.</summary>
+    /// <summary>Opens the state database in a replica's directory, read-only.</summary>
     public IStateStorage Add(IJournalStorage source) => Keep(source.CreateEngine(isReadOnly: true));
 
     /// <summary>
-    /// Opens the damaged database that a member set aside when it salvaged the readable rows. Returns null if the
-    /// directory has no such database.
+    /// Opens the damaged database that a replica set aside after copying its readable data into a new database. Returns
+    /// null if the directory has no such database.
     /// </summary>
     public IStateStorage? AddOriginal(DirectoryStorage source) =>
         Directory.Exists(Path.Combine(source.Name, RocksEngine.OriginalName))

@@ -6,7 +6,7 @@ namespace OrleansPbft.Storage;
 
 /// <summary>The inputs of a recovery, which are only read.</summary>
 /// <param name="Backup">The path of a backup; null for none.</param>
-/// <param name="Journals">The journal directories of stopped members.</param>
+/// <param name="Journals">The journal directories of stopped replicas.</param>
 /// <param name="Skipped">The sequence numbers whose batches are left out.</param>
 /// <param name="Until">The last sequence number to execute; null for all that are found.</param>
 internal sealed record RecoverySources(string? Backup, string[] Journals, long[] Skipped, long? Until);
@@ -38,7 +38,8 @@ internal sealed class StateRecovery
             clusters.Add(Read(backup, () => ReadBackup(backup)));
         Cluster = clusters.Aggregate(static (newest, other) => newest.Newest(other));
 
-        // An epoch's last state is also the first of the next.
+        // An epoch is a period with one cluster configuration, and its last state is the first state of the next epoch.
+        // The cluster's history proves these states, so they count as certified in both epochs.
         foreach (var configuration in Cluster.Configurations)
         {
             LogOf(configuration).AddCertified(StartOf(configuration.Epoch));

@@ -7,8 +7,9 @@ using static OrleansPbft.Storage.RocksNative;
 namespace OrleansPbft.Storage;
 
 /// <summary>
-/// An open RocksDB database. A stored key is the key space (u8) ‖ the row's key. A stored value is the row's version
-/// (i64) ‖ the row's value.
+/// An open RocksDB database. It stores rows (a key, a version and a value) in numbered key spaces, such as one for each
+/// table of the state. A stored key is the key space (u8) ‖ the row's key. A stored value is the row's version (i64) ‖
+/// the row's value.
 /// </summary>
 /// <remarks>
 /// Thread-safe until disposal. <see cref="ExceptionOf"/> lists the exceptions that the methods throw.
@@ -174,7 +175,8 @@ internal sealed class RocksDatabase : IDisposable
         }
         catch (DamagedStateException)
         {
-            // The write has succeeded. The damage is reported when the replica or its scrubber reads those rows.
+            // The write has succeeded. The damage is reported when execution, or the background check of the state,
+            // reads those rows.
         }
     }
 

@@ -3,13 +3,15 @@ using OrleansPbft.Security;
 
 namespace OrleansPbft.Storage;
 
-/// <summary>Keeps rows in RocksDB, in the subdirectory <c>state</c> (ADR 0053).</summary>
+/// <summary>
+/// Keeps the rows (key-value entries) of a replica's state in RocksDB, in the subdirectory <c>state</c> (ADR 0053).
+/// </summary>
 /// <remarks>
 /// <para>A transient read error never loses rows, even if all replicas have the error at the same time.</para>
 /// <para>RocksDB cannot compact a file with a bad block, and stops all writes when it finds such a block. The engine
 /// then salvages the database, by copying all readable rows into a new database. The original is kept until the replica
-/// has repaired the copy. If the original is readable again at a restart before that, the engine returns to the
-/// original. RocksDB's own repair drops whole files, so it is never used.</para>
+/// has repaired the copy, by fetching the lost rows from its peers. If the original is readable again at a restart
+/// before that, the engine returns to the original. RocksDB's own repair drops whole files, so it is never used.</para>
 /// </remarks>
 /// <param name="parent">The directory that contains the database's subdirectory.</param>
 /// <param name="isReadOnly">True to open the database without changing or locking it.</param>

@@ -10,9 +10,10 @@ internal sealed record EmptyRange(KeyRange Keys, long Tombstones);
 
 /// <summary>The ranges of a table that scans jump over, because all their rows were deleted. Immutable.</summary>
 /// <remarks>
-/// A deleted row stays as a tombstone: in memory until its checkpoint is stored, and then on disk until it is compacted.
-/// A client cannot be charged for stepping over tombstones, because their number differs between replicas. So each long
-/// run of them is crossed once, and then remembered here. This is a cache, and changes no result.
+/// A deleted row stays as a tombstone: in memory until its checkpoint is stored, and then on disk until it is
+/// compacted. Stepping over tombstones cannot count towards a request's work limit, because that count must be equal at
+/// all replicas, and the number of tombstones is not. So each long run of them is crossed once, and then remembered
+/// here. This is a cache, and changes no result.
 /// </remarks>
 internal sealed class EmptyRanges
 {

@@ -1,6 +1,6 @@
 namespace OrleansPbft.Core;
 
-/// <summary>Rows as they were at one moment. Any thread may read them.</summary>
+/// <summary>The stored rows (key-value entries) as they were at one moment. Any thread may read them.</summary>
 /// <remarks>
 /// A space is a numbered, separately sorted set of keys. The spaces below <see cref="StateHeader.MaxTables"/> are the
 /// state's tables, and <see cref="StateStore"/> uses some higher spaces.

@@ -1,7 +1,8 @@
 namespace OrleansPbft.Core;
 
 /// <summary>
-/// Lets one scan skip the known <see cref="EmptyRanges"/>, and reports the new empty ranges that the scan discovers.
+/// Lets one scan skip the known <see cref="EmptyRanges"/>, and reports the new empty ranges that the scan discovers. An
+/// empty range is a run of keys that has only tombstones, the markers of deleted rows.
 /// </summary>
 /// <param name="onFound">Gets each empty range that is worth remembering.</param>
 internal sealed class ScanCursor(EmptyRanges known, KeyRange keys, bool isDescending, Action<EmptyRange> onFound)
@@ -10,7 +11,10 @@ internal sealed class ScanCursor(EmptyRanges known, KeyRange keys, bool isDescen
     private long _tombstones; // since the last row
     private bool _hasJumped; // since the last row
 
-    /// <summary>Enumerates the parts that may have rows. The caller reads each to its end before it takes the next.</summary>
+    /// <summary>
+    /// Enumerates the key ranges between the known empty ranges. The caller reads each to its end before it takes the
+    /// next.
+    /// </summary>
     public IEnumerable<KeyRange> Parts()
     {
         var rest = keys;

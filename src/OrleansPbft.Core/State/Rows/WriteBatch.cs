@@ -1,6 +1,9 @@
 namespace OrleansPbft.Core;
 
-/// <summary>Changes to one space: first a range is cleared, and then rows are set or removed.</summary>
+/// <summary>
+/// Changes to one space, which is a separately sorted set of keys in the storage. First a key range is cleared, and
+/// then rows (key-value entries) are set or removed.
+/// </summary>
 /// <param name="Rows">In ascending order, each key once.</param>
 internal sealed record WriteBatch(byte Space, Row[] Rows, KeyRange? Cleared = null)
 {

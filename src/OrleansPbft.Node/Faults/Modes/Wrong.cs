@@ -5,7 +5,7 @@ namespace OrleansPbft.Node;
 /// <summary><see cref="FaultMode.Wrong"/>: wrong or invalid results, and wrong digests of the state.</summary>
 internal sealed class Wrong(BehaviourContext context) : Behaviour(context)
 {
-    // Announces more results than there are bytes.
+    // An invalid encoding of results: its count is larger than the number of bytes that follow.
     private static readonly byte[] Malformed = [.. Enumerable.Repeat((byte)0xFF, 16)];
 
     protected override void Distort(ReplicaSet to, in Effect effect, ICollection<PeerEnvelope> envelopes)

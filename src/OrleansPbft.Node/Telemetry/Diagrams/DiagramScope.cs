@@ -1,7 +1,8 @@
 namespace OrleansPbft.Node;
 
 /// <summary>
-/// The cluster that a diagram is about, the replicas whose timelines are in this process, and the time of drawing.
+/// The context of a message sequence diagram: the cluster's size, the replicas whose timelines (recorded message times)
+/// are in this process, and the time of drawing.
 /// </summary>
 /// <param name="Now">Now, in microseconds since 1970.</param>
 internal sealed record DiagramScope(ClusterSize Cluster, ReplicaSet Hosted, long Now)
@@ -12,7 +13,10 @@ internal sealed record DiagramScope(ClusterSize Cluster, ReplicaSet Hosted, long
     /// </summary>
     public const long GraceUs = 100_000;
 
-    /// <summary>How many of this process's replicas must have finished before a diagram is complete.</summary>
+    /// <summary>
+    /// How many of this process's replicas must have finished the batch, view change or checkpoint before its diagram
+    /// is complete.
+    /// </summary>
     public int CompletionQuorum => Math.Min(Cluster.Quorum, Hosted.Count);
 
     /// <summary>True if the replica runs in this process, so that its timelines are available.</summary>

@@ -6,7 +6,7 @@ namespace OrleansPbft.Node;
 /// <summary>Draws the message sequence diagram of a view change (section 4.4 of the PBFT paper).</summary>
 internal static class ViewChangeDiagram
 {
-    /// <summary>Draws the change to one view from the timelines of all replicas.</summary>
+    /// <summary>Draws the change to one view from the send and arrival times that each replica recorded.</summary>
     /// <param name="timelines">
     /// Indexed by replica. An entry is null if that replica is in another process, or has no record of the view change.
     /// </param>

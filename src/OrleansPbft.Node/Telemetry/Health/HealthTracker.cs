@@ -12,7 +12,10 @@ internal readonly record struct ReplicaProgress(
     Instant AgreedTime
 );
 
-/// <summary>Derives one replica's health from the HEALTH messages of its peers (ADR 0051).</summary>
+/// <summary>
+/// Derives one replica's health from the HEALTH messages in which its peers periodically report their view, progress,
+/// clock and disk speed (ADR 0051).
+/// </summary>
 /// <remarks>
 /// Invariant: while a quorum of correct replicas works, each of them is ready, whatever the other replicas send. That
 /// holds because a peer's message decides only whether that peer counts as available, and cannot make another peer
@@ -85,9 +88,9 @@ internal sealed class HealthTracker(ReplicaId self, ProtocolOptions options, Hos
     /// then not be the primary (ADR 0042).
     /// </summary>
     /// <remarks>
-    /// So many peers always include a correct peer. Whatever f faulty peers claim, the result is therefore false at the
-    /// correct replica with the fastest disk, and at any replica whose disk is about as fast. The property does not
-    /// allocate.
+    /// A quorum minus this replica is more than f peers, so at least one of the faster peers is correct. Faulty peers
+    /// therefore cannot make the result true at the correct replica with the fastest disk, or at any replica whose disk
+    /// is about as fast. The property does not allocate.
     /// </remarks>
     public bool HasSlowDisk
     {

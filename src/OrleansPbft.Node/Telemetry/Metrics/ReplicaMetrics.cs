@@ -11,8 +11,8 @@ namespace OrleansPbft.Node;
 /// </summary>
 /// <param name="Pending">Requests that wait to be executed.</param>
 /// <param name="InFlight">Sequence numbers that were proposed or voted on, and are not executed yet.</param>
-/// <param name="Received">Envelopes that wait to be verified.</param>
-/// <param name="Queued">Requests that wait at the leader.</param>
+/// <param name="Received">Received messages that wait to be verified.</param>
+/// <param name="Queued">Requests that wait at the primary to be put into a batch.</param>
 /// <param name="Outgoing">Large replies that wait for a later iteration.</param>
 internal sealed record ReplicaGauges(
     int Replica,

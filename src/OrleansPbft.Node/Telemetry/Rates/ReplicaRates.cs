@@ -8,7 +8,7 @@ namespace OrleansPbft.Node;
 /// took. It allocates only at the start.
 /// </summary>
 /// <param name="gate">
-/// The lock of the replica's timelines. Callers of the Add methods must hold the lock, except for
+/// The lock of the owning <see cref="ReplicaTimelines"/>. Callers of the Add methods must hold the lock, except for
 /// <see cref="AddFlush"/>. All other members take the lock themselves.
 /// </param>
 internal sealed class ReplicaRates(ReplicaId replica, Lock gate)

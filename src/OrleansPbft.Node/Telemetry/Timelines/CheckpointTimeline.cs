@@ -1,6 +1,9 @@
 namespace OrleansPbft.Node;
 
-/// <summary>The timeline of one checkpoint at one replica.</summary>
+/// <summary>
+/// When one replica took a checkpoint, exchanged its CHECKPOINT messages, and found it stable. Times are in
+/// microseconds since 1970; 0 means never.
+/// </summary>
 /// <param name="replicas">The number of replicas; 0 if no messages are recorded.</param>
 internal sealed class CheckpointTimeline(int replicas) : Timeline
 {

@@ -3,8 +3,8 @@ using System.Buffers.Binary;
 namespace OrleansPbft.Node;
 
 /// <summary>
-/// The messages of one kind for one slot, view change or checkpoint: what the replica itself sent, and what its peers
-/// sent.
+/// Records the messages of one kind, such as PREPARE, for the diagram of one sequence number, view change or
+/// checkpoint: what the replica itself sent, and what its peers sent.
 /// </summary>
 /// <param name="replicas">The number of replicas; 0 if no messages are recorded.</param>
 internal sealed class MessageExchange(int replicas)
@@ -74,7 +74,8 @@ internal struct ReceivedMessage
     public ulong Content;
 
     /// <summary>
-    /// When this replica sent its own message of this kind to the peer again, or relayed another replica's.
+    /// When this replica first retransmitted a message of this kind to that peer: its own message, or a copy of the
+    /// primary's PRE-PREPARE.
     /// </summary>
     public long ResentAt;
 

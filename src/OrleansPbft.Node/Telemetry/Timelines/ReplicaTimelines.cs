@@ -6,8 +6,8 @@ using OrleansPbft.Security;
 namespace OrleansPbft.Node;
 
 /// <summary>
-/// Keeps the timelines of one replica: one for each recent slot, view change and checkpoint. Spans, metrics and
-/// diagrams come from them.
+/// Keeps the timelines of one replica. A timeline holds the times of the messages and phases of one recent slot
+/// (sequence number), view change or checkpoint. Spans, metrics and diagrams are made from the timelines.
 /// </summary>
 /// <remarks>
 /// The replica's loop writes the timelines, and the HTTP API reads copies. One lock guards all timelines, and is held
@@ -42,9 +42,9 @@ internal sealed class ReplicaTimelines
     private readonly TimelineRing<ViewTimeline> _views;
     private readonly TimelineRing<CheckpointTimeline> _checkpoints;
     private readonly RequestArrivals? _requests;
-    private long _view; // the machine's view at its last step
+    private long _view; // the replica's view when it last handled an input
     private long _executed;
-    private long _reportedView; // the machine's view in its last report
+    private long _reportedView; // the view in the replica's last event about a view change
 
     /// <summary>Allocates the timelines.</summary>
     /// <param name="forDiagrams">
@@ -81,7 +81,7 @@ internal sealed class ReplicaTimelines
         }
     }
 
-    /// <summary>Records an authentic input that the machine is about to handle.</summary>
+    /// <summary>Records an authenticated input that the replica is about to handle.</summary>
     public void OnArrived(in Arrival arrival, View view, SequenceNumber executed)
     {
         var kind = arrival.Input.Kind;
@@ -130,7 +130,8 @@ internal sealed class ReplicaTimelines
             }
 
             var (exchange, sender, about, content) = Find(message);
-            // A further SUSPECT renews the suspicion or gives up the view, so it is not recorded as a retransmission.
+            // A replica sends SUSPECT to ask for a view change. A further SUSPECT renews that request or makes it
+            // final, so it is not recorded as a retransmission.
             if (message.Kind == InputKind.Suspect && exchange?.Own.At > 0)
                 return;
             if (effect.Kind == EffectKind.Broadcast)
@@ -193,7 +194,10 @@ internal sealed class ReplicaTimelines
         return traced;
     }
 
-    /// <summary>Records that the replica suspected a view, gave it up, left it, or entered the next.</summary>
+    /// <summary>
+    /// Records a stage of a view change: the replica has suspected its view's primary, given up the view (made the
+    /// suspicion final), left the view (sent its VIEW-CHANGE), or entered the next view.
+    /// </summary>
     /// <returns>A copy of the timeline of that view change.</returns>
     public ViewTimeline OnViewChanging(in ProtocolEvent what, Instant now)
     {

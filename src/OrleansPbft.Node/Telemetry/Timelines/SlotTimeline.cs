@@ -4,8 +4,8 @@ using OrleansPbft.Core;
 namespace OrleansPbft.Node;
 
 /// <summary>
-/// The timeline of one sequence number at one replica. Until the slot is executed, the records of a later view replace
-/// those of an earlier view.
+/// The times of the messages and phases of one sequence number (a slot) at one replica. Until the slot is executed, the
+/// records of a later view replace those of an earlier view.
 /// </summary>
 /// <param name="replicas">The number of replicas; 0 if no messages are recorded.</param>
 internal sealed class SlotTimeline(int replicas) : Timeline
@@ -16,8 +16,8 @@ internal sealed class SlotTimeline(int replicas) : Timeline
     private int _operationLength;
 
     /// <summary>
-    /// The PRE-PREPAREs. The primary also records its own proposal as received, because the proposal reaches the
-    /// replica as a message from its leader.
+    /// The PRE-PREPAREs. The primary also records its own PRE-PREPARE as received, because it delivers that message to
+    /// itself.
     /// </summary>
     public MessageExchange Proposals { get; private set; } = new(replicas);
 
@@ -67,7 +67,8 @@ internal sealed class SlotTimeline(int replicas) : Timeline
     public string? TraceParent { get; set; }
 
     /// <summary>
-    /// The leader's span, which is the parent of the phases' spans; default if they are not recorded.
+    /// The span in which the primary ordered the batch, which is the parent of the phases' spans; default if they are
+    /// not recorded.
     /// </summary>
     public ActivityContext Trace { get; set; }
 
@@ -136,7 +137,7 @@ internal sealed class SlotTimeline(int replicas) : Timeline
             {
                 if (First.Id != batch.Requests[0].Id)
                     First = new() { Id = batch.Requests[0].Id };
-                var operation = batch.Requests[0].Operations.FirstOrDefault().Span; // empty for a session's opening
+                var operation = batch.Requests[0].Operations.FirstOrDefault().Span; // a request may have none
                 _operationLength = Math.Min(MaxOperationBytes, operation.Length);
                 operation[.._operationLength].CopyTo(_operation);
             }
@@ -185,7 +186,8 @@ internal sealed class SlotTimeline(int replicas) : Timeline
 
 /// <summary>How long a slot was in a phase.</summary>
 /// <param name="Trace">
-/// The leader's span, which is the parent of the phase's span; default if it is not recorded.
+/// The span in which the primary ordered the batch, which is the parent of the phase's span; default if it is not
+/// recorded.
 /// </param>
 /// <param name="Digest">The first bytes of the batch's digest.</param>
 /// <param name="Began">When the phase began, in microseconds since 1970; 0 if that is not known.</param>

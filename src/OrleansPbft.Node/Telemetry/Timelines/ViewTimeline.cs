@@ -15,7 +15,7 @@ internal sealed class ViewTimeline(int replicas) : Timeline
     /// <summary>When the new view became active here.</summary>
     public long EnteredAt { get; set; }
 
-    /// <summary>The SUSPECTs of the previous view.</summary>
+    /// <summary>The SUSPECT messages with which replicas asked to end the previous view.</summary>
     public MessageExchange Suspects { get; private set; } = new(replicas);
 
     public MessageExchange ViewChanges { get; private set; } = new(replicas);

@@ -5,14 +5,14 @@ using OrleansPbft.Security;
 
 namespace OrleansPbft.Node;
 
-/// <summary>The trace of a request that waits.</summary>
+/// <summary>The trace context of a request that waits to be ordered or executed.</summary>
 /// <param name="Context">The parent span, or the trace that begins here.</param>
 /// <param name="TraceParent">The trace context as it arrived; null if the trace begins here.</param>
 internal readonly record struct RequestTrace(ActivityContext Context, string? TraceParent, Instant Arrived);
 
 /// <summary>
-/// Keeps the trace contexts of the requests that wait at a replica or its leader. Both the number of contexts and the
-/// rate at which they are added are limited. Not thread-safe.
+/// Keeps the trace contexts of the requests that wait at a replica to be ordered or executed. Both the number of
+/// contexts and the rate at which they are added are limited. Not thread-safe.
 /// </summary>
 /// <param name="beginsTraces">
 /// Whether to begin a sampled trace for a request that arrives without a trace context.

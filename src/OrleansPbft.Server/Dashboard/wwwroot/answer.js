@@ -1,8 +1,8 @@
-// The line above the diagram with the silo's answer to what the user did last.
+// Shows the result of the user's last action in the line above the diagram.
 
 import { byId, el, replace, setAttribute } from './dom.js';
 
-/** Shows an answer, and a detail if there is one. */
+/** Shows a result, with an optional detail. */
 export function say(text, detail) {
   answer(text, detail, null);
 }

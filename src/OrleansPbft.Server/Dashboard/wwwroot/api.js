@@ -1,4 +1,4 @@
-// Talks to the silo that served this page. The page's security policy allows no other server.
+// Calls the HTTP API of the silo that served this page. The page's Content Security Policy allows no other server.
 
 const tokenKey = 'pbft.token';
 
@@ -6,7 +6,7 @@ const tokenKey = 'pbft.token';
 export class ApiError extends Error {
   constructor(status, code, detail) {
     super(detail);
-    this.status = status; // 0: nobody answered
+    this.status = status; // the HTTP status; 0 if there was no response
     this.code = code;
   }
 }
@@ -15,17 +15,17 @@ export function hasToken() {
   return sessionStorage.getItem(tokenKey) !== null;
 }
 
-/** Sends this token with every request, until the tab is closed. */
+/** Stores the operator's bearer token, which is sent with every request until the tab is closed. */
 export function setToken(token) {
   sessionStorage.setItem(tokenKey, token);
 }
 
-/** Reads a document. */
+/** Fetches and parses a JSON document. */
 export function read(path) {
   return exchange('GET', path);
 }
 
-/** Reads a text as it is. */
+/** Fetches a response as plain text. */
 export async function readText(path) {
   const response = await send(path, { headers: {} });
   return response.text().catch(() => {
@@ -33,7 +33,7 @@ export async function readText(path) {
   });
 }
 
-/** Reads a document that not every silo has; null if this one does not. */
+/** Fetches a JSON document that not every silo offers. Returns null for status 404. */
 export async function readIfAny(path) {
   try {
     return await read(path);
@@ -43,18 +43,21 @@ export async function readIfAny(path) {
   }
 }
 
-/** Changes something. The body is an object, or JSON as text. */
+/** Sends a PUT, POST or DELETE, and returns the parsed response. The body is an object, or JSON as text. */
 export function change(method, path, body) {
   return exchange(method, path, body);
 }
 
-/** Opens a stream of server-sent events, and returns them as { name, data }. The browser's EventSource cannot send a token. */
+/**
+ * Opens a stream of server-sent events, and returns them as { name, data }. This uses fetch, because the browser's
+ * EventSource cannot send an Authorization header.
+ */
 export async function openEvents(path, signal) {
   const response = await send(path, { headers: { Accept: 'text/event-stream' }, signal });
   return eventsOf(response.body.pipeThrough(new TextDecoderStream()).getReader());
 }
 
-/** Ends when the stream ends or breaks. The silo writes each field in one line. */
+/** Parses events until the stream ends or breaks. The silo never splits a field over several lines. */
 async function* eventsOf(reader) {
   let rest = '';
   for (;;) {
@@ -69,7 +72,10 @@ async function* eventsOf(reader) {
   }
 }
 
-/** A balance above 2^53 would be shown rounded. JSON.stringify writes raw JSON as it came. */
+/**
+ * A reviver for JSON.parse. Numbers above 2^53 would be rounded, so they are kept as raw JSON, which JSON.stringify
+ * writes with the original digits.
+ */
 function keepLargeIntegers(key, value, context) {
   return typeof value === 'number' && Math.abs(value) > Number.MAX_SAFE_INTEGER && JSON.rawJSON ? JSON.rawJSON(context.source) : value;
 }
@@ -85,9 +91,10 @@ async function exchange(method, path, body) {
   }
 }
 
-/** Sends a request with the token, if this tab has one. Returns the response only if it is a success. */
+/** Sends a request, with the token if this tab has one. Throws an ApiError unless the response is a success. */
 async function send(path, request) {
-  // fetch would throw for some characters that a person can type. No token has them, so the silo says that it is wrong.
+  // Replace characters outside printable ASCII, for which fetch may throw. No valid token contains them, so the silo
+  // then reports a wrong token.
   if (hasToken()) request.headers.Authorization = `Bearer ${sessionStorage.getItem(tokenKey).replace(/[^ -~]/g, '?')}`;
   let response;
   try {

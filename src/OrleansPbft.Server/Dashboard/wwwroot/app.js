@@ -1,4 +1,5 @@
-// Connects the parts of the page: passes what the silo sends to the panels.
+// The dashboard's entry point. It passes the data from the silo's event stream to the panels. A trace is the recorded
+// message exchange of one batch, view change or checkpoint.
 
 import { ApiError, hasToken, readIfAny } from './api.js';
 import { LiveView } from './charts.js';
@@ -19,7 +20,10 @@ import { TraceStrip } from './traces.js';
 
 const healthMs = 5000;
 
-/** The events that begin or change a trace which the stream does not send. It sends only those of requests. */
+/**
+ * The stream announces only the traces of requests. These events show that the trace of a view change or checkpoint has
+ * begun or changed, so the list of traces must be reloaded.
+ */
 const notStreamed = new Set(['Suspected', 'ViewEntered', 'CheckpointStable']);
 
 const cluster = new ClusterView();
@@ -47,7 +51,7 @@ const store = new StoreForm({
   written: (sequence) => traces.pick(`n${sequence}`),
   used: (key) => ledger.showHistory(key),
 });
-let boot = null; // the run of the silo that the page shows
+let boot = null; // the silo's boot id in the last status
 
 /** Loads everything that the stream does not send. If that fails, the next connection tries again. */
 async function begin() {
@@ -59,7 +63,8 @@ async function begin() {
 
 function showStatus(status) {
   if (status.bootId !== boot) {
-    // The silo was restarted or has entered an epoch, so its earlier traces and events are out of date.
+    // The silo was restarted or the cluster's configuration has changed, so the earlier traces and events are out of
+    // date.
     if (boot !== null) {
       events.clear();
       traces.forget();
@@ -95,10 +100,10 @@ function showState(state) {
   setText(byId('connection'), words[0]);
   setText(byId('banner'), words[1]);
   show(byId('banner'), words[1] !== '');
-  show(byId('api-links'), !hasToken()); // a link cannot send it
+  show(byId('api-links'), !hasToken()); // a hyperlink cannot send the token
 }
 
-/** Ignores errors of a silo that does not answer, because the banner shows that already. */
+/** Runs an action and ignores API errors, because the banner already shows when the silo does not answer. */
 async function ignoreSilence(act) {
   try {
     await act();

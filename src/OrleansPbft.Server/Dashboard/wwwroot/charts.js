@@ -130,7 +130,7 @@ class Chart {
   }
 }
 
-/** 1, 2 or 5 times a power of ten, not below the value. */
+/** Rounds a value up to 1, 2 or 5 times a power of ten. */
 function niceCeiling(value) {
   const power = 10 ** Math.floor(Math.log10(value));
   return [1, 2, 5, 10].find((factor) => factor * power >= value * 0.999) * power;
@@ -138,10 +138,13 @@ function niceCeiling(value) {
 
 const phaseOrder = ['pre-prepare', 'prepare', 'commit', 'execute', 'reply'];
 
-/** A phase counts as slow if it takes a replica this many times as long as the median replica, and at least this many microseconds. */
+/**
+ * A replica's phase is marked as slow if its 99th percentile exceeds both slowFactor times that of the median replica
+ * and slowLeastUs microseconds.
+ */
 const slowFactor = 2;
 const slowLeastUs = 1000;
-/** Fewer requests than this say nothing about a replica. */
+/** A phase with fewer measurements than this is never marked as slow. */
 const slowLeastCount = 20;
 
 function showPhases(phases) {

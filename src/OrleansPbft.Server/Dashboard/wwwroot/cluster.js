@@ -3,7 +3,7 @@
 import { byId, el, replace, setAttribute, setText, show } from './dom.js';
 import { count, list, plural, shortDigest } from './format.js';
 
-/** A sign for each state, for people who cannot tell the colours apart. */
+/** A symbol for each state, for people who cannot tell the colours apart. */
 const signs = {
   Normal: '●',
   ViewChanging: '◐',
@@ -16,12 +16,18 @@ const signs = {
   Unreachable: '○',
 };
 
-/** True if a replica counts for the quorum. One that is faulty on purpose does not, even if it reports that it is fine. */
+/**
+ * True if a replica counts towards the quorum. A replica with an injected fault does not, even if it reports that it is
+ * ready.
+ */
 export function works(replica) {
   return Boolean(replica.health?.isReady) && !replica.fault;
 }
 
-/** Describes all n replicas, in their order. Those of other organisations are known by what this silo's replica hears of them. */
+/**
+ * Describes all n replicas, in the order of their ids. The status lacks the replicas of other organisations, so their
+ * state comes from what this silo's replica reports about its peers.
+ */
 export function seats(status) {
   const known = new Map(status.replicas.map((replica) => [replica.id, replica]));
   const heard = new Map((status.replicas[0]?.health?.peers ?? []).map((peer) => [peer.id, peer.state]));
@@ -146,7 +152,7 @@ class ReplicaRow {
   update(replica, { primary, verdict, newest }) {
     show(this.badge, primary);
     setAttribute(this.summary, 'data-works', works(replica));
-    // A replica that is faulty on purpose may report that it is fine. Then the row shows only the fault.
+    // A replica with an injected fault may still report the state Normal. The row then shows only the fault.
     const isFault = Boolean(replica.fault);
     setText(this.state, `${signs[replica.state] ?? '?'} ${replica.state}`);
     show(this.state, !(isFault && replica.state === 'Normal'));

@@ -16,12 +16,12 @@ export function ask(dialog, reason) {
       resolve(answer);
     };
     form.onsubmit = (event) => {
-      event.preventDefault(); // the page's policy forbids submitting forms
+      event.preventDefault(); // the Content Security Policy forbids submitting forms
       const answer = input.value.trim();
       if (answer !== '') done(answer);
     };
     dialog.querySelector('.cancel').onclick = () => done(null);
-    dialog.oncancel = (event) => { // the key Escape
+    dialog.oncancel = (event) => { // the user has pressed Escape
       event.preventDefault();
       done(null);
     };

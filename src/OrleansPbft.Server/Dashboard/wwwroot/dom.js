@@ -7,7 +7,10 @@ export function el(name, attributes = {}, ...children) {
   return fill(document.createElement(name), attributes, children);
 }
 
-/** Makes an SVG element. Use attributes and classes for its looks, because the page's policy allows no inline style. */
+/**
+ * Makes an SVG element. Style it with attributes and classes, because the Content Security Policy allows no inline
+ * styles.
+ */
 export function svg(name, attributes = {}, ...children) {
   return fill(document.createElementNS(svgNamespace, name), attributes, children);
 }
@@ -52,7 +55,7 @@ export function replace(node, ...children) {
   node.replaceChildren(...children.filter((child) => child !== null && child !== undefined));
 }
 
-/** How much larger than normal the letters are. Diagrams and charts grow with them. */
+/** The ratio of the current font size to the normal size. Diagrams and charts are scaled by this factor. */
 export function letterScale() {
   return parseFloat(getComputedStyle(document.documentElement).fontSize) / 15;
 }
@@ -64,5 +67,5 @@ export function save(name, text, type) {
   link.href = address;
   link.download = name;
   link.click();
-  setTimeout(() => URL.revokeObjectURL(address), 10_000); // some browsers read it after the click has returned
+  setTimeout(() => URL.revokeObjectURL(address), 10_000); // some browsers read the URL after click() has returned
 }

@@ -26,7 +26,7 @@ export class EventLog {
     this.#draw();
   }
 
-  /** Adds the events that are not here yet. */
+  /** Adds the events that are not in the list yet. */
   merge(events) {
     const known = new Set(this.#events.map((event) => event.id));
     this.#events.push(...events.filter((event) => !known.has(event.id)));
@@ -35,7 +35,7 @@ export class EventLog {
     this.#draw();
   }
 
-  /** Adds an event, unless it is here already, as after a reconnection. */
+  /** Adds an event, unless it is already in the list, as can happen after a reconnection. */
   add(event) {
     if (this.#events.some((one) => one.id === event.id)) return;
     this.#events.unshift(event);

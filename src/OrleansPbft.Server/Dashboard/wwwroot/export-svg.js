@@ -16,7 +16,7 @@ export function toSvgFile(diagram, title) {
 
     node.removeAttribute('class');
   });
-  copy.querySelector('g[transform]')?.removeAttribute('transform'); // moves the names of a scrolled diagram back to the left
+  copy.querySelector('g[transform]')?.removeAttribute('transform'); // moves the replicas' names in a scrolled diagram back to the left
   const namespace = 'http://www.w3.org/2000/svg';
   const ground = document.createElementNS(namespace, 'rect');
   ground.setAttribute('width', '100%');

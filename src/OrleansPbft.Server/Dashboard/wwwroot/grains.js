@@ -9,10 +9,10 @@ const shownOperations = 50;
 const textTypes = new Set(['String', 'Char', 'Guid', 'DateTime', 'DateTimeOffset', 'DateOnly', 'TimeOnly', 'TimeSpan', 'Uri', 'ClientId']);
 
 export class GrainsPanel {
-  #types = null; // null until they are asked for
+  #types = null; // the grain types; null until they are first requested
   #keys = [];
-  #newest = null; // the sequence number and position of the newest operation that is shown
-  #sequence = null; // of the trace that is shown
+  #newest = null; // identifies the newest listed operation, by its sequence number and its position in the batch
+  #sequence = null; // the sequence number whose message diagram (trace) is shown
 
   /**
    * on.pick(sequence) shows the trace of a sequence number. on.types(names) is called once the types are known, and
@@ -36,7 +36,7 @@ export class GrainsPanel {
       try {
         this.#types = await read('/v1/grains');
       } catch (error) {
-        this.#types = null; // the next status asks again
+        this.#types = null; // the next call of update() retries
         throw error;
       }
 
@@ -47,7 +47,7 @@ export class GrainsPanel {
     });
   }
 
-  /** Lists the calls of a request's trace below its diagram. */
+  /** Lists the grain calls that a batch executed, below that batch's diagram. */
   async showTrace(trace) {
     const sequence = (this.#sequence = trace?.kind === 'request' && this.#types !== null ? trace.sequence : null);
     show(byId('trace-calls'), false);
@@ -65,7 +65,7 @@ export class GrainsPanel {
       await act();
     } catch (error) {
       if (!(error instanceof ApiError)) throw error;
-      if (error.status !== 0) setText(byId('grain-note'), error.message); // the banner shows a silo that does not answer
+      if (error.status !== 0) setText(byId('grain-note'), error.message); // status 0 means no response, which the banner reports
     }
   }
 
@@ -127,7 +127,7 @@ export class GrainsPanel {
     const inputs = method.parameters.map((parameter) => el('input', { placeholder: parameter.type, spellcheck: 'false', required: !parameter.isOptional && parameter.type !== 'String' }));
     const answer = el('output');
     const call = async (event) => {
-      event.preventDefault(); // the page's policy forbids submitting forms
+      event.preventDefault(); // the Content Security Policy forbids submitting forms
       if (!this.key.reportValidity()) return;
       const given = method.parameters.findLastIndex((parameter, i) => !parameter.isOptional || inputs[i].value !== '') + 1;
       // The arguments are sent as they were typed, because JSON.parse would round large numbers.
@@ -162,7 +162,10 @@ function cellsOf(call) {
   ];
 }
 
-/** JSON stays as it is, unless a text is wanted. Anything else is a text, such as the name of an enum value. */
+/**
+ * Converts a typed argument to JSON. Valid JSON is kept, unless the parameter's type is written as a string. Anything
+ * else, such as the name of an enum value, becomes a JSON string.
+ */
 function toJson(text, type) {
   if (textTypes.has(type)) return JSON.stringify(text);
   try {

@@ -1,4 +1,5 @@
-// Shows the state, journals, links and sessions, for an operator who looks for the cause of a problem.
+// Shows the size of the state, the journals (write-ahead logs), the links (TLS connections to peers) and the client
+// sessions, for an operator who looks for the cause of a problem.
 
 import { readIfAny } from './api.js';
 import { byId, el, replace, setText, show } from './dom.js';
@@ -7,7 +8,10 @@ import { bytes, count, duration } from './format.js';
 export class HealthView {
   #isFederation = false;
 
-  /** Asks for the journals, and in a federation for the links. */
+  /**
+   * Fetches the figures of the journals and the links. Only a federation, whose replicas run on independent silos, has
+   * links.
+   */
   async refresh() {
     const [journals, links] = await Promise.all([readIfAny('/v1/journal'), this.#isFederation ? readIfAny('/v1/links') : null]);
     showJournals(journals);
@@ -28,7 +32,7 @@ export class HealthView {
   }
 }
 
-/** Says how large the state is, and how far each transfer has come. */
+/** Shows the size of the replicated state, and the progress of each state transfer. */
 function showState(replicas) {
   const known = replicas.filter((replica) => replica.health?.storage).map(({ id, health }) => ({ id, ...health.storage }));
   if (known.length === 0) return;
@@ -49,7 +53,7 @@ function showJournals(journals) {
 
 function showLinks(links) {
   show(byId('link-table'), links !== null);
-  setText(byId('link-note'), links === null ? 'There are no links, because all replicas are in this process.' : '');
+  setText(byId('link-note'), links === null ? 'There are no links, because these replicas exchange their messages by grain calls.' : '');
   replace(byId('link-rows'), ...(links ?? []).flatMap((link) => {
     const line = row(link.peer, link.address, link.isOpen ? 'open' : 'closed', bytes(link.queuedBytes), count(link.dropped));
     const problem = [link.problem, link.refusal].filter(Boolean).join(' ');

@@ -1,4 +1,4 @@
-// Names and explains the kinds of messages, phases and marks.
+// The names and explanations of the messages, phases and marks in a sequence diagram. A mark flags an unusual message.
 
 /** The kinds of messages, in the order in which a request causes them. */
 export const messageKinds = {
@@ -16,7 +16,7 @@ export const messageKinds = {
 
 export const phaseNames = ['pre-prepare', 'prepare', 'commit', 'execute', 'reply'];
 
-/** The sign on the line of a marked message, for people who cannot tell colours or dashes apart. */
+/** The symbol on the arrow of a marked message, for people who cannot tell colours or dashes apart. */
 export const marks = {
   missing: { sign: '✕', legend: 'never arrived' },
   lying: { sign: '!', legend: 'contradicts other messages' },
@@ -24,12 +24,12 @@ export const marks = {
   unseen: { sign: '?', legend: 'one end is at another silo' },
 };
 
-/** The kind in capitals, as the paper writes it: PREPARE. */
+/** A message kind in capitals, as the PBFT paper writes it, such as PREPARE. */
 export function shout(kind) {
   return kind.toUpperCase();
 }
 
-/** The name of a lane: the client, or replica 2. */
+/** The name of a lane, which is one participant's line in the diagram: "the client", or for example "replica 2". */
 export function nameOf(lane) {
   return lane < 0 ? 'the client' : `replica ${lane}`;
 }

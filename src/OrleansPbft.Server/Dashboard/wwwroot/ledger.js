@@ -1,22 +1,23 @@
-// The ledger: its size, the calls that changed a key or a grain, and the receipt of each.
+// The panel for the ledger, which is the log of executed operations. It shows the ledger's size, the history of a key
+// or grain (the calls that changed it), and each call's receipt (a quorum's signed proof of the call).
 
 import { ApiError, read, readText } from './api.js';
 import { byId, el, replace, save, setAttribute, setText, show } from './dom.js';
 import { bytes, count } from './format.js';
 
-const store = ''; // in place of a grain type: the key is one of the key-value store
-const shownChars = 300; // a call can have hundreds of kilobytes, and its receipt has them all
+const store = ''; // used in place of a grain type, to select the key-value store
+const shownChars = 300; // a call can have hundreds of kilobytes; its receipt has the full text
 
 export class LedgerPanel {
   #clusterId = null;
-  #query = null; // the history that is shown. Answers to earlier ones are ignored
+  #query = null; // the query whose history is shown; responses to earlier queries are ignored
 
   constructor() {
     this.panel = byId('ledger');
     this.type = byId('history-type');
     this.key = byId('history-key');
     byId('history-form').addEventListener('submit', (event) => {
-      event.preventDefault(); // the page's policy forbids submitting forms
+      event.preventDefault(); // the Content Security Policy forbids submitting forms
       this.showHistory(this.key.value, this.type.value);
     });
     byId('receipt-close').addEventListener('click', () => byId('receipt-dialog').close());
@@ -29,7 +30,7 @@ export class LedgerPanel {
     showSize(status.replicas);
     if (status.clusterId === this.#clusterId) return;
     this.#clusterId = status.clusterId;
-    this.#begin(null); // in another cluster, the same index is another call
+    this.#begin(null); // clears the history, whose ledger indexes belong to the previous cluster
     if (services.includes('KeyValueStore')) this.#offer('the key-value store', store);
   }
 
@@ -38,7 +39,10 @@ export class LedgerPanel {
     for (const type of types) this.#offer(type, type);
   }
 
-  /** Lists the newest calls that changed a key. The list is not polled, because a history may read the ledger's whole index. */
+  /**
+   * Lists the newest calls that changed a key. The list is not refreshed automatically, because each query may make the
+   * silo scan the ledger's whole index.
+   */
   showHistory(key, type = store) {
     if (this.panel.hidden || key === '') return;
     [this.type.value, this.key.value] = [type, key];
@@ -80,7 +84,7 @@ export class LedgerPanel {
   }
 }
 
-/** Says how large the ledger is at the most advanced replica, which is also the one that answers for histories. */
+/** Shows the ledger's size at the most advanced replica, from which the silo also reads the histories. */
 function showSize(replicas) {
   const [ledger] = replicas.map((replica) => replica.health?.storage?.ledger).filter(Boolean).toSorted((a, b) => b.count - a.count);
   if (!ledger) return;
@@ -106,14 +110,14 @@ function shorten(text) {
 
 async function showReceipt(index, button) {
   setText(byId('ledger-problem'), '');
-  setAttribute(button, 'aria-busy', true); // it takes a quorum, so it may take until the silo's timeout
+  setAttribute(button, 'aria-busy', true); // a quorum must sign the receipt, so the request may last until the silo's time-out
   try {
     const receipt = await readText(`/v1/receipts/${index}`);
     const file = `${index}.tlog-proof`;
     setText(byId('receipt-title'), `The receipt of entry ${index}`);
     setText(byId('receipt-text'), receipt);
     setText(byId('receipt-command'), `pbft ledger verify ${file} --cluster cluster.json`);
-    byId('receipt-download').onclick = () => save(file, receipt, 'application/octet-stream'); // as text, browsers would add .txt
+    byId('receipt-download').onclick = () => save(file, receipt, 'application/octet-stream'); // with a text type, browsers would append .txt
     byId('receipt-dialog').showModal();
   } catch (error) {
     if (!(error instanceof ApiError)) throw error;

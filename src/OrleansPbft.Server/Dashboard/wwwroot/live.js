@@ -1,4 +1,5 @@
-// Follows the silo's server-sent events, and reconnects. If the silo requires its token, this is where the page learns it.
+// Follows the silo's server-sent events, and reconnects. Asks the user for the operator's token if the silo requires
+// it.
 
 import { ApiError, openEvents, read, readIfAny, setToken } from './api.js';
 
@@ -7,7 +8,10 @@ const retryMaxMs = 5000;
 const pollMs = 2000;
 const documents = new Set(['status', 'live', 'protocol', 'trace']);
 
-/** How long the stream may be silent before the connection counts as lost. The silo sends its rates every second. */
+/**
+ * How long the stream may be silent before the connection counts as lost. A working silo sends its throughput every
+ * second.
+ */
 const silenceMs = 20_000;
 
 /** Follows a silo until the page is closed, or until the user declines to give the token.
@@ -22,7 +26,7 @@ export async function follow(on) {
     try {
       if (await listen(on)) {
         retryMs = retryFirstMs;
-        await pause(retryFirstMs / 2); // it worked before, so it probably works again
+        await pause(retryFirstMs / 2); // the stream worked until now, so reconnect quickly
       } else {
         await poll(on);
         await pause(pollMs);
@@ -42,7 +46,9 @@ export async function follow(on) {
   }
 }
 
-/** Passes on the events of one stream, until it ends or falls silent. Returns false if there is no stream. */
+/**
+ * Passes on the events of one stream, until the stream ends or falls silent. Returns false if no stream can be opened.
+ */
 async function listen(on) {
   const connection = new AbortController();
   const watch = () => setTimeout(() => connection.abort(), silenceMs);
@@ -54,14 +60,14 @@ async function listen(on) {
     for await (const { name, data } of events) {
       clearTimeout(watchdog);
       watchdog = watch();
-      // In a task of its own, so that an error in one panel does not end the stream.
+      // Run the handler in its own microtask, so that an error in one panel does not end the stream.
       if (documents.has(name)) queueMicrotask(() => on[name](JSON.parse(data)));
     }
 
     return true;
   } catch (error) {
     if (!(error instanceof ApiError)) throw error;
-    return false; // poll finds out why
+    return false; // the caller falls back to poll(), which reports the cause
   } finally {
     clearTimeout(watchdog);
   }

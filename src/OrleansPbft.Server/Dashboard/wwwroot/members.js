@@ -1,4 +1,5 @@
-// The members of a cluster of several processes, the open proposals, and what began each of the last epochs.
+// The panel for the cluster's members (the organisations that run its replicas), the open proposals to change the
+// configuration, and the most recent changes. Each change begins a new epoch.
 
 import { ApiError, read } from './api.js';
 import { byId, el, replace, setText, show } from './dom.js';
@@ -11,7 +12,7 @@ export class MembersPanel {
   #isStarted = false;
   #shown = null; // the last document, as text
 
-  /** Shows the panel if the cluster has members. A local one has none. */
+  /** Shows the panel if the cluster has members. A cluster whose replicas all run in one process has none. */
   update(services) {
     if (this.#isStarted || !services.split(',').includes('Configuration')) return;
     this.#isStarted = true;

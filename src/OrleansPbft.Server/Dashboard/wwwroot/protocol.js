@@ -1,4 +1,6 @@
-// The panel that shows a trace, as a diagram with steps and zoom, as a waterfall of phases, and as a table. It also exports the diagram.
+// The panel that shows a trace, which is the recorded message exchange of one batch, view change or checkpoint. It has
+// a sequence diagram, a waterfall of the phases, and a table. The user can zoom and export the diagram, and walk
+// through it in steps. A step is the messages of one kind from one sender.
 
 import { byId, el, letterScale, replace, save, setAttribute, setText, show } from './dom.js';
 import { toSvgFile } from './export-svg.js';
@@ -9,11 +11,11 @@ import { describe, drawSequence, drawWaterfall, highlight, phasesOf, showStep } 
 
 const maxZoom = 64;
 const playMs = 900;
-const maxTableRows = 2000; // n = 31 has 1,900 messages, and nobody reads more than this
+const maxTableRows = 2000; // enough for one batch among 31 replicas, which takes about 1,900 messages
 
 export class ProtocolPanel {
   #trace = null;
-  #cluster = null; // shown as a trace without messages, until there is one
+  #cluster = null; // a placeholder trace without messages, shown until there is a real trace
   #layout = null;
   #diagram = null;
   #step = null; // the current step; null for all steps
@@ -22,7 +24,7 @@ export class ProtocolPanel {
   #timer = 0;
   #width = 0;
 
-  /** onLayout(layout) gets the positions in each diagram that is drawn. */
+  /** onLayout(layout) is called with the computed positions whenever a diagram is drawn. */
   constructor(onLayout) {
     this.onLayout = onLayout;
     this.scroller = byId('diagram');
@@ -46,7 +48,10 @@ export class ProtocolPanel {
     }).observe(this.scroller);
   }
 
-  /** Gets a new status. Before the first trace, the diagram shows only the replicas, so that they can already be made faulty. */
+  /**
+   * Takes a new cluster status. Before the first trace, the diagram shows only the replicas, so that the user can
+   * already click on them to inject faults.
+   */
   update({ n, f, quorum, primary }) {
     this.#cluster = {
       id: null, title: 'No trace yet', replicas: n, tolerated: f, quorum, primary, durationUs: 0, complete: true, messages: [], phases: [], events: [],
@@ -181,7 +186,7 @@ export class ProtocolPanel {
     act();
   }
 
-  // Zoom and looks
+  // Zoom and appearance
 
   #setZoom(zoom) {
     const middle = (this.scroller.scrollLeft + this.scroller.clientWidth / 2) / this.scroller.scrollWidth;
@@ -217,7 +222,7 @@ export class ProtocolPanel {
     const details = byId('message-table');
     const { messages } = this.#trace;
     setText(byId('message-count'), plural(messages.length, 'message'));
-    if (!details.open) return; // the table is closed
+    if (!details.open) return; // the table is filled when the user expands it
     const rows = messages.slice(0, maxTableRows).map((message) => el('tr', {},
       el('td', {}, message.kind), el('td', {}, nameOf(message.from)), el('td', {}, nameOf(message.to)),
       el('td', { class: 'number' }, duration(message.sentUs)), el('td', { class: 'number' }, duration(message.arrivedUs)),

@@ -1,4 +1,5 @@
-// The names of the replicas in the diagram. Each is a button with a menu that makes the replica faulty on purpose, or heals it.
+// The names of the replicas in the diagram. Each name is a button with a menu that injects a fault into the replica, or
+// clears the fault.
 
 import { complain, say } from './answer.js';
 import { ApiError, change, read } from './api.js';
@@ -46,7 +47,7 @@ export class ReplicaNames {
     this.#showFaults();
   }
 
-  /** Shows a new status, which says which replicas are faulty on purpose. */
+  /** Takes a new cluster status, and shows which replicas have injected faults. */
   update(status) {
     this.#faults = new Map(status.replicas.map((replica) => [replica.id, replica.fault]));
     this.#showFaults();
@@ -60,7 +61,10 @@ export class ReplicaNames {
     });
   }
 
-  /** Fills the menu with what this silo allows. The browser shows it, and closes it on Escape or a click elsewhere. */
+  /**
+   * Fills the menu with the faults that this silo can inject. The menu is a popover, which the browser itself opens and
+   * closes.
+   */
   async #open(id) {
     this.#opened = id;
     const list = byId('replica-menu-list');
@@ -94,7 +98,7 @@ export class ReplicaNames {
       ];
     } catch (error) {
       if (!(error instanceof ApiError)) throw error;
-      return [el('p', { class: 'note' }, error.message)]; // if faults are not allowed here, this says how to allow them
+      return [el('p', { class: 'note' }, error.message)]; // if fault injection is disabled, the message says how to enable it
     }
   }
 

@@ -3,14 +3,14 @@
 
 import { messageKinds } from './kinds.js';
 
-const gutter = 88; // the names of the lanes
+const gutter = 88; // the width reserved for the names of the lanes (the participants' lines)
 const rightMargin = 28;
 const bandHeight = 30;
-const bottom = 30; // the time axis
+const bottom = 30; // the height reserved for the time axis
 const minWidth = 330; // in a narrower window the diagram scrolls
 const maxLaneGap = 60;
 const minLaneGap = 19;
-const laneGapTight = 30; // below this, names are short and signs small
+const laneGapTight = 30; // lanes that are closer than this get short names and small symbols
 const diagramHeight = 370;
 const tickRoom = 110;
 const density = 0.72;
@@ -56,7 +56,10 @@ function lanesOf(trace) {
   return trace.messages.some((message) => message.from < 0 || message.to < 0) ? [-1, ...replicas] : replicas;
 }
 
-/** Gives every message a beginning and an end. An unknown time is estimated from other messages of the same kind. */
+/**
+ * Gives every message a send time and an arrival time. An unknown time is estimated from other messages of the same
+ * kind.
+ */
 function complete(trace) {
   const flights = Map.groupBy(trace.messages.filter((one) => one.sentUs !== undefined && one.arrivedUs !== undefined), (one) => one.kind);
   const median = (values) => values.toSorted((a, b) => a - b)[values.length >> 1];
@@ -64,7 +67,7 @@ function complete(trace) {
     const known = flights.get(kind);
     return known ? Math.max(1, median(known.map((one) => one.arrivedUs - one.sentUs))) : Math.max(1, trace.durationUs * 0.08);
   };
-  const starts = Map.groupBy(trace.messages.filter((one) => one.sentUs !== undefined), (one) => one.kind); // of a reply, only the start is known
+  const starts = Map.groupBy(trace.messages.filter((one) => one.sentUs !== undefined), (one) => one.kind); // includes replies, whose arrival is never known
   const usualStart = (kind) => median(starts.get(kind)?.map((one) => one.sentUs) ?? [0]);
   return trace.messages.map((message, index) => {
     const flight = typical(message.kind);
@@ -74,8 +77,10 @@ function complete(trace) {
   });
 }
 
-/** Maps microseconds to positions. With even phases, each band has the same width, and the moments in it are spread over that width.
- *  Their order stays the same, but only the axis shows how long things took. */
+/**
+ * Maps microseconds to x positions. If `even` is true, each phase gets a band of the same width, over which its send
+ * and arrival times are spread. Their order is kept, but distances no longer show durations.
+ */
 function timeScale(trace, messages, starts, even, left, right) {
   const last = Math.max(trace.durationUs, 1, ...messages.map((message) => message.arrived));
   const room = right - left;
@@ -97,7 +102,8 @@ function timeScale(trace, messages, starts, even, left, right) {
   for (const [band, all] of inBand) {
     const isLast = band === starts.length - 1;
     all.forEach((place, index) => {
-      // The moments are denser towards the end. If they were evenly spaced, the arrows from one replica to all others would lie on one line.
+      // Place the times closer together towards the band's end. With even spacing, the arrows from one replica to all
+      // others would overlap in one line.
       const part = (index / Math.max(1, isLast ? all.length - 1 : all.length)) ** density;
       place.x = left + (band + part) * bandRoom;
     });

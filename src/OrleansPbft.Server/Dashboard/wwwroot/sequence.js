@@ -1,10 +1,15 @@
-// Draws a message sequence diagram as SVG, and below it the waterfall of its phases on the same time axis.
+// Draws a message sequence diagram as SVG, and below it the waterfall of its phases on the same time axis. Each
+// participant has a horizontal line (a lane), and each phase a vertical band. A mark flags an unusual message, such as
+// a missing message.
 
 import { setAttribute, svg } from './dom.js';
 import { duration, durations } from './format.js';
 import { marks, nameOf, phaseNames, shout } from './kinds.js';
 
-/** With this many messages or more, arrows are fainter and have no heads, except for marked ones. n = 31 has 1,900 messages. */
+/**
+ * With more messages than this, unmarked arrows are fainter and have no heads. One batch among 31 replicas takes about
+ * 1,900 messages.
+ */
 const denseFrom = 400;
 
 /** Draws the diagram of a layout. Each arrow is an element of the class 'message', with data-kind, data-from, data-to and data-mark. */
@@ -36,7 +41,8 @@ function drawBands(layout) {
     const room = band.x2 - band.x1;
     group.append(svg('rect', { class: index % 2 === 0 ? 'band' : 'band other', x: band.x1, y: 0, width: Math.max(0, room), height: layout.axisY }, svg('title', {}, band.kind)));
     if (index > 0) group.append(svg('line', { class: 'band-edge', x1: band.x1, x2: band.x1, y1: 6, y2: layout.axisY }));
-    // In narrow bands every other name is lower, so that each has twice the room. If that is not enough, the band's title and the steps still show it.
+    // If the bands are narrow, every second name is drawn lower, so that each name has twice the room. A name that
+    // still does not fit is shown only in the band's tooltip.
     if (room * (isNarrow ? 2 : 1) <= widthOf(band)) return;
     names.push(svg('text', { class: 'band-name', x: (band.x1 + band.x2) / 2, y: isNarrow ? 14 + (index % 2) * 15 : 19, 'text-anchor': 'middle' }, band.kind));
   });
@@ -74,7 +80,7 @@ function drawArrow(arrow, isTight, isDense) {
     class: 'message', 'data-index': message.index, 'data-kind': message.kind, 'data-from': message.from, 'data-to': message.to, 'data-mark': message.mark ?? null,
   }, svg('path', { class: 'arrow', d: pathOf(arrow, isTight, isDense && !message.mark) }), svg('title', {}, describe(message)));
   if (message.mark in marks) {
-    // The sign is at the lost or unknown end, or else in the middle.
+    // The mark's symbol is drawn at the end of the arrow that is lost or unknown, or else in the middle.
     const part = message.mark === 'missing' ? 1 : message.mark === 'unseen' ? (message.sentUs === undefined ? 0 : 1) : 0.5;
     const x = arrow.x1 + (arrow.x2 - arrow.x1) * part;
     const y = arrow.y1 + (arrow.y2 - arrow.y1) * part;
@@ -88,7 +94,10 @@ function drawArrow(arrow, isTight, isDense) {
   return group;
 }
 
-/** Draws a line and an open head in one path. It uses no SVG marker, which some programs do not show in an exported file. */
+/**
+ * Draws a line and an open arrowhead in one path. SVG markers are avoided, because some programs do not show them in an
+ * exported file.
+ */
 function pathOf({ x1, y1, x2, y2, hasHead }, isTight, isPlain) {
   const n = (value) => value.toFixed(1);
   const line = `M${n(x1)} ${n(y1)}L${n(x2)} ${n(y2)}`;
@@ -152,7 +161,10 @@ export function phasesOf(trace) {
   return [...phaseNames.filter((name) => present.has(name)), ...[...present].filter((name) => !phaseNames.includes(name))];
 }
 
-/** Shows the diagram up to a step, which is highlighted. If the step is null, shows all of it. */
+/**
+ * Shows the diagram up to a step (one sender's messages of one kind), and highlights that step. If the step is null,
+ * shows the whole diagram.
+ */
 export function showStep(root, layout, step) {
   const drawn = [];
   for (const node of root.querySelectorAll('g.message')) drawn[node.dataset.index] = node;

@@ -24,7 +24,7 @@ export class StoreForm {
   }
 
   async #ask(event, ask) {
-    event.preventDefault(); // the page's policy forbids submitting forms
+    event.preventDefault(); // the Content Security Policy forbids submitting forms
     if (this.#isBusy) return;
     this.#isBusy = true;
     setAttribute(byId('answer'), 'aria-busy', true);
@@ -52,7 +52,7 @@ export class StoreForm {
       this.on.written(written.sequence);
       this.on.used(key);
     } else {
-      const found = await read(path).finally(() => this.on.used(key)); // a deleted key has a history too
+      const found = await read(path).finally(() => this.on.used(key)); // also after a 404, because a deleted key still has a history to show
       say(`${key} = ${found.value ?? `${found.valueBase64} (base64)`}`, `version ${found.version}, ${agreement(found, began)}`);
     }
   }

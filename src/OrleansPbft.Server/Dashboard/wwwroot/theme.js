@@ -1,4 +1,5 @@
-// Sets theme and size before the first paint. This is not a module, because a module would run later and the page would flash.
+// Sets the colour theme and the font size before the first paint. This script is not a module, because a module would
+// run later and the page would flash.
 (() => {
   const root = document.documentElement;
   const wanted = localStorage.getItem('pbft.theme');

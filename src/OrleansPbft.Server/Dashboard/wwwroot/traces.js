@@ -1,4 +1,5 @@
-// The list of recent traces, newest first, from which the user picks one.
+// The list of recent traces, newest first, from which the user picks one. A trace is the recorded message exchange of
+// one batch, view change or checkpoint.
 
 import { ApiError, read } from './api.js';
 import { byId, el, replace, setAttribute, setText, show } from './dom.js';
@@ -6,11 +7,14 @@ import { count, duration, timeOfDay } from './format.js';
 
 const kept = 60;
 
-/** How often a trace that is not complete is loaded again, because more of it may still come. */
+/** The interval at which an incomplete trace is reloaded, because more of its messages may still arrive. */
 const againMs = 400;
 const maxAttempts = 12;
 
-/** How often the shown trace changes at most while the newest is followed. A busy cluster makes a thousand traces a second. */
+/**
+ * While the panel follows the newest trace, it switches at most once in this interval. A busy cluster makes a thousand
+ * traces a second.
+ */
 const followMs = 1500;
 
 const refreshMs = 300;
@@ -26,8 +30,8 @@ export class TraceStrip {
   #following = true;
   #followTimer = 0;
   #refreshTimer = 0;
-  #wanted = /^#([nvc]\d+)$/.exec(location.hash)?.[1] ?? null; // a link can name a trace
-  #asking = 0; // counts the requests, so that only the answer to the last one is shown
+  #wanted = /^#([nvc]\d+)$/.exec(location.hash)?.[1] ?? null; // the URL's fragment can name a trace, as in #n17
+  #asking = 0; // numbers the HTTP requests for traces, so that only the latest response is shown
 
   /** onTrace(trace) gets the trace to draw, or null for none. */
   constructor(onTrace) {
@@ -79,7 +83,8 @@ export class TraceStrip {
     if (place >= 0) this.#items[place] = item;
     else if (!this.#filter || this.#filter === item.kind) this.#items.unshift(item);
     else return;
-    // The stream does not send all traces. The list has the missing ones, and is loaded once no more traces come.
+    // The silo's event stream skips some traces. If the previous sequence number is missing, reload the whole list
+    // after a short delay.
     if (place < 0 && item.kind === 'request' && !this.#items.some((one) => one.kind === 'request' && one.sequence === item.sequence - 1)) this.refreshSoon();
     this.#items.sort(newestFirst);
     this.#items.length = Math.min(this.#items.length, kept);
@@ -101,7 +106,7 @@ export class TraceStrip {
     return this.#load(id);
   }
 
-  /** Begins or stops to show each newest trace. */
+  /** Starts or stops showing the newest trace automatically. */
   follow(following) {
     this.#following = following;
     if (following) history.replaceState(null, '', location.pathname);
@@ -119,7 +124,10 @@ export class TraceStrip {
     this.onTrace(null);
   }
 
-  /** A message only counts as missing some time after it was sent, so an anomaly can be found in a complete trace. */
+  /**
+   * True if the shown trace is as up to date as this list item. The anomalies are compared too, because a message
+   * counts as missing only some time after it was sent, when the trace may already be complete.
+   */
   #isSame(item) {
     return this.#shown.complete && this.#shown.durationUs === item.durationUs && anomaliesOf(this.#shown) === item.anomalies;
   }
@@ -166,7 +174,7 @@ export class TraceStrip {
     show(byId('trace-note'), text !== '');
   }
 
-  /** Draws at most once for each frame. */
+  /** Redraws the list at most once per animation frame. */
   #drawSoon() {
     if (this.drawing) return;
     this.drawing = true;
@@ -216,7 +224,10 @@ export class TraceStrip {
   }
 }
 
-/** Such a message will either arrive or be marked as missing. No silo sees a reply arrive. */
+/**
+ * True for a message in transit, which will either arrive or be marked as missing. Replies are excluded, because no
+ * silo sees a reply arrive.
+ */
 function isOnItsWay(message) {
   return message.kind !== 'reply' && message.arrivedUs === undefined && !message.mark;
 }

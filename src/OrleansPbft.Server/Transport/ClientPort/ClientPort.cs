@@ -10,8 +10,8 @@ using OrleansPbft.Services;
 namespace OrleansPbft.Server;
 
 /// <summary>
-/// Accepts clients from outside the process. Their authentic requests and reads go to the replicas, and the replies
-/// come back.
+/// The WebSocket endpoint for clients outside the process. It authenticates their requests, passes them to the
+/// replicas, and returns the replies.
 /// </summary>
 /// <remarks>
 /// A client that misbehaves is disconnected and costs the others nothing: <see cref="ClientPortOptions"/> limits
@@ -26,10 +26,11 @@ internal sealed class ClientPort : IHostedLifecycleService
 
     private readonly ClientPortMetrics _metrics;
     private readonly TokenBucket _rejects;
-    private readonly TokenBuckets<object> _offenders; // by the owner of the connection
+    private readonly TokenBuckets<object> _offenders; // by client key or IP address
 
-    // The share of the replica's thread that all clients together may use. Beyond that share, the thread pool verifies
-    // their requests.
+    // The connections of admitted clients may be read on the replica's own thread, which saves a thread switch. This
+    // limits the share of that thread's time that they use together. Beyond it, the thread pool verifies their
+    // requests.
     private readonly TokenBucket _threadShare = PolledStream.CreateShare(0.25);
     private readonly TimeProvider _time;
     private readonly ILogger<ClientPort> _log;

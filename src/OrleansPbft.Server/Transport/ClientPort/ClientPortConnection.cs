@@ -5,12 +5,14 @@ using OrleansPbft.Security;
 
 namespace OrleansPbft.Server;
 
-/// <summary>One open connection of a client port. One loop reads and verifies, another sends.</summary>
+/// <summary>
+/// The WebSocket connection of an outside client. One loop reads and verifies, another sends. A WebSocket message
+/// consists of frames, each with one envelope (an encoded, authenticated request) for one replica.
+/// </summary>
 /// <remarks>
-/// The reading loop verifies each request before it reads on. So a client that sends faster than this fills only its
-/// own TCP window. Only a few connections of a port verify at a time, and the others wait for one of the
-/// <paramref name="turns"/>. If hundreds waited in the thread pool, the replica's own work would wait behind them, and
-/// its peers would think it faulty.
+/// The reading loop verifies each request before it reads on. So a client that sends too fast fills only its own TCP
+/// window. The semaphore <paramref name="turns"/> lets only a few connections verify at a time. If hundreds were queued
+/// in the thread pool, the replica's own work would wait behind them, and its peers would think it faulty.
 /// </remarks>
 internal sealed class ClientPortConnection(
     WebSocket socket,
@@ -29,11 +31,12 @@ internal sealed class ClientPortConnection(
     // After this many frames, other connections get the thread.
     private const int FramesPerTurn = 32;
 
-    // A shorter wait is not worth a timer. The client's debt stays, and makes a later pause longer.
+    // A client that exceeds its share of the replica's time is paused, but a shorter pause than this is not worth a
+    // timer. The excess is remembered, and makes a later pause longer.
     private static readonly TimeSpan MinPause = TimeSpan.FromMilliseconds(10);
 
-    // Held memory is reported only after it changed by this much, because each report takes a lock that all connections
-    // share.
+    // The memory that this connection holds is reported to the connection limiter only after it has changed by this
+    // much, because each report takes a lock that all connections share.
     private const int HeldStep = 64 << 10;
 
     private readonly WireLimits _limits = gateway.Verifier.Limits;
@@ -69,8 +72,9 @@ internal sealed class ClientPortConnection(
     /// <inheritdoc/>
     public void Send(ReplicaId from, ReadOnlyMemory<byte> envelope)
     {
-        // In a federation a client asks one replica and gets replies from all. So a reply also keeps
-        // a connection alive, if the connection has proven its key.
+        // A client with a TLS connection to each replica sends its request to only one, but gets replies from all. The
+        // other connections must not be closed as idle, so a reply counts as activity if TLS has proven the client's
+        // key.
         if (caller.Client is not null)
         {
             Volatile.Write(ref _lastRequestAt, time.GetTimestamp());
@@ -84,7 +88,7 @@ internal sealed class ClientPortConnection(
             HoldReplies();
     }
 
-    // A later epoch may allow larger requests than the port was configured for at the start.
+    // A change of the cluster's configuration may allow larger requests than the port was configured for at the start.
     private int MaxMessageBytes => Math.Max(options.MaxMessageBytes, LinkFrame.BytesOf(_limits.MaxRequestBytes));
 
     /// <summary>
@@ -369,7 +373,7 @@ internal sealed class ClientPortConnection(
             _clients.Enqueue(client);
         }
 
-        _link.Register(client); // every time, because the node forgets the clients that were quiet longest
+        _link.Register(client); // every time, because the reply router evicts idle clients
     }
 
     private void HoldMessage(int bytes)

@@ -3,7 +3,7 @@ using OrleansPbft.Core;
 
 namespace OrleansPbft.Server;
 
-/// <summary>Adds a client port to a host.</summary>
+/// <summary>Adds the client port, which is the WebSocket endpoint for outside clients, to a host.</summary>
 internal static class ClientPortExtensions
 {
     /// <summary>
@@ -24,8 +24,8 @@ internal static class ClientPortExtensions
         services.TryAddSingleton(TimeProvider.System);
         services.TryAddSingleton<ClientPort>();
 
-        // Services stop in reverse order. So the port stays open while a primary hands over, and its clients need not
-        // reconnect at the same time.
+        // Services stop in reverse order, so the first service stops last. The port thus stays open while a stopping
+        // primary hands over to the next primary, and clients need not reconnect during that view change.
         services.Insert(
             0,
             ServiceDescriptor.Singleton<IHostedService>(static provider => provider.GetRequiredService<ClientPort>())

@@ -17,10 +17,10 @@ internal enum CloseCause
     /// <summary>A message was text.</summary>
     NotBinary,
 
-    /// <summary>A message did not consist of whole frames.</summary>
+    /// <summary>A WebSocket message could not be split into whole length-prefixed frames.</summary>
     BadFrame,
 
-    /// <summary>Too many envelopes were invalid.</summary>
+    /// <summary>Too many requests were malformed or failed authentication.</summary>
     TooManyRejects,
 
     /// <summary>The first or the next authentic request did not come in time.</summary>
@@ -35,7 +35,9 @@ internal enum CloseCause
     /// <summary>The silo is stopping.</summary>
     Shutdown,
 
-    /// <summary>The silo has entered a later epoch.</summary>
+    /// <summary>
+    /// The cluster's configuration has changed, so the client must reconnect with the new configuration.
+    /// </summary>
     EpochEnded,
 }
 

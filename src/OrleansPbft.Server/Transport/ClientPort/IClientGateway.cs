@@ -3,22 +3,27 @@ using OrleansPbft.Security;
 
 namespace OrleansPbft.Server;
 
-/// <summary>What a client port needs from the node behind it. Thread-safe.</summary>
+/// <summary>
+/// What the client port (the WebSocket endpoint for outside clients) needs from its silo to reach the replicas. A
+/// gateway belongs to one epoch, which is a period with a fixed cluster configuration. Thread-safe.
+/// </summary>
 internal interface IClientGateway
 {
-    /// <summary>The gateway of the node's current epoch. A connection keeps the gateway with which it began.</summary>
+    /// <summary>The gateway of the silo's current epoch. A connection keeps the gateway with which it began.</summary>
     IClientGateway Current => this;
 
-    /// <summary>The cluster and the epoch that clients reach through this node.</summary>
+    /// <summary>The cluster and the epoch that clients reach through this silo.</summary>
     Membership Membership { get; }
 
-    /// <summary>False if the node reaches no replica in this epoch.</summary>
+    /// <summary>False if the silo reaches no replica in this epoch.</summary>
     bool IsServing => true;
 
-    /// <summary>The poller of the replica's thread, where connections should be read; null for the thread pool.</summary>
+    /// <summary>
+    /// The socket poller with which the replica's own thread reads connections; null to read them on the thread pool.
+    /// </summary>
     SocketPoller? Poller => null;
 
-    /// <summary>Is cancelled when the node has left this epoch.</summary>
+    /// <summary>Is cancelled when the silo has left this epoch.</summary>
     CancellationToken Ended => CancellationToken.None;
 
     /// <summary>
@@ -28,7 +33,8 @@ internal interface IClientGateway
     EnvelopeVerifier Verifier { get; }
 
     /// <summary>
-    /// Returns the verifier for envelopes to one replica, which has that replica's session keys if they are available.
+    /// Returns the verifier for envelopes (encoded messages) to one replica. The verifier can check MACs only if that
+    /// replica runs in this process.
     /// </summary>
     EnvelopeVerifier VerifierOf(ReplicaId replica) => Verifier;
 
@@ -38,7 +44,9 @@ internal interface IClientGateway
     /// </summary>
     bool Serves(ReplicaId replica);
 
-    /// <summary>Charges a client for the port's work on an envelope for a replica.</summary>
+    /// <summary>
+    /// Counts the time that the port spent on a request against the client's share of a replica's time.
+    /// </summary>
     /// <returns>How long the client's connection should not be read; zero or less if the client is within its share.</returns>
     TimeSpan Charge(ReplicaId replica, ClientId client, TimeSpan cost) => TimeSpan.Zero;
 

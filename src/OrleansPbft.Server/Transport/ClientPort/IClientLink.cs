@@ -2,8 +2,10 @@ using OrleansPbft.Core;
 
 namespace OrleansPbft.Server;
 
-/// <summary>One connection of clients, as the node behind the port sees it. Its methods never wait and never
-/// throw. A lost message is sent again by its sender.</summary>
+/// <summary>
+/// Passes the requests of one WebSocket connection, which several clients may share, to the replicas. The methods never
+/// wait and never throw. A lost message is sent again by its sender.
+/// </summary>
 internal interface IClientLink
 {
     /// <summary>

@@ -2,10 +2,15 @@ using OrleansPbft.Client;
 
 namespace OrleansPbft.Server;
 
-/// <summary>Takes what peers sent over their links. Thread-safe. Its methods never wait and never throw.</summary>
+/// <summary>
+/// Takes the envelopes (encoded messages) that peers send over their links (TLS connections). Thread-safe. Its methods
+/// never wait and never throw.
+/// </summary>
 internal interface IPeerInbox
 {
-    /// <summary>The poller of the replica's thread, where links should be read; null for the thread pool.</summary>
+    /// <summary>
+    /// The socket poller with which the replica's own thread reads the links; null to read them on the thread pool.
+    /// </summary>
     SocketPoller? Poller => null;
 
     /// <summary>

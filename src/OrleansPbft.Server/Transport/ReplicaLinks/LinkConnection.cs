@@ -10,8 +10,9 @@ using OrleansPbft.Core;
 namespace OrleansPbft.Server;
 
 /// <summary>
-/// One connection of a <see cref="ReplicaLink"/>. It carries frames in both directions, after the HTTP upgrade (the
-/// greeting).
+/// One TLS connection of the <see cref="ReplicaLink"/> with a peer. After an HTTP upgrade, it carries frames in both
+/// directions. A frame holds an envelope (encoded protocol messages) or a notice (a control message, such as a
+/// keep-alive).
 /// </summary>
 /// <remarks>
 /// The link calls <see cref="Send"/>, <see cref="Notify"/> and <see cref="Close"/> under its lock, so these methods
@@ -27,8 +28,9 @@ internal sealed class LinkConnection
     private const int MaxNoticeBytes = 64;
     private const int TicksBeforeKeepAlive = 2;
 
-    // The inbox's backpressure applies only to delivered envelopes. To limit floods of notices and discarded frames
-    // too, the reader pauses after each 64 KiB of such frames in a row. Every frame counts as at least 1 KiB.
+    // Reading pauses while the replica's inbox is full, but notices and discarded frames never reach the inbox. To
+    // limit floods of those too, the reader pauses after each 64 KiB of such frames in a row. Every frame counts as at
+    // least 1 KiB.
     private const int IgnoredBytesPerPause = 64 << 10;
     private const int MinIgnoredBytes = 1 << 10;
 
@@ -57,7 +59,7 @@ internal sealed class LinkConnection
         _tls = tls;
         _maxSilence = maxSilence;
         _time = time;
-        _tick = TimeSpans.Min(TimeSpan.FromSeconds(1), maxSilence / 5); // the peer may allow less silence than we do
+        _tick = TimeSpans.Min(TimeSpan.FromSeconds(1), maxSilence / 5); // short, in case the peer's limit is lower
         _timer = time.CreateTimer(static self => ((LinkConnection)self!).OnTick(), this, _tick, _tick);
     }
 
@@ -108,7 +110,10 @@ internal sealed class LinkConnection
     /// <summary>
     /// Reads until the connection has ended. The task completes on the thread pool, never on the replica's thread.
     /// </summary>
-    /// <param name="peerEpoch">The epoch in which the connection was opened.</param>
+    /// <param name="peerEpoch">
+    /// The peer's epoch (the number of its cluster configuration) when the connection was opened. Envelopes are
+    /// discarded while the two sides' epochs differ.
+    /// </param>
     public async Task RunAsync(long peerEpoch)
     {
         try
@@ -250,7 +255,7 @@ internal sealed class LinkConnection
     private void OnTick()
     {
         if (_tcp is PolledStream { HasUnreadBytes: true })
-            Volatile.Write(ref _ticksSinceRead, 0); // the replica's thread is busy, perhaps with a slow flush
+            Volatile.Write(ref _ticksSinceRead, 0); // the peer has sent data, but the replica's thread is busy
         var sinceRead = Interlocked.Increment(ref _ticksSinceRead);
         var sinceWrite = Interlocked.Increment(ref _ticksSinceWrite);
         if (_isClosed)

@@ -1,6 +1,8 @@
 namespace OrleansPbft.Server;
 
-/// <summary>Why a silo refuses a link. Both sides log the reason, and the names appear in metrics.</summary>
+/// <summary>
+/// Why a silo refuses a link (a peer's TLS connection). Both sides log the reason, and the names appear in metrics.
+/// </summary>
 internal enum LinkRefusal
 {
     /// <summary>The request is not an HTTP upgrade.</summary>
@@ -23,7 +25,9 @@ internal enum LinkRefusal
     /// <summary>The peer's certificate has another key than the cluster file.</summary>
     Key,
 
-    /// <summary>The peer is in another epoch, or this silo runs no replica.</summary>
+    /// <summary>
+    /// The peer uses an older or newer configuration (epoch) of the cluster, or this silo runs no replica.
+    /// </summary>
     Epoch,
 
     /// <summary>An earlier link of the peer was closed for misconduct, and it has to wait.</summary>

@@ -1,7 +1,9 @@
 namespace OrleansPbft.Server;
 
-/// <summary>Keeps refusals from flooding the log: each reason is logged once a minute for each peer, with the
-/// number of those left out. Thread-safe, and bounded.</summary>
+/// <summary>
+/// Keeps refused peer connections from flooding the log: each reason is logged once a minute for each peer, with the
+/// number of suppressed refusals. Thread-safe, and bounded.
+/// </summary>
 internal sealed class RefusalLog(TimeProvider time)
 {
     private static readonly TimeSpan Interval = TimeSpan.FromMinutes(1);

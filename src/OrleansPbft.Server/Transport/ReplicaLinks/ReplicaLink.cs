@@ -9,14 +9,19 @@ using OrleansPbft.Services;
 
 namespace OrleansPbft.Server;
 
-/// <summary>The link with one peer: at most one connection, which either side dials. Thread-safe.</summary>
+/// <summary>
+/// Carries envelopes (encoded protocol messages) to and from one peer, over at most one TLS connection, which either
+/// side dials. Thread-safe.
+/// </summary>
 /// <remarks>
 /// <para>A connection opens with a greeting, which is an HTTP upgrade. Each side takes part in one greeting at a time,
-/// and asks for a connection only while it has no connection. So an accepted greeting always replaces the current
-/// connection. If both sides greet at once, the replica with the lower id refuses the incoming greeting, and the
-/// replica with the higher id waits for that refusal before it accepts. So only one connection opens (ADR 0012).</para>
-/// <para>A link outlives an epoch if both identity keys and the peer's address stay the same. Envelopes flow only while
-/// both sides have announced the same epoch.</para>
+/// and asks for a connection only while it has no connection. A greeting thus shows that the peer has lost the current
+/// connection, so an accepted greeting always replaces it. If both sides greet at once, the replica with the lower id
+/// refuses the incoming greeting, and the replica with the higher id waits for that refusal before it accepts. So only
+/// one connection opens (ADR 0012).</para>
+/// <para>Each change of the cluster's configuration begins a new epoch, which the two sides enter at different times.
+/// The link survives that if both TLS keys and the peer's address stay the same. Envelopes flow only while both sides
+/// have announced the same epoch.</para>
 /// </remarks>
 [SuppressMessage("Design", "CA1001", Justification = "A semaphore holds nothing unless its wait handle is used.")]
 internal sealed class ReplicaLink(
@@ -67,11 +72,16 @@ internal sealed class ReplicaLink(
 
     public bool IsOpen => _isOpen;
 
-    /// <summary>The share of the replica's thread that this peer may use, over all its connections.</summary>
+    /// <summary>
+    /// Limits the share of the replica thread's time that is spent reading from this peer. Reconnecting does not reset
+    /// it.
+    /// </summary>
     public TokenBucket ThreadShare { get; } = PolledStream.CreateShare(0.25);
 
     /// <summary>
-    /// The highest envelope size limit of all epochs of this link, because the peer may still be in an earlier epoch.
+    /// The size of the largest envelope that the peer may send. Each epoch has its own limit, and this is the highest
+    /// so far. A peer that has not entered this silo's epoch yet still follows an older limit, and must not be
+    /// disconnected for that.
     /// </summary>
     public int MaxEnvelopeBytes { get; private set; } = first.Self.Limits.MaxEnvelopeBytes;
 
@@ -321,8 +331,8 @@ internal sealed class ReplicaLink(
         await _greeting.WaitAsync(late);
         try
         {
-            // Send a greeting even if the connection is no longer needed. Otherwise the peer would log that its
-            // certificate was refused.
+            // Send a greeting even if the connection is no longer needed. The peer would take a connection that ends
+            // without a request for a refusal of its certificate, and log that.
             var isWithdrawn = _connection is not null || _end is not null;
             var query = ReplicaProtocol.QueryOf(route.Self, route.Peer, isWithdrawn);
             var (status, refusal) = await ReplicaProtocol.GreetAsync(tls, route.Address, query, late);

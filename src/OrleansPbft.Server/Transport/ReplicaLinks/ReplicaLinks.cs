@@ -6,8 +6,9 @@ using OrleansPbft.Core;
 namespace OrleansPbft.Server;
 
 /// <summary>
-/// The links of one replica: one with each peer, over mutually authenticated TLS. Thread-safe. The methods that the
-/// replica calls never wait.
+/// The links of one replica: a mutually authenticated TLS connection with each peer, which carries envelopes (encoded
+/// messages). The peers can change with each epoch, that is, each new configuration of the cluster. Thread-safe. The
+/// methods that the replica calls never wait.
 /// </summary>
 internal sealed class ReplicaLinks : IHostedLifecycleService, IDisposable
 {
@@ -152,7 +153,10 @@ internal sealed class ReplicaLinks : IHostedLifecycleService, IDisposable
     /// <summary>The state of the link with each peer.</summary>
     public LinkStatus[] GetStatus() => [.. Links.Select(static link => link.GetStatus())];
 
-    /// <summary>Refuses the greeting of a peer, or serves its connection to the end.</summary>
+    /// <summary>
+    /// Handles the HTTP upgrade request with which a peer opens a link. Refuses it, or runs the connection until it
+    /// ends.
+    /// </summary>
     public async Task HandleAsync(HttpContext context)
     {
         ArgumentNullException.ThrowIfNull(context);
@@ -171,8 +175,8 @@ internal sealed class ReplicaLinks : IHostedLifecycleService, IDisposable
     public Task StartedAsync(CancellationToken cancellationToken) => Task.CompletedTask;
 
     /// <summary>
-    /// Closes all links: before the web server waits for its connections to end, and after a primary has used them to
-    /// resign.
+    /// Closes all links. This runs after a stopping primary has used them to ask for a view change, and before the web
+    /// server waits for its connections to end.
     /// </summary>
     public Task StoppingAsync(CancellationToken cancellationToken)
     {

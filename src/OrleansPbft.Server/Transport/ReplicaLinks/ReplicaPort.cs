@@ -5,8 +5,9 @@ using OrleansPbft.Security;
 namespace OrleansPbft.Server;
 
 /// <summary>
-/// Answers greetings, the HTTP upgrade requests with which peers open links. A caller is refused, with a reason, if it
-/// is not the replica that it claims to be, or has another cluster, epoch or protocol version. Thread-safe.
+/// Answers greetings, the HTTP upgrade requests with which peers open links (their connections for protocol messages).
+/// A caller is refused, with a reason, if it is not the replica that it claims to be, or has another cluster, epoch
+/// (configuration number) or protocol version. Thread-safe.
 /// </summary>
 internal sealed class ReplicaPort(ReplicaLinkMetrics metrics, TimeProvider time, ILogger log)
 {
@@ -23,7 +24,7 @@ internal sealed class ReplicaPort(ReplicaLinkMetrics metrics, TimeProvider time,
     /// <summary>Accepts no more links.</summary>
     public void Stop() => _isStopping = true;
 
-    /// <summary>Refuses a greeting, or serves its connection to the end.</summary>
+    /// <summary>Refuses a greeting, or accepts it and runs its connection until that ends.</summary>
     /// <param name="epoch">The current links; null if this silo runs no replica.</param>
     public async Task HandleAsync(HttpContext context, ReplicaLinks.OfEpoch? epoch)
     {

@@ -5,11 +5,14 @@ using OrleansPbft.Services;
 
 namespace OrleansPbft.Server;
 
-/// <summary>The greeting and the notices of a link between replicas (docs/reference/wire-format.md).</summary>
+/// <summary>
+/// The opening request (the greeting) and the control messages (notices) of a TLS connection between replicas
+/// (docs/reference/wire-format.md).
+/// </summary>
 /// <remarks>
-/// The greeting is an HTTP/1.1 upgrade, so that peers and clients share one port. It names the version, the cluster,
-/// the epoch, the dialer, its process and the receiver. The certificate proves the dialer. Frames follow in both
-/// directions.
+/// The greeting is an HTTP/1.1 upgrade, so that peers and clients can share one port. It names the protocol version,
+/// the cluster, the epoch (the number of the cluster's configuration), the dialing replica, its process and the
+/// receiver. The TLS client certificate proves the dialer's identity. Frames follow in both directions.
 /// </remarks>
 internal static class ReplicaProtocol
 {

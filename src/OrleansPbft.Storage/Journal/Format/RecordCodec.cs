@@ -6,11 +6,11 @@ namespace OrleansPbft.Storage;
 
 /// <summary>
 /// Encodes and decodes the bodies of a replica's journal records: view (i64) ‖ sequence (i64) ‖ digest (32 bytes) ‖ the
-/// message's envelope (docs/reference/wire-format.md).
+/// message in its wire encoding, the envelope (docs/reference/wire-format.md).
 /// </summary>
 /// <remarks>
-/// <para>The replica's own messages may not have a signature or MAC yet. They are stored with tag type 0, and are
-/// authenticated when they are sent.</para>
+/// <para>The replica's own messages may not have a signature or MAC yet. They are stored with
+/// <see cref="TagType.None"/>, and are authenticated when they are sent.</para>
 /// <para>Every message was verified before it was journaled, so reading verifies no signatures. Reading does verify the
 /// digest of each batch.</para>
 /// <para>If an earlier record already has the batch of an unsigned proposal, only the sender's id (i32) is stored

@@ -13,7 +13,7 @@ internal sealed class JournalInspector
 
     /// <summary>
     /// Inspects a journal directory. If the directory has no state database, the parent's database is used, because a
-    /// member's epochs share one database.
+    /// replica has one journal directory for each cluster configuration (epoch), but only one database.
     /// </summary>
     /// <exception cref="JournalMismatchException">The journal has another version.</exception>
     public JournalInspector(string path)
@@ -30,7 +30,9 @@ internal sealed class JournalInspector
         (_storage, _stateStorage) = (storage, stateStorage ?? storage);
     }
 
-    /// <summary>Reads all records and all rows of the state, and reports whether they are intact.</summary>
+    /// <summary>
+    /// Reads all records and all rows (key-value entries) of the state, and reports whether they are intact.
+    /// </summary>
     /// <exception cref="IOException">
     /// A file cannot be read, or the running replica has deleted a file during the inspection.
     /// </exception>
@@ -252,7 +254,7 @@ internal sealed class JournalInspector
                 throw new DamagedStateException("It is missing, older than the journal, or was being fetched.");
             store.State?.Verify();
             if (store.State is not null)
-                StateStore.CountRows(rows.Current); // also reads the change sets for peers, which Verify skips
+                StateStore.CountRows(rows.Current); // also reads the history of changes, which Verify skips
             return null;
         }
         catch (JournalDamagedException damage)

@@ -27,7 +27,9 @@ internal sealed record JournalReport
     /// <summary>The journal's readable segments.</summary>
     public IReadOnlyList<InspectedSegment> Segments { get; init; } = [];
 
-    /// <summary>The journal's newest snapshot, or null.</summary>
+    /// <summary>
+    /// The newest checkpoint whose state the journal records as saved in the database (its snapshot), or null.
+    /// </summary>
     public InspectedSnapshot? Snapshot { get; init; }
 
     /// <summary>Obsolete segments and incomplete temporary files.</summary>

@@ -15,7 +15,9 @@ internal sealed class JournalSummary
     /// <summary>The records that say in which view the replica was.</summary>
     public ViewRecords Views { get; } = new();
 
-    /// <summary>How far the batches after the newest snapshot can be replayed.</summary>
+    /// <summary>
+    /// How far the batches after the newest snapshot (the last checkpoint saved in the state database) can be replayed.
+    /// </summary>
     public ReplayCoverage Coverage { get; } = new();
 
     /// <summary>

@@ -8,8 +8,9 @@ namespace OrleansPbft.Storage;
 /// reads the files again.
 /// </summary>
 /// <remarks>
-/// <para>The newest snapshot comes first, with its state if the database still has exactly that state. The records that
-/// the snapshot does not cover follow in order.</para>
+/// <para>The newest snapshot, which is the last checkpoint recorded as saved in the state database, comes first, with
+/// its state if the database still has exactly that state. The records that the snapshot does not cover follow in
+/// order.</para>
 /// <para>Each segment begins with copies of some earlier records. Only the copies in the oldest segment are returned,
 /// because their originals are gone. A record that refers to the batch of an earlier record is returned with that
 /// batch.</para>

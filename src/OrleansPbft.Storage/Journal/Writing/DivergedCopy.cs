@@ -1,7 +1,8 @@
 namespace OrleansPbft.Storage;
 
 /// <summary>
-/// Saves a copy of the journal and the state before a diverged replica replaces its state with the quorum's state.
+/// Saves a copy of the journal and the state before a replica replaces its state because a quorum has certified a
+/// different state (the replica has diverged).
 /// </summary>
 /// <remarks>
 /// The quorum may be wrong if more than f replicas have lost their data, and this replica may then have the only copy

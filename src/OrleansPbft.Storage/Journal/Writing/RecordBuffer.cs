@@ -3,8 +3,8 @@ using OrleansPbft.Core;
 namespace OrleansPbft.Storage;
 
 /// <summary>
-/// Buffers records in their file layout until they are written. The heads are filled in last, because they depend on
-/// the segment that each record goes to.
+/// Buffers journal records in their file layout until they are written. Each record's <see cref="RecordHead"/> is
+/// filled in last, because it depends on the segment file that the record goes to.
 /// </summary>
 internal sealed class RecordBuffer
 {

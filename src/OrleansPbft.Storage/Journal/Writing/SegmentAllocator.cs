@@ -3,8 +3,9 @@ using OrleansPbft.Core;
 namespace OrleansPbft.Storage;
 
 /// <summary>
-/// Creates segment files. A new file is filled with zeroes, gets its head and the repeated records, and is flushed.
-/// Only then is the file renamed to its final name, so a crash never leaves a partial segment.
+/// Creates the segment files of a journal. A new file is filled with zeroes, gets its head and the records that every
+/// segment repeats (<see cref="ViewRecords"/>), and is flushed. Only then is the file renamed to its final name, so a
+/// crash never leaves a partial segment.
 /// </summary>
 /// <remarks>
 /// Writing zeroes allocates the disk blocks, which merely setting the length would not do. An append then changes no
@@ -27,8 +28,8 @@ internal sealed class SegmentAllocator(
     public int SegmentBytes => options.SegmentBytes;
 
     /// <summary>
-    /// Makes a segment with room for at least <paramref name="bytes"/> bytes of records, and a mark and a seal after
-    /// them.
+    /// Makes a segment with room for at least <paramref name="bytes"/> bytes of records, and a
+    /// <see cref="RecordKinds.Mark"/> and a <see cref="RecordKinds.Seal"/> after them.
     /// </summary>
     /// <returns>The file, its head, and the offset of the first record that is not repeated.</returns>
     /// <exception cref="StorageFullException">The disk is full.</exception>
@@ -77,7 +78,8 @@ internal sealed class SegmentAllocator(
     /// </summary>
     /// <remarks>
     /// Flushing the existing file is not enough. After a failed flush, Linux still serves the data from the page cache,
-    /// but never writes it again. The copy also drops a torn tail, and is out of reach of any handle to the old file.
+    /// but never writes it again. The copy also drops an incomplete last write, and is out of reach of any handle to
+    /// the old file.
     /// </remarks>
     /// <returns>The file, its head, and the offset after its last record.</returns>
     /// <exception cref="StorageFullException">There is no room for the copy.</exception>
@@ -91,7 +93,7 @@ internal sealed class SegmentAllocator(
         return (file, head, offset);
     }
 
-    /// <summary>Replaces a segment by a durable copy that is sealed.</summary>
+    /// <summary>Replaces a segment by a durable copy that is sealed, which marks it as having a successor.</summary>
     /// <param name="end">The number of the next segment's first record.</param>
     /// <exception cref="StorageFullException">There is no room for a copy of it.</exception>
     public void Seal(long number, long end)

@@ -8,8 +8,9 @@ namespace OrleansPbft.Storage;
 /// Thread-safe.
 /// </summary>
 /// <remarks>
-/// <para>Saving a snapshot means flushing the state database once it has the checkpoint's rows, and then appending a
-/// Snapshot record. In the opposite order, a crash could leave a record that names a lost state.</para>
+/// <para>Saving a snapshot means flushing the state database once it has the checkpoint's rows (key-value entries), and
+/// then appending a Snapshot record. In the opposite order, a crash could leave a record that names a lost
+/// state.</para>
 /// <para>A state that was fetched from peers is saved at once, because the journal cannot replay it. A stable
 /// checkpoint is saved if a replay from the last snapshot would not reach it, or after
 /// <see cref="JournalOptions.MinSnapshotLogBytes"/> of records.</para>
@@ -70,7 +71,10 @@ internal sealed class SnapshotManager(BufferedStateStorage storage, JournalOptio
         _journal!.OnStateSaved(record.Sequence); // the fetched state, or a later state, is already durable
     }
 
-    /// <summary>Starts the scheduled snapshot, if its rows have been released to the database.</summary>
+    /// <summary>
+    /// Starts the scheduled snapshot, if its rows have been released to the database. Rows are held back until the
+    /// journal has flushed their checkpoint's certificate.
+    /// </summary>
     public void OnFlushed()
     {
         lock (_gate)
@@ -236,8 +240,9 @@ internal sealed class SnapshotManager(BufferedStateStorage storage, JournalOptio
         {
             var (state, isFetched, _, _) = Unwritten!;
             storage.Flush();
-            // A damaged database may have been replaced by a salvaged copy that lacks rows. Falling back to the
-            // original database would need the records that this snapshot makes obsolete, so the snapshot is skipped.
+            // A damaged database may have been replaced by a copy of only its readable rows. If the original becomes
+            // readable again, a restart returns to it, and must replay the records that this snapshot would let us
+            // delete. So the snapshot is skipped.
             if (!isFetched && storage.IsDamaged)
                 return ShouldRetry();
             AppendRecord(new(state.Sequence, state.Digest));

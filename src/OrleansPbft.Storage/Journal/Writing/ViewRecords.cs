@@ -3,8 +3,9 @@ using OrleansPbft.Core;
 namespace OrleansPbft.Storage;
 
 /// <summary>
-/// Tracks the records that are repeated at the start of every segment: the last checkpoint certificate, the last
-/// accepted NEW-VIEW, any later VIEW-CHANGE of this replica, and the views that the replica gave up.
+/// Tracks the records that are repeated at the start of every segment file of a journal: the last checkpoint
+/// certificate, the last accepted NEW-VIEW, any later VIEW-CHANGE of this replica, and the views that the replica has
+/// permanently voted to end.
 /// </summary>
 /// <remarks>
 /// The copies let old segments be deleted. Without them, a restarted replica could forget that it has left a view, and
