@@ -127,7 +127,8 @@ public static class GrainMeter
 
     /// <summary>
     /// Records that the grains' own code throws an exception. The message of such an exception is equal at all
-    /// replicas, which is not certain for the exceptions of libraries.
+    /// replicas, which is not certain for the exceptions of libraries. So the message can become part of the call's
+    /// agreed result, whereas a message that may differ is replaced.
     /// </summary>
     /// <returns><paramref name="exception"/>, for the caller to throw.</returns>
     public static Exception? Throw(Exception? exception)

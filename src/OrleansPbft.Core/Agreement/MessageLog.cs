@@ -54,7 +54,9 @@ internal sealed class MessageLog(ClusterSize cluster, int window)
         return slot;
     }
 
-    /// <summary>Notes that something was proposed or voted for at <paramref name="sequence"/>.</summary>
+    /// <summary>
+    /// Raises <see cref="HighestOpen"/> to a slot that has a proposal, or votes from at least f + 1 replicas.
+    /// </summary>
     public void MarkOpen(SequenceNumber sequence)
     {
         Invariant.RequireAtMost(sequence, LastKept, "only a slot of the log is open");

@@ -28,6 +28,9 @@ internal struct EnvelopeBill(int envelopeBytes)
     /// <summary>How many answers to the sender, and reports of ignored messages, the envelope has caused.</summary>
     public int Effects { get; private set; }
 
+    /// <summary>True if the envelope had a read that was answered.</summary>
+    public bool HasAnsweredRead { get; private set; }
+
     /// <summary>
     /// True if the envelope had only new PRE-PREPAREs and votes, or parts of the state that this replica asked for.
     /// </summary>
@@ -70,6 +73,7 @@ internal struct EnvelopeBill(int envelopeBytes)
                     break;
                 case EffectKind.AnswerRead when isOfClient && effect.ReadReplyMessage.Client == payer.Client:
                     Count(effect.ReadReplyMessage.BodyBytes);
+                    HasAnsweredRead = true;
                     break;
             }
         }

@@ -40,6 +40,9 @@ internal sealed class LoopScheduler(LoopContext context, Inbox inbox, TimeShares
     /// </summary>
     private static readonly TimeSpan MaxIteration = TimeSpan.FromMilliseconds(20);
 
+    /// <summary>Scheduled work is free once no caller was served for this long, not counting that work itself.</summary>
+    private static readonly TimeSpan IdleAfter = TimeSpan.FromSeconds(1);
+
     private readonly TimeProvider _time = context.Clock.Time;
     private readonly ConcurrentQueue<(Job Job, TimeSpan Took, ExceptionDispatchInfo? Failure)> _ended = new();
 
@@ -52,6 +55,8 @@ internal sealed class LoopScheduler(LoopContext context, Inbox inbox, TimeShares
 
     private Workload _current;
     private long _switchedAt;
+    private Instant _idleAt;
+    private bool _hasPolled; // the current request has run scheduled work
     private TimeSpan _uncharged; // spent on the current envelope
 
     // The time recently spent on batches and checkpoints, and the time recently spent on executing requests.
@@ -111,6 +116,8 @@ internal sealed class LoopScheduler(LoopContext context, Inbox inbox, TimeShares
     {
         SwitchTo(default);
         NoteCost(payer, _uncharged);
+        if (bill.HasAnsweredRead)
+            _idleAt = context.Clock.Now.Plus(IdleAfter);
         if (!bill.IsFree)
         {
             shares.Charge(payer, _uncharged + TimeShares.CostOfBytes(bill.Bytes) + bill.Surcharge);
@@ -201,16 +208,33 @@ internal sealed class LoopScheduler(LoopContext context, Inbox inbox, TimeShares
         _execution += execution;
         NoteCost(Account.Of(client), execution);
         if (kind == WorkloadKind.ScheduledWork)
-            execution = shares.Clients.ChargeScheduledWork(execution, SurchargeFor(execution));
+            execution = ChargePoll(execution);
         var surcharge = SurchargeFor(execution);
         if (hasEnded)
         {
+            if (!_hasPolled)
+                _idleAt = context.Clock.Now.Plus(IdleAfter);
+            _hasPolled = false;
             surcharge += TimeShares.CostOfOrdering(request);
             _causes.Add((Account.Of(client), Effects: 1)); // the reply
         }
 
         if (shares.Clients.Charge(client, execution, surcharge) > TimeSpan.Zero)
             Overdrawn.Add(client);
+    }
+
+    /// <summary>Charges for scheduled work, and returns the part that the polling client must pay.</summary>
+    /// <remarks>
+    /// The silos that poll count as active clients. If they alone limited scheduled work to its share, an otherwise idle
+    /// cluster would deliver its one-way calls and stream items at a fraction of its speed.
+    /// </remarks>
+    private TimeSpan ChargePoll(TimeSpan execution)
+    {
+        _hasPolled = true;
+        _idleAt = _idleAt.Plus(execution);
+        return context.Clock.Now >= _idleAt
+            ? TimeSpan.Zero
+            : shares.Clients.ChargeScheduledWork(execution, SurchargeFor(execution));
     }
 
     /// <remarks>

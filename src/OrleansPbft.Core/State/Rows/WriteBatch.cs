@@ -95,7 +95,10 @@ internal sealed class RowOverlay(IReadOnlyList<WriteBatch> batches, IRowReader b
     public IEnumerable<Row> Scan(byte space, KeyRange keys, bool isDescending = false) =>
         ScanWithRemovals(space, keys, isDescending).Where(static row => !row.IsRemoval);
 
-    /// <summary>Also yields the removals that are still in memory, so that the caller sees what a scan costs.</summary>
+    /// <summary>
+    /// Scans like <see cref="Scan"/>, but also yields the removals that are still in memory. Stepping over removals takes
+    /// time, so the caller counts them, and remembers long runs for later scans to skip.
+    /// </summary>
     /// <inheritdoc cref="IRowReader.Get"/>
     public IEnumerable<Row> ScanWithRemovals(byte space, KeyRange keys, bool isDescending)
     {

@@ -227,6 +227,23 @@ public sealed class TimeShareTests
         Assert.True(Clients.DelayOf(Make.Client(2)) > TimeSpan.Zero);
     }
 
+    [Fact]
+    public void Scheduled_work_is_free_while_clients_only_poll()
+    {
+        Commit(
+            Make.PrePrepare(
+                1,
+                Make.Request(1, client: 1, operations: "+500"),
+                Make.Request(1, client: 2, operations: "+500")
+            )
+        );
+        _node.Run();
+
+        Assert.Equal(1000 * Millisecond, _work.Spent);
+        Assert.True(Clients.ScheduledWorkDelay <= TimeSpan.Zero);
+        Assert.True(Clients.DelayOf(Make.Client(2)) <= TimeSpan.Zero);
+    }
+
     [Theory]
     [InlineData(250, true)] // as fast as a correct backup forwards
     [InlineData(1, false)]
