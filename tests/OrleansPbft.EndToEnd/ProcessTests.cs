@@ -290,10 +290,18 @@ public sealed class ProcessTests(SharedSilos silos)
         Assert.Equal(0, await silo.ExitAsync());
         for (var replica = 0; replica < 4; replica++)
             Assert.Contains($"    service.name: replica-{replica}\n", silo.Output, StringComparison.Ordinal);
-        foreach (var phase in (string[])["client", "order", "pre-prepare", "prepare", "commit", "execute", "reply"])
-        {
-            Assert.Matches($@"Activity\.DisplayName: +{phase}\n", silo.Output);
-        }
+        string[] spans =
+        [
+            "ClientGrain KeyValueStore.Put",
+            "LeaderGrain order",
+            "ReplicaGrain pre-prepare",
+            "ReplicaGrain prepare",
+            "ReplicaGrain commit",
+            "ReplicaGrain execute",
+            "ReplicaGrain reply",
+        ];
+        foreach (var span in spans)
+            Assert.Matches($@"Activity\.DisplayName: +{span}\n", silo.Output);
     }
 
     /// <summary>Where a process listens: those of its open sockets that the system lists as listening.</summary>

@@ -30,7 +30,7 @@ public sealed class TraceViewerTests(BrowserFixture browser)
         var login = said[said.IndexOf("http", StringComparison.Ordinal)..].Trim();
         await page.GotoAsync($"{login}&returnUrl=/traces");
 
-        var put = page.GetByText("put: client");
+        var put = page.GetByText("put: KeyValueStore.Put");
         var error = page.GetByText("An unhandled error has occurred").Filter(new() { Visible = true });
 
         // Six programs start first, each with `dotnet run`. On two idle cores that takes half of the usual limit.
@@ -45,12 +45,12 @@ public sealed class TraceViewerTests(BrowserFixture browser)
             ("Pbft__Telemetry__SampleRatio", "1")
         );
         Assert.Equal(0, await console.ExitAsync());
-        await Expect(page.GetByText("orleanspbft-client: client")).ToBeVisibleAsync();
+        await Expect(page.GetByText("orleanspbft-client: KeyValueStore.Put")).ToBeVisibleAsync();
         await put.ClickAsync();
 
-        await Expect(Span(@"replica-\d: order")).ToHaveCountAsync(1);
+        await Expect(Span(@"replica-\d: LeaderGrain order")).ToHaveCountAsync(1);
         foreach (var phase in Phases)
-            await Expect(Span($@"replica-\d: {phase}").First).ToBeVisibleAsync();
+            await Expect(Span($@"replica-\d: ReplicaGrain {phase}").First).ToBeVisibleAsync();
         for (var i = 0; i < 4; i++)
             await Expect(Span($"replica-{i}: .*").First).ToBeVisibleAsync();
         await Expect(page.Locator(".dashboard-message-bar")).ToHaveTextAsync(Array.Empty<string>());
