@@ -80,7 +80,7 @@ internal sealed class BufferedStateStorage(IStorageEngine engine) : IStateStorag
     /// <inheritdoc cref="IStorageEngine.Write"/>
     public void WriteOut()
     {
-        Volatile.Write(ref _released, Queued);
+        ReleaseQueued();
         WriteReleased();
     }
 
@@ -104,7 +104,7 @@ internal sealed class BufferedStateStorage(IStorageEngine engine) : IStateStorag
         }
 
         WriteReleased();
-        Volatile.Write(ref _released, Queued);
+        ReleaseQueued();
         Writing = Task.Run(() =>
         {
             try
@@ -162,6 +162,12 @@ internal sealed class BufferedStateStorage(IStorageEngine engine) : IStateStorag
     }
 
     public void Dispose() => engine.Dispose();
+
+    private void ReleaseQueued()
+    {
+        lock (_gate) // or a slower thread could lower the count again
+            Volatile.Write(ref _released, Queued);
+    }
 
     private void WriteReleased()
     {

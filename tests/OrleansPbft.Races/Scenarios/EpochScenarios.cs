@@ -1,8 +1,6 @@
 using Microsoft.Extensions.Logging;
 using Microsoft.Extensions.Logging.Abstractions;
-using OrleansPbft.Core;
 using OrleansPbft.Node;
-using OrleansPbft.Security;
 using OrleansPbft.Server;
 using OrleansPbft.Services;
 using OrleansPbft.Simulator.Storage;

@@ -62,7 +62,7 @@ internal static class JournalScenarios
         Start(() =>
         {
             storage.WriteOut();
-            flushed = storage.Written;
+            flushed = storage.Released;
             storage.Flush();
             using var crashed = disk.CopyDurable().CreateEngine();
             Assert(Has(crashed.TakeSnapshot(), (int)flushed), "A flushed row is not durable.");
@@ -70,7 +70,7 @@ internal static class JournalScenarios
         JoinAll();
 
         storage.WriteOut();
-        Assert(storage.Written == 3 && Has(storage.Current, 3), "A row was lost.");
+        Assert(storage.Released == 3 && Has(storage.Current, 3), "A row was lost.");
         return $"{flushed}";
     }
 

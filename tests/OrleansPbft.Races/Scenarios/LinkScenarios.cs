@@ -116,8 +116,6 @@ internal static class LinkScenarios
                 this,
                 Options,
                 new(1, 1, Time.TimestampFrequency),
-                new(1, 1, Time),
-                new(),
                 _turns,
                 Metrics,
                 Time
