@@ -54,7 +54,7 @@ internal sealed class DemoClient : IClientObserver, IAsyncDisposable
         var before = Current;
         try
         {
-            var outcome = await _client.SubmitAsync([operation], cancellationToken);
+            var outcome = await _client.For(nameof(KeyValueStore)).SubmitAsync([operation], cancellationToken);
             var answered = Current!; // not null, because an answered request was sent
             var accepted = answered.TimeOfLast(outcome.Replicas);
             await Task.WhenAny(answered.AllReplied, Task.Delay(LateRepliesWait, _time, cancellationToken));

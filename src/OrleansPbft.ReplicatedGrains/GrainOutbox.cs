@@ -91,6 +91,8 @@ public sealed class GrainOutbox
     /// <exception cref="ArgumentNullException">The request or the callback is null.</exception>
     /// <example>
     /// <code>
+    /// public sealed record Payment(string To, long Cents) : IOutboxRequest&lt;string&gt;;
+    ///
     /// public Task Pay(string to, long cents)
     /// {
     ///     Outbox.Send("alice", new Payment(to, cents), OnPaid, timeout: TimeSpan.FromHours(1));

@@ -41,6 +41,10 @@ public sealed partial class ReadmeTests
             else
                 Assert.Null(await FindOtherAnswerAsync(arguments, answer));
         }
+
+        // The demos use the key-value store, which is not the sample's first service.
+        var (exitCode, output) = await Federation.RunAsync("demo", "four-steps", "--endpoint", address);
+        Assert.True(exitCode == 0, output);
     }
 
     /// <summary>Runs the console. Returns null if the output has the expected line, and otherwise the output.</summary>

@@ -10,6 +10,8 @@ internal sealed class CallSpans
     // The most retransmissions that the span of one call lists.
     private const int MaxRetransmissions = 32;
 
+    private const int MaxNameChars = 256;
+
     // Failed calls get a span even if they were not chosen for tracing, but only this many in a second.
     private readonly TokenBucket _failures = new(burst: 10, perSecond: 10, TimeSpan.MicrosecondsPerSecond);
 
@@ -88,23 +90,29 @@ internal sealed class CallSpans
             );
     }
 
-    /// <summary>
-    /// Names a call's span after its first operation. The name omits the key of the grain or store entry, which may be
-    /// personal data.
-    /// </summary>
+    /// <summary>Names an operation, without the key of the grain or store entry, which may be personal data.</summary>
+    /// <param name="operation">Any bytes, because a replica also names the operations of faulty clients.</param>
+    /// <param name="services">The names of the cluster's services.</param>
+    public static string NameOf(ReadOnlySpan<byte> operation, IReadOnlyList<string> services)
+    {
+        if (services.Count != 1 && ServiceAddress.Find(operation, services.Count) is null)
+            return "unknown";
+        var service = services[ServiceAddress.Take(ref operation, services.Count)];
+        return service switch
+        {
+            GrainCall.Service when GrainCall.NameIn(operation, withKey: false) is { Length: <= MaxNameChars } call =>
+                call,
+            nameof(KeyValueStore) when KeyValueOperation.NameOf(operation) is { } method => $"{service}.{method}",
+            _ => service,
+        };
+    }
+
+    /// <summary>Names a call's span after its first operation.</summary>
     private static Activity? Describe(Activity? span, ClientContext client, ReadOnlyMemory<byte>[] operations)
     {
         if (span is null)
             return null;
-        var operation = operations[0].Span;
-        var services = client.Info.Services;
-        var service = services[ServiceAddress.Take(ref operation, services.Count)];
-        span.DisplayName = service switch
-        {
-            GrainCall.Service when GrainCall.NameIn(operation, withKey: false) is { } call => call,
-            nameof(KeyValueStore) when KeyValueOperation.NameOf(operation) is { } method => $"{service}.{method}",
-            _ => service,
-        };
+        span.DisplayName = NameOf(operations[0].Span, client.Info.Services);
         if (client.Options.IsInClientGrain)
             span.InGrain(GrainNames.Client);
         return span.SetTag(PbftTelemetry.Operations, operations.Length);

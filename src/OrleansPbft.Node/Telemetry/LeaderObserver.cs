@@ -31,7 +31,12 @@ internal sealed class LeaderObserver(ReplicaId replica)
     /// The spans of the batch's phases go into the trace of its first traced request. Each other traced request gets
     /// only an "order" span, which links to that trace.
     /// </remarks>
-    public string? OnProposed(PrePrepare proposed, Instant now, string grain = GrainNames.Leader)
+    public string? OnProposed(
+        PrePrepare proposed,
+        Instant now,
+        string grain = GrainNames.Leader,
+        IReadOnlyList<string>? services = null
+    )
     {
         if (_waiting.Count == 0)
             return null;
@@ -43,13 +48,20 @@ internal sealed class LeaderObserver(ReplicaId replica)
             if (!_waiting.TryTake(request.Id, out var trace) || written > MaxOthers || (written > 0 && first is null))
                 continue;
             var phase = PhaseOf(proposed, trace.Context, trace.Arrived, now);
+
+            // If the client records no trace, this span is the root, and so names the operation.
+            var operation =
+                trace.TraceParent is null && services is not null
+                    ? CallSpans.NameOf(request.Operations[0].Span, services)
+                    : null;
             var span = SlotSpans.Write(
                 replica,
                 SpanNames.Order,
                 trace.TraceParent is null ? ActivityKind.Internal : ActivityKind.Server,
                 phase,
                 links,
-                grain
+                grain,
+                operation
             );
             if (written == 0 && span is not null)
                 (first, links) = (span, [new(span.Context)]);

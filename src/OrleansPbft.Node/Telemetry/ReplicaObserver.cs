@@ -137,7 +137,7 @@ internal sealed class ReplicaObserver : ILoopObserver
                 _leader.OnBackup();
                 break;
             case EffectKind.Broadcast when !effect.IsVote && effect.Message is PrePrepare proposal:
-                return _leader.OnProposed(proposal, now, OrderingGrain);
+                return _leader.OnProposed(proposal, now, OrderingGrain, Services);
             case EffectKind.Accuse:
                 OnAccused(effect.Evidence, now);
                 break;
@@ -172,6 +172,9 @@ internal sealed class ReplicaObserver : ILoopObserver
 
     /// <summary>The name of the grain that puts requests into batches, for the names of spans.</summary>
     public string OrderingGrain { get; init; } = GrainNames.Leader;
+
+    /// <summary>The names of the cluster's services, for the names of spans.</summary>
+    public IReadOnlyList<string>? Services { get; init; }
 
     public void OnPerformed() => _executions.Clear();
 

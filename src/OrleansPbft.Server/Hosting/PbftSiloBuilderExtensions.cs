@@ -474,7 +474,7 @@ public static class PbftSiloBuilderExtensions
     /// <exception cref="ArgumentException">
     /// The name is blank, contains a comma, or is the reserved name "Clients".
     /// </exception>
-    /// <example><code>silo.AddPbftLocalCluster().AddService&lt;Counter&gt;();</code></example>
+    /// <example><code>silo.AddPbftLocalCluster().AddService&lt;Register&gt;();</code></example>
     public static ISiloBuilder AddService<TService>(this ISiloBuilder builder, string? name = null)
         where TService : IStateMachine =>
         builder.AddService(name ?? typeof(TService).Name, static provider =>

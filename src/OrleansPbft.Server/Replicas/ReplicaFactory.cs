@@ -67,6 +67,7 @@ internal sealed class ReplicaFactory(
             {
                 Calls = services.OfType<ICallRecorder>().FirstOrDefault(),
                 OrderingGrain = kind.OrderingGrain,
+                Services = cluster.Info.Services,
             };
             if (journal is not null)
                 observer.OnRecovered(began, clock.Now);

@@ -148,6 +148,7 @@ public sealed class TelemetryTests
 
         var order = Assert.Single(spans, static span => span.OperationName == "order");
         Assert.Equal(default, order.ParentSpanId);
+        Assert.Equal("LeaderGrain order Register", order.DisplayName);
         Assert.Equal(accepted.Reply.Sequence.Value, order.GetTagItem("pbft.sequence"));
         Assert.All(spans.Where(span => span != order), span => Assert.Equal(order.SpanId, span.ParentSpanId));
     }

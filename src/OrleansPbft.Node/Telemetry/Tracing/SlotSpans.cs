@@ -17,7 +17,8 @@ internal static class SlotSpans
         ActivityKind kind,
         in SlotPhase phase,
         ActivityLink[]? links = null,
-        string grain = GrainNames.Replica
+        string grain = GrainNames.Replica,
+        string? operation = null
     )
     {
         var span = Spans.Begin(
@@ -31,6 +32,8 @@ internal static class SlotSpans
         if (span is null)
             return null;
         span.InGrain(grain).SetTag(PbftTelemetry.Replica, replica.Index);
+        if (operation is not null)
+            span.DisplayName += $" {operation}";
         span.SetTag(PbftTelemetry.View, phase.View);
         span.SetTag(PbftTelemetry.Sequence, phase.Sequence);
         span.SetTag(PbftTelemetry.BatchSize, phase.BatchSize);
