@@ -56,7 +56,8 @@ internal struct EnvelopeBill(int envelopeBytes)
         {
             switch (effect.Kind)
             {
-                case EffectKind.Report when effect.Event.Kind == ProtocolEventKind.Ignored && !IsKept(effect.Event):
+                case EffectKind.Report
+                    when effect.Event.Kind == ProtocolEventKind.Ignored && !IsKept(message, effect.Event):
                     isNeeded = false;
                     Count(0);
                     break;
@@ -86,8 +87,9 @@ internal struct EnvelopeBill(int envelopeBytes)
     /// True if the replica stored a sequence number's first PRE-PREPARE, but did not vote for it. The sender is not
     /// charged, because a correct peer may have relayed that message from a faulty primary.
     /// </summary>
-    private static bool IsKept(in ProtocolEvent ignored) =>
-        ignored.IgnoreReason is IgnoreReason.UnauthenticatedRequest or IgnoreReason.TimestampOutOfBounds;
+    private static bool IsKept(in Input message, in ProtocolEvent ignored) =>
+        message.Kind == InputKind.PrePrepare
+        && ignored.IgnoreReason is IgnoreReason.UnauthenticatedRequest or IgnoreReason.TimestampOutOfBounds;
 
     private void Count(int bytes) => (Effects, Bytes) = (Effects + 1, Bytes + bytes);
 }

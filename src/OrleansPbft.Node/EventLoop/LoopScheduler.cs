@@ -41,7 +41,7 @@ internal sealed class LoopScheduler(LoopContext context, Inbox inbox, TimeShares
     private static readonly TimeSpan MaxIteration = TimeSpan.FromMilliseconds(20);
 
     /// <summary>Scheduled work is free once no caller was served for this long, not counting that work itself.</summary>
-    private static readonly TimeSpan IdleAfter = TimeSpan.FromSeconds(1);
+    private static readonly TimeSpan IdleAfter = TimeSpan.FromSeconds(3);
 
     private readonly TimeProvider _time = context.Clock.Time;
     private readonly ConcurrentQueue<(Job Job, TimeSpan Took, ExceptionDispatchInfo? Failure)> _ended = new();

@@ -23,6 +23,7 @@ internal sealed partial class ObserverDispatcher(
 )
 {
     private static readonly TimeSpan Pause = TimeSpan.FromSeconds(30);
+    private static readonly TimeSpan RetryInterval = TimeSpan.FromSeconds(1);
 
     // The references are weak, as in Orleans.
     private readonly ConcurrentDictionary<string, (WeakReference Observer, ValueReader Reader)> _observers = new(
@@ -126,6 +127,7 @@ internal sealed partial class ObserverDispatcher(
             catch (PbftException)
             {
                 // The cluster is unreachable. The calls stay in its event log, so retry from the same position.
+                await Task.Delay(RetryInterval, CancellationToken.None);
             }
             catch (Exception ended) when (ended is ObjectDisposedException or OperationCanceledException)
             {

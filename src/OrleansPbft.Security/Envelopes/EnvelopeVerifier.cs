@@ -461,12 +461,20 @@ internal sealed class EnvelopeVerifier(
         return RejectReason.None;
     }
 
-    private void CacheSignatures(ReadOnlyMemory<byte>[] requests, Proof proof) =>
+    private void CacheSignatures(ReadOnlyMemory<byte>[] requests, Proof proof)
+    {
+        var hasBadSignature = false;
         SignatureVerifier.ForEach(requests.Length, i =>
         {
-            if (EnvelopeFrame.TryRead(requests[i], Limits, out var frame) == RejectReason.None)
-                VerifyClient(frame, ClientAccess.Open, proof, out _, out _);
+            if (
+                Volatile.Read(ref hasBadSignature)
+                || EnvelopeFrame.TryRead(requests[i], Limits, out var frame) != RejectReason.None
+            )
+                return;
+            if (VerifyClient(frame, ClientAccess.Open, proof, out _, out _) == RejectReason.BadSignature)
+                Volatile.Write(ref hasBadSignature, true);
         });
+    }
 
     // A nested message must be signed. It serves as proof for every replica, and a MAC would convince only one.
     private bool IsSignedByReplica(in EnvelopeFrame nested) =>

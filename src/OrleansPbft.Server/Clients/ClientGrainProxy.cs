@@ -96,6 +96,7 @@ internal sealed class ClientGrainProxy(
 
     /// <summary>Returns true for the exceptions that the callers of any <see cref="IPbftClient"/> expect.</summary>
     private static bool IsClientException(Exception failure, ClientCall call) =>
-        failure is PbftException or ArgumentException or NotSupportedException
+        failure is PbftException
+        || (failure is ArgumentException or NotSupportedException && call.HasArrived)
         || (failure is OperationCanceledException && call.Cancellation.IsCancellationRequested);
 }

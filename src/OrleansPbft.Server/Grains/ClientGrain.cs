@@ -107,6 +107,7 @@ internal sealed class ClientGrain(IClientConnector cluster) : Grain, IClientGrai
 
     private IPbftClient ClientFor(ClientCall call)
     {
+        call.HasArrived = true;
         var connected = call.SiloKey?.Value is { } siloKey
             ? _withSiloKey ??= cluster.Connect(siloKey, _mailbox.Writer)
             : _withOwnKey ??= cluster.Connect(key: null, _mailbox.Writer);

@@ -81,6 +81,10 @@ internal sealed record ClientCall(
     /// <summary>Cancels the call. The token is not serialized, so it works only for callers in the same silo.</summary>
     [field: NonSerialized]
     public CancellationToken Cancellation { get; init; }
+
+    /// <summary>Set by the grain. Within one silo, the caller sees from this whether a call filter refused the call.</summary>
+    [field: NonSerialized]
+    public bool HasArrived { get; set; }
 }
 
 /// <summary>An authenticated request of an outside client, for one replica.</summary>

@@ -125,6 +125,14 @@ public sealed class ActivationTests
             said.Distinct().GroupBy(static statement => statement with { Digest = default }),
             static forOneSlot => Assert.Single(forOneSlot)
         );
+        int[] proposed =
+        [
+            .. said.Where(static statement => statement.Kind == MessageKind.PrePrepare)
+                .Select(static statement => (int)statement.Sequence.Value)
+                .Distinct()
+                .Order(),
+        ];
+        Assert.Equal(Enumerable.Range(1, proposed.Length), proposed);
         Assert.Single(statuses.Select(static status => status.StateDigest).Distinct());
         Assert.All(statuses, static status => Assert.Equal(0, status.Accusations));
     }

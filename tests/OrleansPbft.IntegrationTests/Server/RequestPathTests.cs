@@ -134,13 +134,13 @@ public sealed class RequestPathTests
         await using var silo = await StartLocalAsync();
         var session = silo.Services.GetRequiredService<IClientConnector>().OpenSession("test").For("KeyValueStore");
         _calls.Handle = static (name, call) =>
-            name == "ClientGrain.Submit" ? throw new InvalidOperationException("A test.") : call.Invoke();
+            name == "ClientGrain.Submit" ? throw new NotSupportedException("A test.") : call.Invoke();
 
         var failure = await Assert.ThrowsAsync<PbftConnectionException>(() =>
             session.SubmitAsync([KeyValueOperation.Delete("a")], Cancelled)
         );
 
-        Assert.IsType<InvalidOperationException>(failure.InnerException);
+        Assert.IsType<NotSupportedException>(failure.InnerException);
     }
 
     [Fact]
