@@ -51,8 +51,6 @@ internal sealed class ModuleRewriter(ModuleDefinition module, TypeDefinition sub
             "ClientPortConnection",
             "ClientPortMetrics",
             "ConnectionLimiter",
-            "AskedRequests",
-            "RecentSignatures",
             "TokenBuckets",
         ],
         ["OrleansPbft.Security.dll"] = ["SessionKeys", "KeyExchange"],

@@ -146,6 +146,10 @@ public static class Substitutes
     [Replaces("ThreadPool.get_PendingWorkItemCount()")]
     public static long PendingWorkItemCount() => 0;
 
+    /// <summary>Lets the context flow, because Coyote follows its operations through the execution context.</summary>
+    [Replaces("ExecutionContext.SuppressFlow()")]
+    public static AsyncFlowControl KeepFlow() => default;
+
     [Replaces("Thread.set_Name(String)")]
     public static void KeepName(Thread thread, string? name)
     {
