@@ -19,6 +19,9 @@ internal sealed class RequiresReplicaAttribute : Attribute, IGrainPropertiesProv
     public const string Advice =
         "In UseOrleans, add silo.AddPbftReplica(folder), silo.AddPbftFederationMember(folder) or silo.AddPbftLocalCluster(), from the package OrleansPbft.Server.";
 
+    /// <summary>The grain property that marks such a class in the cluster's manifest.</summary>
+    public const string Property = "pbft-requires-replica";
+
     /// <summary>
     /// True if a replica was added to the silo. Every method that adds replicas registers <see cref="GrainClasses"/>.
     /// </summary>
@@ -32,6 +35,7 @@ internal sealed class RequiresReplicaAttribute : Attribute, IGrainPropertiesProv
         Dictionary<string, string> properties
     )
     {
+        properties[Property] = "true";
         if (
             HasReplica(services)
             || services.GetRequiredService<IServiceProviderIsService>().IsService(typeof(RefusingGrainActivator))

@@ -1,5 +1,4 @@
 using Orleans.Concurrency;
-using Orleans.GrainDirectory;
 using Orleans.Placement;
 using OrleansPbft.Core;
 using OrleansPbft.Node;
@@ -21,7 +20,6 @@ namespace OrleansPbft.Server;
 [KeepAlive]
 [Immovable]
 [MemberSiloPlacement]
-[GrainDirectory(ReplicaDirectory.Name)]
 [RequiresReplica]
 internal sealed class LeaderGrain(IPeers peers, HostClock clock) : Grain, ILeaderGrain
 {

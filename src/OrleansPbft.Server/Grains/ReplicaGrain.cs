@@ -1,6 +1,5 @@
 using System.Collections.Immutable;
 using Orleans.Concurrency;
-using Orleans.GrainDirectory;
 using Orleans.Placement;
 using OrleansPbft.Admin;
 using OrleansPbft.Node;
@@ -27,7 +26,6 @@ namespace OrleansPbft.Server;
 [KeepAlive]
 [Immovable]
 [MemberSiloPlacement]
-[GrainDirectory(ReplicaDirectory.Name)]
 [RequiresReplica]
 internal sealed class ReplicaGrain(
     SiloNodes nodes,

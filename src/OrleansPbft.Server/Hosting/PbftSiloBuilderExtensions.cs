@@ -4,7 +4,7 @@ using Microsoft.Extensions.DependencyInjection.Extensions;
 using Microsoft.Extensions.Options;
 using Orleans.Configuration;
 using Orleans.Connections.Security;
-using Orleans.Runtime.Hosting;
+using Orleans.Runtime.GrainDirectory;
 using OrleansPbft;
 using OrleansPbft.Client;
 using OrleansPbft.Core;
@@ -366,7 +366,7 @@ public static class PbftSiloBuilderExtensions
         services.AddSingleton<GrainRoutes>();
         services.AddSingleton<GatewayMailboxes>();
         services.AddPlacementDirector<MemberSiloPlacement, ReplicaPlacement>();
-        services.AddGrainDirectory(ReplicaDirectory.Name, static (_, _) => new ReplicaDirectory());
+        services.AddSingleton<IGrainDirectoryResolver, ReplicaDirectory>();
         services.AddSingleton<SiloClients>();
         services.AddReplicatedGrains();
         services.AddSingleton<ReplicaMetrics>();

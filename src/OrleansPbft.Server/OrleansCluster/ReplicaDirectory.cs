@@ -1,4 +1,7 @@
 using Orleans.GrainDirectory;
+using Orleans.Metadata;
+using Orleans.Runtime.GrainDirectory;
+using OrleansPbft.ReplicatedGrains;
 
 namespace OrleansPbft.Server;
 
@@ -12,10 +15,22 @@ namespace OrleansPbft.Server;
 /// duplicate activations. A replica does not need that, because only the one activation that holds its
 /// <see cref="NodeLease"/> can run it.
 /// </remarks>
-internal sealed class ReplicaDirectory : IGrainDirectory
+internal sealed class ReplicaDirectory : IGrainDirectory, IGrainDirectoryResolver
 {
-    /// <summary>The name by which grains select this directory.</summary>
-    public const string Name = "OrleansPbft";
+    /// <summary>Selects this directory for every grain class that needs a replica.</summary>
+    /// <remarks>
+    /// That includes the stateless workers, such as <see cref="ClientGrain"/>. Orleans 10.4 looks them up before it places
+    /// them (findings/stateless-workers-are-looked-up.sh), so one frozen silo would block their first call on other silos.
+    /// </remarks>
+    public bool TryResolveGrainDirectory(
+        GrainType grainType,
+        GrainProperties? properties,
+        out IGrainDirectory grainDirectory
+    )
+    {
+        grainDirectory = this;
+        return properties?.Properties.ContainsKey(RequiresReplicaAttribute.Property) == true;
+    }
 
     public Task<GrainAddress?> Register(GrainAddress address) => Task.FromResult<GrainAddress?>(address);
 

@@ -2,6 +2,8 @@ using System.Net.Http.Json;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Hosting;
 using Microsoft.Extensions.Logging;
+using Orleans.GrainDirectory;
+using Orleans.Runtime.Hosting;
 using Orleans.TestingHost;
 using OrleansPbft.ClientConsole.Tests.Support;
 using OrleansPbft.Server.Tests.Support;
@@ -21,6 +23,22 @@ public sealed class RequestPathTests
     public async Task In_a_local_cluster_every_request_passes_the_three_grains()
     {
         await using var silo = await StartLocalAsync();
+
+        await AssertPathsAsync(silo.Services);
+    }
+
+    [Fact]
+    public async Task No_request_depends_on_the_default_grain_directory_which_other_silos_can_block()
+    {
+        await using var silo = await TestSilo.StartWithAsync(builder =>
+            Observe(
+                builder
+                    .AddPbftLocalCluster(BePatient)
+                    .AddGrainDirectory(GrainDirectoryAttribute.DEFAULT_GRAIN_DIRECTORY, static (_, _) =>
+                        new UnreachableDirectory()
+                    )
+            )
+        );
 
         await AssertPathsAsync(silo.Services);
     }
@@ -233,5 +251,16 @@ public sealed class RequestPathTests
         public int Replies { get; private set; }
 
         public void Send(ReplicaId from, ReadOnlyMemory<byte> envelope) => Replies++;
+    }
+
+    private sealed class UnreachableDirectory : IGrainDirectory
+    {
+        public Task<GrainAddress?> Lookup(GrainId grainId) => throw new IOException($"{grainId} was looked up.");
+
+        public Task<GrainAddress?> Register(GrainAddress address) => Lookup(address.GrainId);
+
+        public Task Unregister(GrainAddress address) => Task.CompletedTask;
+
+        public Task UnregisterSilos(List<SiloAddress> siloAddresses) => Task.CompletedTask;
     }
 }

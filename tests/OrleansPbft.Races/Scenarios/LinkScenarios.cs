@@ -80,6 +80,7 @@ internal static class LinkScenarios
         var serving = Task.Run(port.Serve);
         JoinAll();
         WaitUntil(() => port.Socket is { Replies.Count: 1, IsReceiving: true });
+        JoinAll(); // a message counts until the pump has seen the end of its sending
         var before = port.Place.Bytes;
 
         port.Time.Advance(Options.MessageTimeout / 2);
