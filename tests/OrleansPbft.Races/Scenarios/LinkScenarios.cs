@@ -1,4 +1,5 @@
 using System.Diagnostics.Metrics;
+using System.Reflection;
 using Microsoft.AspNetCore.Http;
 using Microsoft.Extensions.DependencyInjection;
 using OrleansPbft.Core;
@@ -80,7 +81,7 @@ internal static class LinkScenarios
         var serving = Task.Run(port.Serve);
         JoinAll();
         WaitUntil(() => port.Socket is { Replies.Count: 1, IsReceiving: true });
-        JoinAll(); // a message counts until the pump has seen the end of its sending
+        WaitUntil(() => !IsSending(port.Connection)); // a message counts until the pump has seen its send complete
         var before = port.Place.Bytes;
 
         port.Time.Advance(Options.MessageTimeout / 2);
@@ -89,6 +90,15 @@ internal static class LinkScenarios
         port.Socket.Abort();
         serving.Wait();
         return $"{before}";
+    }
+
+    /// <summary>Reads the pump's field directly, because the condition of a wait must not take a lock.</summary>
+    private static bool IsSending(ClientPortConnection connection)
+    {
+        return FieldOf(FieldOf(connection, "_pump"), "_sendingBytes") is not 0;
+
+        static object FieldOf(object owner, string name) =>
+            owner.GetType().GetField(name, BindingFlags.Instance | BindingFlags.NonPublic)!.GetValue(owner)!;
     }
 
     private static byte[] RequestMessage()
