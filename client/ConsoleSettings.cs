@@ -18,10 +18,16 @@ internal sealed class ConsoleSettings
 
     public string Endpoint => Get(EndpointKey) ?? "http://127.0.0.1:5080";
 
-    /// <summary>A client's folder, which overrides <see cref="Endpoint"/>; null if there is none.</summary>
+    /// <summary>
+    /// The folder with the client's key and the replicas' addresses and public keys; null if none is set. The folder
+    /// takes precedence over <see cref="Endpoint"/>.
+    /// </summary>
     public string? Folder => Get(FolderKey);
 
-    /// <summary>The silo's <c>Pbft:Http:Token</c>; null if there is none.</summary>
+    /// <summary>
+    /// The operator's bearer token for the silo's HTTP API, which must equal the silo's setting <c>Pbft:Http:Token</c>;
+    /// null if none is set.
+    /// </summary>
     public string? Token => Get(TokenKey);
 
     private string? Get(string key) => All[key] is { Length: > 0 } value ? value : null;

@@ -63,7 +63,7 @@ internal static partial class ProcessControl
     }
 
     /// <summary>
-    /// Begins a new session, so that neither Ctrl-C nor the end of the terminal reaches this process.
+    /// Begins a new Unix session, so that neither Ctrl-C nor closing the terminal sends a signal to this process.
     /// </summary>
     public static void LeaveTerminal()
     {

@@ -32,7 +32,9 @@ internal static class BackupFiles
 
     private static readonly TimeSpan ProbeInterval = TimeSpan.FromSeconds(10);
 
-    /// <summary>Fetches a backup from a member's own silo into a new file, which only its owner can read.</summary>
+    /// <summary>
+    /// Downloads a backup from the operator's own silo into a new file, which only its owner can read.
+    /// </summary>
     /// <remarks>
     /// A state can be large, so the download has no time limit. The silo is probed every 10 s instead.
     /// </remarks>

@@ -9,7 +9,10 @@ internal sealed class BenchClient(IPbftClient client, OperationSource source, Ti
     /// <summary>Connects and finds the primary, by sending one request that is not measured.</summary>
     public Task OpenAsync(CancellationToken cancellationToken) => SendAsync(source.Next(), cancellationToken);
 
-    /// <summary>Sends requests as long as the gate lets them begin.</summary>
+    /// <summary>
+    /// Sends requests until the gate closes, which happens when the benchmark has reached its duration or its number of
+    /// requests.
+    /// </summary>
     public async Task RunAsync(BenchGate gate, BenchTally tally, CancellationToken cancellationToken)
     {
         var failures = 0;

@@ -18,7 +18,10 @@ internal sealed record BenchReport
 
     public required int ReadPercent { get; init; }
 
-    /// <summary>Whether all reads were ordered.</summary>
+    /// <summary>
+    /// True if all reads went through PBFT's ordering like writes. Otherwise the clients first asked the replicas to
+    /// answer reads directly.
+    /// </summary>
     public bool Ordered { get; init; }
 
     public required int Connections { get; init; }

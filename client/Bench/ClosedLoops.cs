@@ -17,7 +17,10 @@ internal sealed class ClosedLoops(BenchClient[] loops, ConsoleIo io)
     /// <summary>Makes an empty tally for each caller.</summary>
     public BenchTally[] CreateTallies() => [.. loops.Select(static _ => new BenchTally())];
 
-    /// <summary>Runs all callers until the gate closes, and shows their progress.</summary>
+    /// <summary>
+    /// Runs all callers, and shows their progress. The gate closes, and so ends the run, after a set time or number of
+    /// requests.
+    /// </summary>
     public async Task<BenchTally[]> RunAsync(ProgressLine line, BenchGate gate, CancellationToken cancellationToken)
     {
         var tallies = CreateTallies();

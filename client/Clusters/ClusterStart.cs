@@ -23,7 +23,10 @@ internal sealed class ClusterStart(StartOptions options, ParseResult parse, Cons
     public ClusterFolder Cluster { get; } = options.FolderOf(parse);
 
     /// <summary>Makes keys if there are none, and starts the silos that do not run.</summary>
-    /// <param name="names">The members to start; none for all.</param>
+    /// <param name="names">
+    /// The names of the members (the organisations that each run one silo) whose silos are started. Empty for all
+    /// members.
+    /// </param>
     /// <returns>The silos that this run has started.</returns>
     /// <exception cref="StartFailedException">A silo did not start.</exception>
     public async Task<SiloFolder[]> RunAsync(string[] names, CancellationToken cancelled)

@@ -1,7 +1,8 @@
 namespace OrleansPbft.ClientConsole.Clusters;
 
 /// <summary>
-/// Describes how to start the silos of a cluster folder. The settings are saved in that folder for the next start.
+/// Describes how to start the silos of a cluster on this machine. The settings are saved for the next start in the
+/// cluster's folder, which has one subfolder for each silo.
 /// </summary>
 /// <param name="Command">
 /// The command line of the user's own silo. Empty for the standard silo (the built-in key-value store), whose path
@@ -27,7 +28,7 @@ internal sealed record LaunchSettings(
             WorkingDirectory = Path.GetDirectoryName(path)!,
         };
 
-    /// <summary>The whole command line of one member's silo.</summary>
+    /// <summary>Builds the whole command line of the silo whose keys and settings are in the given folder.</summary>
     public string[] CommandFor(SiloFolder member) =>
         [
             .. Command,

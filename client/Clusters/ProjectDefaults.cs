@@ -4,7 +4,9 @@ namespace OrleansPbft.ClientConsole.Clusters;
 /// The file cluster-defaults.json beside a silo's project. 'cluster start --project' founds a new cluster with these
 /// values, unless its command line has others.
 /// </summary>
-/// <param name="Orleans">The default of --orleans.</param>
+/// <param name="Orleans">
+/// The default of --orleans, which joins the silos into one Orleans cluster instead of running them independently.
+/// </param>
 /// <param name="RoleAuthorityKey">
 /// The key file of the role authority, the client that assigns roles to other clients. The file is created if it is
 /// missing.

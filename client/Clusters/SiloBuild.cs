@@ -6,7 +6,7 @@ namespace OrleansPbft.ClientConsole.Clusters;
 /// <summary>Finds or builds the assembly of a silo.</summary>
 internal static class SiloBuild
 {
-    /// <summary>The silo with the key-value store.</summary>
+    /// <summary>The assembly of the standard silo, which hosts the built-in key-value store.</summary>
     public const string StandardAssembly = "OrleansPbft.SiloProgram.dll";
 
     /// <summary>The program 'dotnet' of the installation that runs this console. It need not be on the PATH.</summary>

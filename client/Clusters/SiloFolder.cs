@@ -4,7 +4,8 @@ using OrleansPbft.Security;
 namespace OrleansPbft.ClientConsole.Clusters;
 
 /// <summary>
-/// The folder of one silo, with the files through which the console and a <see cref="SiloSupervisor"/> communicate.
+/// The folder of one silo, with the files through which the console communicates with the silo's parent process, the
+/// <see cref="SiloSupervisor"/>.
 /// </summary>
 /// <param name="FullName">The absolute path of the folder.</param>
 internal sealed record SiloFolder(string FullName)

@@ -6,11 +6,14 @@ using OrleansPbft.Security;
 
 namespace OrleansPbft.ClientConsole.Clusters;
 
-/// <summary>Starts and stops several silos at once, and shows the progress.</summary>
+/// <summary>
+/// Starts and stops several silos at once, and shows the progress. Each silo runs under a parent process, the
+/// <see cref="SiloSupervisor"/>, which writes the silo's log and holds a lock file while the silo runs.
+/// </summary>
 internal sealed partial class SiloLauncher(ConsoleIo io)
 {
     /// <summary>
-    /// How long a silo may take until it serves requests. The silo may first have to replay a long journal.
+    /// How long a silo may take until it serves requests. The silo may first have to replay a long write-ahead log.
     /// </summary>
     public static readonly TimeSpan StartTimeout = TimeSpan.FromMinutes(10);
 
@@ -158,7 +161,10 @@ internal sealed partial class SiloLauncher(ConsoleIo io)
         };
     }
 
-    /// <summary>Matches the line that a dedicated silo, or any other .NET host, logs once it serves requests.</summary>
+    /// <summary>
+    /// Matches the line that a silo prints once it serves requests: either OrleansPbft's own message or the standard
+    /// message of a .NET host.
+    /// </summary>
     [GeneratedRegex(@"^Serving\.|Application started\.")]
     private static partial Regex ServingLine();
 

@@ -100,7 +100,9 @@ internal sealed class StartOptions
         return [.. options.Where(parse.Has).Select(static option => option.Name)];
     }
 
-    /// <summary>Makes the keys and files of all members, as 'keys init' does.</summary>
+    /// <summary>
+    /// Creates a subfolder with keys and settings for each silo of a new cluster, as 'keys init' does.
+    /// </summary>
     /// <exception cref="UsageException">The options do not describe a valid cluster.</exception>
     public void MakeKeys(ParseResult parse, ClusterFolder cluster, LaunchSettings launch)
     {

@@ -5,7 +5,9 @@ using OrleansPbft.Services;
 
 namespace OrleansPbft.ClientConsole.Commands;
 
-/// <summary>backup: saves the state of a cluster, verifies it anywhere, and exports it.</summary>
+/// <summary>
+/// backup: saves the state of a cluster in a file, verifies such a file offline, and exports its contents.
+/// </summary>
 internal static class BackupCommand
 {
     public static Command Create(CommandContext context)
@@ -53,7 +55,7 @@ internal static class BackupCommand
             var output = Describe(summary, file);
             if (parse.GetValue(cluster) is not { } trusted)
                 return output.WithLine("It is valid. Compare the cluster's id with yours, or give --cluster.");
-            ClusterFile.Load(trusted.FullName).Newest(summary.Cluster); // throws if the two histories conflict
+            ClusterFile.Load(trusted.FullName).Newest(summary.Cluster); // throws if the configurations conflict
             return output.WithLine($"It is valid, and of the cluster in {trusted}.");
         });
     }

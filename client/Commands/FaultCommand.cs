@@ -5,7 +5,10 @@ using OrleansPbft.Node;
 
 namespace OrleansPbft.ClientConsole.Commands;
 
-/// <summary>fault: injects a fault, heals a replica, or lists the faults. The silo checks the modes.</summary>
+/// <summary>
+/// fault: makes a replica misbehave for a test, clears that fault, or lists the injected faults. The silo, and not the
+/// console, validates the kind of fault (its mode).
+/// </summary>
 internal static class FaultCommand
 {
     private const string List = "list";

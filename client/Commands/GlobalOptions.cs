@@ -30,7 +30,10 @@ internal sealed class GlobalOptions
         $"How long to wait for f + 1 equal answers. By default {DefaultTimeoutSeconds}."
     );
 
-    /// <summary>The command line that opened the prompt, if any. Its options apply to every line.</summary>
+    /// <summary>
+    /// The command line that opened the console's interactive prompt, if any. Its options apply to every command typed
+    /// at that prompt.
+    /// </summary>
     public ParseResult? OfPrompt { get; set; }
 
     public void AddTo(Command root)

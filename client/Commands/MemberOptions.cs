@@ -100,7 +100,9 @@ internal sealed class MemberOptions(CommandContext context, Command command, boo
             ? GlobalOptions.AddressOf(url.Replace("0.0.0.0", "127.0.0.1", StringComparison.Ordinal))
             : null;
 
-    /// <summary>Gets the journal directory that the settings in the member's folder name.</summary>
+    /// <summary>
+    /// Gets the directory of the replica's write-ahead log (its journal) from the settings in the member's folder.
+    /// </summary>
     public string JournalDirectoryOf(ParseResult parse) =>
         Path.Combine(FolderOf(parse), SettingsIn(FolderOf(parse))["Pbft:JournalDirectory"] ?? ConfigFolder.Journals);
 
@@ -175,7 +177,8 @@ internal sealed class MemberOptions(CommandContext context, Command command, boo
         var (self, proposal) = (SelfIn(current, parse), await FindAsync(service, id, cancelled));
         using var admin = KeyFile.LoadCurrent(AdminKeyOf(parse), self.AdminKey);
         var record = await service.SubmitAsync(Respond.Of(current, self.Name, proposal, response, admin), cancelled);
-        // Do not poll for the outcome of an upgrade, because the silos exit and could not answer.
+        // Do not poll for the outcome of a proposal to run a new build. The silos exit when that proposal takes effect,
+        // so they could not answer.
         if (record.Open is { Round: not null } && proposal.Changes.Touches(Setting.Program))
             return Describe(current, id, proposal.Changes, record)
                 .WithLine(
@@ -266,7 +269,7 @@ internal sealed class ProposalDraft(ClusterConfiguration current, Member propose
             Proofs[key] = proof;
     }
 
-    /// <summary>Removes a member, and the client of its silo.</summary>
+    /// <summary>Removes a member, and removes the client key of the member's silo from the listed clients.</summary>
     public void Remove(string name)
     {
         foreach (var setting in Require(name).Settings)

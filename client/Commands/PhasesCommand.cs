@@ -7,7 +7,10 @@ using Spectre.Console.Rendering;
 
 namespace OrleansPbft.ClientConsole.Commands;
 
-/// <summary>status phases: shows how long each phase takes at each replica, so that a slow one stands out.</summary>
+/// <summary>
+/// status phases: shows how long each protocol phase (pre-prepare, prepare, commit, execute) takes at each replica, so
+/// that a slow replica stands out.
+/// </summary>
 internal static class PhasesCommand
 {
     public static Command Create(CommandContext context)

@@ -147,8 +147,9 @@ internal static class RecoverCommand
     }
 
     /// <summary>
-    /// Chooses the initial agreed time of the new cluster. A reset uses an explicit time and not the clock, so that all
-    /// founders can compute the same state.
+    /// Chooses the initial agreed time of the new cluster. To reset that time, the operator gives an explicit value.
+    /// This machine's clock is not used as the value, because all organisations that found the cluster must compute the
+    /// same state.
     /// </summary>
     private static Instant TimeOf(StateSnapshot state, DateTimeOffset now, DateTimeOffset? reset)
     {

@@ -64,7 +64,10 @@ internal static class RolesCommand
         return WithCall(context, command, parse => GrainCall.RemoveRoles(parse.GetValue(client)!), isReadOnly: false);
     }
 
-    /// <summary>Makes a command send one call, whose result is a client or null.</summary>
+    /// <summary>
+    /// Sets the command's action to send one call to the replicas, and to print the client name and roles that the call
+    /// returns, if any.
+    /// </summary>
     private static Command WithCall(
         CommandContext context,
         Command command,

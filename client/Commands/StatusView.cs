@@ -5,13 +5,14 @@ using Spectre.Console.Rendering;
 
 namespace OrleansPbft.ClientConsole.Commands;
 
-/// <summary>Describes a status, as text and as JSON.</summary>
+/// <summary>Formats the status reports of a cluster's replicas, as text and as JSON.</summary>
 internal static class StatusView
 {
     private const int DigestShown = 16;
 
     /// <summary>
-    /// Makes the result of a status. It is a failure if replicas have different states at the same sequence number.
+    /// Creates the output of the 'status' command. The command fails if replicas have different states at the same
+    /// sequence number.
     /// </summary>
     public static CommandOutput Describe(StatusDocument status, ConsoleIo io)
     {

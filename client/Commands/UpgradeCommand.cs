@@ -6,7 +6,10 @@ using OrleansPbft.Storage;
 
 namespace OrleansPbft.ClientConsole.Commands;
 
-/// <summary>cluster upgrade: tries a new build on a copy of the data, and proposes that all replicas run it.</summary>
+/// <summary>
+/// cluster upgrade: tries a new build of the application on a copy of the cluster's data, and asks the organisations
+/// that run the replicas to approve that build.
+/// </summary>
 internal static class UpgradeCommand
 {
     public static Command Create(CommandContext context) =>

@@ -10,7 +10,7 @@ internal abstract class BackupFaultDemo : Demo
     public override string Summary =>
         $"a backup {Misbehaviour}, but clients still get correct answers from f + 1 equal replies";
 
-    /// <summary>The fault's mode.</summary>
+    /// <summary>The name of the fault to inject into the backup replica, as the 'fault' command takes it.</summary>
     protected abstract string Mode { get; }
 
     /// <summary>What the faulty replica does, as a phrase after "a backup".</summary>

@@ -2,7 +2,9 @@ using OrleansPbft.Admin;
 
 namespace OrleansPbft.ClientConsole.Demos;
 
-/// <summary>Plays one scenario. However it ends, this heals all replicas that it made faulty.</summary>
+/// <summary>
+/// Plays one guided demo (a scenario). However the demo ends, the faults that it injected are cleared.
+/// </summary>
 internal static class DemoRun
 {
     /// <summary>The shortest request time-out. It is long enough for one or two view changes.</summary>

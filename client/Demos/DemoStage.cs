@@ -3,7 +3,10 @@ using OrleansPbft.Client;
 
 namespace OrleansPbft.ClientConsole.Demos;
 
-/// <summary>Gives scenarios a running cluster and a narrator. It remembers which replicas they made faulty.</summary>
+/// <summary>
+/// Gives a guided demo (a scenario) access to a running cluster, and to the narrator that prints the demo's steps.
+/// Remembers the replicas into which the demo has injected faults, so that those faults can be cleared (healed).
+/// </summary>
 internal sealed class DemoStage(
     Uri endpoint,
     ClusterConnection connection,
@@ -92,7 +95,9 @@ internal sealed class DemoStage(
             .Replicas.DistinctBy(static replica => (replica.View, replica.LastExecuted, replica.StateDigest))
             .Count() == 1;
 
-    /// <summary>Shows the status of the replicas, and any new evidence.</summary>
+    /// <summary>
+    /// Shows the status of the replicas, and any evidence of a faulty peer that a replica reports for the first time.
+    /// </summary>
     public async Task<StatusDocument> ShowStatusAsync(StatusDocument status)
     {
         await narrator.ObserveAsync(Wording.Of(status), Wording.JsonOf(status));

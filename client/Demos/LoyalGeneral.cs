@@ -1,6 +1,9 @@
 namespace OrleansPbft.ClientConsole.Demos;
 
-/// <summary>What one loyal general heard from each replica, and what it decided.</summary>
+/// <summary>
+/// In the demo of the Byzantine generals, what one loyal general (a client) heard from each replica, and whether the
+/// general decided to attack or to retreat.
+/// </summary>
 /// <param name="Decision">The decision that it accepted; null if there was none.</param>
 /// <param name="Heard">Each replica's reply to its read of the decision; null if there was none.</param>
 internal sealed record LoyalGeneral(int General, string Order, string? Decision, IReadOnlyList<string?> Heard)

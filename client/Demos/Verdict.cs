@@ -1,6 +1,8 @@
 namespace OrleansPbft.ClientConsole.Demos;
 
-/// <summary>How one replica's reply compares with the accepted answer.</summary>
+/// <summary>
+/// How one replica's reply compares with the answer that the client accepted from f + 1 matching replies.
+/// </summary>
 internal enum Verdict
 {
     /// <summary>The replica did not reply.</summary>

@@ -7,7 +7,10 @@ using OrleansPbft.Services;
 
 namespace OrleansPbft.ClientConsole.Keys;
 
-/// <summary>The options with which the founders of a cluster choose everything but its members.</summary>
+/// <summary>
+/// The command-line options for the first configuration of a new cluster, except its members (the organisations that
+/// run the replicas).
+/// </summary>
 internal sealed class FoundingOptions(Command command)
 {
     private const string BuiltInServices = "KeyValueStore";
@@ -115,7 +118,8 @@ internal sealed class FoundingOptions(Command command)
 
     /// <summary>Makes the founding document that the command line describes.</summary>
     /// <param name="clients">
-    /// The clients on the initial allow-list, besides the members' silos; null for an Orleans cluster.
+    /// The clients on the initial allow-list, besides the members' silos. Null if the silos form one Orleans cluster,
+    /// which has no allow-list.
     /// </param>
     /// <param name="services">The default for --service; null for the built-in services.</param>
     public ClusterFile Found(

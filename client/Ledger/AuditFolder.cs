@@ -334,7 +334,10 @@ internal sealed class AuditFolder : MerkleLog
         return LedgerLeaf.Read(ref reader);
     }
 
-    /// <summary>Reads the body that a leaf names; empty if it is not archived.</summary>
+    /// <summary>
+    /// Reads an entry's archived body, and checks it against the hash in the entry's leaf. Empty if the body is not
+    /// archived.
+    /// </summary>
     private byte[] ReadBody(long index, in LedgerLeaf leaf)
     {
         var path = BodyPathOf(index);

@@ -25,8 +25,8 @@ internal sealed class Auditor(IPbftClient client, AuditFolder folder, ConsoleIo 
     private readonly LedgerClient _ledger = new(client);
 
     /// <summary>
-    /// Describes a fork, and names the members that signed it. Returns null unless the checkpoints have the same size
-    /// and different roots.
+    /// Describes a fork, and names the members (the organisations that run the replicas) that signed the conflicting
+    /// checkpoints. Returns null unless the checkpoints have the same size and different roots.
     /// </summary>
     /// <exception cref="InvalidDataException">A checkpoint is not signed by a quorum of the cluster.</exception>
     public static string? DescribeFork(CertifiedCheckpoint first, CertifiedCheckpoint second, ClusterInfo trusted)

@@ -23,7 +23,7 @@ internal static class Doctor
 {
     private const double SlowFlushSeconds = 0.1;
     private const double QuotaWarning = 0.8;
-    private const long MinFreeBytes = 64L << 20; // room for a journal segment, a restart and a state flush
+    private const long MinFreeBytes = 64L << 20; // room for a write-ahead log file, a restart and a state flush
     private const long AmpleFreeBytes = 10L << 30;
 
     private const string HistoryRemedy =
@@ -35,7 +35,10 @@ internal static class Doctor
     /// </summary>
     private const double SkewWarning = 1.0 / 6;
 
-    /// <summary>How long a flush may last before its replica is not ready.</summary>
+    /// <summary>
+    /// How long a flush of the write-ahead log (the journal) to disk may last before the replica reports that it is not
+    /// ready.
+    /// </summary>
     public static readonly TimeSpan HungFlush = TimeSpan.FromSeconds(5);
 
     /// <summary>

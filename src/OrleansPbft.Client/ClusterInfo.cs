@@ -43,7 +43,8 @@ public sealed class ClusterInfo
     }
 
     /// <summary>
-    /// Describes a cluster during one <see cref="Epoch"/>, from the configuration that its members have agreed on.
+    /// Describes a cluster during one <see cref="Epoch"/>, from the configuration that its members (the organisations
+    /// that run the replicas) have agreed on.
     /// </summary>
     internal ClusterInfo(ClusterConfiguration configuration)
         : this(configuration.Membership, configuration.Options, configuration.AllServices) =>

@@ -29,7 +29,7 @@ public interface IPbftClient
     /// <param name="service">
     /// The name under which the service was registered, which is the name of its class by default.
     /// </param>
-    /// <returns>A client for that service, which shares this client's key and session.</returns>
+    /// <returns>A client for that service, which signs and sends its requests through this client.</returns>
     IPbftClient For(string service);
 
     /// <inheritdoc cref="PbftClient.SubmitAsync(IReadOnlyList{ReadOnlyMemory{byte}}, CancellationToken)"/>

@@ -56,7 +56,8 @@ public sealed class KeyValueClient(IPbftClient client, string service = nameof(K
     /// with the current version if the condition failed.
     /// </returns>
     /// <exception cref="PbftOperationException">
-    /// The key is invalid, the value is too long, the version is negative, or the state has reached its quota.
+    /// The key is invalid, the value is too long, the version is negative, or the replicated state has reached its size
+    /// limit.
     /// </exception>
     /// <exception cref="ArgumentException">The key or the value is too large even for a request.</exception>
     /// <exception cref="PbftException">The client got no accepted answer. The derived type says why.</exception>
@@ -100,7 +101,9 @@ public sealed class KeyValueClient(IPbftClient client, string service = nameof(K
     /// the outcome is <see cref="KeyValueOutcome.NotANumber"/> if the stored value is not such an integer, or
     /// <see cref="KeyValueOutcome.Overflow"/> if the sum does not fit in 64 bits.
     /// </returns>
-    /// <exception cref="PbftOperationException">The key is invalid, or the state has reached its quota.</exception>
+    /// <exception cref="PbftOperationException">
+    /// The key is invalid, or the replicated state has reached its size limit.
+    /// </exception>
     /// <exception cref="PbftException">The client got no accepted answer. The derived type says why.</exception>
     public Task<KeyValueAnswer> IncrementAsync(
         string key,

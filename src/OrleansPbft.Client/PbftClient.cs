@@ -63,8 +63,9 @@ public sealed class PbftClient : IPbftClient, IAsyncDisposable
         : this(new(cluster, (_, _) => transport, verifier, time), keyPair, options, time) { }
 
     /// <summary>
-    /// Creates a client that switches to each new epoch that <paramref name="follower"/> verifies. Clients with the
-    /// same follower and key share one <see cref="ClientMailbox"/>.
+    /// Creates a client that switches to each new configuration of the cluster (epoch) that <paramref name="follower"/>
+    /// verifies. Clients with the same follower and key share one <see cref="ClientMailbox"/>, which receives and
+    /// verifies their replies.
     /// </summary>
     internal PbftClient(EpochFollower follower, KeyPair keyPair, PbftClientOptions? options, TimeProvider? time)
     {
@@ -246,7 +247,7 @@ public sealed class PbftClient : IPbftClient, IAsyncDisposable
     /// The replies show that more than f replicas are faulty, or that the service is not deterministic.
     /// </exception>
     /// <exception cref="OperationRejectedException">
-    /// The caller is replicated code, which must not use a client.
+    /// The caller is code that the replicas execute, such as a replicated grain. Such code must not use a client.
     /// </exception>
     /// <exception cref="ObjectDisposedException">The client was already disposed.</exception>
     /// <example>

@@ -11,9 +11,9 @@ public sealed record PbftClientOptions
     /// run. If the file is missing, it is created with a new key, and only its owner can read it.
     /// </summary>
     /// <value>
-    /// Null by default. The client then uses the key in its folder, or a new key if it connects to the address of a
-    /// silo. Only <see cref="PbftClient.ConnectAsync"/> accepts this option. Methods that take a key as an argument
-    /// require null.
+    /// Null by default. The client then uses the key in the folder that is passed to
+    /// <see cref="PbftClient.ConnectAsync"/>, or a new key if the address of a silo is passed. Only that method accepts
+    /// this option. Methods that take a key as an argument require null.
     /// </value>
     public string? KeyFile { get; init; }
 

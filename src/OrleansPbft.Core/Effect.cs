@@ -12,14 +12,14 @@ internal enum EffectKind : byte
     /// <summary>
     /// Make <see cref="Effect.Record"/> durable before performing any later <see cref="Broadcast"/>,
     /// <see cref="Send"/>, <see cref="Reply"/>, <see cref="AnswerRead"/> or <see cref="Report"/>. The last three need
-    /// not wait for a <see cref="JournalRecordKind.Committed"/> record, because the durable votes of a quorum already
-    /// fix the batch.
+    /// not wait for a <see cref="JournalRecordKind.Committed"/> record: a quorum has its votes for the batch on disk,
+    /// so no other batch can take that sequence number even if a crash loses the record.
     /// </summary>
     Persist,
 
     /// <summary>
-    /// Authenticate the vote or message and send it to all other replicas. A proposal also goes to this replica's own
-    /// <c>Replica</c>.
+    /// Authenticate the vote or message and send it to all other replicas. A PRE-PREPARE comes from the <c>Leader</c>,
+    /// so it also goes to this replica's own <c>Replica</c>.
     /// </summary>
     Broadcast,
 
@@ -44,8 +44,8 @@ internal enum EffectKind : byte
     InformLeader,
 
     /// <summary>
-    /// Step with <see cref="Input.Tick"/> at <see cref="Effect.At"/> or soon after. This replaces any earlier wake-up
-    /// request.
+    /// Pass <see cref="Input.Tick"/> to the state machine at <see cref="Effect.At"/> or soon after. This replaces any
+    /// earlier wake-up request.
     /// </summary>
     WakeAt,
 
@@ -102,7 +102,10 @@ internal readonly struct Effect
     /// <summary>The message that is broadcast or sent, unless <see cref="IsVote"/>.</summary>
     public IPeerMessage Message => (IPeerMessage)_subject!;
 
-    /// <summary>Returns the input that the receiver of this message would be stepped with. Observers use it.</summary>
+    /// <summary>
+    /// Returns the outgoing message as the <see cref="Input"/> that its receiver would get, for code that observes the
+    /// traffic.
+    /// </summary>
     public Input AsInput() =>
         IsVote ? Input.Of(_vote)
         : _subject is Request request ? Input.Of(request)

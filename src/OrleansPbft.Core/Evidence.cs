@@ -24,7 +24,10 @@ internal enum EvidenceKind : byte
     /// <summary>The primary of a view signed a NEW-VIEW that does not follow from its VIEW-CHANGEs.</summary>
     WrongNewView,
 
-    /// <summary>During a state transfer, a peer sent a chunk that does not match its certified digest.</summary>
+    /// <summary>
+    /// During a state transfer, a peer sent a part (chunk) of the state that does not match the checkpoint digest that
+    /// a quorum signed.
+    /// </summary>
     WrongChunk,
 
     /// <summary>

@@ -2,8 +2,9 @@ namespace OrleansPbft.Core;
 
 /// <summary>The versions of formats and behaviour that this build has (docs/reference/compatibility.md).</summary>
 /// <remarks>
-/// Whatever changes a message, a journal record, a result, the work counted for a grain call, or a digest needs a new
-/// version, and must apply only while <see cref="ProtocolOptions.FormatVersion"/> is at least that version.
+/// Replicas with different builds must behave alike. So a change to a message, a journal record, a result, a digest, or
+/// the execution cost that replicas count for a grain call needs a new version. The change must apply only while
+/// <see cref="ProtocolOptions.FormatVersion"/> is at least that version.
 /// </remarks>
 internal static class FormatVersions
 {

@@ -1,6 +1,9 @@
 namespace OrleansPbft.Core;
 
-/// <summary>What a replica makes durable before it sends anything that relies on it.</summary>
+/// <summary>
+/// The kinds of record in a replica's journal (write-ahead log). The replica makes a record durable before it sends a
+/// message that relies on the record.
+/// </summary>
 internal enum JournalRecordKind : byte
 {
     /// <summary>Not a record.</summary>
@@ -17,14 +20,15 @@ internal enum JournalRecordKind : byte
 
     /// <summary>
     /// The record's digest has committed at its sequence number. The record contains the batch if no earlier record
-    /// does. Replies do not wait for this record's flush, because the durable votes of a quorum already fix the batch
-    /// (ADR 0054).
+    /// does. Replies do not wait for this record's flush: a quorum has its votes for the batch on disk, so no other
+    /// batch can take that sequence number (ADR 0054).
     /// </summary>
     Committed,
 
     /// <summary>
-    /// The record names this replica's state at a stable checkpoint. Once that state is saved, the records up to its
-    /// sequence number can be deleted.
+    /// The record has the sequence number and digest of this replica's state at a stable checkpoint. The state's data
+    /// is stored outside of the journal. Once that data is safely on disk (saved), the records up to the sequence
+    /// number can be deleted.
     /// </summary>
     StableState,
 
@@ -57,7 +61,8 @@ internal enum JournalRecordKind : byte
 
     /// <summary>
     /// This replica's state at a checkpoint had the record's digest, but a quorum certified a different digest. The
-    /// journal saves a copy of itself before it writes this record, because the wrong state is replaced next.
+    /// wrong state is replaced next. So that the cause can be investigated, the journal saves a copy of itself before
+    /// it writes this record.
     /// </summary>
     StateDiverged,
 }

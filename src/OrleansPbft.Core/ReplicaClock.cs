@@ -1,6 +1,9 @@
 namespace OrleansPbft.Core;
 
-/// <summary>The time as a replica sees it. The host supplies it with each step.</summary>
+/// <summary>
+/// The time as a replica sees it. The replica reads no clock itself. Its host, the code that runs the replica, passes
+/// the time in with each input.
+/// </summary>
 /// <remarks>
 /// Time-outs count only while the replica runs. So a replica whose process was paused does not suspect the primary
 /// because of that pause.
@@ -37,7 +40,9 @@ internal sealed class ReplicaClock(ProtocolOptions options)
 
     public void OnWoken() => _wakeAt = Instant.Never;
 
-    /// <summary>Asks the host for a tick at <paramref name="due"/>, unless an earlier one is coming.</summary>
+    /// <summary>
+    /// Asks the host to wake the replica at <paramref name="due"/>, unless an earlier wake-up is already requested.
+    /// </summary>
     public void WakeBy(Instant due, EffectBuffer output)
     {
         if (due == Instant.Never)

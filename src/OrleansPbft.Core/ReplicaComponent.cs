@@ -11,10 +11,13 @@ internal sealed class ReplicaContext(ReplicaId self, ProtocolOptions options, IR
 
     public ReplicaClock Clock { get; } = new(options);
 
-    /// <summary>The events that were raised in this step, and are not routed yet.</summary>
+    /// <summary>
+    /// The events that components have raised while handling the current input, and that the other components have not
+    /// received yet.
+    /// </summary>
     public Queue<ReplicaEvent> Events { get; } = [];
 
-    /// <summary>The host's output for this step.</summary>
+    /// <summary>Collects the actions, such as sending a message, that result from the current input.</summary>
     public EffectBuffer Output { get; set; } = new();
 
     public IReplicaScheduler Scheduler { get; set; } = InlineScheduler.Instance;
@@ -24,7 +27,7 @@ internal sealed class ReplicaContext(ReplicaId self, ProtocolOptions options, IR
     /// </summary>
     public List<Job> Jobs { get; } = [];
 
-    /// <summary>How much evidence against peers was reported since the start.</summary>
+    /// <summary>How many protocol violations of peers this replica has reported since it started.</summary>
     public int Accusations { get; private set; }
 
     public void Ignore(IgnoreReason reason, ReplicaId sender) =>
@@ -87,8 +90,8 @@ internal abstract class ReplicaComponent(ReplicaContext context)
     protected View LastActiveView => Replica.LastNewView?.View ?? View.Initial;
 
     /// <summary>
-    /// True if this replica may reply to clients: its state has not diverged, and does not rest on a fetched state that
-    /// a crash would lose.
+    /// True if this replica may reply to clients. It may not while its state differs from a checkpoint that a quorum
+    /// signed, or while a state that it has fetched from peers is not yet safely on disk.
     /// </summary>
     protected bool CanReply => !Replica.IsDiverged && Replica.IsStateDurable;
 

@@ -48,7 +48,10 @@ internal sealed class EpochContext : IReplicaEpoch
     /// <summary>The description of this epoch that clients need: membership, options and services.</summary>
     public ClusterInfo Info { get; }
 
-    /// <summary>The cluster's history up to this epoch; null for a local cluster, which has no epochs.</summary>
+    /// <summary>
+    /// The certified configurations of all epochs up to this epoch. Null for a local cluster, which runs all replicas
+    /// in one process and has no epochs.
+    /// </summary>
     public ClusterFile? File { get; }
 
     /// <summary>The configuration of this epoch; null for a local cluster.</summary>
@@ -224,7 +227,7 @@ internal sealed class EpochContext : IReplicaEpoch
         };
     }
 
-    /// <summary>The voting key of a replica that this process runs.</summary>
+    /// <summary>The key with which a replica of this process signs its protocol messages.</summary>
     internal KeyPair KeyOf(ReplicaId replica) =>
         _keys[replica.Index]
         ?? throw new InvalidOperationException($"{replica} does not run in this process, so its key is not here.");

@@ -2,7 +2,9 @@ using Microsoft.Extensions.Logging;
 
 namespace OrleansPbft.Node;
 
-/// <summary>Tracks the duration of a loop's longest recent iteration, and logs the cause of long iterations.</summary>
+/// <summary>
+/// Tracks the longest recent iteration (step) of a replica's event loop, and logs the cause of long iterations.
+/// </summary>
 internal sealed class LongestStep(ReplicaId replica, ILogger log)
 {
     /// <summary>An iteration of this length is logged. By default, peers suspect a primary after 750 ms of silence.</summary>

@@ -13,7 +13,7 @@ namespace OrleansPbft.Node;
 /// <remarks>Any thread may use the public members. The properties never wait for the loop, so probes can read them.</remarks>
 internal sealed class ReplicaMonitor : ILoopObserver
 {
-    private const int MaxEvidence = 16; // the newest accusations, for the status
+    private const int MaxEvidence = 16; // how many recent proofs of a peer's misbehaviour the status lists
 
     private static readonly string[] IgnoreNames = Enum.GetNames<IgnoreReason>();
 
@@ -122,7 +122,9 @@ internal sealed class ReplicaMonitor : ILoopObserver
 
     private ReplicaId Id => _context.Replica;
 
-    /// <summary>Gets the status of the replica. This waits for a step that is under way, but not for the disk.</summary>
+    /// <summary>
+    /// Gets the status of the replica. This waits while the replica handles inputs, but does not wait for the disk.
+    /// </summary>
     public ReplicaStatusDocument GetStatus()
     {
         var health = Health;

@@ -8,7 +8,9 @@ namespace OrleansPbft.Projections;
 /// <summary>Copies the fields, a state or a collection of all grains of one type into a database table.</summary>
 internal abstract class Mapping(string grain, string member, Type row)
 {
-    /// <summary>The grain type and the member, in the form that <see cref="ChangeReader"/> takes.</summary>
+    /// <summary>
+    /// Names the data to copy: the grain type, a slash, and the stored name of the fields, state or collection.
+    /// </summary>
     public string Source { get; } = $"{grain}/{member}";
 
     public Type Row => row;
@@ -52,9 +54,9 @@ internal sealed class Mapping<TValue, TRow>(string grain, string member, Codec c
         var ofGrain = changes
             .Where(change => change.Grain.Name == _source.Grain)
             .ToLookup(static change => change.Collection?.Name);
-        // The feed does not list each entry of a cleared collection. It only shows that the collection's header, which
-        // is stored with the grain, is gone or has a new collection id. So delete the grain's rows that have any other
-        // id.
+        // The feed does not list each entry of a cleared collection. It only lists the grain, whose stored data has a
+        // header with an id for each non-empty collection. Clearing removes that header, and refilling assigns a new
+        // id. Each database row records its collection id, so delete the grain's rows whose id is not current.
         foreach (var record in _collection is null || isScan ? [] : ofGrain[null])
         {
             var (hash, id) = (

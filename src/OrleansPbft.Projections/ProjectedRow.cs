@@ -41,11 +41,15 @@ public sealed class ProjectionPosition
     public string Name { get; set; } = "";
 
     /// <summary>
-    /// Identifies the cluster, the mappings and their version. If any of these changes, the tables are rebuilt.
+    /// Identifies the cluster, the mappings from grain data to rows, and the version of those mappings. If any of these
+    /// changes, the tables are rebuilt.
     /// </summary>
     public string Source { get; set; } = "";
 
-    /// <summary>The <see cref="EventPosition"/> up to which all changes are in the rows.</summary>
+    /// <summary>
+    /// The <see cref="EventPosition"/> in the cluster's log of changes up to which all changes have been applied to the
+    /// tables.
+    /// </summary>
     public string Position { get; set; } = "";
 
     /// <summary>

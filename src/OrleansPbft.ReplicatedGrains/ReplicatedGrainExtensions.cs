@@ -24,7 +24,8 @@ public static class ReplicatedGrainExtensions
     /// <returns>A reference to the grain. Nothing is sent until a method is called.</returns>
     /// <exception cref="ArgumentNullException">The client or the key is null.</exception>
     /// <exception cref="NotSupportedException">
-    /// A call id is given, and the client comes from <c>GetPbftClient</c>, whose signing key can change between calls.
+    /// A call id is given, and the client is hosted by a grain (<c>GetPbftClient</c>). Such a client's signing key can
+    /// change between calls, and the replicas recognize a repeated id only from the same key.
     /// </exception>
     /// <typeparam name="TGrain">The grain's interface.</typeparam>
     /// <example>

@@ -13,8 +13,8 @@ internal interface IEnvelopeSink
     void ToReplica(ReplicaId to, ReadOnlyMemory<byte> envelope, string? traceParent);
 
     /// <summary>
-    /// Hands the primary's own proposal back to its replica. An implementation may skip the verification, because this
-    /// process has made the proposal.
+    /// Delivers the primary's signed PRE-PREPARE to the primary itself, whose voting code is separate from the code
+    /// that makes proposals. An implementation may skip the verification, because this process has made the proposal.
     /// </summary>
     /// <param name="traceParent">The W3C trace context it belongs to, or null.</param>
     void ToSelf(PrePrepare proposal, string? traceParent) => ToReplica(proposal.Sender, proposal.Envelope, traceParent);

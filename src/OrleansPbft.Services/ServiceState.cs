@@ -8,7 +8,8 @@ namespace OrleansPbft.Services;
 /// The storage of replicated grains: a map from text keys to JSON values, sorted by the keys' UTF-8 bytes.
 /// </summary>
 /// <param name="onUnseenBytes">
-/// Called with the size of each value that is loaded but not returned, so that the caller can meter that work too.
+/// Called with the size of each value that is loaded but not returned. The caller limits the work that an operation may
+/// cause, and must count that loading too.
 /// </param>
 internal sealed class ServiceState(OrderedStore store, Action<long>? onUnseenBytes = null)
 {

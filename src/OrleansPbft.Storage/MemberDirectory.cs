@@ -370,7 +370,7 @@ internal sealed class MemberDirectory : IDisposable
         if (member is not null && key == member.VotingKey)
         {
             _bootstrapMarker.Delete();
-            _storage.Delete(ConfigFolder.RecoveredState); // the journal has that state now
+            _storage.Delete(ConfigFolder.RecoveredState); // a recovered cluster's initial state, now imported
             Standing = MemberStanding.Voting;
         }
         else if (key is { } waiting && !Cluster.ValuesOf(Setting.VotingKeyOf(Name)).Contains($"{waiting}"))
@@ -379,8 +379,8 @@ internal sealed class MemberDirectory : IDisposable
         }
         else
         {
-            // The marker is written before the keys are erased. Without the marker, the next start would mistake the
-            // missing key for a lost disk.
+            // The file "retired" is written before the keys are erased. Without that file, the next start would mistake
+            // the missing key for a lost disk.
             _storage.WriteText(
                 RetiredFile,
                 "The voting key of this directory was retired, and is erased. No replica runs from here again.\n"

@@ -106,8 +106,8 @@ public sealed record FaultAnswer
     /// <param name="cancellationToken">Cancels the request.</param>
     /// <returns>The replica's fault and the number of faulty replicas after the change.</returns>
     /// <exception cref="PbftRefusedException">
-    /// The token is wrong (401), fault injection is disabled there (403), there is no such replica (404), or no
-    /// such mode (400).
+    /// The operator's bearer token is wrong (401), the silo has fault injection disabled (403), or there is no such
+    /// replica (404) or mode (400).
     /// </exception>
     /// <exception cref="PbftConnectionException">
     /// The silo cannot be reached within 10 s, or its response is not the expected JSON document.

@@ -52,7 +52,9 @@ public sealed record ReplicaHealthDocument
         init;
     }
 
-    /// <summary>The disk that holds the replica's journal. Null if the replica keeps no journal.</summary>
+    /// <summary>
+    /// The disk that holds the replica's write-ahead log (its journal). Null if the replica keeps no journal.
+    /// </summary>
     public DiskHealthDocument? Disk { get; init; }
 
     /// <summary>
@@ -76,7 +78,8 @@ public sealed record StateStorageDocument
     public required long SizeBytes { get; init; }
 
     /// <summary>
-    /// The agreed <c>MaxStateMiB</c>, in bytes. From this size on, calls that would make the state larger are refused.
+    /// The cluster's limit on the size of the state (the option <c>MaxStateMiB</c>), in bytes. From this size on, calls
+    /// that would make the state larger are refused.
     /// </summary>
     public required long QuotaBytes { get; init; }
 
@@ -98,7 +101,10 @@ public sealed record StateStorageDocument
     /// </summary>
     public bool IsDamaged { get; init; }
 
-    /// <summary>How many times the replica has repaired its state in this epoch since the process started.</summary>
+    /// <summary>
+    /// How many times the replica has replaced damaged parts of its state, since the process started or the cluster's
+    /// configuration last changed.
+    /// </summary>
     public long Repairs { get; init; }
 
     /// <summary>
@@ -126,7 +132,10 @@ public sealed record LedgerDocument
     /// <summary>How many bytes the retained entries take.</summary>
     public required long SizeBytes { get; init; }
 
-    /// <summary>The agreed <c>LedgerMiB</c>, in bytes. Beyond this size, the oldest entries are dropped.</summary>
+    /// <summary>
+    /// The cluster's limit on the size of the ledger (the option <c>LedgerMiB</c>), in bytes. Beyond this size, the
+    /// oldest entries are dropped.
+    /// </summary>
     public required long RetentionBytes { get; init; }
 }
 
@@ -155,8 +164,8 @@ public sealed record PeerHealthDocument
     public required int Id { get; init; }
 
     /// <summary>
-    /// Available, Silent, OneWay, ClockSkew or OutOfSync, as this replica observes. Behind or Diverged, if the peer
-    /// reports that condition itself.
+    /// Available, Silent, OneWay, ClockSkew or OutOfSync, as this replica observes. The peer itself may report that it
+    /// is fetching the state, because it lags (Behind) or because its state differs from a quorum's (Diverged).
     /// </summary>
     public required string State { get; init; }
 
@@ -172,8 +181,8 @@ public sealed record PeerHealthDocument
     public double? ClockOffsetSeconds { get; init; }
 
     /// <summary>
-    /// Describes a problem with the connections to the peer in a federation, or is null. Only members of the cluster
-    /// get this value.
+    /// Describes a problem with the TLS connection to the peer, or is null. Only a federation (independent silos with
+    /// one replica each) has such connections, and only the organisations that run its replicas get this value.
     /// </summary>
     public string? LinkProblem { get; init; }
 }

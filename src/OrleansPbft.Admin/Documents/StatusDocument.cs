@@ -94,7 +94,10 @@ public sealed record StatusDocument
     /// </summary>
     public IReadOnlyList<int> SafeToStop => [.. Replicas.Where(IsSafeToStop).Select(static replica => replica.Id)];
 
-    /// <summary>The number of ready replicas beyond a quorum, minus one if any ready replica is accused.</summary>
+    /// <summary>
+    /// How many ready replicas (those that can vote and reach a quorum) there are beyond a quorum. One is subtracted if
+    /// a ready replica has evidence that another ready replica is faulty.
+    /// </summary>
     private int Reserve =>
         Ready.Count()
         - Quorum
@@ -154,11 +157,14 @@ public sealed record ReplicaStatusDocument
     /// <summary>The <see cref="State"/> of a replica that stopped for good after an internal error.</summary>
     public const string Halted = "Halted";
 
-    /// <summary>The <see cref="State"/> of a replica that sends nothing until its journal has space again.</summary>
+    /// <summary>
+    /// The <see cref="State"/> of a replica that sends nothing until the disk of its write-ahead log has space again.
+    /// </summary>
     public const string OutOfSpace = "OutOfSpace";
 
     /// <summary>
-    /// The <see cref="State"/> of a silo that runs no replica in its epoch. <see cref="HaltedBecause"/> says why.
+    /// The <see cref="State"/> of a silo that runs no replica under the cluster configuration that it knows.
+    /// <see cref="HaltedBecause"/> says why.
     /// </summary>
     public const string Inactive = "Inactive";
 
@@ -218,7 +224,7 @@ public sealed record ReplicaStatusDocument
     /// </summary>
     public DateTimeOffset? AgreedTime { get; init; }
 
-    /// <summary>The number of open client sessions.</summary>
+    /// <summary>The number of open client sessions. A session is one client's numbered series of requests.</summary>
     public int Sessions { get; init; }
 
     /// <summary>How many requests were refused because too many were waiting.</summary>
@@ -241,7 +247,7 @@ public sealed record ReplicaStatusDocument
     /// <summary>How many times the replica has found evidence that a peer is faulty.</summary>
     public long Accusations { get; init; }
 
-    /// <summary>The newest evidence, as sentences.</summary>
+    /// <summary>The newest evidence of faulty peers that the replica has found, described in sentences.</summary>
     public IReadOnlyList<string> Evidence
     {
         get => field ?? [];

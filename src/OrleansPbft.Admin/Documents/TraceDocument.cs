@@ -220,7 +220,8 @@ public sealed record TraceEventDocument
 }
 
 /// <summary>
-/// Reads and writes the JSON of traces, events, rates and journals. It leaves out members that are null.
+/// Serializes the HTTP API's documents about traces, events, throughput and write-ahead logs. Null properties are
+/// omitted.
 /// </summary>
 [JsonSourceGenerationOptions(
     PropertyNamingPolicy = JsonKnownNamingPolicy.CamelCase,

@@ -3,7 +3,10 @@ using OrleansPbft.Client;
 
 namespace OrleansPbft.Admin;
 
-/// <summary>The JSON of <c>GET /v1/traces</c>: the newest traces that a silo keeps.</summary>
+/// <summary>
+/// The JSON of <c>GET /v1/traces</c>: the newest traces that a silo keeps. A trace records the protocol messages of one
+/// batch of requests, one view change or one checkpoint.
+/// </summary>
 [Experimental("PBFT902")]
 public sealed record TraceListDocument
 {

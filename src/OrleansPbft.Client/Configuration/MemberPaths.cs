@@ -1,6 +1,8 @@
 namespace OrleansPbft.Client;
 
-/// <summary>The HTTP paths at which a member's silo takes commands from its operator.</summary>
+/// <summary>
+/// The HTTP paths at which a silo takes commands from its operator, such as a request for a backup file.
+/// </summary>
 internal static class MemberPaths
 {
     public const string VotingKey = "/v1/members/voting-key";

@@ -7,7 +7,7 @@ namespace OrleansPbft.Client;
 /// The JSON of <c>GET /v1/members</c>. It displays the members (the organisations that run the replicas), the open
 /// proposals to change the configuration, and the past epochs (periods with one configuration).
 /// </summary>
-/// <param name="Quorum">How many administrators must approve a proposal.</param>
+/// <param name="Quorum">How many members must approve a proposal, each with the key of its administrator.</param>
 /// <param name="Members">The members, sorted by replica id.</param>
 /// <param name="Settings">
 /// The other settings: the protocol options, the permanently allowed clients, the clients that assign roles, and the
@@ -118,7 +118,9 @@ internal sealed record ProposalDocument(string Id, string[] Changes, string[] Ap
 
 /// <summary>The beginning of an epoch.</summary>
 /// <param name="Sequence">The sequence number of the checkpoint at which the epoch starts.</param>
-/// <param name="Time">The time of the replicated clock at that checkpoint.</param>
+/// <param name="Time">
+/// The time that the replicas had agreed on at that checkpoint, from the batches' timestamps.
+/// </param>
 /// <param name="Changes">A line for each setting that changed.</param>
 /// <param name="Signers">The members of the previous epoch that signed that checkpoint.</param>
 internal sealed record EpochDocument(

@@ -24,7 +24,7 @@ public sealed record ClusterDocument
     /// <summary>The names of the replicated services, separated by commas.</summary>
     public required string Service { get; init; }
 
-    /// <summary>How many requests of one client session may be in flight.</summary>
+    /// <summary>How many requests of one session (a client's numbered series of requests) may be in flight.</summary>
     public required int SessionWindow { get; init; }
 
     /// <summary>The maximum size of a signed request, in bytes.</summary>

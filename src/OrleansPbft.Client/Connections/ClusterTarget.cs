@@ -69,8 +69,8 @@ internal sealed record ClusterTarget
     }
 
     /// <summary>
-    /// Updates a federation's cluster file with all epochs whose certificates any member supplies. Each certificate
-    /// already carries a quorum's signatures, so one reachable member is enough.
+    /// Updates a federation's cluster file with the newer epochs that any of its silos can prove. The proof of an epoch
+    /// is a certificate that a quorum of the previous epoch has signed, so one reachable silo is enough.
     /// </summary>
     public async Task<ClusterFile> FetchHistoryAsync(CancellationToken cancellationToken)
     {
@@ -115,7 +115,8 @@ internal sealed record ClusterTarget
     }
 
     /// <summary>
-    /// Adds the epochs that any member can prove to the cluster file, and saves the file in the folder.
+    /// Adds the newer epochs that any silo of the federation can prove to the cluster file, and saves the file in the
+    /// folder.
     /// </summary>
     public async Task<ClusterFile> FollowAsync(ClusterFile file, KeyPair? keys, CancellationToken cancellationToken)
     {

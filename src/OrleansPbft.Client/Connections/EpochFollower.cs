@@ -53,7 +53,8 @@ internal sealed class EpochFollower : IAsyncDisposable
 
     /// <summary>
     /// The servers that supply the certificates of earlier epochs, if the connection has no file with the cluster's
-    /// history. A <see cref="Receipt"/> includes those certificates, to link its signers to the first configuration.
+    /// history. A <see cref="Receipt"/> (a signed proof that an operation was executed) includes those certificates, to
+    /// link its signers to the first configuration.
     /// </summary>
     public IReadOnlyList<EpochSource> Sources { get; init; } = [];
 

@@ -15,8 +15,9 @@ internal static class EpochSources
     private static readonly TimeSpan Timeout = TimeSpan.FromSeconds(5);
 
     /// <summary>
-    /// Returns a source that asks one member's silo directly over TLS. The member's TLS key is not checked, because an
-    /// epoch that the caller does not know may have replaced that key. The certificates are verified instead.
+    /// Returns a source that asks the silo of one member (an organisation that runs a replica) directly over TLS. The
+    /// member's TLS key is not checked, because an epoch that the caller does not know may have replaced that key. The
+    /// epoch certificates in the response are verified instead.
     /// </summary>
     /// <param name="own">
     /// The caller's TLS certificate. A member or a client on the allow-list that identifies itself does not compete

@@ -9,8 +9,8 @@ using OrleansPbft.Services;
 namespace OrleansPbft.Client;
 
 /// <summary>
-/// Reaches all replicas of a cluster through the client port of one silo, over one WebSocket that many clients can
-/// share.
+/// Reaches all replicas of a cluster over one WebSocket to one silo, which relays the messages. Many clients can share
+/// the WebSocket.
 /// </summary>
 /// <remarks>
 /// The transport connects when there is something to send. After a failure, it reconnects with exponential backoff as
@@ -275,8 +275,8 @@ internal sealed class WebSocketClientTransport : IClientTransport, IAsyncDisposa
         }
         catch (WebSocketException failure)
         {
-            // A wrong cluster at a silo's address closes the transport for good. A replica of a federation is retried,
-            // because its operator may restart it with the right cluster file.
+            // If the silo serves a different cluster than this client expects, the transport closes for good. A replica
+            // of a federation is retried instead, because its operator may restart it with the right configuration.
             var isWrong = socket.HttpStatusCode is HttpStatusCode.MisdirectedRequest or HttpStatusCode.Conflict;
             SetProblem(
                 _tls is null

@@ -17,7 +17,9 @@ namespace OrleansPbft.Client;
 /// <param name="Id">
 /// An optional idempotency key. A client that repeats a call with the same id within a day gets the first result again.
 /// </param>
-/// <param name="User">The user for whom the client calls; null if it calls for itself.</param>
+/// <param name="User">
+/// The signed-in user on whose behalf a client, such as a web server, calls; null if the client calls for itself.
+/// </param>
 [JsonConverter(typeof(GrainCallJson))]
 internal sealed record GrainCall(
     string Grain,
@@ -79,7 +81,7 @@ internal sealed record GrainCall(
     /// </summary>
     public static GrainCall WhoAmI { get; } = new("", "", nameof(WhoAmI), []);
 
-    /// <summary>Asks for a <see cref="KeyPage"/>.</summary>
+    /// <summary>Asks for one page of the keys of the existing grains of a type, as a <see cref="KeyPage"/>.</summary>
     public static GrainCall ListKeys(string grain, string? after, int limit) =>
         With(nameof(ListKeys), grain, after, limit);
 
@@ -90,7 +92,8 @@ internal sealed record GrainCall(
     public static GrainCall GetState(string grain, string key) => With(nameof(GetState), grain, key);
 
     /// <summary>
-    /// Asks for the next <see cref="EventPage"/> of one grain key, or of all keys if the key is null.
+    /// Asks for the next page of published events, as an <see cref="EventPage"/>. A null key selects the events of all
+    /// keys.
     /// </summary>
     /// <param name="log">The name of a grain type, or of another log of events.</param>
     public static GrainCall ReadEvents(string log, string? key, EventPosition? after) =>
@@ -118,12 +121,16 @@ internal sealed record GrainCall(
         With(nameof(ReadChanges), sources, after);
 
     /// <summary>
-    /// Asks for the page of <see cref="StoredValue"/>s that follows a storage key. An empty page ends the scan.
+    /// Asks for the next page of a scan of the stored grain data, starting after a storage key. The page is a list of
+    /// <see cref="StoredValue"/>s, and an empty page ends the scan.
     /// </summary>
     /// <inheritdoc cref="ReadChanges"/>
     public static GrainCall ScanValues(string[] sources, string after) => With(nameof(ScanValues), sources, after);
 
-    /// <summary>Asks for a part of a large <see cref="StoredValue"/>.</summary>
+    /// <summary>
+    /// Asks for the part of a <see cref="StoredValue"/> that begins at an offset, because the value is too large for
+    /// one reply.
+    /// </summary>
     public static GrainCall ReadValue(string location, int offset) => With(nameof(ReadValue), location, offset);
 
     /// <summary>

@@ -127,7 +127,7 @@ internal sealed record ExceptionDetails(string Type, JsonElement Fields)
 }
 
 /// <summary>The grain calls that one replica executed for one ordered operation.</summary>
-/// <param name="Time">The time of the replicated clock when the operation's batch was executed.</param>
+/// <param name="Time">The time that the replicas agreed on for the operation's batch.</param>
 /// <param name="Client">The id of the client that signed the operation.</param>
 /// <param name="Calls">The operation's first hundred calls, in the order in which they began.</param>
 internal sealed record GrainOperationTrace(

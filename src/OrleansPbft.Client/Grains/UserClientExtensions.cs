@@ -16,10 +16,14 @@ public static class UserClientExtensions
     /// The authenticated user. The user's name is the claim <see cref="ClaimTypes.NameIdentifier"/>, or else the claim
     /// <c>sub</c>, or else <see cref="ClaimsIdentity.Name"/>. Roles that are not in the grant are ignored.
     /// </param>
-    /// <param name="domain">The domain of the grant. Grains see the name <c>NAME@domain</c>.</param>
+    /// <param name="domain">
+    /// The name of a group of users, such as <c>bank-a</c>, which must equal the grant's
+    /// <see cref="UserGrant.Domain"/>. Grains see the user's name as <c>NAME@domain</c>.
+    /// </param>
     /// <returns>
     /// A client that never has the rights of <paramref name="client"/> itself. Calls of services other than the
-    /// replicated grains throw <see cref="NotSupportedException"/>, and receipts show only the calls of this user.
+    /// replicated grains throw <see cref="NotSupportedException"/>. A <see cref="Receipt"/> (the proof of an executed
+    /// call) shows the call only if this user made it.
     /// </returns>
     /// <exception cref="UnauthorizedAccessException">The user is not authenticated, or has no name.</exception>
     /// <exception cref="ArgumentException">The domain is null or empty.</exception>

@@ -84,9 +84,9 @@ public sealed class LedgerClient
     ) => GetHistoryAsync(GrainCall.Service, $"{grain}/{key}", before, cancellationToken);
 
     /// <summary>
-    /// Erases the call and the result of a ledger entry at all replicas. The entry's Merkle leaf, which has only their
-    /// hash, remains, so every <see cref="Receipt"/> stays valid. Only the role authority (a client that may assign
-    /// roles) may erase, and the ledger records the erasure.
+    /// Erases the call and the result of a ledger entry at all replicas. Their hash remains in the ledger's Merkle
+    /// tree, so every signed proof of an entry (<see cref="Receipt"/>) stays valid. Only the role authority (a client
+    /// that may assign roles) may erase, and the ledger records the erasure.
     /// </summary>
     /// <param name="index">The <see cref="LedgerEntry.Index"/> of the entry.</param>
     /// <param name="cancellationToken">

@@ -53,11 +53,13 @@ public sealed class Receipt
     /// <summary>Parses and verifies a receipt, without using the network.</summary>
     /// <param name="text">The receipt in the format of <see cref="ToString"/>.</param>
     /// <param name="trusted">
-    /// The cluster's first configuration (the founding document) or any later cluster file, from a source that you
-    /// trust (<see cref="ClusterInfo.LoadAsync"/>). The proof assumes that, of each configuration (epoch), the signing
-    /// keys of at most f replicas are ever stolen.
+    /// The cluster as read from any version of its cluster file (the signed history of its configuration), which must
+    /// come from a source that you trust (<see cref="ClusterInfo.LoadAsync"/>). The proof assumes that, of each
+    /// configuration (epoch), the signing keys of at most f replicas are ever stolen.
     /// </param>
-    /// <returns>The proven ledger entry, and the members that signed the receipt.</returns>
+    /// <returns>
+    /// The proven ledger entry, and the members (the organisations that run the replicas) that signed the receipt.
+    /// </returns>
     /// <exception cref="InvalidDataException">
     /// The receipt is malformed, was altered, is from another cluster, or lacks a quorum of signatures.
     /// </exception>

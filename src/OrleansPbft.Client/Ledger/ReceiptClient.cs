@@ -57,9 +57,9 @@ public sealed class ReceiptClient : IPbftClient
         var index = LedgerIndex ?? throw new PbftNoReceiptException(ledgerIndex: null, Unrecorded);
         try
         {
-            // Ask the innermost client, because a UserClient wrapper hides recorded calls that do not name its user. Of
-            // a large call that changed nothing, the ledger keeps only a hash, which names no user. So the wrapper
-            // would hide the user's own call.
+            // Ask the innermost client. The wrapper that calls on behalf of a signed-in user (UserClient) hides
+            // recorded calls that do not name that user. Of a large call that changed nothing, the ledger keeps only a
+            // hash, which names no user. So the wrapper would hide the user's own call.
             return await _client.Signer.GetReceiptAsync(index, cancellationToken);
         }
         catch (PbftException failure)

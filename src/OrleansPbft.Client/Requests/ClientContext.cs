@@ -36,7 +36,9 @@ internal sealed class ClientContext
 
     public IClientTransport Transport { get; }
 
-    /// <summary>Shared by all clients with the same key.</summary>
+    /// <summary>
+    /// Receives and verifies the replies. All clients with the same key and connection share the mailbox.
+    /// </summary>
     public ClientMailbox Mailbox { get; }
 
     public ClientSigner Signer { get; }
@@ -80,7 +82,8 @@ internal sealed class ClientClock(TimeProvider time)
     public Instant Now => _startTime.Plus(time.GetElapsedTime(_startTimestamp));
 
     /// <summary>
-    /// The wall clock, for the expiry of sessions. This clock keeps running while the machine is suspended.
+    /// The wall clock, which determines when a session (a client's numbered series of requests) expires. This clock
+    /// keeps running while the machine is suspended.
     /// </summary>
     public Instant WallTime => ToInstant(time.GetUtcNow());
 

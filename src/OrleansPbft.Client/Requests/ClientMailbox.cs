@@ -91,8 +91,8 @@ internal sealed class ClientMailbox : IEnvelopeReceiver, IDisposable
         if (kind == MessageKind.Pack && !ReplyHeader.AnyInPack(envelope, Limits, _isWanted))
             return;
 
-        // The envelope is copied because the transport reuses its buffer, while a session keeps each reply until f + 1
-        // replies match.
+        // The envelope (the encoded reply) is copied because the transport reuses its buffer, while a session keeps
+        // each reply until f + 1 replies match.
         var verified = new List<Input>(1);
         var reason = _verifier.TryVerify(envelope.ToArray(), verified);
         if (reason != RejectReason.None)

@@ -162,7 +162,8 @@ internal sealed class ReadDispatcher : IReplyHandler, IAsyncDisposable
     }
 
     /// <summary>
-    /// Signs and sends reads of the waiting queries, as far as there is room. The caller must not hold the lock.
+    /// Combines queued queries into READs, and signs and sends those READs until no more may be in flight. The caller
+    /// must not hold the lock.
     /// </summary>
     private void StartReads()
     {

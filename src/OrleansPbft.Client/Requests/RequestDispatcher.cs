@@ -382,7 +382,10 @@ internal sealed class RequestDispatcher : IReplyHandler, IAsyncDisposable
             Send(request, to);
     }
 
-    /// <summary>Handles the effects of a session's last step. Returns the reply that it has accepted, if any.</summary>
+    /// <summary>
+    /// Handles the output (the effects) of the last step of a session's state machine, such as requests to resend.
+    /// Returns the reply that the session has accepted, if any.
+    /// </summary>
     private AcceptedReply? TakeEffects(ActiveSession session, Instant now, List<(OpenRequest, ReplicaSet)>? resend)
     {
         AcceptedReply? accepted = null;

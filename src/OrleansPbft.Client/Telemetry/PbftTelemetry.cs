@@ -41,7 +41,9 @@ internal static class PbftTelemetry
     /// <summary>The first 8 hexadecimal digits of the digest of a batch or state.</summary>
     public const string Digest = "pbft.digest";
 
-    /// <summary>Why something began, such as the SuspicionCause of a view change.</summary>
+    /// <summary>
+    /// The attribute for why something began, such as the reason for suspecting the primary in a view change.
+    /// </summary>
     public const string Cause = "pbft.cause";
 
     /// <summary>Why something was dropped, refused or ended.</summary>

@@ -164,8 +164,8 @@ internal sealed class Agreement(ReplicaContext context) : ReplicaComponent(conte
     }
 
     /// <summary>
-    /// Keeps <see cref="HighestPrepared"/> from going down when this replica's wrong state is replaced by a certified
-    /// state, which may be older.
+    /// Called when this replica's state differs from the state that a quorum signed at a checkpoint. The quorum's state
+    /// will replace ours and may be older, so this method keeps <see cref="HighestPrepared"/> from going down.
     /// </summary>
     public void OnStateDiverged() => _highestPrepared = HighestPrepared;
 
@@ -319,8 +319,8 @@ internal sealed class Agreement(ReplicaContext context) : ReplicaComponent(conte
         )
             return false;
 
-        // Even a log full of proposals this small takes only the memory of a few full batches. So the common case skips
-        // the loop over all slots.
+        // The log has 2 * LogWindow slots. Even with proposals this small in every slot, the log takes only the memory
+        // of a few full batches. So the common case skips the loop over all slots.
         if (proposal.Batch.Encoding.Length <= Options.MaxBatchBytes / (4 * Options.LogWindow))
             return true;
 

@@ -1,8 +1,9 @@
 namespace OrleansPbft.Core;
 
 /// <summary>
-/// The slots above the last stable checkpoint. The log covers the window in which the replica votes, and a second
-/// window that buffers the messages of faster peers.
+/// A replica's log above its last stable checkpoint, with one entry (<see cref="Slot"/>) for each sequence number. The
+/// replica votes on the first <c>window</c> numbers. For as many numbers again, the log only buffers the messages of
+/// faster peers.
 /// </summary>
 internal sealed class MessageLog(ClusterSize cluster, int window)
 {

@@ -4,7 +4,10 @@ namespace OrleansPbft.Core;
 /// A replica's log entry for one sequence number: the proposal, the votes, and the batches that a VIEW-CHANGE must
 /// report as prepared (the paper's set P) and as pre-prepared (Q).
 /// </summary>
-/// <remarks>Slots are reused as the window moves, so they cost no allocation in steady state.</remarks>
+/// <remarks>
+/// A slot is reused for a later sequence number once a stable checkpoint covers the slot, so slots cost no allocation
+/// in steady state.
+/// </remarks>
 internal sealed class Slot(ClusterSize cluster)
 {
     private readonly List<LogEntry> _prePrepared = [];
@@ -50,8 +53,9 @@ internal sealed class Slot(ClusterSize cluster)
     public IReadOnlyList<LogEntry> PrePrepared => _prePrepared;
 
     /// <summary>
-    /// The NEW-VIEW of the latest view in which this slot accepted a proposal. The NEW-VIEW proves that no other batch
-    /// had committed in this slot, including batches that were dropped from <see cref="PrePrepared"/>.
+    /// The NEW-VIEW of the latest view in which this slot accepted a proposal. A NEW-VIEW must re-propose any batch
+    /// that has committed. So this message proves that no other batch had committed in this slot, including batches
+    /// that were dropped from <see cref="PrePrepared"/>.
     /// </summary>
     public NewView? AcceptedAfter { get; private set; }
 
@@ -155,7 +159,8 @@ internal sealed class Slot(ClusterSize cluster)
     }
 
     /// <summary>
-    /// Returns true if the pre-prepared set contains <paramref name="digest"/>. The journal then has the batch.
+    /// Returns true if the pre-prepared set contains <paramref name="digest"/>. The journal (write-ahead log) then has
+    /// the batch, because every accepted proposal is written there.
     /// </summary>
     public bool HasAccepted(Digest digest)
     {

@@ -20,7 +20,7 @@ internal sealed class ViewChanger(ReplicaContext context, Agreement agreement) :
     // The newest VIEW-CHANGE of each replica. Keeping only one bounds the memory that a faulty replica can fill.
     private readonly ViewChange?[] _viewChanges = new ViewChange?[context.Options.Cluster.Replicas];
     private readonly SortedDictionary<SequenceNumber, MissingBatch> _missing = [];
-    private NewView? _awaitingWindow; // verified, and entered once the window has moved to its starting checkpoint
+    private NewView? _awaitingWindow; // verified, and entered once its starting checkpoint is stable here
 
     /// <inheritdoc cref="IReplicaState.MissingBatches"/>
     public IReadOnlyCollection<MissingBatch> MissingBatches => _missing.Values;
@@ -53,8 +53,8 @@ internal sealed class ViewChanger(ReplicaContext context, Agreement agreement) :
     }
 
     /// <summary>
-    /// Tries to continue the view change. Call it after a VIEW-CHANGE, a missing batch, a checkpoint or a repaired
-    /// state has arrived.
+    /// Tries to continue the view change. Call it after something has arrived that the view change may wait for: a
+    /// VIEW-CHANGE, a missing batch, a stable checkpoint, or a fetched state that replaces this replica's wrong state.
     /// </summary>
     public void Resume()
     {
@@ -367,7 +367,7 @@ internal sealed class ViewChanger(ReplicaContext context, Agreement agreement) :
     private void Relay(ReplicaId peer, NewView newView)
     {
         if (newView.Envelope.IsEmpty)
-            Emit(Effect.Send(peer, newView)); // our own NEW-VIEW, which the host signs
+            Emit(Effect.Send(peer, newView)); // our own NEW-VIEW is kept unsigned, and is signed when it is sent
         else if (newView.Sender != peer)
             Emit(Effect.Relay(peer, newView));
     }

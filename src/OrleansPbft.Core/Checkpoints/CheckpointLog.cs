@@ -1,9 +1,12 @@
 namespace OrleansPbft.Core;
 
-/// <summary>The latest CHECKPOINTs of each replica, for as many checkpoints as two log windows hold.</summary>
+/// <summary>
+/// The latest CHECKPOINT messages of each replica. There is room for the checkpoints of twice
+/// <see cref="ProtocolOptions.LogWindow"/> sequence numbers, which is the span of the message log.
+/// </summary>
 /// <remarks>
-/// A replica's newer CHECKPOINTs replace its older ones. So memory is bounded, and a certificate is found however far
-/// ahead the others are.
+/// A replica's newer CHECKPOINTs replace its older ones. So memory is bounded, and a certificate (a quorum of equal
+/// CHECKPOINTs) is found however far ahead the other replicas are.
 /// </remarks>
 internal sealed class CheckpointLog(ProtocolOptions options)
 {

@@ -47,8 +47,8 @@ internal sealed class Checkpointer(ReplicaContext context, StateStore store) : R
     public IEnumerable<StateSnapshot> KeptStates => _wrongState is null ? _snapshots : _snapshots.Append(_wrongState);
 
     /// <summary>
-    /// True once the journal has saved a state, or recovery has found a saved state. False again from a state transfer
-    /// until the fetched state is saved.
+    /// True once the journal (write-ahead log) has recorded that a checkpoint's state is safely on disk, or a restart
+    /// has found such a saved state. False again from a state transfer until the fetched state is saved.
     /// </summary>
     public bool HasSavedState { get; private set; }
 

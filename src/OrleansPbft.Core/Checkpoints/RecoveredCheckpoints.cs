@@ -1,13 +1,14 @@
 namespace OrleansPbft.Core;
 
-/// <summary>What a journal says about checkpoints.</summary>
+/// <summary>The checkpoints that a restarting replica finds in its journal (write-ahead log).</summary>
 /// <param name="Digests">
 /// The trusted state digests, by sequence number: the digest of the checkpoint from which the current configuration
 /// started, and those of all certificates in the journal.
 /// </param>
 /// <param name="Saved">
-/// The newest saved state that the journal names. Null if the journal names no state, or if the storage holds a
-/// different state. It is never later than <paramref name="Stable"/>.
+/// The newest state that the journal records as saved. The state's data is stored outside of the journal. Null if the
+/// journal records no state, or if that storage holds a different state. It is never later than
+/// <paramref name="Stable"/>.
 /// </param>
 internal sealed record RecoveredCheckpoints(
     CheckpointCertificate Stable,

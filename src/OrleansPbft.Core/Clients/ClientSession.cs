@@ -1,12 +1,13 @@
 namespace OrleansPbft.Core;
 
 /// <summary>
-/// One session of a client as a state machine. It numbers requests, sends them again, and accepts an answer that f + 1
-/// replicas give.
+/// The client's side of a session, which is a numbered series of requests with an expiry. This state machine numbers
+/// the requests, retransmits them, and accepts an answer that f + 1 replicas give.
 /// </summary>
 /// <remarks>
-/// The client library, the client grain and the simulator all use this class. The session neither signs nor sends: its
-/// host keeps the signed bytes of each request in flight. The class is deterministic, synchronous and not thread-safe.
+/// The client library, the client grain and the simulator each run this class, and are called its host. The session
+/// neither signs nor sends: the host keeps the signed bytes of each request in flight. The class is deterministic,
+/// synchronous and not thread-safe.
 /// </remarks>
 internal sealed class ClientSession
 {

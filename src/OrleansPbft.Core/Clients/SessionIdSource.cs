@@ -12,8 +12,9 @@ internal sealed class SessionIdSource(TimeSpan maxLifetime)
     private TimeSpan _wallClockOffset; // the wall clock minus the monotonic clock, at the last check
 
     /// <summary>
-    /// The lifetime of a new session: two minutes, except in the simulator. A short lifetime frees the client's quota
-    /// of sessions soon, and stays below the maximum even if the client's clock is ahead.
+    /// The lifetime of a new session: two minutes, except in the simulator. A client may have only a limited number of
+    /// sessions, and a short lifetime soon makes room for another. It also keeps the expiry within the cluster's
+    /// maximum lifetime even if the client's clock is ahead.
     /// </summary>
     private TimeSpan Lifetime => maxLifetime / 5;
 

@@ -2,7 +2,10 @@ using System.Collections.Immutable;
 
 namespace OrleansPbft.Core;
 
-/// <summary>Returns true if a nested envelope is authentic.</summary>
+/// <summary>
+/// Verifies an envelope (an encoded message with its signature) that is nested in another message. Returns true if the
+/// envelope is authentic.
+/// </summary>
 internal delegate bool FrameVerifier(in EnvelopeFrame frame);
 
 /// <summary>

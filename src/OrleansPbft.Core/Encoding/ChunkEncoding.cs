@@ -2,7 +2,10 @@ using System.Collections.Immutable;
 
 namespace OrleansPbft.Core;
 
-/// <summary>The canonical bodies of FETCH-CHUNKS and CHUNKS (docs/reference/wire-format.md).</summary>
+/// <summary>
+/// Encodes and decodes the two messages of a state transfer: FETCH-CHUNKS asks for parts (chunks) of a checkpoint's
+/// state, and CHUNKS delivers them (docs/reference/wire-format.md).
+/// </summary>
 internal static class ChunkEncoding
 {
     /// <summary>The most bytes of a CHUNKS body.</summary>

@@ -1,6 +1,6 @@
 namespace OrleansPbft.Core;
 
-/// <summary>How an envelope is authenticated. The number is a byte on the wire.</summary>
+/// <summary>How an envelope (an encoded message) is authenticated. The number is a byte on the wire.</summary>
 internal enum TagType : byte
 {
     /// <summary>The envelope is not authenticated. It is never accepted from the network.</summary>
@@ -10,16 +10,20 @@ internal enum TagType : byte
     Signature = 1,
 
     /// <summary>
-    /// By the sender's signature of the root of a Merkle tree in which these bytes are a leaf. Only for REPLY and
-    /// READ-REPLY.
+    /// By the sender's signature of the root of a Merkle tree in which these bytes are a leaf, so that one signature
+    /// covers many messages. Only for the answers to clients, REPLY and READ-REPLY.
     /// </summary>
     BatchSignature = 2,
 
     /// <summary>
-    /// By a MAC under a key that only the sender and one receiver have. Only for messages that never serve as evidence.
+    /// By a MAC under a key that only the sender and one receiver have. A MAC proves nothing to a third party, so it is
+    /// used only for messages that are never passed on as proof.
     /// </summary>
     Mac = 3,
 
-    /// <summary>By the client's signature and, beside it, a MAC for each replica. Only for REQUEST and READ.</summary>
+    /// <summary>
+    /// By the client's signature and, beside it, a MAC for each replica, which is faster to verify. Only for REQUEST
+    /// and READ (a read-only request that is not ordered).
+    /// </summary>
     SignatureAndMacs = 4,
 }

@@ -80,8 +80,9 @@ internal ref struct WireReader(ReadOnlyMemory<byte> source)
     }
 
     /// <summary>
-    /// Reads a view, a sequence number or the like: at least <paramref name="min"/>, and small enough to calculate
-    /// with.
+    /// Reads a counter such as a view or a sequence number. Returns false unless the value is from
+    /// <paramref name="min"/> to <see cref="WireLimits.MaxNumber"/>, a limit that keeps later additions from
+    /// overflowing.
     /// </summary>
     public bool TryReadNumber(long min, out long number) =>
         TryReadInt64(out number) && number >= min && number <= WireLimits.MaxNumber;

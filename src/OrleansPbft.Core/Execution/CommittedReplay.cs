@@ -1,7 +1,8 @@
 namespace OrleansPbft.Core;
 
 /// <summary>
-/// After a restart, executes the journal's batches again, from its newest state up to the last stable checkpoint.
+/// Rebuilds the state after a restart. It executes the committed batches in the journal (write-ahead log) again, from
+/// the newest saved state up to the last stable checkpoint.
 /// </summary>
 /// <remarks>
 /// The replay compares its state with each certified digest in the journal, so a wrong result is noticed. If a batch is
@@ -17,7 +18,7 @@ internal sealed class CommittedReplay
     // The batches that were proposed in any view, for each sequence number that is not executed yet.
     private readonly Dictionary<SequenceNumber, List<Batch>> _batches = [];
     private readonly Dictionary<SequenceNumber, Digest> _committed = [];
-    private readonly EffectBuffer _discarded = new(); // nobody needs the replies: the sessions keep the results
+    private readonly EffectBuffer _discarded = new(); // the replies are not sent: a client can ask again
 
     /// <summary>Restores the newest saved state.</summary>
     /// <exception cref="ArgumentException">The saved state does not match these services and options.</exception>
@@ -71,8 +72,8 @@ internal sealed class CommittedReplay
             || record.Sequence > _checkpoints.Stable.Sequence
         )
             return;
-        // The log covers two windows, so a record this far ahead means that an earlier batch is missing. Ignore the
-        // record, or the rest of the journal would pile up in memory.
+        // A replica keeps messages for at most 2 * LogWindow sequence numbers, so a record this far ahead means that an
+        // earlier batch is missing. Ignore the record, or the rest of the journal would pile up in memory.
         if (record.Sequence > _state.LastExecuted.Plus(2L * _state.Options.LogWindow))
             return;
         if (record.Kind == JournalRecordKind.Committed)

@@ -63,5 +63,6 @@ internal sealed class LongPolls(int capacity)
     }
 }
 
-/// <param name="Read">The read without its operation.</param>
+/// <summary>A waiting read, which is answered with <paramref name="Results"/> when one of its topics changes.</summary>
+/// <param name="Read">The read's client and number. Its operation is dropped to save memory.</param>
 internal sealed record LongPoll(Read Read, string[] Topics, ReadOnlyMemory<byte> Results, Instant Expiry);

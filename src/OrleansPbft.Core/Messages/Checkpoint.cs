@@ -5,7 +5,10 @@ namespace OrleansPbft.Core;
 /// that it can become part of a certificate.
 /// </summary>
 /// <param name="Sequence">The last executed sequence number, a multiple of the checkpoint interval.</param>
-/// <param name="Digest">The digest of the services' states, the sessions and the configuration.</param>
+/// <param name="Digest">
+/// The digest of everything that is replicated: the services' data, the clients' sessions (which record the executed
+/// requests), and the configuration.
+/// </param>
 internal sealed record Checkpoint(SequenceNumber Sequence, Digest Digest, ReplicaId Sender) : IPeerMessage
 {
     public ReadOnlyMemory<byte> Envelope { get; init; }
@@ -23,7 +26,8 @@ internal sealed record Checkpoint(SequenceNumber Sequence, Digest Digest, Replic
     }
 
     /// <summary>
-    /// Compares the contents and ignores the envelopes, because two signatures of the same CHECKPOINT may differ.
+    /// Compares the contents and ignores the signed bytes (<see cref="Envelope"/>), because two signatures of the same
+    /// CHECKPOINT may differ.
     /// </summary>
     public bool Equals(Checkpoint? other) =>
         (Sequence, Digest, Sender) == (other?.Sequence, other?.Digest, other?.Sender);

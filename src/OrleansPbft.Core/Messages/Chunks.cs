@@ -5,7 +5,10 @@ namespace OrleansPbft.Core;
 /// <summary>The parts of a state that are fetched and verified one by one. The numbers are on the wire.</summary>
 internal enum ChunkKind : byte
 {
-    /// <summary>The <see cref="StateHeader"/> of the checkpoint with this sequence number.</summary>
+    /// <summary>
+    /// The <see cref="StateHeader"/> of the checkpoint whose sequence number is <see cref="ChunkId.Number"/>. The other
+    /// chunks are verified against the digests in a header.
+    /// </summary>
     Header = 0,
 
     /// <summary>
@@ -14,10 +17,15 @@ internal enum ChunkKind : byte
     /// </summary>
     Changes = 1,
 
-    /// <summary>The list of all key ranges of the state, with their digests. The chunk's number is always 0.</summary>
+    /// <summary>
+    /// The index. The state's rows are divided into ranges of adjacent keys, and the index lists these ranges with
+    /// their digests. <see cref="ChunkId.Number"/> is always 0.
+    /// </summary>
     Index = 2,
 
-    /// <summary>The rows of the <see cref="StateRange"/> at this position of the index.</summary>
+    /// <summary>
+    /// The rows of the <see cref="StateRange"/> at position <see cref="ChunkId.Number"/> of the index.
+    /// </summary>
     Range = 3,
 }
 

@@ -17,8 +17,9 @@ internal sealed record FetchChunks(SequenceNumber Sequence, ImmutableArray<Chunk
     public const int MaxIds = 256;
 
     /// <summary>
-    /// Asks the receiver to keep the header and the <see cref="ChangeSet"/> of each checkpoint after this one, because
-    /// the sender may need them to bring older data up to date. At most <see cref="Sequence"/>.
+    /// Asks the receiver to keep the changes (<see cref="ChangeSet"/>) and the digests (<see cref="StateHeader"/>) of
+    /// each checkpoint after this sequence number. The sender may need them to update the data that it has from an
+    /// older checkpoint. At most <see cref="Sequence"/>.
     /// </summary>
     public SequenceNumber Since { get; init; } = Sequence;
 

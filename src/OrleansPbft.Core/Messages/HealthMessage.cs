@@ -1,7 +1,7 @@
 namespace OrleansPbft.Core;
 
 /// <summary>A HEALTH message: the sender's condition, for the health checks of its peers (ADR 0051).</summary>
-/// <remarks>Hosts send and read it. No rule of the protocol depends on it.</remarks>
+/// <remarks>Only the monitoring code sends and reads this message. No rule of PBFT depends on it.</remarks>
 /// <param name="View">The view that the sender is in or is changing to.</param>
 internal sealed record HealthMessage(View View, SequenceNumber LastExecuted, ReplicaId Sender) : IPeerMessage
 {
@@ -18,7 +18,10 @@ internal sealed record HealthMessage(View View, SequenceNumber LastExecuted, Rep
     /// </summary>
     public bool IsStalled { get; init; }
 
-    /// <summary>The median duration of the sender's recent journal flushes; 0 if there were too few flushes.</summary>
+    /// <summary>
+    /// The median time that the sender recently needed to flush its write-ahead log to disk; 0 if there were too few
+    /// flushes.
+    /// </summary>
     public long FlushMicroseconds { get; init; }
 
     public MessageKind Kind => MessageKind.Health;

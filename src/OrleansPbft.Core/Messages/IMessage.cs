@@ -13,6 +13,6 @@ internal interface IClientMessage : IMessage
     /// <summary>The client that sent the message.</summary>
     ClientId Client { get; }
 
-    /// <summary>The signed envelope exactly as received.</summary>
+    /// <summary>The encoded message with its signature, exactly as received.</summary>
     ReadOnlyMemory<byte> Envelope { get; }
 }

@@ -4,7 +4,7 @@ namespace OrleansPbft.Core;
 
 /// <summary>
 /// A NEW-VIEW message, with which a primary begins its view. It has the VIEW-CHANGEs that the primary gathered, and the
-/// decision that follows from them.
+/// decision that follows from them: the checkpoint at which the view starts, and the batches that it proposes again.
 /// </summary>
 /// <param name="ViewChanges">
 /// At least a quorum of VIEW-CHANGEs for this view, in ascending order of their senders.

@@ -3,8 +3,8 @@ using System.Collections.Immutable;
 namespace OrleansPbft.Core;
 
 /// <summary>
-/// A READ message: read-only operations that a client sends to all replicas, outside any session and without ordering.
-/// Each replica answers directly from its state.
+/// A READ message: read-only operations that a client sends to all replicas. Unlike a REQUEST, a READ is not ordered:
+/// each replica answers directly from its state.
 /// </summary>
 /// <remarks>The class is immutable. A replica answers all operations of one read from the same state.</remarks>
 internal sealed class Read(

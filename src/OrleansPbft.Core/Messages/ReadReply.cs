@@ -1,8 +1,8 @@
 namespace OrleansPbft.Core;
 
 /// <summary>
-/// A READ-REPLY message: one replica's answer to a read. <see cref="QuorumRead"/> explains when a client accepts the
-/// answers.
+/// A READ-REPLY message: one replica's answer to a READ, which is a read-only request that is not ordered.
+/// <see cref="QuorumRead"/> explains when a client accepts the answers.
 /// </summary>
 internal sealed class ReadReply(
     View view,

@@ -49,13 +49,13 @@ internal enum ReplyStatus : byte
 
     /// <summary>
     /// The session expires too far in the future. The request was not executed, but could be if somebody replays it
-    /// closer to the expiry. The results hold the agreed time (<see cref="AgreedTimeEncoding"/>).
+    /// closer to the expiry. The results hold the cluster's time (<see cref="AgreedTimeEncoding"/>).
     /// </summary>
     ExpiryTooFar = 9,
 
     /// <summary>
-    /// The access list does not admit the client. The request was not executed, but could be if somebody replays it
-    /// after the client is admitted.
+    /// The client is not on the list of clients that may use the cluster. The request was not executed, but could be if
+    /// somebody replays it after the client is added to the list.
     /// </summary>
     NotListed = 10,
 }

@@ -3,7 +3,10 @@ using System.Collections.Immutable;
 
 namespace OrleansPbft.Core;
 
-/// <summary>A REQUEST message: one numbered request of a client session, with one or more operations.</summary>
+/// <summary>
+/// A REQUEST message, with one or more operations. It belongs to a session, which is a numbered series of one client's
+/// requests.
+/// </summary>
 /// <remarks>
 /// Immutable. Peers digest and verify <see cref="Envelope"/>, the bytes that the client signed, never a re-encoding.
 /// </remarks>

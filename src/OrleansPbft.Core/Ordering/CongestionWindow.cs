@@ -59,8 +59,8 @@ internal sealed class CongestionWindow(ProtocolOptions options)
         // time to get them executed. Delayed votes can make either interval look too short.
         var took = TimeSpans.Max(mark.ProposingTime, now.Since(mark.Since));
         var unexplained = took - (_period * ((double)mark.BytesInFlight / MinBytesPerPeriod));
-        // Cap the estimate of the base latency, so that a slow link is not mistaken for a distant one. The cap allows a
-        // tenth of the period for each of the three phases.
+        // Cap the estimate of the base latency, so that a link with low bandwidth is not mistaken for a link with high
+        // latency. The cap allows a tenth of the period for each of pre-prepare, prepare and commit.
         _baseLatency = TimeSpans.Min(TimeSpans.Min(took, _period * 0.3), TimeSpans.Max(unexplained, _baseLatency));
 
         var allowed = _baseLatency + (_period / 5);

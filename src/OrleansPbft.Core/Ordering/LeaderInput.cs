@@ -17,7 +17,8 @@ internal enum LeaderInputKind : byte
     Tick,
 
     /// <summary>
-    /// The host's wall clock was set, or has drifted from the monotonic clock that the host passes to each step.
+    /// The wall clock was set, or has drifted from the monotonic clock whose time the leader gets with each input. The
+    /// leader needs the wall clock for the batches' timestamps.
     /// </summary>
     WallClock,
 
@@ -31,7 +32,9 @@ internal enum LeaderInputKind : byte
     Throttle,
 }
 
-/// <summary>One input of a leader's step. It comes from the leader's own replica or host, never from a peer.</summary>
+/// <summary>
+/// One input of a leader. It comes from the leader's own replica or from the code that runs both, never from a peer.
+/// </summary>
 internal readonly struct LeaderInput
 {
     private readonly object? _subject;

@@ -1,8 +1,8 @@
 namespace OrleansPbft.Core;
 
 /// <summary>
-/// Requests that wait to be ordered. Clients take turns, and so do the sessions of each client, so nobody starves
-/// because another asks for much.
+/// The primary's queue of requests that wait to be ordered. Clients take turns, and so do the sessions (independent
+/// series of requests) of each client. So a client that sends many requests cannot starve the others.
 /// </summary>
 /// <remarks>
 /// <para>The scheduling is deficit round robin. In each turn a client gets one request into a batch. A request larger
@@ -196,8 +196,9 @@ internal sealed class RequestQueue
     }
 
     /// <summary>
-    /// Requeues a finished request that was deferred, ahead of all others of its client. A request is deferred if
-    /// execution skips it because a limit on work or memory was reached.
+    /// Requeues a deferred request, ahead of all others of its client. A request is deferred if its batch has
+    /// committed, but the replicas skipped the request because a limit on execution cost or memory was reached. It must
+    /// then be proposed again.
     /// </summary>
     /// <remarks>
     /// The client's limit drops to one request in flight, and grows by one for each finished request. Otherwise the

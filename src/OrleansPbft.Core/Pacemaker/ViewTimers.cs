@@ -84,8 +84,9 @@ internal sealed class ViewTimers(ProtocolOptions options)
     public bool IsTermEnding(Instant now) => WasBusySince(_termBegan.Plus(options.PrimaryTerm * 0.8), now);
 
     /// <summary>
-    /// Returns true if the view works and the fraction <paramref name="share"/> of its term has passed. A SUSPECT does
-    /// not say why it was sent, so reports use this method to tell the planned rotation from a failure.
+    /// Returns true if the view works and the fraction <paramref name="share"/> of its term has passed. A peer's
+    /// request to end the view (SUSPECT) gives no reason. So diagnostics use this method to tell the planned change of
+    /// primary at the end of a term from a failure.
     /// </summary>
     /// <remarks>A view works if it made progress within the last half of the time-out for silence.</remarks>
     public bool IsRotationExpected(double share, Instant now) =>

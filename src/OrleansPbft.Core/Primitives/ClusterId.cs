@@ -3,8 +3,8 @@ using System.Buffers.Binary;
 namespace OrleansPbft;
 
 /// <summary>
-/// Identifies a cluster by 16 bytes of a digest of its membership. Everything signed includes it, so no signature is
-/// valid in another cluster.
+/// Identifies a cluster by 16 bytes of a digest of its membership, which includes the replicas' public keys. Every
+/// signed message includes the id, so no signature is valid in another cluster.
 /// </summary>
 /// <param name="Value">The 16 bytes, read big-endian.</param>
 public readonly record struct ClusterId(UInt128 Value)

@@ -2,7 +2,8 @@ namespace OrleansPbft.Core;
 
 /// <summary>Identifies a request, however often it arrives: it is executed at most once.</summary>
 /// <remarks>
-/// The client is part of the id. So a stranger cannot block somebody's request by naming the same session.
+/// A session is a numbered series of one client's requests, and the client chooses the session's id. The client is part
+/// of the request's id, so another client cannot block a request by using the same session id and number.
 /// </remarks>
 /// <param name="Number">Its number in the session, 1 or more.</param>
 internal readonly record struct RequestId(ClientId Client, SessionId Session, long Number)

@@ -9,7 +9,10 @@ internal enum VoteOutcome
     /// <summary>The same vote again: counted once.</summary>
     Duplicate,
 
-    /// <summary>A vote for another digest than before. The first one stands, and both are evidence.</summary>
+    /// <summary>
+    /// A vote for another digest than before. Only the first vote counts, and the two votes show that the replica is
+    /// faulty.
+    /// </summary>
     Equivocation,
 }
 

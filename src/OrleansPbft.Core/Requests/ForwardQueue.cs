@@ -1,6 +1,9 @@
 namespace OrleansPbft.Core;
 
-/// <summary>Decides which pending request is sent to the primary next. Clients take turns in a round robin.</summary>
+/// <summary>
+/// Decides which of a replica's waiting client requests is forwarded to the primary next. Clients take turns in a round
+/// robin.
+/// </summary>
 /// <param name="repeatAfter">When a request that still waits is sent again, because it may have been lost.</param>
 internal sealed class ForwardQueue(TimeSpan repeatAfter)
 {

@@ -15,8 +15,9 @@ internal sealed class PendingRequests(ProtocolOptions options)
 
     /// <summary>Returns true when there is room for one more request of a client.</summary>
     /// <remarks>
-    /// A client may have as many requests waiting as there are free places, and the same holds for a session within its
-    /// client's share. So one client that floods gets half of the capacity, and two get a third each.
+    /// A client's request is admitted only while that client has fewer requests waiting than the pool has free places.
+    /// So one client that floods gets half of the capacity, and two get a third each. The same rule divides a client's
+    /// share among its sessions (independent series of requests).
     /// </remarks>
     public bool HasRoom(RequestId id, int bytes)
     {

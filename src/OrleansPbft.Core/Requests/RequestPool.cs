@@ -141,8 +141,8 @@ internal sealed class RequestPool(ReplicaContext context) : ReplicaComponent(con
     /// suspect a correct primary.
     /// </summary>
     /// <remarks>
-    /// The request may have been executed, its session may have expired, or its client may have been removed from the
-    /// access list.
+    /// There are three causes: the request was already executed, its <see cref="Session"/> (the time-limited series of
+    /// requests to which it belongs) has expired, or its client may no longer use the cluster.
     /// </remarks>
     private bool RemoveIfSettled(Request request)
     {

@@ -11,7 +11,10 @@ internal abstract class Job(StateSnapshot state)
     /// </summary>
     public RowOverlay Rows { get; } = state.Rows.Pin();
 
-    /// <summary>The peer that has asked for the job, and is charged for its time; null for the replica's own work.</summary>
+    /// <summary>
+    /// The peer that has asked for the job; null for the replica's own work. The job's duration counts against the
+    /// share of this replica's time that the peer may use.
+    /// </summary>
     public ReplicaId? Requester { get; init; }
 
     /// <summary>True once the replica may use the result. It changes only on the replica's thread.</summary>

@@ -34,7 +34,11 @@ internal enum WorkloadKind
     Sending,
 }
 
-/// <param name="Request">The request whose client pays for the time; null if no client does.</param>
+/// <summary>The activity to which a replica's processing time is attributed.</summary>
+/// <param name="Request">
+/// The request that causes the work. The time counts against the share of the replica's time that the request's client
+/// may use. Null if no client is responsible.
+/// </param>
 internal readonly record struct Workload(WorkloadKind Kind, Request? Request = null);
 
 /// <summary>Attributes the replica's time to a workload, until it is disposed of. The default scope does nothing.</summary>

@@ -14,11 +14,15 @@ namespace OrleansPbft.Core;
 /// <param name="minBytes">How many bytes the history may take, however small the state is.</param>
 internal sealed class ChangeHistory(IStateStorage storage, long minBytes)
 {
-    /// <summary>The key space that maps a checkpoint's sequence number to its header.</summary>
+    /// <summary>
+    /// The number of the key space (a separately sorted set of keys in the storage) that maps a checkpoint's sequence
+    /// number to its header.
+    /// </summary>
     public const byte HeaderSpace = 0xF2;
 
     /// <summary>
-    /// The key space that maps a checkpoint's sequence number and a piece number to that piece of its change set.
+    /// The key space for change sets, which are stored in pieces of 64 KiB. A key consists of the checkpoint's sequence
+    /// number and the piece's number.
     /// </summary>
     public const byte ChangeSpace = 0xF3;
 

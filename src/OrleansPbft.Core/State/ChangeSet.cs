@@ -10,8 +10,8 @@ namespace OrleansPbft.Core;
 internal sealed record ChangeSet(WriteBatch[] Tables)
 {
     /// <summary>
-    /// Decodes a change set. The caller must have verified the bytes against the digest in a certified
-    /// <see cref="StateHeader"/>.
+    /// Decodes a change set. The bytes must be authentic: the caller must have compared their digest with
+    /// <see cref="StateHeader.Changes"/> of a checkpoint that a quorum's signatures prove.
     /// </summary>
     public static ChangeSet Decode(ReadOnlySpan<byte> bytes)
     {

@@ -13,8 +13,11 @@ internal readonly record struct RowChange(Row Before, Row After);
 /// state is divided into key ranges that have their own hashes. A range that grows too large is split, which requires
 /// reading its rows.
 /// </summary>
-/// <remarks>That takes microseconds for each changed row. The builder is immutable, so a <see cref="Job"/> can do it.</remarks>
-/// <param name="header">The agreed time and the tables of the new checkpoint.</param>
+/// <remarks>
+/// Building takes microseconds for each changed row. The builder is immutable, so it can run in the background, as a
+/// <see cref="Job"/>.
+/// </remarks>
+/// <param name="header">The new checkpoint's timestamp, and a summary of each of its tables.</param>
 /// <param name="tables">The changes of each table, in any order, each key once.</param>
 /// <param name="rangeBytes">The <see cref="ProtocolOptions.RangeBytes"/>.</param>
 internal sealed class CheckpointBuilder(

@@ -5,8 +5,8 @@ namespace OrleansPbft.Core;
 /// ends (ADR 0049).
 /// </summary>
 /// <remarks>
-/// The service's <see cref="StateTable.Header"/>, which the state's digest covers, is the digest of the configuration
-/// that applies after this state. So the certificate of an epoch's last checkpoint also proves which configuration
+/// The service stores the digest of the configuration that applies next in its <see cref="StateTable.Header"/>, which
+/// the state's digest covers. So a quorum that signs an epoch's last checkpoint also confirms which configuration
 /// follows.
 /// </remarks>
 internal interface IConfigurationService

@@ -24,7 +24,9 @@ internal interface ILedger
     long Begin(Request request);
 
     /// <summary>Records the operation that has just ended.</summary>
-    /// <param name="operation">The operation, with its <see cref="ServiceAddress"/>.</param>
+    /// <param name="operation">
+    /// The operation's bytes, including the prefix that selects a service (<see cref="ServiceAddress"/>).
+    /// </param>
     /// <param name="isPrivileged">
     /// True if the operation succeeded, and needed a permission to change the state
     /// (<see cref="IStateMachine.WasLastPrivileged"/>).
@@ -53,7 +55,8 @@ internal interface IHistorySource
     bool MayRead(ClientId reader, ReadOnlySpan<byte> operation);
 
     /// <summary>
-    /// Returns true if the application's role authority, which assigns roles to clients, has given the client a name.
+    /// Returns true if the application knows the client by name. Only the clients that the configuration allows to
+    /// assign roles can give names, so a stranger cannot get a name.
     /// </summary>
     bool IsNamed(ClientId client) => false;
 }

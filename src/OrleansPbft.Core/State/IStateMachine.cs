@@ -82,7 +82,10 @@ public interface IStateMachine
     /// </summary>
     internal bool IsPoll(ReadOnlySpan<byte> operation) => false;
 
-    /// <summary>Does a bounded step of deleting what is no longer needed. It is called after each batch with requests.</summary>
+    /// <summary>
+    /// Lets the service delete a limited amount of data that it no longer needs. The replica calls this method after
+    /// each batch with requests.
+    /// </summary>
     internal void EndBatch() { }
 
     /// <summary>

@@ -14,7 +14,8 @@ namespace OrleansPbft.Core;
 /// <param name="rows">Reads the table as it is at this checkpoint.</param>
 internal sealed class RangeBalancer(long limit, IRowReader rows)
 {
-    /// <param name="growth">By how much weight ranges have grown since the last checkpoint.</param>
+    /// <summary>Returns the table's ranges after splitting large ranges and merging small neighbours.</summary>
+    /// <param name="growth">The weight that the ranges have gained since the last checkpoint.</param>
     /// <exception cref="DamagedStateException">A range that must be split cannot be read.</exception>
     public List<StateRange> Balance(IReadOnlyList<StateRange> ranges, long growth)
     {
@@ -72,8 +73,9 @@ internal sealed class RangeBalancer(long limit, IRowReader rows)
         next.KeySpan[..(last.KeySpan.CommonPrefixLength(next.KeySpan) + 1)].ToArray();
 
     /// <summary>
-    /// Cuts a range into parts of about equal weight. The first part needs no hashing: its hash is the range's hash
-    /// minus the hashes of the other parts.
+    /// Cuts a range into parts of about equal weight. A range's hash is the sum of its rows' hashes
+    /// (<see cref="LtHash"/>). So the first part needs no hashing: its hash is the range's hash minus the hashes of the
+    /// other parts.
     /// </summary>
     private List<StateRange> Split(StateRange range)
     {

@@ -3,7 +3,7 @@ using System.Diagnostics.CodeAnalysis;
 
 namespace OrleansPbft.Core;
 
-/// <summary>What a session knows of a request number.</summary>
+/// <summary>Whether the request with a given number in a <see cref="Session"/> was executed.</summary>
 internal enum RequestState
 {
     /// <summary>Not executed yet.</summary>
@@ -12,7 +12,10 @@ internal enum RequestState
     /// <summary>Executed; the reply is kept.</summary>
     Executed,
 
-    /// <summary>Below the window. It was executed long ago, or never will be.</summary>
+    /// <summary>
+    /// The number is older than the recent numbers that the session remembers (its window). The request was executed
+    /// long ago, or never will be.
+    /// </summary>
     BelowWindow,
 }
 
@@ -56,7 +59,8 @@ internal sealed class Session(StateTable table, SessionId id, ClientId client, i
     public int ResultBytes { get; private set; }
 
     /// <summary>
-    /// The total <see cref="Work"/> that was spent on removing this session's replies and dropping their results.
+    /// The total cost of removing this session's replies and dropping their results, in units that every replica counts
+    /// alike (<see cref="Work"/>).
     /// </summary>
     public long WorkDone { get; private set; }
 
@@ -85,7 +89,8 @@ internal sealed class Session(StateTable table, SessionId id, ClientId client, i
         Invariant.Require(StateOf(number) == RequestState.New, "a request is executed at most once");
         if (number > Highest)
         {
-            // Forget the numbers that leave the window at once: what is kept must depend only on what was executed.
+            // Delete the replies that leave the window now, not later. The replies are part of the state's digest, so
+            // all replicas that have executed the same requests must keep the same replies.
             var from = Math.Max(Highest + 1, number - window + 1);
             for (var skipped = from; skipped <= number; skipped++)
                 Keep(skipped, skipped == number ? reply : null);

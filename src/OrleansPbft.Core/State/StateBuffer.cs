@@ -3,8 +3,8 @@ using System.Collections.Immutable;
 namespace OrleansPbft.Core;
 
 /// <summary>
-/// A checkpoint, plus the later changes to all its tables. The next checkpoint is built from this buffer. Not
-/// thread-safe.
+/// The replicated state between two checkpoints: the tables of the last checkpoint (the base), plus their later changes
+/// in memory. The next checkpoint is built from this buffer. Not thread-safe.
 /// </summary>
 internal sealed class StateBuffer
 {
@@ -39,7 +39,10 @@ internal sealed class StateBuffer
     /// </summary>
     public CheckpointBuilder? Sealed { get; private set; }
 
-    /// <summary>Ends a checkpoint interval. Later changes belong to the next one, and need not wait for the digest.</summary>
+    /// <summary>
+    /// Freezes the changes so far, and returns a builder that makes a checkpoint of them. Later changes belong to the
+    /// following checkpoint, so execution can continue while the builder computes the digest.
+    /// </summary>
     public CheckpointBuilder Seal(SequenceNumber sequence, Instant time, in Digest configuration, int rangeBytes)
     {
         Sealed = Capture(sequence, time, configuration, rangeBytes);
@@ -49,7 +52,9 @@ internal sealed class StateBuffer
     }
 
     /// <summary>Returns the checkpoint that would follow now. It stays in memory until it is saved.</summary>
-    /// <param name="rangeBytes">The <see cref="ProtocolOptions.RangeBytes"/>.</param>
+    /// <param name="rangeBytes">
+    /// The size above which a separately hashed range of keys is split (<see cref="ProtocolOptions.RangeBytes"/>).
+    /// </param>
     /// <exception cref="DamagedStateException">
     /// A <see cref="StateRange"/> has grown so large that it must be split, but cannot be read.
     /// </exception>

@@ -38,7 +38,8 @@ internal readonly record struct StateHeader(Instant Timestamp, ImmutableArray<St
     public ContentDescriptor Changes { get; init; }
 
     /// <summary>
-    /// The length and digest of the state's list of key ranges, as <see cref="StateRange.EncodeIndex"/> writes it.
+    /// The length and digest of the state's index (<see cref="StateRange.EncodeIndex"/>). The index divides the tables
+    /// into key ranges and lists each range's checksum, so this digest covers every entry.
     /// </summary>
     public ContentDescriptor Index { get; init; }
 

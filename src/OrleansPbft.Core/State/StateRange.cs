@@ -127,8 +127,8 @@ internal sealed record StateRange(byte Table, KeyRange Keys, long Count, long Si
         $"range {Convert.ToHexStringLower(Keys.From.AsSpan(..Math.Min(16, Keys.From.Length)))}… of table {Table}";
 
     /// <summary>
-    /// Returns true if the ranges cover exactly the header's tables. A matching digest does not prove that, because a
-    /// state from a file need not be certified.
+    /// Returns true if the ranges cover exactly the header's tables. A matching digest of the index does not prove
+    /// that: the header may come from a file that no quorum has signed, and may then be inconsistent itself.
     /// </summary>
     private static bool Covers(ImmutableArray<StateRange> index, StateHeader header) =>
         index.All(static range =>

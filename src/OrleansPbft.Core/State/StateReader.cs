@@ -28,8 +28,8 @@ internal sealed class StateReader : IDisposable
     }
 
     /// <summary>
-    /// The state's header, against which all other chunks are verified. The caller must compare its digest with a
-    /// certified digest.
+    /// The state's header, against which all other chunks are verified. The reader cannot verify the header itself. The
+    /// caller must compare its digest with a checkpoint digest that a quorum has signed.
     /// </summary>
     public StateHeader Header { get; }
 

@@ -7,7 +7,10 @@ namespace OrleansPbft.Core;
 /// The replicated state at one checkpoint, as tables of rows (key-value entries). Any thread may read it, but only
 /// while the replica keeps the storage from freeing those rows, for example with <see cref="Replica.Lease"/>.
 /// </summary>
-/// <param name="ranges">The state's index: all its key ranges, in order.</param>
+/// <param name="ranges">
+/// The state's index. The tables are divided into ranges of adjacent keys, and the index lists these ranges in order,
+/// each with the checksum of its rows.
+/// </param>
 /// <param name="storage">The storage in which the state is saved, or will be saved.</param>
 internal sealed class StateSnapshot(
     CheckpointId id,
@@ -78,7 +81,9 @@ internal sealed class StateSnapshot(
             storage
         );
 
-    /// <summary>Opens the tables, in the order of the header. Changes to them do not show here.</summary>
+    /// <summary>
+    /// Returns the state's tables, in the order of the header. Changes to them do not affect this snapshot.
+    /// </summary>
     public StateTable[] OpenTables() => [.. new StateBuffer(this).Tables.Select(static table => new StateTable(table))];
 
     /// <summary>Reads and verifies everything: the header, the index, and each range that has rows.</summary>

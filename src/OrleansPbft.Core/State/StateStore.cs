@@ -4,8 +4,9 @@ using System.Collections.Immutable;
 namespace OrleansPbft.Core;
 
 /// <summary>
-/// The one certified checkpoint that a storage holds (ADR 0053). It consists of a <see cref="StateHeader"/>, the rows
-/// (key-value entries), and an index that lists the rows' key ranges with their hashes. Not thread-safe.
+/// Keeps the replicated state in a storage, as it was at one certified checkpoint, whose digest a quorum has signed
+/// (ADR 0053). The state consists of a <see cref="StateHeader"/>, the rows (key-value entries), and an index that lists
+/// the rows' key ranges with their hashes. Not thread-safe.
 /// </summary>
 /// <remarks>
 /// After any crash, the stored rows either match the stored header or are marked as unverified, because each step is
@@ -88,7 +89,9 @@ internal sealed class StateStore
     /// <inheritdoc cref="IRowReader.Get"/>
     public static bool IsVerified(IRowReader rows) => rows.Get(MarkSpace, VerifiedKey)?.Version == SalvageOf(rows);
 
-    /// <summary>Reads every row, also those of the index and of the change sets.</summary>
+    /// <summary>
+    /// Counts the rows of all key spaces by reading them, including the index and the <see cref="ChangeHistory"/>.
+    /// </summary>
     /// <inheritdoc cref="IRowReader.Get"/>
     public static long CountRows(IRowReader rows) =>
         Enumerable.Range(0, byte.MaxValue).Sum(space => rows.Scan((byte)space, KeyRange.All).LongCount());

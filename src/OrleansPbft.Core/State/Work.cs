@@ -15,7 +15,8 @@ internal static class Work
     public const int RowBytesPerUnit = 32;
 
     /// <summary>
-    /// The bytes that a search for a key is charged, because the search may read a block from the disk.
+    /// A search for a key costs as much as reading this many stored bytes, because the search may read a block from the
+    /// disk.
     /// </summary>
     public const int SeekBytes = 1024;
 

@@ -29,8 +29,8 @@ internal sealed class BatchFetcher(ReplicaContext context) : ReplicaComponent(co
     }
 
     /// <summary>
-    /// Notes how far the primary has proposed. Links deliver in order, so a proposal that has not arrived before the
-    /// primary's STATUS was lost.
+    /// Notes how far the primary has proposed, according to its STATUS, the periodic message in which a replica reports
+    /// its progress. Connections deliver in order, so a proposal that has not arrived before that STATUS was lost.
     /// </summary>
     public void OnStatus(Status peer)
     {
@@ -39,8 +39,9 @@ internal sealed class BatchFetcher(ReplicaContext context) : ReplicaComponent(co
     }
 
     /// <summary>
-    /// Marks the log's unexecuted slots (sequence numbers) as overdue, so that a missing batch is fetched from a peer
-    /// that voted for it. That includes the slots whose votes the peers are about to resend.
+    /// Called when execution has made no progress for a time-out. Marks the unexecuted sequence numbers as overdue, so
+    /// that a missing batch is fetched from a peer that voted for it. That includes the next few numbers for which
+    /// nothing has arrived yet, because the peers are about to resend their votes for those numbers.
     /// </summary>
     public void OnStalled() =>
         _overdueUpTo = SequenceNumber.Max(
@@ -76,7 +77,7 @@ internal sealed class BatchFetcher(ReplicaContext context) : ReplicaComponent(co
                     : null;
             if (proposal is { Envelope.IsEmpty: false })
                 Emit(Effect.Relay(fetch.Sender, proposal));
-            // Our own proposal was recovered from the journal without its signature, so the host signs it again.
+            // Our own proposal was restored after a restart without its signature. Sending it signs it again.
             else if (proposal?.Sender == Self)
                 Emit(Effect.Send(fetch.Sender, proposal));
             else

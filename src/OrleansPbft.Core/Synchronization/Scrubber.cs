@@ -16,7 +16,7 @@ internal sealed class Scrubber(ReplicaContext context, IStateStorage storage) : 
     private const int MinBytesPerSecond = 64 << 10;
 
     private Job<bool>? _check;
-    private long _damage; // as counted when the check began
+    private long _damage; // the storage's damage counter when the check began
     private Instant _stepAt;
     private (byte Table, byte[] Key)? _next;
 
@@ -32,7 +32,8 @@ internal sealed class Scrubber(ReplicaContext context, IStateStorage storage) : 
             return;
         _check = null;
 
-        // If damage was counted meanwhile, its repair verifies all ranges, and may have replaced the rows that were read.
+        // Ignore a mismatch if other code has reported damage during the check. The resulting repair verifies all
+        // ranges anyway, and may already have replaced the rows that the check read.
         if (!isSound && storage.Damage == _damage)
             storage.ReportDamage();
     }

@@ -152,7 +152,10 @@ internal sealed class StateDownload
         return ChunkOutcome.Accepted;
     }
 
-    /// <summary>Goes on with ranges instead of change sets.</summary>
+    /// <summary>
+    /// Stops using change sets. Unless the target is complete, the download continues by comparing the stored ranges
+    /// with the target's index, and fetching the ranges that differ.
+    /// </summary>
     public void SkipHistory()
     {
         _wants.Clear();
@@ -221,7 +224,7 @@ internal sealed class StateDownload
         }
         catch (DamagedStateException)
         {
-            // Reported below, because the store has not moved.
+            // The store is still at the old checkpoint, so the check below reports the damage.
         }
 
         _applying = null;

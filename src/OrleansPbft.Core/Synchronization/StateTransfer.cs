@@ -45,13 +45,13 @@ internal sealed class StateTransfer(ReplicaContext context, ReplicatedState stat
     private int _nextDonor;
     private bool _hasFailed; // the fetched state did not fit these services and options
     private bool _isUnavailable; // too few donors have the download's target
-    private long _damage; // as counted when this transfer began
+    private long _damage; // the storage's damage counter when this transfer began
     private bool _isRepair;
-    private Instant _renewAt; // when the leases at the donors are renewed
+    private Instant _renewAt; // when the donors are next asked to keep the target state
     private (long Chunks, long Bytes) _taken; // by the earlier downloads of this transfer
     private long _sliceLeft = RowsPerSlice;
-    private Instant _sliceBegan; // the time of the step that used up the slice
-    private Instant? _nextSliceAt; // null until the time of a later step shows how long the slice took
+    private Instant _sliceBegan; // when the last slice began (see RowsPerSlice)
+    private Instant? _nextSliceAt; // null until the clock advances and shows how long the last slice took
 
     /// <summary>True from when damage is found, until all is repaired and saved.</summary>
     public bool IsDamaged =>
@@ -205,8 +205,8 @@ internal sealed class StateTransfer(ReplicaContext context, ReplicatedState stat
     }
 
     /// <summary>
-    /// Starts a transfer, or restarts it because more damage was found. After damage or a divergence, no local row is
-    /// trusted until it is verified.
+    /// Starts a transfer, or restarts it because more damage was found. If the stored state is damaged, or differs from
+    /// the state that a quorum signed, no local row is trusted until it is verified.
     /// </summary>
     private void Start()
     {
@@ -381,7 +381,7 @@ internal sealed class StateTransfer(ReplicaContext context, ReplicatedState stat
 
     private bool TryRestore(StateSnapshot target)
     {
-        // No certificate names the digest of the cluster's first state.
+        // The state at sequence number 0 has no signed checkpoint, so its digest comes from our own initial state.
         var certified = LowWatermark == SequenceNumber.Zero ? state.Initial.Digest : Replica.Stable.Digest;
         Invariant.RequireEqual(target.Digest, certified, "only the certified state replaces our own");
         try

@@ -1,6 +1,9 @@
 namespace OrleansPbft.Core;
 
-/// <summary>Exchanges STATUS messages, so that lost messages are sent again (TOCS 2002, section 5.2).</summary>
+/// <summary>
+/// Recovers from lost messages. Replicas report their view and progress in STATUS messages, and a peer that receives a
+/// STATUS resends what the sender lacks (TOCS 2002, section 5.2).
+/// </summary>
 /// <remarks>
 /// Only small messages are pushed. <see cref="BatchFetcher"/> pulls batches, and <see cref="StateTransfer"/> states.
 /// The retransmission timer follows TCP's (RFC 6298). A cluster that is merely slow stops retransmitting, and a replica
@@ -22,12 +25,12 @@ internal sealed class Synchronizer(ReplicaContext context) : ReplicaComponent(co
     private static readonly Instant LongAgo = new(long.MinValue / 2);
 
     private readonly Instant[] _answeredAt = [.. Enumerable.Repeat(LongAgo, context.Options.Cluster.Replicas)];
-    private Instant _announcedAt = LongAgo; // the last broadcast that repeated that we have given up the view
+    private Instant _announcedAt = LongAgo; // when OnStatus last rebroadcast our vote to end the view
     private Instant _statusDue = Instant.Never;
     private Instant _broadcastAt;
-    private bool _wasIdle = true; // true if there was no open work when _statusDue was set
+    private bool _wasIdle = true; // true if the replica was waiting for no message when _statusDue was set
     private Instant _waitingSince; // when _statusDue was set
-    private TimeSpan _estimate; // twice the recent waits for a batch
+    private TimeSpan _estimate; // twice the recent waiting time until a batch was executed
     private bool _isViewNew; // from the start of a view change to the first batch after it
     private int _backOff; // how often the time-out is doubled
     private int _expirations; // how often in a row _statusDue has passed
@@ -56,8 +59,8 @@ internal sealed class Synchronizer(ReplicaContext context) : ReplicaComponent(co
     public void Start() => _broadcastAt = Now;
 
     /// <summary>
-    /// Postpones the next STATUS, because executing a batch is progress. The STATUS is not postponed if this replica
-    /// has diverged, or may have missed a view change.
+    /// Postpones the next STATUS, because executing a batch is progress. The STATUS is not postponed if this replica's
+    /// state differs from the quorum's, or if the replica may have missed a view change.
     /// </summary>
     public void OnExecuted()
     {
@@ -117,11 +120,12 @@ internal sealed class Synchronizer(ReplicaContext context) : ReplicaComponent(co
     }
 
     /// <summary>
-    /// Resends our votes for the slots that a peer has not executed. A peer that is ahead gets our STATUS, so that it
-    /// resends the messages that we lack.
+    /// Resends our votes for the slots (sequence numbers) that a peer has not executed. A peer that is ahead gets our
+    /// STATUS, so that it resends the messages that we lack.
     /// </summary>
     /// <param name="sentBefore">
-    /// How many messages the other components have just resent to the peer, for the report.
+    /// How many messages the replica's other components have just resent to the peer. It is only added to the count in
+    /// the diagnostic event.
     /// </param>
     public void Retransmit(Status peer, int sentBefore)
     {

@@ -23,8 +23,9 @@ internal sealed class EpochManager(INodeEnvironment host, NodeScheduler schedule
     private static readonly TimeSpan Interval = TimeSpan.FromMilliseconds(250);
 
     /// <summary>
-    /// The delay before a failed or blocked handover is retried. The process also waits this long before it stops for
-    /// an upgrade, because peers may still need to fetch the epoch's certificate.
+    /// The delay before a failed or blocked handover is retried. If the next epoch needs another build of the
+    /// application, the process also waits this long before it exits, because peers may still need to fetch the epoch's
+    /// certificate.
     /// </summary>
     private static readonly TimeSpan Pause = TimeSpan.FromSeconds(1);
 
@@ -47,7 +48,10 @@ internal sealed class EpochManager(INodeEnvironment host, NodeScheduler schedule
     /// <summary>The epoch that the member has entered.</summary>
     public EpochContext Cluster { get; private set; } = null!; // set by Start
 
-    /// <summary>Whether the member's voting key lets it vote in the entered epoch, and if not, why.</summary>
+    /// <summary>
+    /// Whether the member may vote in the entered epoch, and if not, why. The epoch must list the member's voting key,
+    /// which is the key that signs its replica's messages.
+    /// </summary>
     public MemberStanding Standing { get; private set; }
 
     /// <summary>
@@ -63,7 +67,7 @@ internal sealed class EpochManager(INodeEnvironment host, NodeScheduler schedule
     /// <param name="exchange">
     /// Receives the newest known cluster file, and returns it with any later epochs that the process knows. It is
     /// called before the epoch is entered, because the newest epoch decides which of the member's identity keys is
-    /// used.
+    /// used. An identity key authenticates the organisation, and is separate from its replica's voting key.
     /// </param>
     /// <exception cref="JournalException">The directory is lost, in use, damaged, or another member's.</exception>
     public void Start(Func<ClusterFile, ClusterFile>? exchange = null)

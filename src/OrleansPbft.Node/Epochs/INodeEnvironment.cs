@@ -84,7 +84,10 @@ internal interface IMemberFolder
     /// <summary>The cluster file as it was when the process started.</summary>
     ClusterFile File { get; }
 
-    /// <summary>The member's identity key.</summary>
+    /// <summary>
+    /// The key that authenticates the organisation, for example in its configuration commands. The replica signs its
+    /// votes with another key.
+    /// </summary>
     KeyPair Identity { get; }
 
     /// <summary>

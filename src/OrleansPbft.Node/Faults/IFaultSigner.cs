@@ -3,7 +3,8 @@ using OrleansPbft.Core;
 namespace OrleansPbft.Node;
 
 /// <summary>
-/// Authenticates the messages of a faulty replica. It has only its own key, but may sign anything with it.
+/// Turns the messages of a faulty replica into envelopes (encoded, signed messages). The signer has only that replica's
+/// key, but may sign anything with the key.
 /// </summary>
 internal interface IFaultSigner
 {

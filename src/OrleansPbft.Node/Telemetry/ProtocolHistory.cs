@@ -160,7 +160,10 @@ internal sealed class ProtocolHistory
     private static EventDocument[] Describe(RecordedEvent[] events) =>
         [.. events.Select(static recorded => EventFormatter.Describe(recorded))];
 
-    /// <summary>Reads an id such as n17, v3 or c128.</summary>
+    /// <summary>
+    /// Parses the id of a diagram: n17 is the batch at sequence number 17, v3 the change to view 3, and c128 the
+    /// checkpoint at sequence number 128.
+    /// </summary>
     private static bool TryParse(string id, out string kind, out long key)
     {
         kind = id switch
@@ -175,8 +178,8 @@ internal sealed class ProtocolHistory
     }
 
     /// <summary>
-    /// Lists all slots, view changes and checkpoints that can be drawn, each with the earliest time at which a replica
-    /// of this process began it.
+    /// Lists all batches, view changes and checkpoints that can be drawn, each with the earliest time at which a
+    /// replica of this process began to work on it.
     /// </summary>
     private IEnumerable<(string Kind, long Key, long Began)> Collect()
     {

@@ -33,8 +33,8 @@ internal sealed class ReplicaObserver : ILoopObserver
 
     // In the current iteration of the loop: which slots were executed, and when.
     private readonly List<(long After, long Last, long Began, long Ended)> _executions = [];
-    private SequenceNumber _executedBefore; // the last executed number before the current step
-    private Instant _steppedAt; // when the last step began
+    private SequenceNumber _executedBefore; // the last executed sequence number before the current input
+    private Instant _steppedAt; // the arrival time of the last input that the replica handled
     private View? _rotatesTo;
     private (Instant Began, Instant Ended)? _recovered;
 
@@ -166,7 +166,8 @@ internal sealed class ReplicaObserver : ILoopObserver
     }
 
     /// <summary>
-    /// Supplies the recorded calls of replicated grains, for their spans; null if the replica runs no such grains.
+    /// Supplies the calls of application grains that each batch made, so that each call gets a span; null if the
+    /// replica executes no grains.
     /// </summary>
     public ICallRecorder? Calls { get; init; }
 
@@ -233,8 +234,9 @@ internal sealed class ReplicaObserver : ILoopObserver
     }
 
     /// <summary>
-    /// Reports a planned rotation of the primary as one informational event, in place of the usual events of a view
-    /// change. Returns false if the event is not part of a rotation.
+    /// Reports a rotation as one informational event, in place of the usual events of a view change. A rotation is a
+    /// planned view change, after the primary has led for its allotted time. Returns false if the event is not part of
+    /// a rotation.
     /// </summary>
     private bool TryReportRotation(in ProtocolEvent what, Instant now)
     {

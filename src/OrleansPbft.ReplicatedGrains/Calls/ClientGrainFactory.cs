@@ -17,7 +17,7 @@ internal sealed class ClientGrainFactory(IPbftClient client) : GrainFactoryBase
 
     private ObserverDispatcher Observers => Hosts.GetValue(client.Signer, signer => new(signer, Log));
 
-    /// <summary>True if the client's key may change between two calls.</summary>
+    /// <summary>True if the client's signing key, and so the client's id, may change between two calls.</summary>
     public bool HasTransientKey => client.HasTransientKey;
 
     /// <summary>Sends a call, and turns the answer into the grain's result or exception.</summary>
@@ -92,7 +92,10 @@ internal sealed class ClientGrainFactory(IPbftClient client) : GrainFactoryBase
     public override void DeleteObjectReference<TObserver>(IGrainObserver obj) => Observers.Remove(obj);
 }
 
-/// <summary>A client that executes calls in its own process, and so has the exceptions of the grains.</summary>
+/// <summary>
+/// A client for unit tests that executes grain calls in its own process, and so can supply the original exception that
+/// a grain threw.
+/// </summary>
 internal interface IFailureSource
 {
     Exception? LastFailure { get; }

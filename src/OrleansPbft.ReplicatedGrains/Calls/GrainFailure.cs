@@ -148,8 +148,9 @@ internal static class GrainFailure
     private static ExceptionDetails? Describe(Exception failure)
     {
         var type = failure.GetType();
-        // A rejection needs no details. AggregateException and TypeInitializationException build their messages from
-        // private fields of .NET, which are not sent.
+        // An OperationRejectedException reaches the client as a plain refusal, so its message is enough.
+        // AggregateException and TypeInitializationException cannot be rebuilt, because they compose their messages
+        // from private fields of .NET, which are not sent.
         if (
             failure is OperationRejectedException or AggregateException or TypeInitializationException
             || type.IsGenericType

@@ -11,7 +11,7 @@ internal sealed class AccessRule
     private readonly GrainsOnlyAttribute[] _grains;
 
     // One element for each [Authorize], all of which a client must satisfy. The client needs any one of the element's
-    // roles. If the element lists no roles, the client only needs to have been registered under a name.
+    // roles. If the element lists no roles, any client to which the cluster has assigned a name passes.
     private readonly (string[] Roles, AllowGrainsAttribute[] Exempt)[] _roles;
 
     /// <param name="declared">

@@ -4,7 +4,10 @@ using OrleansPbft.Client;
 
 namespace OrleansPbft.ReplicatedGrains;
 
-/// <summary>A grain class that has passed <see cref="GrainClassCheck.FindBasicProblems"/>.</summary>
+/// <summary>
+/// The reflected description of a replicated grain class: its methods, access rules and stored data. The class must
+/// have passed <see cref="GrainClassCheck.FindBasicProblems"/>.
+/// </summary>
 internal sealed class GrainClass
 {
     private readonly Dictionary<string, (GrainMethod Method, AccessRule Rule)> _byName = new(StringComparer.Ordinal);
@@ -73,7 +76,8 @@ internal sealed class GrainClass
     public Type WholeInterface => field ??= GrainInterface.UnionOf(Type);
 
     /// <summary>
-    /// The names of the states and collections that the class lists in <see cref="RetiredStateAttribute"/>.
+    /// The names of the states and collections that earlier versions of the class stored, and that a
+    /// <see cref="RetiredStateAttribute"/> declares as removed on purpose.
     /// </summary>
     public string[] RetiredStates =>
         field ??= [
@@ -111,7 +115,10 @@ internal sealed class GrainClass
 
     public ImplicitStreamSubscriptionAttribute[] ImplicitSubscriptions { get; }
 
-    /// <summary>True if the <see cref="ChangeFeed"/> records the changes of this class's grains.</summary>
+    /// <summary>
+    /// True if changes to this class's grains are logged in the <see cref="ChangeFeed"/>, from which clients copy grain
+    /// data into a database.
+    /// </summary>
     public bool IsFed => _readers.Any(static rule => rule.Data.HasFlag(GrainData.Changes));
 
     /// <summary>The methods with their access rules, sorted by name.</summary>
@@ -171,7 +178,10 @@ internal sealed class GrainClass
             && (!rule.OwnerOnly || (key is not null && key == client?.Name))
         );
 
-    /// <summary>True if <see cref="AllowSubscribersAttribute"/> lets another class get the items that this class publishes.</summary>
+    /// <summary>
+    /// True if <see cref="AllowSubscribersAttribute"/> lets another grain class receive the stream items that this
+    /// class publishes.
+    /// </summary>
     public bool AllowsSubscriber(GrainClass subscriber) =>
         _subscribers is not null && AccessRule.IsAmong(subscriber.Type, _subscribers.Subscribers);
 

@@ -50,7 +50,10 @@ internal static class GrainClassCheck
         return (classes, problems);
     }
 
-    /// <summary>Finds what prevents creating a <see cref="GrainClass"/> at all.</summary>
+    /// <summary>
+    /// Finds the problems that must be ruled out before the class's methods and stored data can be analysed (see
+    /// <see cref="GrainClass"/>).
+    /// </summary>
     public static IEnumerable<string> FindBasicProblems(Type type)
     {
         if (!type.IsAssignableTo(typeof(ReplicatedGrain)))

@@ -41,7 +41,10 @@ internal sealed class GrainClasses
     /// <summary>All classes, sorted by grain type name.</summary>
     public IReadOnlyList<GrainClass> All => _all;
 
-    /// <summary>The names of the grain types whose changes the <see cref="ChangeFeed"/> records.</summary>
+    /// <summary>
+    /// The names of the grain types whose changes are logged in the <see cref="ChangeFeed"/>, from which clients copy
+    /// grain data into a database.
+    /// </summary>
     public string[] Fed { get; }
 
     /// <summary>
@@ -66,7 +69,9 @@ internal sealed class GrainClasses
                 : $"There is no grain {name}."
         );
 
-    /// <summary>Finds the class of a grain, and the canonical form of its path.</summary>
+    /// <summary>
+    /// Finds the class of a grain, and the canonical form of the grain's path (its type name and key).
+    /// </summary>
     /// <param name="contract">An interface that the class must have.</param>
     /// <exception cref="OperationRejectedException">There is no such grain.</exception>
     public (GrainClass Class, GrainPath Path) Resolve(GrainPath grain, Type? contract = null)

@@ -38,8 +38,8 @@ internal sealed class GrainConstructor
         _parameters.Select(static dependency => dependency.Facet).OfType<GrainFacet>();
 
     /// <summary>
-    /// True for a type such as a logger or the grain factory. A field of such a type is never stored, whether or not it
-    /// was injected.
+    /// True for a type such as a logger or the grain factory. A replicated grain's fields are normally saved after each
+    /// call, but a field of such a type never is, whether or not it was injected.
     /// </summary>
     public static bool IsInfrastructure(Type type) => Infrastructure.Any(type.IsAssignableTo);
 

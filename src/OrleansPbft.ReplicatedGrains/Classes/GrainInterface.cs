@@ -154,7 +154,9 @@ internal sealed class GrainInterface
                 var (guid, extension) => GrainIdKeyExtensions.CreateGuidKey((Guid)guid, extension),
             };
 
-    /// <summary>Converts a key in Orleans' format to the path of the grain.</summary>
+    /// <summary>
+    /// Converts a key in Orleans' format to the grain's type name and key as text, such as <c>Account/alice</c>.
+    /// </summary>
     public GrainPath PathOf(IdSpan key)
     {
         if (KeyType == nameof(String))

@@ -75,7 +75,7 @@ internal sealed class GrainMethod
 
     public TransactionOption Transaction { get; }
 
-    /// <summary>True if an argument can hold an observer.</summary>
+    /// <summary>True if an argument can contain a reference to a grain observer.</summary>
     public bool TakesObservers =>
         _takesObservers ??= _arguments
             .SelectMany(static codec => Codecs.Walk("", codec))
@@ -140,7 +140,9 @@ internal sealed class GrainMethod
             .Zip(_arguments)
             .Concat(_result is null ? [] : [($"The result of {grain}.{Info.Name}", _result)]);
 
-    /// <exception cref="OperationRejectedException">The key, the id or an argument cannot be serialized.</exception>
+    /// <exception cref="OperationRejectedException">
+    /// The grain's key, the call's idempotency key or an argument cannot be serialized.
+    /// </exception>
     public GrainCall CreateCall(GrainPath grain, ReadOnlySpan<object?> arguments, string? id)
     {
         ServiceState.RequireUnicode(grain.Key, "The key of a grain");

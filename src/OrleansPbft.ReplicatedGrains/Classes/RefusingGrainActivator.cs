@@ -17,7 +17,8 @@ internal sealed class RefusingGrainActivator(GrainClassMap classes, IServiceProv
             shared.SetComponent<IGrainActivator>(this);
     }
 
-    // The exception type matters: after an OrleansException, a client from CreatePbftClientAsync tries another gateway.
+    // The exception type matters. A PBFT client that connects through Orleans (CreatePbftClientAsync) reacts to an
+    // OrleansException by trying another gateway grain, which may be on a silo that has a replica.
     public object CreateInstance(IGrainContext context) =>
         throw new OrleansException(
             $"The call of {context.GrainId} was not executed, because the silo {context.Address.SiloAddress} has no PBFT replica. "

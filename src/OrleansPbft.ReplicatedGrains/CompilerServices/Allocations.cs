@@ -46,8 +46,8 @@ public static class Allocations
     }
 
     /// <summary>
-    /// Multiplies in the length of one dimension of an array. A length of 0 counts as 1, because .NET still checks the
-    /// size of the other dimensions.
+    /// Multiplies the running element count of a multidimensional array by the length of one more dimension. A length
+    /// of 0 counts as 1, because .NET still checks the size of the other dimensions.
     /// </summary>
     public static double TimesLength(double product, int length) => product * Math.Max(length, 1);
 

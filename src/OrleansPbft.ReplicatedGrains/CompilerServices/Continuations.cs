@@ -4,8 +4,9 @@ using System.Diagnostics.CodeAnalysis;
 namespace OrleansPbft.ReplicatedGrains.CompilerServices;
 
 /// <summary>
-/// Stands in for ContinueWith, which would use the thread pool. In a replicated call, the continuation runs like the
-/// code after an await: at once, if the task has completed. See <see cref="Replacements"/>.
+/// The build rewrites grain code to call these methods instead of <c>ContinueWith</c>, which would use the thread pool.
+/// While a replica executes a grain call, the continuation runs like the code after an await: at once, if the task has
+/// completed.
 /// </summary>
 [EditorBrowsable(EditorBrowsableState.Never)]
 [Experimental("PBFT903")]

@@ -167,8 +167,8 @@ public static class Costs
         GrainMeter.Charge(8.0 * exponentSize * (1 + ((double)modulusSize * modulusSize / PairsPerStep)));
 
     /// <summary>
-    /// Charges for a LINQ operator that wraps another query without the depth check of <see cref="Sequences"/>. The
-    /// charge keeps a loop from nesting enough such queries to overflow the stack.
+    /// Charges for a LINQ operator that wraps another query directly, so that the nesting depth is not checked during
+    /// enumeration. The charge keeps a loop from nesting enough such queries to overflow the stack.
     /// </summary>
     public static void Nest() => GrainMeter.Charge(StepsPerNestedQuery);
 

@@ -16,7 +16,10 @@ public static class Signatures
     private const int StepsPerKey = 20_000;
     private const int StepsPerVerification = 50_000;
 
-    /// <summary>How the SubjectPublicKeyInfo of an RSA key begins, and its length: for 2,048, 3,072 and 4,096 bits.</summary>
+    /// <summary>
+    /// The leading bytes and the total length of the SubjectPublicKeyInfo of an RSA key with 2,048, 3,072 and 4,096
+    /// bits.
+    /// </summary>
     private static readonly (byte[] Start, int Bytes)[] RsaForms =
     [
         (Convert.FromHexString("30820122300d06092a864886f70d01010105000382010f003082010a0282010100"), 294),

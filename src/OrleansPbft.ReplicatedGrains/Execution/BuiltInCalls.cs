@@ -6,7 +6,10 @@ using OrleansPbft.Services;
 
 namespace OrleansPbft.ReplicatedGrains;
 
-/// <summary>Answers the calls of <see cref="GrainCall"/> that name no grain: keys, states, events and roles.</summary>
+/// <summary>
+/// Executes the built-in calls, which run no grain method. They read the keys, states and events of grains, and manage
+/// the roles of clients.
+/// </summary>
 /// <param name="transaction">
 /// The running transaction. If it has no caller, it acts for this replica's operator, who may read everything.
 /// </param>

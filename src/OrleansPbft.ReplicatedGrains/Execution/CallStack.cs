@@ -55,7 +55,7 @@ internal sealed class CallStack(GrainTransaction transaction, CallBudget budget,
             if (isReentry && call.IsReadOnly)
                 _reentered.RemoveAt(reentries);
             if (isReentry)
-                return; // the call that loaded the grain saves it
+                return; // the outer call of the same grain saves the grain
             if (grain.IsDoomed)
                 throw new OperationRejectedException(
                     $"{call} cannot go on after the failure of a call that had entered {call.Path} again. Let the exception pass."

@@ -48,7 +48,7 @@ internal sealed class GrainActivation
 
     public ReplicatedGrain Instance { get; }
 
-    /// <summary>True if the grain had a stored record when it was loaded.</summary>
+    /// <summary>True if the replicated state had any data for the grain when the grain was loaded.</summary>
     public bool Exists { get; }
 
     /// <summary>True if the grain's <c>OnActivateAsync</c> must run before the call.</summary>
@@ -60,7 +60,10 @@ internal sealed class GrainActivation
     /// </summary>
     public bool IsDoomed { get; set; }
 
-    /// <summary>False for code that was left running after the call, or runs on another thread.</summary>
+    /// <summary>
+    /// True while the grain call is running on the current thread. False for code that was left running after the call,
+    /// or that runs on another thread.
+    /// </summary>
     public bool IsOpen => !_isClosed && Transaction.IsOpen;
 
     public IGrainContext Context => field ??= new ReplicatedGrainContext(Transaction, Class.Interface, Path, this);
@@ -69,7 +72,10 @@ internal sealed class GrainActivation
 
     private bool HasFields => Class.HasActivation || Class.Fields.Members.Members.Length > 0;
 
-    /// <summary>Hands a <see cref="ReplicatedGrain"/> its activation before its constructor runs.</summary>
+    /// <summary>
+    /// Returns and clears the activation whose grain is being constructed. The base constructor of
+    /// <see cref="ReplicatedGrain"/> gets its activation in this way.
+    /// </summary>
     public static GrainActivation? TakeConstructing() => Interlocked.Exchange(ref _constructing, null);
 
     public GrainActivation RequireOpen() => IsOpen ? this : throw GrainTransaction.CallEnded();

@@ -37,8 +37,10 @@ internal sealed class GrainTransaction : GrainFactoryBase, IDisposable
     private bool _isOver;
 
     /// <summary>Begins a transaction on this thread.</summary>
-    /// <param name="operation">Null for a read that is not ordered.</param>
-    /// <param name="budget">Null if no grain is called.</param>
+    /// <param name="operation">
+    /// The ordered operation that is being executed; null for a read that the replica answers without ordering.
+    /// </param>
+    /// <param name="budget">The limits on the work of the grain code; null if no grain is called.</param>
     public GrainTransaction(
         GrainClasses classes,
         ServiceState state,
@@ -82,7 +84,10 @@ internal sealed class GrainTransaction : GrainFactoryBase, IDisposable
     /// <summary>The name and roles that the access rules see.</summary>
     public ClientInfo? CallerInfo => User ?? ClientInfo;
 
-    /// <summary>The caller, as a one-way call or a subscription stores it; null if there is none.</summary>
+    /// <summary>
+    /// The calling client and its user, in the form that is saved with a one-way call or a stream subscription so that
+    /// their rights can be checked later; null if there is no caller.
+    /// </summary>
     public StoredCaller? StoredCaller =>
         Caller is { } client ? new($"{client}", User is { } user ? new(user.Name, [.. user.Roles]) : null) : null;
 
@@ -114,7 +119,10 @@ internal sealed class GrainTransaction : GrainFactoryBase, IDisposable
     /// <summary>The services that grains inject. Each transaction has its own service scope.</summary>
     public UncountedServices Services => field ??= new((_scope = Classes.Services.CreateScope()).ServiceProvider);
 
-    /// <summary>False for code that was left running after the call, or runs on another thread.</summary>
+    /// <summary>
+    /// True while the transaction is running on the current thread. False for code that was left running after the
+    /// call, or that runs on another thread.
+    /// </summary>
     public bool IsOpen => !_isOver && Environment.CurrentManagedThreadId == _thread;
 
     /// <summary>
@@ -124,8 +132,9 @@ internal sealed class GrainTransaction : GrainFactoryBase, IDisposable
     public int EnvironmentReads { get; private set; }
 
     /// <summary>
-    /// How many times <see cref="OnLoaded"/> has returned true. If the count grows during a read-only call, the grain
-    /// is saved instead of rolled back.
+    /// How many loaded objects were initialized from the clock or the random generator (see <see cref="OnLoaded"/>). If
+    /// the count grows during a read-only call, the grain is saved instead of rolled back, so that later calls see the
+    /// same initial values.
     /// </summary>
     public int EnvironmentDefaults { get; private set; }
 
@@ -326,7 +335,10 @@ internal sealed class GrainTransaction : GrainFactoryBase, IDisposable
         );
     }
 
-    /// <summary>Appends an event to a log, with the time and the next position. Returns that position.</summary>
+    /// <summary>
+    /// Appends an event to the named log of events that clients read. The event gets the agreed time and the next
+    /// position in the order of all events. Returns that position.
+    /// </summary>
     public EventPosition Append(string log, GrainEventDocument @event)
     {
         RequireWriter("publish an event, or call an observer");

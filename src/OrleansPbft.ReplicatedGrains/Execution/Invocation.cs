@@ -70,7 +70,10 @@ internal abstract class MethodInvocation(
     public override Task Invoke(ReplicatedGrain instance) => Method.Invoke(instance, Arguments);
 }
 
-/// <summary>A call that begins a transaction. Its arguments and its result are JSON.</summary>
+/// <summary>
+/// The outermost grain call of a transaction, which consists of this call and all its nested calls. The arguments and
+/// the result are JSON.
+/// </summary>
 internal sealed class RootInvocation(GrainClass grain, GrainPath path, GrainCall call, GrainPath? sender)
     : MethodInvocation(grain, path, grain.Get(call.Call), sender)
 {

@@ -37,8 +37,8 @@ internal sealed class ReminderClock
 
     /// <summary>Notes when the next work is due, after a replica has executed a poll.</summary>
     /// <param name="hasRun">
-    /// False if the poll found nothing due by the replicated clock, which can lag behind this machine's clock. Waiters
-    /// are then woken only if the due time has changed.
+    /// False if the poll found nothing due. Replicas decide that by the batches' timestamps, which can lag behind this
+    /// machine's clock. Waiters are then woken only if the due time has changed.
     /// </param>
     public void OnPolled(long? microseconds, bool hasRun)
     {

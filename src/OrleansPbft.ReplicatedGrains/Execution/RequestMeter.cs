@@ -18,7 +18,7 @@ internal sealed class RequestMeter(ServiceState state)
     private long _overhead;
     private long _costCounted;
 
-    /// <summary>The steps that were charged to the <see cref="CallBudget"/>s of the calls.</summary>
+    /// <summary>The steps that the request's grain calls have used, without the overhead.</summary>
     public int CallSteps { get; set; }
 
     public int Steps => (int)Math.Min(int.MaxValue, CallSteps + _overhead);
@@ -39,7 +39,10 @@ internal sealed class RequestMeter(ServiceState state)
         _costCounted = state.Cost; // excludes reads between operations, which differ between replicas
     }
 
-    /// <summary>Charges for the operation's accesses so far. Every replica must have made the same accesses.</summary>
+    /// <summary>
+    /// Charges for the operation's storage accesses so far. Every replica must have made the same accesses, or the
+    /// replicas would disagree about when the request has used up its steps.
+    /// </summary>
     public void ChargeAccesses()
     {
         _overhead += (state.Cost - _costCounted) / Work.RowBytesPerUnit;

@@ -51,7 +51,9 @@ internal sealed class ChangeFeed(ServiceState state, GrainClasses classes)
             GrainMeter.Charge(StepsPerChange + location.Length);
     }
 
-    /// <summary>Notes what the running operation has changed.</summary>
+    /// <summary>
+    /// Appends one feed entry for each record or collection entry that the running operation has changed.
+    /// </summary>
     public void Record(GrainOperation operation)
     {
         foreach (var location in FedLocations(state.ChangedKeys.Reverse()))

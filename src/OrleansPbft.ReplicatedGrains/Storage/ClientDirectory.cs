@@ -4,8 +4,8 @@ using OrleansPbft.Services;
 namespace OrleansPbft.ReplicatedGrains;
 
 /// <summary>
-/// The caller that made a one-way call or a subscription. The record grants no rights until
-/// <see cref="ClientDirectory.Readmit"/> has checked it again.
+/// The caller that made a one-way call or a stream subscription, saved for the work that runs later. The caller's
+/// rights may be revoked meanwhile, so <see cref="ClientDirectory.Readmit"/> must check them again before use.
 /// </summary>
 /// <param name="Client">The id of the key that signed.</param>
 /// <param name="User">
@@ -51,6 +51,10 @@ internal sealed class ClientDirectory(ServiceState state)
         state.Put($"{ById}{client}", new ClientInfo($"{client}", name, Sort(roles)) { Users = users });
     }
 
+    /// <summary>
+    /// Sets the grant that lets a client, such as a web server, call on behalf of the users of one domain. Null revokes
+    /// the grant.
+    /// </summary>
     /// <exception cref="OperationRejectedException">The client has no name, or the grant is malformed.</exception>
     public void AllowUsers(ClientId client, UserGrant? users)
     {

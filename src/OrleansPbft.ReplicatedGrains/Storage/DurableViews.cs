@@ -2,7 +2,10 @@ using System.Collections;
 
 namespace OrleansPbft.ReplicatedGrains;
 
-/// <summary>A durable collection, or a part of one, that can be read from its end.</summary>
+/// <summary>
+/// A grain's persistent collection, or a part of such a collection, that can be read backwards without loading all its
+/// elements.
+/// </summary>
 internal interface IReversible<out T> : IEnumerable<T>
 {
     IEnumerable<T> Enumerate(bool isDescending);

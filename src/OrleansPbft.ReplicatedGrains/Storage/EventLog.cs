@@ -3,9 +3,10 @@ using OrleansPbft.Services;
 namespace OrleansPbft.ReplicatedGrains;
 
 /// <summary>
-/// A bounded log of the latest events (ADR 0048). There is a log for each grain class, for each stream namespace, for
-/// all observer calls, and for the <see cref="ChangeFeed"/>. Replicas do not track subscribers, so a slow subscriber
-/// cannot cause backpressure.
+/// A bounded log of the latest events, which is part of the replicated state (ADR 0048). There is a log for each grain
+/// class, for each stream namespace, for all calls of grain observers, and for changes to stored grain data. Each
+/// subscriber remembers the position of the last event that it has read. Replicas do not track subscribers, so a slow
+/// subscriber cannot cause backpressure.
 /// </summary>
 internal sealed class EventLog(ServiceState state, string log)
 {
@@ -17,7 +18,7 @@ internal sealed class EventLog(ServiceState state, string log)
     /// </summary>
     public const string Observers = "~observers";
 
-    /// <summary>The log of the <see cref="ChangeFeed"/>.</summary>
+    /// <summary>The name of the log in which the <see cref="ChangeFeed"/> lists changes to stored grain data.</summary>
     public const string Changes = "~changes";
 
     /// <summary>The prefix of the log name of a stream namespace.</summary>

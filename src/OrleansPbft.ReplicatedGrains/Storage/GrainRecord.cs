@@ -4,8 +4,9 @@ using OrleansPbft.Services;
 namespace OrleansPbft.ReplicatedGrains;
 
 /// <summary>
-/// What is stored under a grain's path: a JSON object with its fields, its states, and the headers of its collections. A
-/// grain exists if it has a record.
+/// The JSON object that the replicated state stores for one grain, under a key such as <c>Account/alice</c>. Its
+/// members are the grain's fields, its persistent states, and a <see cref="CollectionHeader"/> for each collection,
+/// whose elements are stored separately. A grain exists if it has a record.
 /// </summary>
 internal sealed class GrainRecord
 {

@@ -1,6 +1,8 @@
 namespace OrleansPbft.ReplicatedGrains;
 
-/// <summary>A state or collection of a grain, as one call uses it.</summary>
+/// <summary>
+/// A persistent state or collection of a grain, with the objects that were deserialized from it during one grain call.
+/// </summary>
 internal interface IGrainStorage
 {
     /// <summary>Writes the objects that the grain has loaded, which it may have changed in place.</summary>

@@ -14,7 +14,7 @@ internal sealed class IdempotencyStore(ServiceState state, OperationContext cont
 {
     private const string ByTime = "~old/";
     private const int MaxIdChars = 200;
-    private const int OverheadBytes = 1000; // an id, and two entries with their keys
+    private const int OverheadBytes = 1000; // allows for the id, the StoredResult, the Expiry and their keys
     private const long MaxBytesPerDay = 64 << 20;
     private const long MicrosecondsPerDay = 86_400_000_000;
 
@@ -94,7 +94,7 @@ internal sealed class IdempotencyStore(ServiceState state, OperationContext cont
     /// <param name="Result">The result, as JSON.</param>
     private sealed record StoredResult(string Call, string Result);
 
-    /// <param name="At">When the call was executed, in microseconds on the replicated clock.</param>
+    /// <param name="At">The time that the replicas agreed on for the call's batch, in microseconds.</param>
     /// <param name="UsageKey">The key of the counter of the bytes that the client stored on that day.</param>
     private sealed record Expiry(long At, string Key, [property: JsonPropertyName("room")] string UsageKey, int Bytes);
 }

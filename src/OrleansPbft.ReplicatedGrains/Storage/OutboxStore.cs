@@ -37,7 +37,9 @@ internal sealed record MemberKeys(ImmutableArray<string> Names, ImmutableArray<P
 /// <param name="Name">The name of the request's class.</param>
 /// <param name="Waiting">The members that have not answered.</param>
 /// <param name="Needed">How many equal answers decide the request: 1, or f + 1 if all members were asked.</param>
-/// <param name="Deadline">When the request expires, in microseconds on the replicated clock; null for never.</param>
+/// <param name="Deadline">
+/// When the request expires, in microseconds of the time that the replicas agree on; null for never.
+/// </param>
 internal sealed record OutboxRequest(
     Guid Id,
     string Grain,
@@ -57,8 +59,8 @@ internal sealed record OutboxRequest(
 }
 
 /// <summary>
-/// Stores the outbox requests that wait for the members' answers. Each request ends in exactly one
-/// <see cref="OutboxCallback"/>.
+/// Stores the outbox requests that wait for the members' answers. When a request ends, exactly one call of the grain's
+/// callback method (an <see cref="OutboxCallback"/>) is scheduled.
 /// </summary>
 internal sealed class OutboxStore(ServiceState state)
 {

@@ -7,7 +7,10 @@ using OrleansPbft.Client;
 
 namespace OrleansPbft.ReplicatedGrains;
 
-/// <summary>The streams of replicated grains, for clients and ordinary grains.</summary>
+/// <summary>
+/// Lets clients and ordinary (not replicated) Orleans grains subscribe to the streams on which replicated grains
+/// publish.
+/// </summary>
 /// <param name="connect">Gets the client that signs the reads.</param>
 /// <param name="services">The services of a silo or an Orleans client; null for a client without Orleans.</param>
 internal sealed partial class ClientStreamProvider(Func<Task<IPbftClient>> connect, IServiceProvider? services)

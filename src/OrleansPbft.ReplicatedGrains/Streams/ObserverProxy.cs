@@ -5,7 +5,7 @@ using OrleansPbft.Services;
 
 namespace OrleansPbft.ReplicatedGrains;
 
-/// <summary>A call of an observer, as the data of an event for its client.</summary>
+/// <summary>A grain's call of a grain observer, as stored in the event log that the observer's client reads.</summary>
 /// <param name="Observer">The <see cref="ObserverProxy.Id"/>.</param>
 /// <param name="Interface">The full name of the interface that has the method, a comma, and the name of its assembly.</param>
 internal sealed record ObserverCall(string Observer, string Interface, JsonElement[] Args);

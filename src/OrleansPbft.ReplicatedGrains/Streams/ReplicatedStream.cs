@@ -114,8 +114,9 @@ internal sealed class ReplicatedStream<T>(StreamPath path) : AsyncStream<T>(path
 
 /// <summary>The subscription of the running grain to a stream.</summary>
 /// <param name="onResumed">
-/// Set for the handle that <c>OnSubscribed</c> gets. Resuming then passes the observer to this callback for the current
-/// item, and stores no subscription.
+/// Set only for the handle that a grain gets through Orleans' <c>IStreamSubscriptionObserver.OnSubscribed</c> while an
+/// item is being delivered. Resuming that handle stores no subscription. It passes the grain's observer to this
+/// callback, so that the observer can receive the item.
 /// </param>
 internal sealed class ReplicatedSubscription<T>(StreamPath path, Action<IAsyncObserver<T>>? onResumed = null)
     : StreamSubscriptionHandle<T>

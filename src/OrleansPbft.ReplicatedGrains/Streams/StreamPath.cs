@@ -12,7 +12,9 @@ internal readonly record struct StreamPath(string Namespace, string Key)
     private const int MaxKeyChars = 1024;
     private const int OperationBits = 24; // enough for the index of any operation in a batch
 
-    /// <summary>The name of the <see cref="EventLog"/> of its namespace.</summary>
+    /// <summary>
+    /// The name of the <see cref="EventLog"/> that stores the items of all streams in this namespace.
+    /// </summary>
     public string Log => EventLog.Streams + Uri.EscapeDataString(Namespace);
 
     public StreamId Id => StreamId.Create(Namespace, Key);
@@ -29,7 +31,8 @@ internal readonly record struct StreamPath(string Namespace, string Key)
         text.Split('/', 2) is [var space, var key] ? Create(Uri.UnescapeDataString(space), key) : Create("", "");
 
     /// <summary>
-    /// Converts a position to Orleans' own token type, which every silo and storage provider can serialize.
+    /// Converts an item's position in the event log to Orleans' own token type, which every silo and storage provider
+    /// can serialize.
     /// </summary>
     public static StreamSequenceToken TokenOf(EventPosition position) =>
         new EventSequenceTokenV2((position.Sequence << OperationBits) + position.Operation, position.Index);

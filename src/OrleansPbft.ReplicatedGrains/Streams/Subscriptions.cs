@@ -30,7 +30,9 @@ internal sealed class Subscriptions(ServiceState state)
             .Range<Subscription>(ByGrain)
             .Select(static entry => (Parse(entry.Key).Grain, Parse(entry.Key).Stream, entry.Value));
 
-    /// <summary>Reads a key that begins with <see cref="ByGrain"/>.</summary>
+    /// <summary>
+    /// Extracts the grain and the stream from a subscription's storage key, which begins with <see cref="ByGrain"/>.
+    /// </summary>
     public static (GrainPath Grain, StreamPath Stream) Parse(string key)
     {
         var grain = GrainPath.OfPrefix(key[ByGrain.Length..]);

@@ -45,7 +45,10 @@ internal sealed class ClientSigner
     public int AuthenticatorBytes => _sessions is null ? 0 : EnvelopeEncoding.AuthenticatorBytes(_limits.Replicas);
 
     /// <summary>Authenticates a request of one or more operations.</summary>
-    /// <param name="number">The request's number in the session, 1 or more.</param>
+    /// <param name="number">
+    /// The request's number, 1 or more, in its session. That session is a series of the client's requests, and is
+    /// unrelated to the session keys.
+    /// </param>
     /// <param name="operations">
     /// From 1 to <see cref="WireLimits.MaxOperationsPerRequest"/> operations. They are copied.
     /// </param>

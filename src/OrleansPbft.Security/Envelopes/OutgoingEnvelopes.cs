@@ -37,7 +37,7 @@ internal sealed class OutgoingEnvelopes(
     private readonly List<ReadReply> _signedReads = [];
     private byte[] _scratch = new byte[256];
 
-    /// <summary>Sends the vote or message of an effect to each of <paramref name="to"/>.</summary>
+    /// <summary>Sends the vote or message in <paramref name="effect"/> to each of <paramref name="to"/>.</summary>
     /// <exception cref="ArgumentException">The message's sender is another replica.</exception>
     public void Send(ReplicaSet to, in Effect effect, string? traceParent = null)
     {
@@ -102,8 +102,8 @@ internal sealed class OutgoingEnvelopes(
     }
 
     /// <summary>
-    /// Sends replies to clients. Each client that asked under a MAC is answered under a MAC. All others share one
-    /// signature.
+    /// Sends replies to clients. If a client's request had a valid MAC, the reply gets a MAC too. All other replies
+    /// share one signature, which covers the root of a Merkle tree of those replies.
     /// </summary>
     /// <exception cref="ArgumentException">A reply is from another replica.</exception>
     public void Answer(ReadOnlySpan<Reply> replies, ReadOnlySpan<ReadReply> reads)

@@ -78,8 +78,9 @@ internal sealed class ReplicaSigner(
     public byte[][] SignReplies(ReadOnlySpan<Reply> replies) => SignReplies(replies, []);
 
     /// <summary>
-    /// Authenticates replies to requests and to reads, all under one signature. The envelopes are in the same order,
-    /// those for reads last.
+    /// Authenticates replies to requests and to reads with a single signature. The signature covers the root of a
+    /// Merkle tree of the replies, and each envelope has its reply's path in that tree. The envelopes are in the order
+    /// of the arguments, those for reads last.
     /// </summary>
     /// <remarks>A single reply gets a plain signature. More than 65,535 replies get several signatures.</remarks>
     public byte[][] SignReplies(ReadOnlySpan<Reply> replies, ReadOnlySpan<ReadReply> reads)

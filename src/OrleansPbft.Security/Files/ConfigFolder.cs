@@ -24,12 +24,16 @@ internal static class ConfigFolder
     public const string IdentityKey = "identity.pem";
 
     /// <summary>
-    /// The private key with which a replica signs protocol messages. It is kept in the journal's directory, so that a
-    /// replica that loses its journal also loses the key, and cannot contradict its forgotten votes.
+    /// The private key with which a replica signs protocol messages. It is kept in the directory of the journal, the
+    /// write-ahead log that records the replica's votes. So a replica that loses its journal also loses the key, and
+    /// cannot contradict its forgotten votes.
     /// </summary>
     public const string VotingKey = "voting.pem";
 
-    /// <summary>A client's private key. In a member's folder it is the key of the HTTP API.</summary>
+    /// <summary>
+    /// A client's private key. In a member's folder, the silo uses this key to sign the requests that it makes for
+    /// callers of its HTTP API.
+    /// </summary>
     public const string ClientKey = "client.pem";
 
     /// <summary>
@@ -58,6 +62,6 @@ internal static class ConfigFolder
     /// </summary>
     public static string NextOf(string keyFile) => Path.ChangeExtension(keyFile, ".next.pem");
 
-    /// <summary>Gets the directory of one replica's journal in a local cluster.</summary>
+    /// <summary>Gets the directory of one replica's journal when all replicas run in one process.</summary>
     public static string JournalOf(string journals, int replica) => Path.Combine(journals, $"replica-{replica}");
 }

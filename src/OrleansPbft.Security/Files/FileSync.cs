@@ -50,8 +50,8 @@ internal static partial class FileSync
 
     /// <summary>Makes a directory's entries durable. This calls libc, because .NET cannot open a directory.</summary>
     /// <remarks>
-    /// Windows has no such call. There, NTFS writes changes of names to its own log in order, and a journal needs no
-    /// more than that order.
+    /// Windows has no such call. NTFS logs changes of file names in order, so a crash can lose only the latest changes.
+    /// That guarantee is enough for the replica's write-ahead log.
     /// </remarks>
     public static void FlushDirectory(string path)
     {

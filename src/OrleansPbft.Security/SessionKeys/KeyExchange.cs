@@ -102,8 +102,8 @@ internal sealed class KeyExchange(
             return;
         peer.AnnouncedAt = now;
 
-        // All replicas get the same cached envelope. An envelope for a client contains the client's id, by which it is
-        // routed.
+        // All replicas get the same signed announcement, so it is cached. An announcement to a client is signed
+        // separately, because it contains the client's id, by which it is routed.
         var envelope =
             peer.Party.IsClient ? Sign(peer.Party.Client, asks)
             : asks ? keys.Current.AnnouncementWithRequest ??= Sign(default, asks)

@@ -34,13 +34,15 @@ internal sealed class OwnSessionKey : IDisposable
     /// </summary>
     public long EndsAt { get; set; } = long.MaxValue;
 
-    /// <summary>The SESSION-KEY that announces this key to replicas. It is signed when it is first sent.
-    /// <see cref="AnnouncementWithRequest"/> also asks for their keys.</summary>
+    /// <summary>
+    /// The cached message that announces this key to replicas. It is signed when it is first sent.
+    /// <see cref="AnnouncementWithRequest"/> is the variant that also asks for the replicas' keys.
+    /// </summary>
     public byte[]? Announcement { get; set; }
 
     public byte[]? AnnouncementWithRequest { get; set; }
 
-    /// <summary>How many pairs of keys were derived.</summary>
+    /// <summary>How many pairs of MAC keys were derived from this key and are still kept.</summary>
     public int Pairs => _pairs.Count;
 
     /// <summary>

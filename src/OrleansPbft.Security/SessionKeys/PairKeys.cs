@@ -12,8 +12,8 @@ internal sealed class PairKeys
     private const int KeyBytes = 32;
 
     /// <summary>
-    /// Derives the keys with HKDF-SHA256 from the Diffie-Hellman secret. They are bound to the cluster, to both parties
-    /// and to both announcements.
+    /// Derives the keys with HKDF-SHA256 from the Diffie-Hellman secret. The derivation includes the cluster's id, and
+    /// each party's id, public key and key generation (version number), so the keys are useless in any other context.
     /// </summary>
     public PairKeys(
         ClusterId cluster,

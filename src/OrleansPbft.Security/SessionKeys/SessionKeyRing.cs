@@ -12,7 +12,7 @@ namespace OrleansPbft.Security;
 internal sealed class SessionKeyRing : IDisposable
 {
     private const int MaxReplicaKeys = 2;
-    private const int MaxClientKeys = 4; // this many programs may share one client's key
+    private const int MaxClientKeys = 4; // so this many processes may act as one client
 
     private readonly ClusterId _cluster;
     private readonly SessionParty _self;
@@ -128,8 +128,8 @@ internal sealed class SessionKeyRing : IDisposable
     }
 
     /// <summary>
-    /// Replaces the current key. The new key's generation is higher than both the old generation and
-    /// <paramref name="above"/>.
+    /// Replaces the current key. The new key's generation (its version number) is higher than both the old generation
+    /// and <paramref name="above"/>.
     /// </summary>
     public void Rotate(long above, long now)
     {

@@ -73,7 +73,9 @@ internal sealed class SessionKeys : IDisposable
     /// <param name="keyPair">
     /// The replica's own keys, which sign the announcements. They are not disposed with this.
     /// </param>
-    /// <param name="time">The clocks. Lifetimes use the monotonic one. Generations start from the date.</param>
+    /// <param name="time">
+    /// The clocks. Lifetimes use the monotonic clock. Generations are taken from the wall clock.
+    /// </param>
     public static SessionKeys OfReplica(
         ClusterId cluster,
         int replicas,
@@ -130,8 +132,8 @@ internal sealed class SessionKeys : IDisposable
     }
 
     /// <summary>
-    /// Checks a SESSION-KEY before its signature is verified. Most announcements repeat a known key, and need no costly
-    /// verification.
+    /// Checks the announcement of a session key before its signature is verified. Most announcements repeat a known
+    /// key, and need no costly verification.
     /// </summary>
     /// <remarks>
     /// If <paramref name="isNew"/> is true, verify the signature, and then call <see cref="Accept"/>.
@@ -299,7 +301,10 @@ internal sealed class SessionKeys : IDisposable
         return RejectReason.None;
     }
 
-    /// <summary>True if a client's MAC for this replica is good. If not, the signature decides.</summary>
+    /// <summary>
+    /// Returns true if a client's message has a valid MAC for this replica. The message is also signed, so after false
+    /// the caller can still verify the signature.
+    /// </summary>
     internal bool VerifyAuthenticator(in EnvelopeFrame frame, in Digest hash, ClientId client)
     {
         var mac = frame.Macs.Span.Slice((int)_self.Id * EnvelopeEncoding.MacBytes, EnvelopeEncoding.MacBytes);

@@ -33,7 +33,9 @@ internal sealed class SessionMacKey : IDisposable
     /// generations (version numbers) of the two Diffie-Hellman keys behind this key, so it is valid in no other context
     /// (docs/reference/wire-format.md).
     /// </summary>
-    /// <param name="signed">The signed part; from a client, its signing hash.</param>
+    /// <param name="signed">
+    /// The envelope's header and body. For a client's message, the hash of those bytes that the client also signs.
+    /// </param>
     /// <returns>False if the key was disposed meanwhile. Then nothing is written.</returns>
     public bool TryCompute(
         in SessionParty receiver,

@@ -2,7 +2,10 @@ using OrleansPbft.Core;
 
 namespace OrleansPbft.Security;
 
-/// <summary>Signs with one key, and adds the signatures to the process's cache.</summary>
+/// <summary>
+/// Signs with one key. Each signature is added to the process's cache of valid signatures, so that a receiver in the
+/// same process need not verify it.
+/// </summary>
 internal sealed class EnvelopeSigner(KeyPair keyPair, SignatureCache? signatures)
 {
     public void Sign(in Digest hash, Span<byte> signature)

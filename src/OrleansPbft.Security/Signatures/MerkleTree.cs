@@ -44,8 +44,8 @@ internal sealed class MerkleTree
     }
 
     /// <summary>
-    /// Computes the root from a leaf and its path. The path must have <see cref="EnvelopeEncoding.PathLength"/> hashes,
-    /// which reading the frame has checked.
+    /// Computes the root from a leaf and its path. The path must have <see cref="EnvelopeEncoding.PathLength"/> hashes.
+    /// The parser of a received message (<see cref="EnvelopeFrame"/>) has already checked that length.
     /// </summary>
     public static Digest RootOf(Digest leaf, int index, int count, ReadOnlySpan<byte> path)
     {

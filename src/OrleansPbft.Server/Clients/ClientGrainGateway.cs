@@ -47,7 +47,9 @@ internal sealed class RelayLimits(HostClock clock)
 }
 
 /// <summary>Joins one connection of the client port with its <see cref="ClientGrain"/>.</summary>
-/// <remarks>The first authenticated request activates the grain, so a stranger's connection costs no activation.</remarks>
+/// <remarks>
+/// The first authenticated request activates the grain, so a connection without such a request costs no activation.
+/// </remarks>
 internal sealed class RelayedConnection(ClientGrainGateway gateway, IReplyReceiver socket) : IClientLink, IReplySink
 {
     /// <summary>The approximate memory that a queued grain call takes, excluding the request's bytes.</summary>
@@ -62,7 +64,8 @@ internal sealed class RelayedConnection(ClientGrainGateway gateway, IReplyReceiv
     public ReplicaRouter Replicas { get; } = gateway.Routes.Of(gateway.Epoch);
 
     /// <summary>
-    /// From now on, writes the replies for this connection's clients into the given activation's mailbox.
+    /// From now on, writes the replies for this connection's clients into the mailbox (reply queue) of the given
+    /// activation of the client grain.
     /// </summary>
     public void CollectRepliesIn(ChannelWriter<ArrivedReply> mailbox) => _mailbox = mailbox;
 

@@ -47,7 +47,7 @@ internal sealed class GatewayMailboxes(ReplyRouter replies, TimeProvider time)
     private readonly Dictionary<Guid, LinkedListNode<Mailbox>> _byListener = [];
     private readonly LinkedList<Mailbox> _leastRecentFirst = new();
 
-    /// <summary>How many listeners fetch replies here.</summary>
+    /// <summary>The number of mailboxes. Each polling client (listener) has its own mailbox.</summary>
     public int Count
     {
         get

@@ -14,7 +14,9 @@ internal interface IClientConnector
 {
     /// <summary>Makes the client of a <see cref="ClientGrain"/>. The grain disposes of the result.</summary>
     /// <param name="key">Signs the requests, and is not disposed with the client; null for a new key.</param>
-    /// <param name="mailbox">Gets the replies, unless the transport has a thread of its own that verifies them.</param>
+    /// <param name="mailbox">
+    /// The grain's queue for arriving replies. Unused if the transport verifies the replies on a thread of its own.
+    /// </param>
     ConnectedClient Connect(KeyPair? key, ChannelWriter<ArrivedReply> mailbox);
 
     /// <summary>

@@ -3,8 +3,8 @@ using OrleansPbft.Client;
 namespace OrleansPbft.Server;
 
 /// <summary>
-/// The client sessions that a silo uses for its own requests to the cluster. Each session is opened on first use.
-/// Thread-safe.
+/// The PBFT clients that a silo uses for its own requests to the cluster. Each client has its own session (series of
+/// request numbers), which is opened on first use. Thread-safe.
 /// </summary>
 internal sealed class SiloClients(IClientConnector cluster, CallerKey callerKey, CurrentEpoch epochs)
 {

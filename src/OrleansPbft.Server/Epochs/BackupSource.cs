@@ -21,7 +21,7 @@ internal sealed record Backup(
 );
 
 /// <summary>
-/// Makes backups of the state of a member's replica, and determines how far each backup lags behind the cluster (ADR
+/// Makes backups of the state of this silo's replica, and determines how far each backup lags behind the cluster (ADR
 /// 0050).
 /// </summary>
 internal sealed class BackupSource(
@@ -126,7 +126,7 @@ internal sealed class BackupSource(
 
     /// <summary>
     /// Waits until a stable checkpoint covers the sequence number, and returns false if the replica stalls. There is no
-    /// fixed time-out, because distant members need longer for the same batches.
+    /// fixed time-out, because replicas that are far apart need longer to agree on the same number of batches.
     /// </summary>
     private async Task<bool> WaitUntilStableAsync(SequenceNumber wanted, CancellationToken cancellationToken)
     {

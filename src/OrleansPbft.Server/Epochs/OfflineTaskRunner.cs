@@ -7,9 +7,10 @@ using OrleansPbft.Storage;
 namespace OrleansPbft.Server;
 
 /// <summary>
-/// Runs an <see cref="OfflineTask"/> (an import, a recovery or an upgrade check) and then ends the process, if the
-/// <c>pbft</c> command-line tool has started this program for that purpose. Such tasks need the application's code. The
-/// task runs before any port or the silo's own journal is opened.
+/// Runs an <see cref="OfflineTask"/> and then ends the process, if the <c>pbft</c> command-line tool has started this
+/// program for that purpose. The task imports data, rebuilds a state from backups or write-ahead logs, or checks that a
+/// new build can read a state. Such tasks need the application's code. The task runs before the silo opens any port or
+/// its own storage.
 /// </summary>
 internal sealed class OfflineTaskRunner(AddedServices services, IServiceProvider provider) : LifecycleService
 {

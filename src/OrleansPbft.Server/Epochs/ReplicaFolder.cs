@@ -18,8 +18,8 @@ namespace OrleansPbft.Server;
 /// folder.
 /// </summary>
 /// <remarks>
-/// The folder may be read-only, such as a mounted secret. Its cluster file then becomes older than the copy in the
-/// journal directory.
+/// The folder may be read-only, such as a mounted secret. Its cluster file then misses later configuration changes. The
+/// silo keeps an up-to-date copy in the directory of its journal (write-ahead log).
 /// </remarks>
 internal sealed class ReplicaFolder : IMemberFolder
 {
@@ -63,7 +63,10 @@ internal sealed class ReplicaFolder : IMemberFolder
     /// <summary>The member's client key, with which the silo signs its own requests.</summary>
     public KeyPair ClientKeys { get; }
 
-    /// <summary>The certificate of <see cref="Identity"/>, with its private key.</summary>
+    /// <summary>
+    /// The TLS certificate of the identity key, with which the member authenticates itself to peers and clients. It
+    /// includes the private key.
+    /// </summary>
     public X509Certificate2 Certificate => _credentials.Certificate;
 
     /// <summary>

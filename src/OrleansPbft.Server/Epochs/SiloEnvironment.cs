@@ -15,8 +15,8 @@ namespace OrleansPbft.Server;
 internal sealed class SiloEnvironment : LifecycleService, INodeEnvironment, INodeProvider, IDisposable
 {
     /// <summary>
-    /// How long a stopping primary keeps running after it has resigned. In this time it votes in the view change, and
-    /// forwards the requests of clients that do not know the new primary yet.
+    /// How long a stopping primary keeps running after it has resigned (asked for a view change). In this time it votes
+    /// in the view change, and forwards the requests of clients that do not know the new primary yet.
     /// </summary>
     private static readonly TimeSpan HandoverDelay = TimeSpan.FromMilliseconds(500);
 
@@ -104,7 +104,8 @@ internal sealed class SiloEnvironment : LifecycleService, INodeEnvironment, INod
             );
         }
 
-        // The other silos would refuse the key of a silo that is not a member yet, and Orleans would abort the process.
+        // A shared cluster file is used only if the silos connect over TLS. The other silos would then refuse the key
+        // of a silo that is not a member yet, and Orleans would abort this process.
         if (
             _shared is not null
             && Epochs.Standing == MemberStanding.Joining
@@ -202,7 +203,7 @@ internal sealed class SiloEnvironment : LifecycleService, INodeEnvironment, INod
                 foreach (var loss in Application.FindLosses(lease.State))
                     Log.UpgradeCannotRead(epoch, loss);
             }
-            catch (Exception failure) // for example, the lease has ended with the epoch or the silo
+            catch (Exception failure) // for example, the state was closed because the epoch or silo ended
             {
                 Log.UpgradeNotChecked(failure.Message);
             }

@@ -25,11 +25,13 @@ internal sealed class StateImport(ReplicatedState empty, IServiceProvider servic
     private GrainImport? _grains;
 
     /// <returns>The imported state, and the lines of a report for the operator.</returns>
-    /// <exception cref="InvalidDataException">A line cannot be imported, or the state exceeds its quota.</exception>
+    /// <exception cref="InvalidDataException">
+    /// A line cannot be imported, or the state reaches the cluster's size limit (<c>MaxStateMiB</c>).
+    /// </exception>
     public (StateSnapshot State, string[] Report) Run(string path)
     {
         foreach (var (initial, table) in empty.Initial.OpenTables().Zip(_buffer.Tables))
-            initial.CommitTo(table); // keeps initial rows, such as the founding list of clients
+            initial.CommitTo(table); // keeps the data that a new cluster begins with, such as its allowed clients
         foreach (
             var (index, service) in empty
                 .Services.Index()
@@ -137,7 +139,9 @@ internal sealed class StateImport(ReplicatedState empty, IServiceProvider servic
         }
     }
 
-    /// <returns>False for a line that is left out.</returns>
+    /// <returns>
+    /// False if the line is skipped, because it belongs to another cluster's log of operations or list of clients.
+    /// </returns>
     private bool Write(ExportedEntry line)
     {
         if (line.Service.Split('/')[0] is ILedger.ServiceName or IClientList.ServiceName)

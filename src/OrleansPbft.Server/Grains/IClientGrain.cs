@@ -60,7 +60,10 @@ internal interface IClientGrain : IGrainWithStringKey
 }
 
 /// <summary>What a caller asks of a client grain.</summary>
-/// <param name="Service">The name of one of the cluster's services; null for the first.</param>
+/// <param name="Service">
+/// The name of the replicated service that executes the operations, such as KeyValueStore; null for the first service
+/// in the cluster's configuration.
+/// </param>
 /// <param name="Operations">
 /// At most <c>MaxOperationsPerRequest</c> operations, within <c>MaxRequestBytes</c>. Do not change them afterwards.
 /// </param>

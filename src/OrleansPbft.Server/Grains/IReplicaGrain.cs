@@ -54,7 +54,9 @@ internal interface IReplicaGrain : IGrainWithIntegerKey
     [Alias("GetView")]
     Task<long> GetView();
 
-    /// <summary>Gets a copy of this replica's message log: for each slot its view, digest, phase and votes.</summary>
+    /// <summary>
+    /// Gets a copy of this replica's message log: for each sequence number its view, digest, phase and votes.
+    /// </summary>
     /// <exception cref="InvalidOperationException">The silo runs no replica now. The message says why.</exception>
     [Alias("GetLog")]
     Task<MessageLogDocument> GetLog();

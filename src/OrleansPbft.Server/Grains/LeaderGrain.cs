@@ -30,8 +30,9 @@ internal sealed class LeaderGrain(IPeers peers, HostClock clock) : Grain, ILeade
     {
         var (appointment, now, inputs) = round.Value;
 
-        // The replica passes a new appointment to make this grain discard its state. That happens when the cluster's
-        // configuration has changed, or when an earlier call has failed or its answer was refused.
+        // An appointment is a token that says which queue the replica expects this grain to hold. The replica passes a
+        // new token to make the grain discard its state. That happens when the cluster's configuration has changed,
+        // when an earlier call has failed, or when the replica has refused an earlier answer.
         if (_leader?.Appointment != appointment)
             _leader = new(appointment);
 

@@ -1,7 +1,7 @@
 namespace OrleansPbft.Server;
 
 /// <summary>
-/// Logs a warning when availability drops for long or repeatedly, and logs again when availability recovers.
+/// Logs a warning when replicas stay unavailable or keep becoming unavailable, and logs again when they are back.
 /// </summary>
 internal sealed class AvailabilityLogger(ILogger log)
 {

@@ -13,7 +13,7 @@ internal sealed class HealthMonitor(CurrentEpoch epochs, SiloNodes nodes, TimePr
     private readonly Dictionary<string, long> _warnedAt = [];
     private readonly AvailabilityLogger _availability = new(log);
 
-    /// <summary>Is called once a second while the silo's only replica is halted.</summary>
+    /// <summary>Called once a second if the silo's only replica has halted (stopped for good after an error).</summary>
     public Action? OnHalted { get; set; }
 
     /// <summary>Healthy if a replica of this silo can vote and has a quorum.</summary>

@@ -120,8 +120,9 @@ internal static class FederationSetup
 /// request.
 /// </summary>
 /// <remarks>
-/// Each member, each listed client and each other IP address has its own limit, so no caller can prevent another caller
-/// from fetching an epoch's certificate. The queues need no limit, because the number of connections is limited.
+/// Each organisation of the federation, each client whose key the cluster has admitted, and each other IP address has
+/// its own limit. So no caller can prevent another caller from fetching an epoch's certificate. The queues need no
+/// limit, because the number of connections is limited.
 /// </remarks>
 internal sealed class PublicRequestLimiter : IDisposable
 {

@@ -5,7 +5,7 @@ using OrleansPbft.Storage;
 namespace OrleansPbft.Server;
 
 /// <summary>
-/// Adds up everything that clients and peers can make a member's silo hold (docs/guides/storage.md, "Memory").
+/// Adds up all memory that clients and peers can make a silo with one replica use (docs/guides/storage.md, "Memory").
 /// </summary>
 /// <remarks>
 /// Each part enforces its own limit, and this class reads those limits. A new queue, cache or buffer that others can fill
@@ -14,7 +14,8 @@ namespace OrleansPbft.Server;
 internal sealed class MemoryBudget(ProtocolOptions protocol, HttpOptions http, long stateCacheBytes)
 {
     /// <summary>
-    /// The memory of one client session, including its entries in the indexes of <see cref="SessionTable"/>.
+    /// The memory of one session (the record of which requests of a client were executed), including its entries in the
+    /// indexes of <see cref="SessionTable"/>.
     /// </summary>
     public const int SessionBytes = 640;
 
@@ -92,7 +93,8 @@ internal sealed class MemoryBudget(ProtocolOptions protocol, HttpOptions http, l
 
     /// <summary>
     /// The state changes of all checkpoints that the message log can span. RocksDB holds them three times at worst: in
-    /// a write batch, in a memtable, and in the next memtable as the history of changes.
+    /// a write batch, in a memtable, and in the next memtable as the history of changes, which is kept so that lagging
+    /// peers can catch up.
     /// </summary>
     private long UnsavedBytes =>
         2L * protocol.LogWindow / protocol.CheckpointInterval * protocol.MaxChangedWeightInBatch;

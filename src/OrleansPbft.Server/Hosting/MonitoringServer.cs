@@ -51,7 +51,10 @@ internal sealed class MonitoringServer : IHostedService, IAsyncDisposable, IDisp
     /// <summary>The addresses at which the server listens, once it has started.</summary>
     public IEnumerable<string> Urls => _server?.Urls ?? [];
 
-    /// <summary>Adds the exporter. Every series names its cluster and member, so that alerts need no joins.</summary>
+    /// <summary>
+    /// Adds the Prometheus exporter. Every time series is labelled with the cluster's id and the name of the silo's
+    /// organisation, so that alert rules need no joins.
+    /// </summary>
     public static void Export(MeterProviderBuilder metrics) =>
         metrics.AddPrometheusExporter(static prometheus =>
         {

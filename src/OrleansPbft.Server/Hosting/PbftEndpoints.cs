@@ -93,9 +93,9 @@ public static class PbftEndpoints
     }
 
     /// <summary>
-    /// Connects to this silo's own client port and exchanges session keys, so that this code is JIT-compiled. Otherwise
-    /// the first client that fails over to this silo would wait half a second for the compilation. A failed warm-up
-    /// does no harm.
+    /// Connects to this silo's own client port and performs the key exchange for MACs, so that this code is
+    /// JIT-compiled. Otherwise the first client that fails over to this silo would wait half a second for the
+    /// compilation. A failed warm-up does no harm.
     /// </summary>
     private static async Task WarmUpAsync(WebApplication app, EpochContext cluster)
     {

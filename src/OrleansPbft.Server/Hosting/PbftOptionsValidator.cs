@@ -6,7 +6,8 @@ using OrleansPbft.Services;
 namespace OrleansPbft.Server;
 
 /// <summary>
-/// Finds every problem of the section <c>Pbft</c> at once, so that people need to correct the file only once.
+/// Reports all problems of the configuration section <c>Pbft</c> at once, so that the operator needs to correct the
+/// settings only once.
 /// </summary>
 internal sealed class PbftOptionsValidator(AddedServices services) : IValidateOptions<PbftOptions>
 {

@@ -142,8 +142,8 @@ public static class PbftSiloBuilderExtensions
     ) => builder.AddFederationMember(builder.LoadFolder(folder), configure).AddPbftEndpoints();
 
     /// <summary>
-    /// Secures the connections between the silos of an Orleans cluster with TLS 1.3, using the members' identity keys.
-    /// Only members are admitted, so every silo needs a replica.
+    /// Secures the connections between the silos of an Orleans cluster with TLS 1.3. Each silo authenticates itself
+    /// with the identity key in its member's folder. Only members are admitted, so every silo needs a replica.
     /// </summary>
     /// <returns>The same builder, for chaining.</returns>
     /// <exception cref="ArgumentNullException"><paramref name="builder"/> is null.</exception>
@@ -330,8 +330,8 @@ public static class PbftSiloBuilderExtensions
         var authority = folder.File.Current.RoleAuthority;
         services
             .AddOptions<PbftOptions>()
-            // A member always has a journal, because only the journal keeps a restarted replica from casting
-            // conflicting votes.
+            // A member always has a journal (write-ahead log). Without it, a restarted replica would forget its votes,
+            // and could cast conflicting votes.
             .PostConfigure(options =>
                 options.JournalDirectory = folder.PathOf(
                     options.HasJournals ? options.JournalDirectory : ConfigFolder.Journals

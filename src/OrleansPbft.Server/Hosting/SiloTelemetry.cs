@@ -7,8 +7,8 @@ using OrleansPbft.Client;
 namespace OrleansPbft.Server;
 
 /// <summary>
-/// Exports the traces and metrics of this silo. Each replica is a resource of its own, so that a trace shows which
-/// replica did what.
+/// Exports the traces and metrics of this silo. Each replica is a separate OpenTelemetry resource, so that a trace
+/// shows which replica did what.
 /// </summary>
 internal sealed class SiloTelemetry(
     CurrentEpoch epochs,

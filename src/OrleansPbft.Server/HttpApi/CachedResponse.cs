@@ -1,8 +1,8 @@
 namespace OrleansPbft.Server;
 
 /// <summary>
-/// Keeps an answer for a short time, so that many listeners cost no more than one. While the content does not change,
-/// it returns the same array.
+/// Caches the body of an HTTP response for a short time, so that it is computed once for all callers. While the content
+/// does not change, the same array is returned, so callers can detect a change by comparing references.
 /// </summary>
 internal sealed class CachedResponse(TimeSpan lifetime, TimeProvider time, Func<Task<byte[]>> load) : IDisposable
 {

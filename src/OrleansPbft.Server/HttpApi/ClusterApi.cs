@@ -59,8 +59,8 @@ internal static class ClusterApi
             return missing;
         var replica = await silo.Status.ReadAsync(cluster, new(id), context.RequestAborted);
         var caller = Caller.Of(context);
-        // Members (the organisations that run replicas) may see private details. A client key that is listed under a
-        // member's name belongs to that member's silo and command-line tool.
+        // Members (the organisations that run replicas) may see private details. The configuration lists client keys
+        // with names, and a key with a member's name belongs to that member's silo and command-line tool.
         var isMember =
             cluster.Configuration is { } current
             && current.Clients.Any(client =>

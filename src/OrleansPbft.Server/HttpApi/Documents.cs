@@ -65,7 +65,7 @@ internal sealed record IncrementRequest
     public long? By { get; init; }
 }
 
-/// <summary>An entry was written.</summary>
+/// <summary>The response after an entry of the key-value store was written.</summary>
 internal sealed record EntryWritten : Agreed
 {
     /// <summary>The entry's key.</summary>
@@ -75,7 +75,7 @@ internal sealed record EntryWritten : Agreed
     public required long Version { get; init; }
 }
 
-/// <summary>An entry was read.</summary>
+/// <summary>The response to a read of an entry of the key-value store.</summary>
 internal sealed record EntryRead : Agreed
 {
     /// <summary>The entry's key.</summary>
@@ -91,7 +91,7 @@ internal sealed record EntryRead : Agreed
     public required long Version { get; init; }
 }
 
-/// <summary>An entry was deleted.</summary>
+/// <summary>The response after an entry of the key-value store was deleted.</summary>
 internal sealed record EntryDeleted : Agreed
 {
     /// <summary>The entry's key.</summary>
@@ -101,7 +101,7 @@ internal sealed record EntryDeleted : Agreed
     public required long Version { get; init; }
 }
 
-/// <summary>A number was increased.</summary>
+/// <summary>The response after the number in an entry of the key-value store was incremented.</summary>
 internal sealed record EntryIncremented : Agreed
 {
     /// <summary>The entry's key.</summary>
@@ -136,12 +136,14 @@ internal sealed record EntryList : Agreed
     /// <summary>The entries, in the order of their keys' bytes.</summary>
     public required EntryListItem[] Items { get; init; }
 
-    /// <summary>The value of <c>after</c> for the next page; null if there is none.</summary>
+    /// <summary>
+    /// The value of the query parameter <c>after</c> for the next page; null if this is the last page.
+    /// </summary>
     [JsonIgnore(Condition = JsonIgnoreCondition.Never)]
     public string? Next { get; init; }
 }
 
-/// <summary>A grain was called.</summary>
+/// <summary>The response to a call of a grain.</summary>
 internal sealed record OperationAnswer : Agreed
 {
     /// <summary>The result of the call, as JSON.</summary>
@@ -153,7 +155,7 @@ internal sealed record OperationAnswer : Agreed
 /// <param name="Detail">The reason for the status.</param>
 internal sealed record HealthDocument(string Status, string Detail);
 
-/// <summary>Fills in the members that every answer has.</summary>
+/// <summary>Fills in the properties of <see cref="Agreed"/>, which every answer has.</summary>
 internal static class AgreedExtensions
 {
     public static T With<T>(this T document, KeyValueAnswer answer)

@@ -9,8 +9,9 @@ using OrleansPbft.Node;
 namespace OrleansPbft.Server;
 
 /// <summary>
-/// Sends events to listeners, as server-sent events. The number of listeners is limited. There are no queues: each
-/// listener's stream reads the history at its own pace. A listener that does not read is disconnected.
+/// Streams the replicas' status, throughput, protocol events and newest trace (message sequence diagram) to HTTP
+/// clients (listeners), as server-sent events. The number of listeners is limited. There are no queues: each listener's
+/// stream reads the <see cref="ProtocolHistory"/> at its own pace. A listener that does not read is disconnected.
 /// </summary>
 internal sealed class EventStreams : IDisposable
 {

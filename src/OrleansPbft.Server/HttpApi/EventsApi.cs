@@ -4,7 +4,9 @@ using OrleansPbft.Node;
 
 namespace OrleansPbft.Server;
 
-/// <summary><c>/v1/events</c>: recent events in words, or a stream of new ones.</summary>
+/// <summary>
+/// <c>/v1/events</c>: lists recent protocol events, such as view changes, as sentences, or streams new events.
+/// </summary>
 internal static class EventsApi
 {
     private const string EventStream = "text/event-stream";

@@ -25,8 +25,8 @@ internal static class HttpApi
     private const long MaxDiscardedBytes = 16 << 20;
 
     /// <summary>
-    /// How much the server reads ahead on a connection. Strangers can fill this on every connection, so it is small,
-    /// but the longest header must fit.
+    /// How many bytes the server reads ahead on a connection. Unauthenticated callers can fill this buffer on every
+    /// connection, so it is small, but the longest header must fit.
     /// </summary>
     private const int MaxReadAheadBytes = 64 << 10;
 
@@ -95,7 +95,10 @@ internal static class HttpApi
         api.MapLedgerApi();
     }
 
-    /// <summary>Limits what the connections of strangers can cost a server.</summary>
+    /// <summary>
+    /// Limits the number, idle time and buffer size of a server's connections, which anybody can open without
+    /// authentication.
+    /// </summary>
     public static void LimitConnections(this WebApplicationBuilder builder, HttpOptions http, bool onAllEndpoints)
     {
         builder.WebHost.ConfigureKestrel(kestrel =>
@@ -117,7 +120,8 @@ internal static class HttpApi
     }
 
     /// <summary>
-    /// The longest body for a request of this size. Base64 makes it a third longer, and JSON escapes even more.
+    /// Returns the limit for an HTTP body, given the limit for the binary PBFT request that is made from it. Base64
+    /// makes data a third longer, and JSON escapes even more.
     /// </summary>
     internal static long MaxBodyBytes(int maxRequestBytes) => (2L * maxRequestBytes) + (64 << 10);
 

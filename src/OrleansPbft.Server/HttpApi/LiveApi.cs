@@ -3,7 +3,8 @@ using OrleansPbft.Admin;
 namespace OrleansPbft.Server;
 
 /// <summary>
-/// <c>/v1/live</c> and <c>/v1/journal</c>: how fast the cluster is now, and the journals of this silo.
+/// <c>/v1/live</c> reports the current throughput and latency. <c>/v1/journal</c> reports the size and flush times of
+/// this silo's write-ahead logs.
 /// </summary>
 internal static class LiveApi
 {

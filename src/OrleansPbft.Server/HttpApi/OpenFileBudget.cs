@@ -4,8 +4,8 @@ using Microsoft.AspNetCore.Server.Kestrel.Core;
 namespace OrleansPbft.Server;
 
 /// <summary>
-/// Divides up the process's limit on open files, so that connections cannot use the file descriptors that the journals
-/// need.
+/// Divides up the process's limit on open files, so that connections cannot use the file descriptors that the replicas'
+/// journals (write-ahead logs) and databases need.
 /// </summary>
 /// <param name="Journals">How many journals the process keeps.</param>
 internal sealed record OpenFileBudget(long Limit, int Journals, int Replicas)
@@ -62,9 +62,9 @@ internal sealed record OpenFileBudget(long Limit, int Journals, int Replicas)
             : null;
 
     /// <summary>
-    /// Returns how many connections fit at each address. The monitoring server gets a quarter of the spare file
-    /// descriptors. The rest is divided equally among the operator's addresses, the public address and pending TLS
-    /// handshakes.
+    /// Returns how many connections fit at each address. The web server for metrics and health probes gets a quarter of
+    /// the spare file descriptors. The rest is divided equally among the operator's addresses, the TLS address for
+    /// peers and clients, and pending TLS handshakes.
     /// </summary>
     public long ConnectionsAtEach(int addresses)
     {

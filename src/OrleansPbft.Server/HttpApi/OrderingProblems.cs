@@ -3,7 +3,7 @@ using OrleansPbft.Node;
 
 namespace OrleansPbft.Server;
 
-/// <summary>The errors that all endpoints with an ordered operation share.</summary>
+/// <summary>The HTTP errors of all endpoints that submit an operation for the replicas to order and execute.</summary>
 internal static class OrderingProblems
 {
     /// <summary>Documents the errors that every ordered operation can have.</summary>

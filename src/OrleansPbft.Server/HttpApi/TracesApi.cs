@@ -42,7 +42,10 @@ internal static class TracesApi
             );
     }
 
-    /// <summary>Returns a 404 response if this silo's recorder is turned off; otherwise null.</summary>
+    /// <summary>
+    /// Returns a 404 response if this silo records no protocol history, because <c>Pbft:Telemetry:Recorder</c> is
+    /// false; otherwise null.
+    /// </summary>
     public static IResult? RefuseWithoutRecorder(ProtocolHistory history) =>
         history.IsKept
             ? null

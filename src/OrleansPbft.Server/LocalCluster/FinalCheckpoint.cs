@@ -14,8 +14,8 @@ internal sealed class FinalCheckpoint(SiloNodes nodes, ILogger<FinalCheckpoint> 
     private static readonly TimeSpan PollInterval = TimeSpan.FromMilliseconds(10);
 
     /// <summary>
-    /// After this many polls without progress, the replicas are told to suspect the primary. Their own timers do not
-    /// run, because no request is waiting.
+    /// After this many polls without progress, the replicas are told that the primary is gone, so that they change the
+    /// view. Their own view-change timers do not run, because no request is waiting.
     /// </summary>
     private const int MaxPollsWithoutProgress = 200;
 

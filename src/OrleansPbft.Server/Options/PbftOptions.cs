@@ -16,7 +16,10 @@ public sealed class PbftOptions
     /// <summary>The section's name.</summary>
     internal const string Section = "Pbft";
 
-    /// <summary>The parts of the section that <see cref="EndpointSettings"/> and the console read.</summary>
+    /// <summary>
+    /// The subsections that are not bound to this class, because <see cref="EndpointSettings"/> or the command-line
+    /// client reads them.
+    /// </summary>
     internal static readonly string[] ForeignSections = ["Client", "Http", "Links", "Silos"];
 
     /// <summary>n, the number of replicas.</summary>
@@ -38,8 +41,8 @@ public sealed class PbftOptions
     /// </summary>
     /// <value>
     /// Empty by default, so nobody can have roles. An id has 32 hexadecimal digits, as in
-    /// <c>KeyFile.LoadOrCreate("admin.pem").ClientId.ToString()</c>. A member of an Orleans cluster or a federation
-    /// takes the value from its cluster file.
+    /// <c>KeyFile.LoadOrCreate("admin.pem").ClientId.ToString()</c>. Except in a local cluster, the value comes from
+    /// the member's cluster file.
     /// </value>
     public string RoleAuthority { get; set; } = "";
 
@@ -56,13 +59,15 @@ public sealed class PbftOptions
     /// <value>The defaults of <see cref="ProtocolOptions"/>. <see cref="Replicas"/> overrides the cluster size.</value>
     public ProtocolOptions Protocol { get; set; } = new() { Cluster = new(4) };
 
-    /// <summary>How long client grains, and with them the HTTP API, wait for f + 1 equal replies.</summary>
+    /// <summary>
+    /// How long the PBFT clients inside this silo, which the HTTP API also uses, wait for f + 1 equal replies.
+    /// </summary>
     /// <value>10 s by default; above 0, at most 1 h.</value>
     public TimeSpan ClientTimeout { get; set; } = TimeSpan.FromSeconds(10);
 
     /// <summary>
-    /// The directory for the journals, which let any or all replicas restart without losing data. The directory is
-    /// created if it does not exist.
+    /// The directory for the replicas' journals (write-ahead logs) and stored state, which let any or all replicas
+    /// restart without losing data. The directory is created if it does not exist.
     /// </summary>
     /// <value>
     /// For a local cluster: relative to the working directory. Empty by default, and then each start makes a new

@@ -61,8 +61,9 @@ internal static class StrictConfiguration
 
     /// <summary>Lists the properties that a section can name.</summary>
     /// <remarks>
-    /// The options of the protocol have no section of their own. Their settings stand beside those of the host, except
-    /// for the size of the cluster, which the host sets.
+    /// A property of type <see cref="ProtocolOptions"/> gets no subsection: its settings are keys of the parent
+    /// section, as in <c>Pbft:CheckpointInterval</c>. Its cluster size is left out, because that comes from
+    /// <c>Pbft:Replicas</c>.
     /// </remarks>
     private static IEnumerable<(object Owner, PropertyInfo Property)> SettingsOf(object target) =>
         target

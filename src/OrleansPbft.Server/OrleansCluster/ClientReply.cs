@@ -10,7 +10,7 @@ internal readonly struct ClientReply
     [Id(0)]
     public UInt128 Client { get; init; }
 
-    /// <summary>The reply. Its origin is the replica that answers.</summary>
+    /// <summary>The encoded reply, with the id of the replica that sent it.</summary>
     [Id(1)]
     public Envelope Envelope { get; init; }
 }

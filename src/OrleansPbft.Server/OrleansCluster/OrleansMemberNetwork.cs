@@ -5,7 +5,10 @@ using OrleansPbft.Services;
 
 namespace OrleansPbft.Server;
 
-/// <summary>Reaches the other members of an Orleans cluster by grain calls.</summary>
+/// <summary>
+/// Asks the other replicas' silos for their status and for changes of the PBFT cluster's configuration. It uses grain
+/// calls, because all silos are in one Orleans cluster.
+/// </summary>
 internal sealed class OrleansMemberNetwork(
     ReplicaFolder folder,
     IGrainFactory grains,

@@ -17,7 +17,9 @@ namespace OrleansPbft.Server;
 /// </remarks>
 internal sealed class ReplicaDirectory : IGrainDirectory, IGrainDirectoryResolver
 {
-    /// <summary>Selects this directory for every grain class that needs a replica.</summary>
+    /// <summary>
+    /// Selects this directory for every grain class that is marked with <see cref="RequiresReplicaAttribute"/>.
+    /// </summary>
     /// <remarks>
     /// That includes the stateless workers, such as <see cref="ClientGrain"/>. Orleans 10.4 looks them up before it places
     /// them (findings/stateless-workers-are-looked-up.sh), so one frozen silo would block their first call on other silos.

@@ -9,7 +9,9 @@ namespace OrleansPbft.Server;
 internal static class SiloTls
 {
     /// <summary>Makes the options for inbound and outbound connections.</summary>
-    /// <param name="own">Gets this silo's certificate, which changes with its identity key.</param>
+    /// <param name="own">
+    /// Gets this silo's current certificate, which changes when the silo's TLS key is replaced.
+    /// </param>
     /// <param name="isMember">Decides whether the other side's key is admitted.</param>
     public static TlsOptions CreateOptions(Func<X509Certificate2> own, Func<PublicKey, bool> isMember) =>
         new()

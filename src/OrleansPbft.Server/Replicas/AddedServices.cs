@@ -8,7 +8,9 @@ using OrleansPbft.Services;
 
 namespace OrleansPbft.Server;
 
-/// <summary>A service that this silo's replicas can run.</summary>
+/// <summary>
+/// A deterministic state machine (a service), such as the key-value store, that this silo's replicas can run.
+/// </summary>
 /// <param name="Name">The service's name in the cluster.</param>
 /// <param name="Create">Creates the service in its initial state. Each replica gets its own instance.</param>
 internal sealed record ServiceRegistration(string Name, Func<IServiceProvider, IStateMachine> Create);

@@ -7,9 +7,9 @@ namespace OrleansPbft.Server;
 /// replica grain at a time. Thread-safe.
 /// </summary>
 /// <remarks>
-/// The node must outlive activations, because a replica without a journal would otherwise forget its votes. It must
-/// also exist before any activation, because the silo needs the cluster's membership from the node's directory before
-/// Orleans starts. Other processes are excluded by the journal's file lock.
+/// The node must outlive activations, because a replica without a journal (write-ahead log) would otherwise forget its
+/// votes. The node must also exist before any activation, because it reads the cluster's membership from disk, which
+/// the silo needs before Orleans starts. Other processes are excluded by the journal's file lock.
 /// </remarks>
 internal sealed class HostedNode : IDisposable
 {
@@ -27,7 +27,7 @@ internal sealed class HostedNode : IDisposable
         _node = create(Wake);
     }
 
-    /// <summary>The key of the node's replica grain and leader grain.</summary>
+    /// <summary>The key that the node's <see cref="IReplicaGrain"/> and <see cref="ILeaderGrain"/> share.</summary>
     public long GrainKey => _grainKey();
 
     /// <inheritdoc cref="PbftNode.Replica"/>

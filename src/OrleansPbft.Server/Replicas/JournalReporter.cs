@@ -3,7 +3,9 @@ using OrleansPbft.Node;
 
 namespace OrleansPbft.Server;
 
-/// <summary>Reports the size of the journals of this process's replicas, and how long their flushes take.</summary>
+/// <summary>
+/// Reports the size of the journals (write-ahead logs) of this process's replicas, and how long their flushes take.
+/// </summary>
 internal sealed class JournalReporter(SiloNodes nodes, CurrentEpoch epochs)
 {
     /// <summary>Describes all journals. This lists their files, but opens none.</summary>
@@ -38,7 +40,7 @@ internal sealed class JournalReporter(SiloNodes nodes, CurrentEpoch epochs)
         foreach (var file in folder.EnumerateFiles())
         {
             if (file.Exists)
-                bytes += file.Length; // a segment may have been deleted meanwhile
+                bytes += file.Length; // the replica may have deleted the file since it was listed
             if (file.Extension == ".segment")
                 segments++;
         }

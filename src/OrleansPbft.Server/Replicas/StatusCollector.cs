@@ -49,8 +49,8 @@ internal sealed class StatusCollector(
             Service = cluster.Service,
             View = view.Number,
             Primary = size.PrimaryOf(view).Index,
-            // A change of the configuration (a new epoch) resets the numbers of views, events and traces, as a restart
-            // does. So it changes the boot id too.
+            // A new boot id tells readers that the numbers of views, events and traces have started over. That happens
+            // at a restart, and also when the configuration changes (a new epoch).
             BootId = cluster.Info.Epoch == 0 ? _bootId : $"{_bootId}-{cluster.Info.Epoch}",
             FaultInjection = options.Value.FaultInjection.Enabled,
             RequestTimeoutSeconds = cluster.Options.RequestTimeout.TotalSeconds,

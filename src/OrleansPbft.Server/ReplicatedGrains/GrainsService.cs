@@ -17,7 +17,10 @@ internal sealed class CallerKey(Func<KeyPair> load)
     public KeyPair Keys => _keys.Value;
 }
 
-/// <summary>Runs the application's replicated grains, if it has any.</summary>
+/// <summary>
+/// Registers the services for the application's replicated grains, whose calls every replica executes in the agreed
+/// order.
+/// </summary>
 internal static class GrainsService
 {
     public static void AddReplicatedGrains(this IServiceCollection services)
@@ -37,7 +40,8 @@ internal static class GrainsService
             (provider.GetRequiredService<IGrainFactory>(), new(provider.GetRequiredService<OrleansReferences>())),
             provider.GetRequiredService<SiloNodes>().Stopped
         ));
-        // The dispatcher is created lazily, because it requires a cluster with replicated grains.
+        // The dispatcher, which notifies grain observers, is created lazily, because it requires a cluster with
+        // replicated grains.
         services.TryAddSingleton(static provider => new Lazy<ObserverDispatcher>(
             provider.GetRequiredService<ObserverDispatcher>
         ));

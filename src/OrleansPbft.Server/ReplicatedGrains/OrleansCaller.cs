@@ -3,7 +3,10 @@ using OrleansPbft.Client;
 
 namespace OrleansPbft.Server;
 
-/// <summary>Makes the calls of replicated grains that arrive through Orleans, signed with this silo's key.</summary>
+/// <summary>
+/// Turns an ordinary Orleans call of a replicated grain into a PBFT request that is signed with this silo's client key,
+/// and submits the request to the replicas.
+/// </summary>
 internal sealed class OrleansCaller(GrainClient client, CurrentEpoch epochs) : IGrainCaller
 {
     public Task<JsonElement> CallAsync(GrainCall call, bool isReadOnly, CancellationToken cancellationToken) =>

@@ -33,7 +33,9 @@ internal sealed class OutboxWorker(
 
     private static readonly TimeSpan MaxAttempt = TimeSpan.FromMinutes(5);
     private static readonly TimeSpan MaxBackoff = TimeSpan.FromMinutes(1);
-    private static readonly TimeSpan Recheck = TimeSpan.FromSeconds(5); // a starting replica may signal no change
+    // The outbox is also polled at this interval, because a starting replica may load requests without signalling a
+    // change.
+    private static readonly TimeSpan Recheck = TimeSpan.FromSeconds(5);
 
     private readonly ConcurrentDictionary<Task, bool> _running = [];
 

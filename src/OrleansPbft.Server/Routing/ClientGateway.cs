@@ -15,7 +15,8 @@ internal abstract record ClientGateway(CurrentEpoch Epochs, SiloNodes Nodes) : I
 
     public Membership Membership => Epoch.Cluster.Membership;
 
-    // In an Orleans cluster, a member can serve clients even while it runs no replica, by relaying to the other silos.
+    // A silo that belongs to the cluster may be unable to run its replica, for example because it has the wrong build.
+    // It can still accept clients if it can relay their requests to other silos of its Orleans cluster.
     public bool IsServing =>
         Epoch is { Cluster.Inactive: null } or { Cluster.Hosted.IsEmpty: false, OnOtherSilos.IsEmpty: false };
 
@@ -29,7 +30,10 @@ internal abstract record ClientGateway(CurrentEpoch Epochs, SiloNodes Nodes) : I
 
     public bool Serves(ReplicaId replica) => Epoch.Callable.Contains(replica);
 
-    /// <remarks>The time counts twice, because the port does not measure TLS and the framing around it.</remarks>
+    /// <remarks>
+    /// The client is charged twice the measured time, as an estimate for the TLS and WebSocket processing that the
+    /// client port does not measure.
+    /// </remarks>
     /// <inheritdoc/>
     public TimeSpan Charge(ReplicaId replica, ClientId client, TimeSpan cost) =>
         (Nodes.Own ?? Nodes.Find(replica.Index)?.Replica)?.Loop.Shares.Clients.Charge(client, cost, surcharge: cost)

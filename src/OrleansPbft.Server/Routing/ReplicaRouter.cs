@@ -40,7 +40,7 @@ internal sealed class ReplicaRouter
         var cluster = _cluster = epoch.Cluster;
         _grains = grains;
         _here = here;
-        var self = cluster.Hosted is [var own] ? own.Index : -1; // receivers ignore -1, the id of a non-member
+        var self = cluster.Hosted is [var own] ? own.Index : -1; // without a replica: -1, which receivers ignore
         foreach (var other in epoch.OnOtherSilos)
         {
             var grain = Get(other);

@@ -64,7 +64,8 @@ internal sealed class ConnectionGuard
     }
 
     /// <summary>
-    /// Wraps the handshake. In a flood of handshakes, those from a peer's last known address are displaced last.
+    /// Middleware that limits concurrent TLS handshakes. At the limit, a new handshake evicts another. Handshakes from
+    /// a peer's last known address count as authenticated, so a flood evicts them last.
     /// </summary>
     public ConnectionDelegate AroundHandshake(ConnectionDelegate next) =>
         connection =>
@@ -79,7 +80,10 @@ internal sealed class ConnectionGuard
             );
         };
 
-    /// <summary>Wraps everything after the handshake.</summary>
+    /// <summary>
+    /// Middleware that runs after the TLS handshake. It identifies the caller by the certificate, and moves the
+    /// connection from the handshakes' limiter to its peer's limiter, or to the limiter for all other callers.
+    /// </summary>
     public ConnectionDelegate AfterHandshake(ConnectionDelegate next) =>
         connection =>
         {
@@ -100,7 +104,7 @@ internal sealed class ConnectionGuard
             return ServeAsync(_ofPeers[peer.Index], connected, isProven: true, connection, next);
         };
 
-    /// <summary>Wraps a connection without TLS.</summary>
+    /// <summary>Middleware that limits the connections of an endpoint without TLS.</summary>
     public ConnectionDelegate AroundPlain(ConnectionDelegate next) =>
         connection =>
         {

@@ -7,10 +7,10 @@ namespace OrleansPbft.Server;
 /// the least useful connection. Thread-safe.
 /// </summary>
 /// <remarks>
-/// Places are counted by owner, which is a listed client's key or an IP address. So an owner that opens a thousand
-/// connections evicts only its own. An authenticated connection that was used recently can be evicted only by the same
-/// owner, or by an owner with fewer places. If that connection belongs to a listed client, the new connection must be
-/// authenticated too.
+/// Places are counted by owner. The owner is the client's key if that key is on the cluster's list of admitted clients
+/// (a listed client), and otherwise the IP address. So an owner that opens a thousand connections evicts only its own.
+/// An authenticated (proven) connection that was used recently can be evicted only by the same owner, or by an owner
+/// with fewer places. If that connection belongs to a listed client, the new connection must be authenticated too.
 /// </remarks>
 /// <param name="max">How many places there are.</param>
 /// <param name="maxBytes">
@@ -70,7 +70,9 @@ internal sealed class ConnectionLimiter(int max, long maxBytes, TimeProvider tim
         foreach (var place in _taken)
         {
             var isBusy = place.IsProven && time.GetElapsedTime(place.UsedAt) < BusyTime;
-            var isEqual = newcomer.IsProven || place.Share.Owner is IPAddress; // an address gives no privilege
+            // An unauthenticated newcomer may compete with a busy connection, unless that connection's owner is a
+            // listed client.
+            var isEqual = newcomer.IsProven || place.Share.Owner is IPAddress;
             var mayGo =
                 !isBusy || (isEqual && (place.Share == newcomer.Share || place.Share.Count > newcomer.Share.Count + 1));
             if (mayGo && (found is null || IsLessUseful(place, found)))

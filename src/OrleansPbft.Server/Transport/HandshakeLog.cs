@@ -18,7 +18,10 @@ internal sealed class HandshakeLog(TimeProvider time, ILogger log)
     private long? _saidAt; // guarded by _gate
     private long _unsaid; // guarded by _gate
 
-    /// <summary>Wraps the handshake and everything after it.</summary>
+    /// <summary>
+    /// Middleware that runs a connection from its TLS handshake to its end, and then logs the connection if it has made
+    /// no HTTP request.
+    /// </summary>
     public ConnectionDelegate Around(ConnectionDelegate next) =>
         async connection =>
         {

@@ -4,8 +4,8 @@ namespace OrleansPbft.Server;
 
 /// <summary>A <see cref="TokenBucket"/> for each key, with a burst of one second's worth. Thread-safe.</summary>
 /// <param name="maxKeys">
-/// The maximum number of buckets. At the limit, all buckets without debt are evicted. If every bucket is in debt, all
-/// are evicted.
+/// The maximum number of buckets. At the limit, the buckets of all keys that need not wait for a token are evicted. If
+/// every key must wait, all buckets are evicted.
 /// </param>
 internal sealed class TokenBuckets<TKey>(int perSecond, int maxKeys, TimeProvider time)
     where TKey : notnull

@@ -21,9 +21,10 @@ internal sealed class ProgramIdentity
     public bool IsEmpty => _digests.Count == 0;
 
     /// <summary>
-    /// Returns this identity extended by the size limits of the state and the ledger, and by the format version.
-    /// Replaying a journal with other values could give other results, just as with other code. Only a local cluster
-    /// (all replicas in one process) needs this, because other clusters agree on when these options change.
+    /// Returns this identity extended by the size limits of the state and the ledger (the log of executed operations),
+    /// and by the version of the data formats. Replaying a journal (write-ahead log) with other values could give other
+    /// results, just as with other code. Only a local cluster (all replicas in one process) needs this, because other
+    /// clusters agree on when these options change.
     /// </summary>
     public ProgramIdentity WithLimits(ProtocolOptions options) =>
         new([

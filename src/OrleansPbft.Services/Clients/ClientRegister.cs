@@ -47,8 +47,8 @@ internal sealed class ClientRegister : IStateMachine, IClientList, ICountedServi
     private const int PageSize = 300;
 
     /// <summary>
-    /// The <see cref="Work"/> units charged for reading or writing one entry. The size limit of results bounds how many
-    /// entries a request can list.
+    /// The cost of reading or writing one entry, in the units (<see cref="Work"/>) with which replicas limit the work
+    /// that a client may cause. The size limit of results bounds how many entries a request can list.
     /// </summary>
     private const int StepsOfEntry = 128;
 
@@ -219,7 +219,7 @@ internal sealed class ClientRegister : IStateMachine, IClientList, ICountedServi
 
     private ClientCommand Decode(ReadOnlySpan<byte> operation)
     {
-        Steps += (2 * StepsOfEntry) + operation.Length; // a command searches, and may write
+        Steps += (2 * StepsOfEntry) + operation.Length; // charged as one look-up and one write
         return ServiceJson.DecodeOperation<ClientCommand>(operation);
     }
 

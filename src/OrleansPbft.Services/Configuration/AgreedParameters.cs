@@ -79,7 +79,7 @@ internal static class AgreedParameters
     /// </summary>
     /// <param name="service">The names of the services.</param>
     /// <param name="options">The cluster's options. Those in <see cref="Names"/> count.</param>
-    /// <param name="roleAuthority">The clients that may give names and roles, in any order.</param>
+    /// <param name="roleAuthority">The clients that may assign names and roles to other clients, in any order.</param>
     public static Digest DigestOf(
         string service,
         ProtocolOptions options,

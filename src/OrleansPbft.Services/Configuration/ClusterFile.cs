@@ -51,7 +51,10 @@ internal sealed class ClusterFile
     /// <summary>The configuration of each epoch.</summary>
     public IReadOnlyList<ClusterConfiguration> Configurations => new LazyList(_configurations);
 
-    /// <summary>The founders' signatures of the founding document, by their names.</summary>
+    /// <summary>
+    /// The signatures of the founding document, by the signers' names. The signers are the founders, the organisations
+    /// that run the cluster's first replicas.
+    /// </summary>
     public ImmutableSortedDictionary<string, byte[]> Signatures { get; }
 
     /// <summary>The certificate of each epoch but the current one.</summary>

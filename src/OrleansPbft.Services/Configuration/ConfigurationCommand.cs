@@ -32,8 +32,13 @@ internal sealed record RequestCheckpoint(string Member) : ReadMember(Member);
 /// <summary>Opens a proposal to change the configuration, which also counts as the proposer's approval.</summary>
 /// <param name="Id">The proposer's <see cref="MemberRecord.NextProposal"/>.</param>
 /// <param name="Epoch">The epoch that the changes are meant for.</param>
-/// <param name="Proofs">Each new key's <see cref="SigningInput.Possession"/>, by its fingerprint.</param>
-/// <param name="Signature">The administrator's <see cref="SigningInput.Proposal"/>.</param>
+/// <param name="Proofs">
+/// For each key that the changes add, the key's signature of <see cref="SigningInput.Possession"/>, which proves that
+/// its member holds the private key. The dictionary's keys are the fingerprints.
+/// </param>
+/// <param name="Signature">
+/// The signature of <see cref="SigningInput.Proposal"/> by the proposing member's administrator.
+/// </param>
 internal sealed record Propose(
     string Member,
     string Id,
@@ -110,7 +115,7 @@ internal sealed record ProvenKey(string Key, byte[] Proof)
 /// <param name="Time">
 /// The agreed time (the replicated clock), in microseconds, at which the command's <see cref="Lifetime"/> starts.
 /// </param>
-/// <param name="Signature">The administrator's <see cref="SigningInput.Renewal"/>.</param>
+/// <param name="Signature">The administrator's signature of <see cref="SigningInput.Renewal"/>.</param>
 internal sealed record RenewVotingKey(string Member, long Epoch, long Time, ProvenKey Next, byte[] Signature)
     : ConfigurationCommand(Member)
 {
@@ -180,7 +185,10 @@ internal sealed record MemberRecord(
     long Declarations
 )
 {
-    /// <summary>The agreed time in microseconds. Only the result of an ordered command has it.</summary>
+    /// <summary>
+    /// The replicated clock when the command was executed, in microseconds since 1970. Null in a stored record, and in
+    /// the answer to a read that was not ordered.
+    /// </summary>
     [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingNull)]
     public long? Time { get; init; }
 
@@ -212,7 +220,10 @@ internal sealed record MemberRecord(
     }
 }
 
-/// <summary>An open proposal.</summary>
+/// <summary>
+/// An open proposal to change the configuration. First a quorum of administrators must approve it. Then enough silos
+/// must answer <see cref="ProposalResponse.Ready"/> within one round, a period of <see cref="RoundLength"/>.
+/// </summary>
 /// <param name="Id">The proposer's name and a counter, such as "alice-3".</param>
 /// <param name="Approvals">The members whose administrators have approved the proposal.</param>
 /// <param name="Ready">The members whose silos have answered Ready in the current round.</param>

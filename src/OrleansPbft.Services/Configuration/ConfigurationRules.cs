@@ -24,7 +24,8 @@ internal static class ConfigurationRules
         Setting.Option + nameof(ProtocolOptions.SessionWindow),
     ];
 
-    // These limits cannot be lowered, because existing sessions and requests in flight may already use them fully.
+    // These limits cannot be lowered. The clients' existing sessions (numbered series of requests, with their cached
+    // replies) and the requests in flight may already use the limits fully.
     private static readonly string[] OnlyRaised =
     [
         nameof(ProtocolOptions.MaxSessions),
@@ -62,8 +63,9 @@ internal static class ConfigurationRules
         // that key while the proposal was open, the proposal would reinstate the retired key.
         if (current.FindRedundant(changes) is { } redundant)
             throw new InvalidDataException($"{redundant} does not change. Leave it out.");
-        // This check precedes the parsing of the next configuration. Builds that know the next format version may parse
-        // the settings differently from older builds, and all replicas must reach the same decision.
+        // FormatVersion selects the version of the message and storage formats. It must be raised by itself, and that
+        // is checked before the next configuration is parsed. Builds that know the next version may parse other
+        // settings differently from older builds, and all replicas must reach the same decision.
         var raised = FormattableString.Invariant($"{current.Options.FormatVersion + 1}");
         if (
             changes.Values.TryGetValue(Setting.FormatVersion, out var version)

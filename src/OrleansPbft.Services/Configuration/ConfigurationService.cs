@@ -25,7 +25,8 @@ internal sealed class ConfigurationService(ClusterConfiguration current, IClient
         ICountedService
 {
     /// <summary>
-    /// The <see cref="Work"/> budget of one request or read. Operations that start beyond the budget are refused.
+    /// The limit on the work of one request or read, in steps, which are units of cost that all replicas count alike
+    /// (<see cref="Work"/>). Operations that start beyond the limit are refused.
     /// </summary>
     private const int MaxSteps = 1 << 20;
 
@@ -387,7 +388,10 @@ internal sealed class ConfigurationService(ClusterConfiguration current, IClient
         return ConfigurationRules.Check(before, changes);
     }
 
-    /// <summary>Charges for building the next configuration, which validates each voting key and new key.</summary>
+    /// <summary>
+    /// Adds the cost of building the next configuration to <see cref="Steps"/>. Building parses all settings, and
+    /// validates each voting key and new key.
+    /// </summary>
     private void ChargeConfiguration(ConfigurationChanges changes) =>
         Steps +=
             (StepsOfSettingByte * (current.Length + changes.Length))

@@ -7,7 +7,10 @@ using System.Text.Json.Serialization.Metadata;
 
 namespace OrleansPbft.Services;
 
-/// <summary>The strict JSON of cluster files, members' files and the configuration service.</summary>
+/// <summary>
+/// The strict JSON serialization for everything about a cluster's configuration: <see cref="ClusterFile"/>,
+/// <see cref="MemberFile"/> and <see cref="ConfigurationCommand"/>. Unknown or duplicate properties are errors.
+/// </summary>
 [JsonSourceGenerationOptions(
     PropertyNamingPolicy = JsonKnownNamingPolicy.CamelCase,
     UnmappedMemberHandling = JsonUnmappedMemberHandling.Disallow,

@@ -49,7 +49,9 @@ internal static class Setting
     public const string RecoveredSequence = "recovered:sequence";
     public const string RecoveredState = "recovered:state";
 
-    /// <summary>The value of <see cref="RecoveredFrom"/> for a state that was imported.</summary>
+    /// <summary>
+    /// The value of <see cref="RecoveredFrom"/> for a cluster whose first state was imported from exported data.
+    /// </summary>
     public const string Imported = "import";
 
     // These three are prefixes. The name of an option, a client or a part of the replicated code, such as an assembly,

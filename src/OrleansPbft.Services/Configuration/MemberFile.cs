@@ -4,9 +4,15 @@ using OrleansPbft.Security;
 
 namespace OrleansPbft.Services;
 
-/// <summary>The public file with which an organisation founds or joins a cluster.</summary>
+/// <summary>
+/// The public file with which an organisation founds or joins a cluster. The organisation then is a member, and runs
+/// one replica.
+/// </summary>
 /// <param name="Address">Where the member's silo listens, as host:port.</param>
-/// <param name="AdminKey">See <see cref="Member"/>. Keys have 128 hexadecimal digits.</param>
+/// <param name="AdminKey">
+/// The public key with which the member's administrator approves changes of the configuration. <see cref="Member"/>
+/// explains the identity key and the voting key. All keys have 128 hexadecimal digits.
+/// </param>
 /// <param name="ClientKey">The key with which the member's silo calls the cluster as a client.</param>
 /// <param name="Proofs">
 /// Each key's signature of <see cref="SigningInput.Possession"/>, by the key's fingerprint.

@@ -9,8 +9,8 @@ namespace OrleansPbft.Services;
 internal static class RoleAuthorityList
 {
     /// <summary>
-    /// Reads client ids that are separated by commas. The result is sorted and has no duplicates, so the spelling of
-    /// the list does not change the cluster's id. An empty text is an empty list.
+    /// Reads client ids that are separated by commas. The list is hashed into the cluster's id, so the result is sorted
+    /// and has no duplicates: the spelling of the list must not change that id. An empty text is an empty list.
     /// </summary>
     public static bool TryParse(
         string? text,

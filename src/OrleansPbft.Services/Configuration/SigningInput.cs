@@ -67,7 +67,9 @@ internal readonly struct SigningInput
         Of("run", cluster.ToString(), program.Digest.ToHex(), Text(earlier));
 
     /// <summary>
-    /// The statement with which a member's voting key signs the answer to a grain's request to call an external system.
+    /// The statement with which a member vouches for an external system's answer. A replicated grain cannot call such a
+    /// system itself, so it stores a request that is carried out for it. The member signs with the key that also signs
+    /// its replica's protocol messages.
     /// </summary>
     public static SigningInput OutboxAnswer(Guid request, ReadOnlySpan<byte> answer) =>
         Of("answer", request.ToString(), Digest.Of(answer).ToHex());

@@ -45,7 +45,8 @@ internal sealed class BlockStream
     public long FirstBlockEnd => Start + _tail.Length;
 
     /// <summary>
-    /// The cost of the reads since <see cref="BeginRequest"/>, in bytes. The cost is equal at all replicas.
+    /// The cost of the reads since <see cref="BeginRequest"/>, in bytes. It counts against the limit on a request's
+    /// work, so it must be equal at all replicas.
     /// </summary>
     /// <remarks>
     /// The cost is the larger of the bytes loaded and the bytes returned. So a small read pays for its whole block, and

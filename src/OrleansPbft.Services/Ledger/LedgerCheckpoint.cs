@@ -14,9 +14,9 @@ namespace OrleansPbft.Services;
 /// (c2sp.org/tlog-checkpoint, c2sp.org/signed-note). This is not a PBFT checkpoint.
 /// </summary>
 /// <remarks>
-/// In the note, every key is named after the log's origin, and has signature type 2: ECDSA with P-256 and SHA-256. A
-/// signature consists of the key's id, followed by the ECDSA values r and s in DER. The id is the first 4 bytes of the
-/// SHA-256 of the key's SubjectPublicKeyInfo.
+/// A note is a short text, followed by signatures. Its first line, the origin, names the log. Every key is named after
+/// the origin, and has signature type 2: ECDSA with P-256 and SHA-256. A signature consists of the key's id, followed
+/// by the ECDSA values r and s in DER. The id is the first 4 bytes of the SHA-256 of the key's SubjectPublicKeyInfo.
 /// </remarks>
 internal sealed record LedgerCheckpoint(string Origin, long Size, Digest Root)
 {
@@ -177,7 +177,8 @@ internal sealed record LedgerCheckpoint(string Origin, long Size, Digest Root)
 }
 
 /// <summary>
-/// Parses and formats the text fields of checkpoints and receipts. Only the canonical spelling of a value is accepted.
+/// Parses and formats the text fields of ledger checkpoints, and of receipts, which prove that the ledger contains an
+/// operation. Only the canonical spelling of a value is accepted.
 /// </summary>
 /// <remarks>All readers throw an <see cref="InvalidDataException"/> that names the field.</remarks>
 internal static class NoteEncoding

@@ -71,8 +71,8 @@ internal readonly record struct LedgerBody(string Service, ReadOnlyMemory<byte> 
     private const byte Abridged = 0x80; // a flag in the status byte
 
     /// <summary>
-    /// True if <see cref="Operation"/> is only the SHA-256 of the operation. The reason for a refusal may then be
-    /// truncated.
+    /// True if the body was shortened to save space. <see cref="Operation"/> is then only the SHA-256 of the operation,
+    /// and the error message of a failed operation may be truncated.
     /// </summary>
     public bool IsAbridged { get; init; }
 

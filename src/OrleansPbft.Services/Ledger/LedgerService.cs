@@ -9,9 +9,9 @@ using OrleansPbft.Core;
 namespace OrleansPbft.Services;
 
 /// <summary>
-/// The replicated service that records ordered operations in a Merkle log, and serves entries, histories and proofs
-/// (ADR 0055). An entry's body is the operation and its result, with a salt that keeps outsiders from guessing the body
-/// from its public hash.
+/// The ledger: the replicated service that records ordered operations in a Merkle log (ADR 0055). It answers queries
+/// for entries, for inclusion proofs, and for the entries that changed a key or grain (its history). An entry's body is
+/// the operation and its result, with a salt that keeps outsiders from guessing the body from its public hash.
 /// </summary>
 /// <remarks>
 /// All replicas give the same answers, except to <see cref="SignCheckpoint"/>. That command works only as an unordered
@@ -55,7 +55,7 @@ internal sealed class LedgerService(
     private LedgerStore _store = LedgerStore.Open(new())!;
     private byte[] _body = [];
     private ReadOnlyMemory<byte> _salts; // the salts for the remaining operations of the request
-    private long _ownSteps; // the work of this request, except for reading blocks
+    private long _ownSteps; // the work of this request, except for the reads that _store counts
 
     public string Name => ILedger.TableName;
 
@@ -220,14 +220,16 @@ internal sealed class LedgerService(
         && LedgerCommand.Decode(call.Operation.Span) is EraseBody;
 
     /// <summary>
-    /// Charges a new entry to the allowance, a byte budget for the unprivileged operations of clients that are not
-    /// registered under a name. Returns false if the allowance is used up, in which case the operation is not recorded.
+    /// Charges a new entry to the allowance, a byte budget for calls that any stranger can make: operations that fail
+    /// or need no right to write, from clients that the application has not registered under a name. Returns false if
+    /// the allowance is used up, in which case the operation is not recorded.
     /// </summary>
     /// <remarks>
-    /// <para>The allowance keeps such clients from pushing real history out of the ledger. The allowance is a quarter
-    /// of the retention, and every other entry refills it by half of that entry's size. So a stretch of the ledger can
-    /// exceed the retention only if the other entries take more than half of the retention.</para>
-    /// <para>All such clients share one allowance, because anybody can create new keys. Time does not refill the
+    /// <para>The oldest entries are dropped when the ledger exceeds its size limit (<see cref="Retention"/>). The
+    /// allowance keeps strangers from pushing real history out that way. The allowance is a quarter of the limit, and
+    /// every other entry refills it by half of that entry's size. So consecutive entries can exceed the limit only if
+    /// the other entries among them take more than half of the limit.</para>
+    /// <para>All strangers share one allowance, because anybody can create new keys. Time does not refill the
     /// allowance, because a patient client could then displace the whole history of a quiet cluster.</para>
     /// </remarks>
     private bool TryReserve(int bytes, bool hasRights)

@@ -120,12 +120,18 @@ internal sealed class LedgerStore : MerkleLog
     /// </summary>
     private BlockStream Changes => _streams[Levels + 3];
 
-    /// <summary>Takes ownership of a table. Returns null if the table does not hold a ledger.</summary>
-    /// <exception cref="DamagedStateException">A row cannot be read.</exception>
+    /// <summary>
+    /// Opens the ledger in a table (a key-value map of the replicated state), and takes ownership of the table. Returns
+    /// null if the table does not hold a ledger.
+    /// </summary>
+    /// <exception cref="DamagedStateException">The table's stored data cannot be read.</exception>
     public static LedgerStore? Open(StateTable table) =>
         table.Header.Length == (table.LongCount == 0 ? 0 : HeaderBytes) ? new(table) : null;
 
-    /// <summary>The tiles of one level.</summary>
+    /// <summary>
+    /// The stream of the Merkle tree's hashes at one level. Level 0 has the leaf hashes, and each higher level has the
+    /// roots of the full tiles below it.
+    /// </summary>
     public BlockStream Hashes(int level) => _streams[level];
 
     public void BeginRequest() => Array.ForEach(_streams, static stream => stream.BeginRequest());

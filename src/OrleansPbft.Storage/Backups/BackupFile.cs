@@ -41,7 +41,7 @@ internal sealed class BackupFile : IDisposable
     private const string Title = "OrleansPbft backup ";
     private const int Version = 4;
     private const int Rc1Version = 3;
-    private const int MaxFrameBytes = 128 << 20; // twice the largest result
+    private const int MaxFrameBytes = 128 << 20; // twice the limit for an operation's result, which the state may hold
 
     private readonly Stream _stream;
 
@@ -80,8 +80,8 @@ internal sealed class BackupFile : IDisposable
     public CheckpointId Id { get; }
 
     /// <summary>
-    /// The members that signed the checkpoint. May be empty for the initial state of an epoch, which the cluster file
-    /// proves.
+    /// The names of the organisations whose replicas signed the checkpoint. May be empty for the initial state of an
+    /// epoch, which the cluster file proves.
     /// </summary>
     public string[] Signers { get; }
 

@@ -4,7 +4,8 @@ using OrleansPbft.Core;
 namespace OrleansPbft.Storage;
 
 /// <summary>
-/// Holds the exclusive lock on one replica's journal, until disposal or the end of the process. Thread-safe.
+/// Holds the exclusive lock on one replica's journal (write-ahead log), until disposal or the end of the process.
+/// Thread-safe.
 /// </summary>
 /// <remarks>
 /// Two writers of one journal could cast conflicting votes. The file lock keeps other processes out. Within this
@@ -180,7 +181,7 @@ internal sealed class JournalDirectory : IDisposable
     /// <param name="storage">An empty directory.</param>
     /// <param name="state">The state at which the epoch starts; null if the replica does not have it.</param>
     /// <param name="rows">
-    /// The member's state database. The state is copied there unless the database already has it.
+    /// The state database that all epochs share. The state is copied there unless the database already has it.
     /// </param>
     /// <exception cref="JournalException">There is no room, or the disk has failed.</exception>
     public static void Create(
@@ -210,7 +211,8 @@ internal sealed class JournalDirectory : IDisposable
 
     /// <summary>Reads a journal without changing it or taking its lock.</summary>
     /// <returns>
-    /// The journal's epoch id, replica and records, beginning with the newest snapshot. Null if there is no journal.
+    /// The journal's epoch id, replica and records. The records begin with the newest checkpoint whose state was saved
+    /// in the database. Null if there is no journal.
     /// </returns>
     /// <exception cref="JournalDamagedException">Something that was durable is missing or damaged.</exception>
     public static (ClusterId Epoch, ReplicaId Replica, IEnumerable<JournalRecord> Records)? ReadOnly(
@@ -322,8 +324,9 @@ internal sealed class JournalDirectory : IDisposable
     /// Opens the log for writing, which makes the recovered records durable, and deletes leftover files.
     /// </summary>
     /// <remarks>
-    /// Temporary files are deleted first, because the writer needs their space and their names. Obsolete segments are
-    /// deleted last, when the Snapshot record that makes them obsolete is certainly durable.
+    /// Temporary files are deleted first, because the writer needs their space and their names. A segment is obsolete
+    /// once a Snapshot record says that the database has the state after the segment's batches. Such segments are
+    /// deleted last, when that record is certainly durable.
     /// </remarks>
     private LogWriter OpenWriter(JournalLayout layout, JournalSummary summary)
     {

@@ -96,7 +96,9 @@ internal sealed class JournalInUseException(string directory, string holder)
 /// <summary>A replica that may have voted has lost its journal, so it could contradict its own votes.</summary>
 internal sealed class JournalLostException(string message) : JournalException(message);
 
-/// <summary>The directory holds the journal of another replica, another cluster or another program.</summary>
+/// <summary>
+/// The directory holds the journal of another replica, another cluster or another build of the application.
+/// </summary>
 internal sealed class JournalMismatchException(string message) : JournalException(message);
 
 /// <summary>
@@ -111,7 +113,9 @@ internal sealed class JournalOutOfSpaceException : JournalException
     private JournalOutOfSpaceException(string directory, Exception cause, string advice)
         : base($"The journal in {directory} has no room: {cause.Message} {advice}", cause) { }
 
-    /// <summary>The disk is too full to open the journal, which copies one segment.</summary>
+    /// <summary>
+    /// The disk is too full to open the journal. Opening needs room for a copy of the journal's last file (segment).
+    /// </summary>
     public static JournalOutOfSpaceException AtStart(string directory, int segmentBytes, Exception cause) =>
         new(
             directory,

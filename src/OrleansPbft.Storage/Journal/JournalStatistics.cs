@@ -1,7 +1,7 @@
 namespace OrleansPbft.Storage;
 
-/// <summary>A journal's counters since the journal was opened.</summary>
-/// <param name="BytesAppended">The size of the appended records, including their heads.</param>
+/// <summary>The counters of a replica's journal (write-ahead log) since the journal was opened.</summary>
+/// <param name="BytesAppended">The size of the appended records, including their headers.</param>
 /// <param name="FlushesAsked">How many requests for a flush found anything to write.</param>
 /// <param name="Flushes">
 /// How many times a segment file was flushed to disk. One flush covers all records appended so far.

@@ -137,7 +137,8 @@ internal sealed class ReplicaJournal : IReplicaJournal, IDisposable
     }
 
     /// <summary>
-    /// Flushes the appended records, writes a mark that says that they are durable, and closes the files.
+    /// Flushes the appended records, writes a mark (an empty record that says that all earlier records are durable),
+    /// and closes the files.
     /// </summary>
     public void Dispose() => End(JournalState.Closed, cause: null);
 
@@ -184,7 +185,7 @@ internal sealed class ReplicaJournal : IReplicaJournal, IDisposable
         }
     }
 
-    /// <summary>Appends the journal's own record that names a snapshot.</summary>
+    /// <summary>Appends the record that says that a snapshot is durable in the state database.</summary>
     internal void AppendReference(in SnapshotReference snapshot)
     {
         lock (_gate)
@@ -262,9 +263,9 @@ internal sealed class ReplicaJournal : IReplicaJournal, IDisposable
                 return;
         }
 
-        // The rows that a state transfer has fetched are flushed here, because a snapshot might not flush them. After a
-        // repair, the snapshot of the same checkpoint may already be saved, or may have started before these rows were
-        // written.
+        // The rows that a state transfer has fetched are flushed here, because a snapshot might not flush them. If the
+        // transfer only replaced damaged rows, the snapshot of the same checkpoint may already be saved, or may have
+        // started before these rows were written.
         _rows.Flush();
         lock (_gate)
             _hasFetchedState = false;

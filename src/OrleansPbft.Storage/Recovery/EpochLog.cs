@@ -10,8 +10,8 @@ namespace OrleansPbft.Storage;
 /// configuration), and decides which claims are proven. Up to f sources may lie.
 /// </summary>
 /// <remarks>
-/// Journals are counted by the replica id that they claim. So copies of a journal count once, and a forged journal with
-/// another member's id still adds at most one vote.
+/// A journal is one replica's write-ahead log. Journals are counted by the replica id that they claim. So copies of a
+/// journal count once, and a forged journal with another replica's id still adds at most one vote.
 /// </remarks>
 internal sealed class EpochLog(ClusterConfiguration configuration)
 {
@@ -93,8 +93,8 @@ internal sealed class EpochLog(ClusterConfiguration configuration)
     }
 
     /// <summary>
-    /// Returns true if a saved state has the header of a certified checkpoint. The state's data can then be verified
-    /// against that header.
+    /// Returns true if a saved state's header, which contains the hashes of its data, matches the digest of a certified
+    /// checkpoint. The state's data can then be verified against that header.
     /// </summary>
     public bool Proves(StateSnapshot state) =>
         _certified.Contains(IdOf(state)) && state.Header.ComputeDigest(Digest.Zero, state.Sequence) == state.Digest;
@@ -199,7 +199,7 @@ internal sealed class EpochLog(ClusterConfiguration configuration)
 
 /// <summary>The batch that a recovery takes for a sequence number.</summary>
 /// <param name="IsCommitted">True if any journal says that the batch has committed.</param>
-/// <param name="IsConfirmed">True if the journals of f + 1 members have the batch at that sequence number.</param>
+/// <param name="IsConfirmed">True if the journals of f + 1 replicas have the batch at that sequence number.</param>
 /// <param name="Sources">The journals that have committed this batch, or prepared it last.</param>
 /// <param name="Dissenters">The journals that have committed, or prepared last, a different batch.</param>
 internal sealed record ChosenBatch(

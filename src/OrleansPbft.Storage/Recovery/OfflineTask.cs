@@ -9,7 +9,8 @@ namespace OrleansPbft.Storage;
 /// variable <see cref="Variable"/>. The executable then runs the task instead of starting a silo.
 /// </summary>
 /// <param name="IsRecovery">
-/// True to execute the journals and write <see cref="StateFile"/>. False to check that the program can read the backup.
+/// True to rebuild the state from the backup and write-ahead logs in <c>Sources</c>, and write it to
+/// <see cref="StateFile"/>. False to check only that the executable's code can read the backup.
 /// </param>
 internal sealed record OfflineTask(RecoverySources Sources, bool IsRecovery)
 {

@@ -6,7 +6,7 @@ namespace OrleansPbft.Storage;
 
 /// <summary>The inputs of a recovery, which are only read.</summary>
 /// <param name="Backup">The path of a backup; null for none.</param>
-/// <param name="Journals">The journal directories of stopped replicas.</param>
+/// <param name="Journals">The directories with the journals (write-ahead logs) of stopped replicas.</param>
 /// <param name="Skipped">The sequence numbers whose batches are left out.</param>
 /// <param name="Until">The last sequence number to execute; null for all that are found.</param>
 internal sealed record RecoverySources(string? Backup, string[] Journals, long[] Skipped, long? Until);
@@ -160,7 +160,7 @@ internal sealed class StateRecovery
             throw new InvalidDataException(unsupported);
         var store = new StateStore(_storage.Add(storage));
         var original = _storage.AddOriginal(storage) is { } rows ? new StateStore(rows) : null;
-        // The states need no verification yet, because each range is verified when it is copied.
+        // The states need no verification yet, because each key range is checked against its hash when it is copied.
         StateSnapshot?[] states = [store.UnverifiedState, original?.UnverifiedState];
         foreach (var configuration in cluster.Configurations)
         {
@@ -385,7 +385,8 @@ internal sealed class StateRecovery
             $"Not executed: requests at {sequence} in the name of {NamesOf(unproven.Select(static request => $"{request.Id.Client}"))} ({unproven.Length} in all). "
                 + $"Their signatures are wrong, and only {NamesOf(chosen.Sources)} has them. They may be forged or acknowledged: more journals can tell. {Consequence}"
         );
-        // The batch keeps its original digest, which seeds the calls' random numbers.
+        // The batch keeps its original digest. The digest seeds the deterministic random numbers that the application
+        // gets, and those must be the same as in the first execution.
         return new(
             batch.Timestamp,
             [.. batch.Requests.Where(request => !unproven.Contains(request))],

@@ -40,7 +40,10 @@ internal sealed class BufferedStateStorage(IStorageEngine engine) : IStateStorag
 
     public long RepairedDamage { get; set; }
 
-    /// <summary>True from when damage is found until it is repaired.</summary>
+    /// <summary>
+    /// True from when corrupt or missing rows are found until the replica has verified its state and fetched any lost
+    /// rows from its peers.
+    /// </summary>
     public bool IsDamaged => Damage != RepairedDamage;
 
     /// <summary>How many writes were ever queued.</summary>

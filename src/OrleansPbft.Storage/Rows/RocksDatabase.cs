@@ -22,10 +22,10 @@ internal sealed class RocksDatabase : IDisposable
     private const long WriteBufferBytes = 16 << 20;
     private const long BlockCacheBytes = 64 << 20;
 
-    // The journal flushes the database every few MiB, so level 0 may collect several small files before a compaction.
-    // Indexes and filters are partitioned, and can be evicted from the block cache. Unpartitioned, their memory would
-    // grow with the clients' data: long keys make the index a quarter of the data. No partition is pinned, because a
-    // file keeps its pinned blocks when it moves out of level 0.
+    // The replica flushes the database after every few MiB of its own write-ahead log (the journal), so level 0 may
+    // collect several small files before a compaction. Indexes and filters are partitioned, and can be evicted from the
+    // block cache. Unpartitioned, their memory would grow with the clients' data: long keys make the index a quarter of
+    // the data. No partition is pinned, because a file keeps its pinned blocks when it moves out of level 0.
     private static readonly string Settings = $$"""
         max_open_files=256; max_file_opening_threads=1; info_log_level=WARN_LEVEL;
         keep_log_file_num=2; max_log_file_size=1048576; stats_dump_period_sec=0; stats_persist_period_sec=0;
@@ -46,8 +46,9 @@ internal sealed class RocksDatabase : IDisposable
     private const byte DueSpace = byte.MaxValue;
 
     /// <summary>
-    /// A full compaction starts if the <see cref="TombstoneIndex"/> evicts ranges with more than this many tombstones
-    /// between two writes.
+    /// The <see cref="TombstoneIndex"/> lets scans skip runs of tombstones (markers of deleted keys), but has a limited
+    /// size. If it evicts runs with more than this many tombstones between two writes, a full compaction starts, which
+    /// removes the tombstones.
     /// </summary>
     private const int MaxEvictedTombstones = 2_000_000;
 

@@ -170,8 +170,9 @@ internal sealed class RocksEngine(string parent, bool isReadOnly, string name = 
     }
 
     /// <summary>
-    /// Copies all readable rows. An iterator cannot skip a bad block, so the rows are copied range by range, using the
-    /// state's own index of ranges. A bad block then loses only the rest of its range.
+    /// Copies all readable rows. An iterator cannot skip a bad block. But the state is divided into key ranges, whose
+    /// first keys are stored in an index, so each range is copied with a new iterator. A bad block then loses only the
+    /// rest of its range.
     /// </summary>
     private static void CopySound(IRowReader from, RocksDatabase to)
     {
@@ -315,7 +316,8 @@ internal sealed class RocksEngine(string parent, bool isReadOnly, string name = 
     /// readable again. Otherwise both are kept, and the copy is used.
     /// </summary>
     /// <remarks>
-    /// Returning to the original is safe, because to the journal that looks like a crash just before the salvage.
+    /// Returning to the original is safe. The replica is then in the same situation as after a crash just before the
+    /// salvage, and replays the later batches from its write-ahead log.
     /// </remarks>
     private void ChooseCopyOrOriginal()
     {
@@ -354,8 +356,8 @@ internal sealed class RocksEngine(string parent, bool isReadOnly, string name = 
         using (var copy = new RocksDatabase(CopyPath, isReadOnly: false))
         {
             using var rows = source?.TakeSnapshot(static _ => { });
-            // The salvage marker is written first, so that not even an unfinished copy can be mistaken for a verified
-            // state.
+            // The first row marks the copy as salvaged, which means that rows may be missing. So not even an unfinished
+            // copy can be mistaken for a verified state.
             copy.Write([StateStore.Mark(StateStore.SalvageKey, Random.Shared.NextInt64(1, long.MaxValue))]);
             if (rows is not null)
                 CopySound(rows, copy);

@@ -15,21 +15,26 @@ internal interface IRowReader
     IEnumerable<Row> Scan(byte space, KeyRange keys, bool isDescending = false);
 }
 
-/// <summary>Where the host keeps a replica's rows. One thread at a time uses it, except for <see cref="Damage"/>.</summary>
+/// <summary>
+/// Stores the rows of a replica's state, on disk or in memory. One thread at a time uses it, except for
+/// <see cref="Damage"/>.
+/// </summary>
 internal interface IStateStorage
 {
     /// <summary>Everything that was written so far.</summary>
     IRowReader Current { get; }
 
-    /// <summary>A number that grows whenever damage is found, whoever was reading.</summary>
+    /// <summary>
+    /// A counter that grows whenever any thread finds damage, which means stored rows that are unreadable or wrong.
+    /// </summary>
     long Damage { get; }
 
     /// <summary>The disk's last error message about damage, for the operator; null if there was none.</summary>
     string? DamageReport => null;
 
     /// <summary>
-    /// The value that <see cref="Damage"/> had at the start of the last completed repair. If the two differ, a repair
-    /// is needed.
+    /// The value that <see cref="Damage"/> had at the start of the last completed repair. A repair fetches the damaged
+    /// rows from other replicas, and is needed if the two values differ.
     /// </summary>
     long RepairedDamage { get; set; }
 
@@ -43,7 +48,7 @@ internal interface IStateStorage
     /// Applies the batches in order, as one atomic write. If a crash loses this write, it loses all later writes too.
     /// </summary>
     /// <remarks>
-    /// The write may be buffered in memory until the host has made the replica's journal records durable.
+    /// The write may be buffered in memory until the replica's journal (write-ahead log) has been flushed.
     /// </remarks>
     void Write(params IReadOnlyList<WriteBatch> batches);
 
@@ -54,8 +59,8 @@ internal interface IStateStorage
     void WriteOut();
 
     /// <summary>
-    /// Frees the data that only older readers need. Older readers may fail from now on, unless they are among
-    /// <paramref name="readers"/>.
+    /// Frees the old data that only readers obtained earlier from <see cref="Current"/> need. Those readers may fail
+    /// from now on, unless they are among <paramref name="readers"/>.
     /// </summary>
     void Retain(IEnumerable<IRowReader> readers);
 }

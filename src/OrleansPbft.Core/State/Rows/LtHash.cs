@@ -38,7 +38,9 @@ internal sealed class LtHash
     /// <summary>The BLAKE3 digest of <see cref="Encoded"/>, as a short stand-in for the 2,048 bytes.</summary>
     public Digest Checksum => ContentDescriptor.Of(_lanes).Digest;
 
-    /// <summary>Adds the element table ‖ bytes.</summary>
+    /// <summary>
+    /// Adds one element: the number of a state's table, followed by the bytes of an entry of that table.
+    /// </summary>
     public void Add(byte table, ReadOnlySpan<byte> bytes) => Change(table, bytes, isRemoval: false);
 
     public void Remove(byte table, ReadOnlySpan<byte> bytes) => Change(table, bytes, isRemoval: true);

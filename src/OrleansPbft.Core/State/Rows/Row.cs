@@ -2,7 +2,10 @@ using System.Buffers.Binary;
 
 namespace OrleansPbft.Core;
 
-/// <summary>A key with its version and value, or the removal of a key. It never changes.</summary>
+/// <summary>
+/// One immutable entry in a table of the replicated state: a key, a value, and a version number whose meaning the
+/// table's owner chooses. In a list of changes, a row can also stand for the removal of its key.
+/// </summary>
 /// <remarks>
 /// Encoded: key's length (u16) ‖ value's length (u32, all ones for a removal) ‖ version (i64) ‖ key ‖ value.
 /// </remarks>

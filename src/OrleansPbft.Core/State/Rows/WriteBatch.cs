@@ -13,7 +13,7 @@ internal sealed record WriteBatch(byte Space, Row[] Rows, KeyRange? Cleared = nu
     /// </summary>
     public bool Compacts { get; init; }
 
-    /// <summary>True to make this batch durable as soon as the replica's journal records are durable.</summary>
+    /// <summary>True to flush this batch to disk right after the next flush of the replica's write-ahead log.</summary>
     public bool Flushes { get; init; }
 
     /// <summary>

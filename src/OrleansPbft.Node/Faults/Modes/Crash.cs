@@ -1,7 +1,8 @@
 namespace OrleansPbft.Node;
 
 /// <summary>
-/// <see cref="FaultMode.Crash"/>: the host stops stepping the replica. Messages that were about to be sent are lost.
+/// <see cref="FaultMode.Crash"/>: the replica is paused, and handles no input. Messages that were about to be sent are
+/// lost.
 /// </summary>
 internal sealed class Crash(BehaviourContext context) : Silent(context)
 {

@@ -3,8 +3,8 @@ using OrleansPbft.Core;
 namespace OrleansPbft.Node;
 
 /// <summary>
-/// <see cref="FaultMode.Equivocate"/>: every second peer gets another batch, and for some proposals also the votes that
-/// match it.
+/// <see cref="FaultMode.Equivocate"/>: every second peer gets a PRE-PREPARE with a conflicting batch. For about half of
+/// the sequence numbers, the replica also sends those peers votes for the conflicting batch.
 /// </summary>
 internal sealed class Equivocate(BehaviourContext context) : Behaviour(context)
 {

@@ -71,7 +71,9 @@ internal static class ViewChangeDiagram
     }
 
     /// <summary>Adds the arrow of the NEW-VIEW from the primary to one replica.</summary>
-    /// <param name="note">A remark if the message arrived normally; null for none.</param>
+    /// <param name="note">
+    /// The text to show on the arrow if the message arrived directly from the primary; null for no text.
+    /// </param>
     public static void AddNewView(ArrowBuilder arrows, int primary, int to, ViewTimeline?[] timelines, string? note)
     {
         var (own, other) = (timelines[primary]?.NewViews, timelines[to]?.NewViews);

@@ -17,9 +17,10 @@ internal readonly record struct ReplicaProgress(
 /// clock and disk speed (ADR 0051).
 /// </summary>
 /// <remarks>
-/// Invariant: while a quorum of correct replicas works, each of them is ready, whatever the other replicas send. That
-/// holds because a peer's message decides only whether that peer counts as available, and cannot make another peer
-/// unavailable. Thread-safe.
+/// A peer is available if its reports show that it can vote with this replica. A replica is ready if it can vote and
+/// forms a quorum with its available peers. Invariant: while a quorum of correct replicas works, each of them is ready,
+/// whatever the other replicas send. That holds because a peer's message decides only whether that peer counts as
+/// available, and cannot make another peer unavailable. Thread-safe.
 /// </remarks>
 internal sealed class HealthTracker(ReplicaId self, ProtocolOptions options, HostClock clock)
 {
@@ -32,7 +33,7 @@ internal sealed class HealthTracker(ReplicaId self, ProtocolOptions options, Hos
     /// </summary>
     public static readonly TimeSpan Timeout = TimeSpan.FromSeconds(5);
 
-    /// <summary>How long requests may wait while nothing is executed.</summary>
+    /// <summary>How long requests may wait while nothing is executed, before the replica reports a stall.</summary>
     public static readonly TimeSpan StallTimeout = TimeSpan.FromSeconds(10);
 
     /// <summary>A clock offset counts only if two HEALTH messages in a row agree on it this closely.</summary>
@@ -180,7 +181,8 @@ internal sealed class HealthTracker(ReplicaId self, ProtocolOptions options, Hos
     }
 
     /// <summary>
-    /// Records evidence against a peer. The peer may still vote, but counts as one of the f tolerated faults.
+    /// Records that a peer has sent messages that no correct replica sends. The peer may still vote, but counts as one
+    /// of the f tolerated faults.
     /// </summary>
     public void OnAccused(ReplicaId peer)
     {

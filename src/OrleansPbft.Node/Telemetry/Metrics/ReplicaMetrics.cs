@@ -110,7 +110,9 @@ internal sealed class ReplicaMetrics : IDisposable
     /// <summary>The meter that publishes the metrics.</summary>
     public Meter Meter { get; } = new(PbftTelemetry.Name);
 
-    /// <summary>True if somebody listens to the durations of phases.</summary>
+    /// <summary>
+    /// True if a metrics listener collects the durations of the PBFT phases, such as prepare and commit.
+    /// </summary>
     public bool TimesPhases => _phases.Enabled;
 
     /// <summary>Adds the gauges, which are read on demand.</summary>

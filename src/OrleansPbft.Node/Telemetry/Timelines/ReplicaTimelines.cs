@@ -143,7 +143,7 @@ internal sealed class ReplicaTimelines
 
     /// <summary>Records the end of a phase of a slot.</summary>
     /// <param name="execution">When the slot was executed; default if it was not.</param>
-    /// <param name="now">When the report of the end was handled.</param>
+    /// <param name="now">When the observer handled <paramref name="what"/>, which may be after the phase ended.</param>
     /// <returns>The phase; null if the slot was already executed, or is too old or too far ahead.</returns>
     public SlotPhase? OnPhaseEnded(in ProtocolEvent what, in (long Began, long Ended) execution, Instant now)
     {

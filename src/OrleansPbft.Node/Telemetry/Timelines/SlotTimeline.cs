@@ -60,7 +60,7 @@ internal sealed class SlotTimeline(int replicas) : Timeline
     /// <summary>A hash of the result in the first reply. It is comparable only within this process.</summary>
     public int ReplyHash { get; set; }
 
-    /// <summary>Whether the first reply was sent, changed or withheld.</summary>
+    /// <summary>Whether the first reply was sent normally, or was changed or withheld by an injected fault.</summary>
     public ReplyFate ReplyFate { get; set; }
 
     /// <summary>The trace context that came with the proposal; null for none.</summary>
@@ -98,7 +98,7 @@ internal sealed class SlotTimeline(int replicas) : Timeline
 
     /// <summary>Ends a phase.</summary>
     /// <param name="execution">When the replica executed the slot; default if it has not.</param>
-    /// <param name="now">When the report of the end was handled.</param>
+    /// <param name="now">When the observer handled <paramref name="what"/>, which may be after the phase ended.</param>
     public SlotPhase OnPhaseEnded(in ProtocolEvent what, in (long Began, long Ended) execution, long now)
     {
         // The earlier phases cannot have ended after the execution began, even if they are reported later.

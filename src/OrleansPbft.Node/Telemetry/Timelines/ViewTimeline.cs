@@ -6,7 +6,7 @@ namespace OrleansPbft.Node;
 /// <param name="replicas">The number of replicas; 0 if no messages are recorded.</param>
 internal sealed class ViewTimeline(int replicas) : Timeline
 {
-    /// <summary>The replica's suspicion of the view that it left: which view, why and when.</summary>
+    /// <summary>Which view this replica asked to end by sending a SUSPECT message, why it asked, and when.</summary>
     public (long View, SuspicionCause Cause, long At) Suspicion { get; set; }
 
     /// <summary>When the replica left its previous view.</summary>

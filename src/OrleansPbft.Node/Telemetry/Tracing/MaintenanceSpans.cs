@@ -23,7 +23,7 @@ internal sealed class MaintenanceSpans(
     private readonly ActivitySource _source = PbftTelemetry.SourceOf(timelines.Replica);
     private (ViewTimeline Timeline, List<ActivityLink> Delayed)? _viewChange; // null if no view change is under way
     private PendingSpan? _transfer;
-    private bool _isDiverged; // true from a divergence until the repairing state transfer begins
+    private bool _isDiverged; // the state differs from a quorum's, and no state transfer has begun yet
 
     /// <summary>Writes the span of a recovery from the journal.</summary>
     public void OnRecovered(Instant began, Instant ended, SequenceNumber lastExecuted, SequenceNumber stableCheckpoint)
@@ -108,7 +108,7 @@ internal sealed class MaintenanceSpans(
         var entered = timelines.OnViewChanging(what, now);
         if (_viewChange is not { } change)
         {
-            change = (entered, FindDelayed()); // the replica missed the change, and was shown the new view
+            change = (entered, FindDelayed()); // the replica missed the view change, and only got the NEW-VIEW
             metrics.OnViewChange(_replica.Index, entered.Cause);
         }
 

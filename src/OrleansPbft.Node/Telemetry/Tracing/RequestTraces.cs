@@ -27,7 +27,9 @@ internal sealed class RequestTraces(ActivitySource source, bool beginsTraces)
 
     public int Count => _traces.Count;
 
-    /// <summary>Remembers the trace of a request that arrived, if it is recorded.</summary>
+    /// <summary>
+    /// Remembers the trace context of a request that has arrived, if the request is sampled for tracing.
+    /// </summary>
     public void OnArrived(Request request, string? traceParent, Instant at)
     {
         if ((traceParent is null && !beginsTraces) || !source.HasListeners())
@@ -46,7 +48,7 @@ internal sealed class RequestTraces(ActivitySource source, bool beginsTraces)
     public string? TraceParentOf(Request? request) =>
         request is not null && TryGet(request.Id, out var trace) ? trace.TraceParent : null;
 
-    /// <summary>Finds the trace of a request, if it is recorded.</summary>
+    /// <summary>Finds the trace context of a request. Returns false if the request is not traced.</summary>
     public bool TryGet(RequestId request, out RequestTrace trace)
     {
         trace = default;

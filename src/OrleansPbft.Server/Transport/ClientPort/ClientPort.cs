@@ -28,9 +28,9 @@ internal sealed class ClientPort : IHostedLifecycleService
     private readonly TokenBucket _rejects;
     private readonly TokenBuckets<object> _offenders; // by client key or IP address
 
-    // The connections of admitted clients may be read on the replica's own thread, which saves a thread switch. This
-    // limits the share of that thread's time that they use together. Beyond it, the thread pool verifies their
-    // requests.
+    // If TLS has proven that a connection belongs to an allowed client, the connection may be read on the replica's own
+    // thread, which saves a thread switch. Together, such connections may use a quarter of that thread's time. Beyond
+    // that, the thread pool verifies their requests.
     private readonly TokenBucket _threadShare = PolledStream.CreateShare(0.25);
     private readonly TimeProvider _time;
     private readonly ILogger<ClientPort> _log;
@@ -151,7 +151,8 @@ internal sealed class ClientPort : IHostedLifecycleService
         finally
         {
             _connections.TryRemove(connection, out _);
-            // Delay the offender's next connections, or it could reconnect at once and continue.
+            // The client has broken the protocol or held too much memory. Delay its next connections, or it could
+            // reconnect at once and continue.
             if (cause.IsOffence() || caller.Connection.Place is { HeldTooMuch: true })
                 _offenders.Take(caller.Connection.Owner);
             _metrics.OnClosed(cause);

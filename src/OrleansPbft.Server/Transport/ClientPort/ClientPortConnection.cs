@@ -62,7 +62,7 @@ internal sealed class ClientPortConnection(
     private CloseCause? _cause; // guarded by _gate
     private bool _ended; // guarded by _gate
     private long _lastRequestAt = time.GetTimestamp();
-    private (long Number, long At) _message = (-1, 0); // only for the timer
+    private (long Number, long At) _message = (-1, 0); // the unfinished message, and when OnTimer first saw it
     private volatile bool _hasRequested;
     private readonly Lock _holding = new(); // keeps an older report of held memory from overtaking a newer one
     private int _messageHeld; // bytes, as last reported
@@ -373,7 +373,7 @@ internal sealed class ClientPortConnection(
             _clients.Enqueue(client);
         }
 
-        _link.Register(client); // every time, because the reply router evicts idle clients
+        _link.Register(client); // every time, because the silo forgets the reply routes of idle clients
     }
 
     private void HoldMessage(int bytes)

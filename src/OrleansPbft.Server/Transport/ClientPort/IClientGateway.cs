@@ -45,7 +45,8 @@ internal interface IClientGateway
     bool Serves(ReplicaId replica);
 
     /// <summary>
-    /// Counts the time that the port spent on a request against the client's share of a replica's time.
+    /// Counts the time that the port spent on a request against the client's share: the fraction of a replica's
+    /// processing time that one client may use.
     /// </summary>
     /// <returns>How long the client's connection should not be read; zero or less if the client is within its share.</returns>
     TimeSpan Charge(ReplicaId replica, ClientId client, TimeSpan cost) => TimeSpan.Zero;

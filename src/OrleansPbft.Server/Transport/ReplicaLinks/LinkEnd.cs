@@ -29,7 +29,7 @@ internal enum LinkEnd : byte
     /// </summary>
     EpochEnded = 6,
 
-    /// <summary>A frame was too long.</summary>
+    /// <summary>A frame (one length-prefixed message on the link) exceeded the size limit.</summary>
     FrameTooLarge = 7,
 
     /// <summary>A frame was neither a protocol message for this silo's replica nor a valid control message.</summary>

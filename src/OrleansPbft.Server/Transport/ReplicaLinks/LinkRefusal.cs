@@ -22,7 +22,9 @@ internal enum LinkRefusal
     /// <summary>The peer shows no certificate.</summary>
     NoCertificate,
 
-    /// <summary>The peer's certificate has another key than the cluster file.</summary>
+    /// <summary>
+    /// The key in the peer's certificate differs from the key that the cluster's configuration lists for that peer.
+    /// </summary>
     Key,
 
     /// <summary>
@@ -30,7 +32,10 @@ internal enum LinkRefusal
     /// </summary>
     Epoch,
 
-    /// <summary>An earlier link of the peer was closed for misconduct, and it has to wait.</summary>
+    /// <summary>
+    /// An earlier link was closed because the peer sent invalid or oversized messages, so the peer must wait before it
+    /// reconnects.
+    /// </summary>
     Penalty,
 
     /// <summary>The silo is stopping.</summary>

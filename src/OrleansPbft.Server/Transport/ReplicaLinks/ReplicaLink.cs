@@ -134,7 +134,10 @@ internal sealed class ReplicaLink(
         metrics.OnReceived(LinkFrame.BytesOf(envelope.Length));
     }
 
-    /// <summary>Notes that an envelope was rejected, for a reason that a correct peer never gives.</summary>
+    /// <summary>
+    /// Counts an envelope that was invalid in a way that no correct peer causes, and closes the connection after too
+    /// many.
+    /// </summary>
     public void OnRejected()
     {
         lock (_gate)
@@ -155,7 +158,9 @@ internal sealed class ReplicaLink(
             _refusal = $"The link from replica {_route.Peer.Index} is refused: {detail}";
     }
 
-    /// <summary>Moves to a later epoch. What waits on an open link is still sent.</summary>
+    /// <summary>
+    /// Moves the link to a later epoch. If the link is open, the envelopes that are already queued are still sent.
+    /// </summary>
     public void Enter(LinkRoute next)
     {
         lock (_gate)
@@ -183,7 +188,7 @@ internal sealed class ReplicaLink(
         }
     }
 
-    /// <summary>Ends the link for good, after what is waiting was sent.</summary>
+    /// <summary>Ends the link for good, after the queued envelopes have been sent.</summary>
     public void End(LinkEnd end)
     {
         lock (_gate)

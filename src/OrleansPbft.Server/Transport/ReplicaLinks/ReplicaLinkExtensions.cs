@@ -86,8 +86,9 @@ internal static class ReplicaLinkExtensions
     /// Limits the connections of an endpoint without TLS, and shares that limit fairly among the callers.
     /// </summary>
     /// <remarks>
-    /// Every endpoint needs this or <see cref="UsePbftTls"/>. Without them, a <see cref="Caller"/> is a stranger unless
-    /// the request has the operator's token.
+    /// Every endpoint needs this or <see cref="UsePbftTls"/>, because they also record where each connection comes
+    /// from. Without that record, a <see cref="Caller"/> is untrusted unless the request has the operator's bearer
+    /// token.
     /// </remarks>
     /// <param name="listen">The endpoint.</param>
     /// <param name="maxConnections">How many connections there may be.</param>

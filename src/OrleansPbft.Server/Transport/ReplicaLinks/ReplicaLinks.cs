@@ -75,8 +75,8 @@ internal sealed class ReplicaLinks : IHostedLifecycleService, IDisposable
         );
 
     /// <summary>
-    /// Moves to another epoch. A link is kept if both keys and the peer's address are unchanged. Other links are closed
-    /// after their queues have been sent. New links connect once the host has started.
+    /// Moves to another epoch. A link is kept if the TLS keys of both sides and the peer's address are unchanged. Other
+    /// links are closed after their queues have been sent. New links connect once the host has started.
     /// </summary>
     public void Connect(OfEpoch epoch)
     {
@@ -137,9 +137,10 @@ internal sealed class ReplicaLinks : IHostedLifecycleService, IDisposable
     /// </summary>
     public void OnRejected(ReplicaId peer, RejectReason reason)
     {
-        // Correct peers can cause the following rejections. A peer with a newer or older list of clients forwards
-        // requests that this replica refuses. After either side has restarted, session keys are unknown or outdated
-        // until both sides have announced their new keys.
+        // Correct peers can cause the following rejections. A peer with a newer or older list of allowed clients
+        // forwards requests that this replica refuses. Session keys are the temporary Diffie-Hellman keys from which
+        // MAC keys are derived. After either side has restarted, those keys are unknown or outdated until both sides
+        // have announced their new keys.
         var isOfCorrectPeers =
             reason
             is RejectReason.ClientNotAllowed

@@ -14,8 +14,8 @@ internal sealed class ReplicaPort(ReplicaLinkMetrics metrics, TimeProvider time,
     private const int MaxQuotedLength = 64;
     private const string DuplicateDetail = "Both sides have dialed, and the other connection is used.";
 
-    // A peer that is refused for misconduct gets its answer only after this time, because each new attempt costs both
-    // sides a handshake.
+    // A peer that has sent invalid messages is refused for a while. Each refusal is delayed by this time to slow down
+    // the peer's retries, because each attempt costs both sides a TLS handshake.
     private static readonly TimeSpan PenaltyAnswer = TimeSpan.FromSeconds(1);
 
     private readonly RefusalLog _refusals = new(time);

@@ -32,7 +32,10 @@ internal static class ReplicaProtocol
 
     private const int MaxAnswerBytes = 4 << 10;
 
-    /// <param name="isWithdrawn">True to ask for a refusal, because the peer's own dial was faster.</param>
+    /// <param name="isWithdrawn">
+    /// True to ask the peer to refuse this connection, which is no longer needed, usually because the peer has
+    /// connected to this silo in the meantime.
+    /// </param>
     public static string QueryOf(LinkIdentity self, ReplicaId to, bool isWithdrawn) =>
         $"cluster={self.Membership.ClusterId}&epoch={self.Membership.Epoch}&from={self.Replica.Index}&to={to.Index}"
         + $"&process={self.Process}{(isWithdrawn ? "&withdrawn" : "")}";

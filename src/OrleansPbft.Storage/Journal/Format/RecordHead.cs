@@ -3,7 +3,10 @@ using OrleansPbft.Core;
 
 namespace OrleansPbft.Storage;
 
-/// <summary>The head of every record, which precedes the body (docs/reference/journal-format.md).</summary>
+/// <summary>
+/// The header that precedes the body of every record in a journal, which is a replica's write-ahead log
+/// (docs/reference/journal-format.md).
+/// </summary>
 /// <remarks>
 /// Little-endian: head checksum (u32), of the 36 bytes that follow ‖ body checksum (u32), of body and padding ‖ body
 /// length (u32) ‖ kind (u8) ‖ 3 zeroes ‖ number (i64) ‖ durable (i64) ‖ nonce of the file (u64). The body is padded
@@ -40,7 +43,8 @@ internal readonly record struct RecordHead(byte Kind, int Length, uint BodyCheck
     }
 
     /// <summary>
-    /// Reads a record's head. Returns false if the checksum is wrong, or the nonce is not that of this file.
+    /// Reads a record's head. Returns false if the checksum is wrong, or if the head lacks this file's nonce (a random
+    /// number that tells the file's records from stale data).
     /// </summary>
     public static bool TryRead(ReadOnlySpan<byte> source, ulong nonce, out RecordHead head)
     {

@@ -4,8 +4,9 @@ using OrleansPbft.Core;
 namespace OrleansPbft.Storage;
 
 /// <summary>
-/// The first block of a segment file (docs/reference/journal-format.md). The head is flushed before the file gets its
-/// final name, and is never overwritten in place.
+/// The first block of a segment, which is one file of a replica's write-ahead log, the journal
+/// (docs/reference/journal-format.md). The head is flushed before the file gets its final name, and is never
+/// overwritten in place.
 /// </summary>
 /// <param name="FencingToken">
 /// The fencing token of the segment's last writer. The token increases each time the journal is opened.

@@ -3,7 +3,10 @@ using OrleansPbft.Core;
 
 namespace OrleansPbft.Storage;
 
-/// <summary>Reads a journal without owning it or changing anything, even while its replica runs.</summary>
+/// <summary>
+/// Reads the segments (files) of a replica's journal (write-ahead log) without locking or changing them, even while the
+/// replica runs.
+/// </summary>
 internal sealed class JournalInspector
 {
     private const int MaxReads = 3;
@@ -254,7 +257,7 @@ internal sealed class JournalInspector
                 throw new DamagedStateException("It is missing, older than the journal, or was being fetched.");
             store.State?.Verify();
             if (store.State is not null)
-                StateStore.CountRows(rows.Current); // also reads the history of changes, which Verify skips
+                StateStore.CountRows(rows.Current); // also reads the stored checkpoint deltas, unlike Verify
             return null;
         }
         catch (JournalDamagedException damage)

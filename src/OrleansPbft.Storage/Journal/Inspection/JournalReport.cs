@@ -1,6 +1,9 @@
 namespace OrleansPbft.Storage;
 
-/// <summary>What a <see cref="JournalInspector"/> found.</summary>
+/// <summary>
+/// What a <see cref="JournalInspector"/> found in a replica's journal (write-ahead log), whose files are called
+/// segments.
+/// </summary>
 internal sealed record JournalReport
 {
     public required string Directory { get; init; }

@@ -37,7 +37,9 @@ internal sealed class JournalLayout
     /// <summary>Files that no longer belong to the journal, or were never complete.</summary>
     public IReadOnlyList<string> Leftovers { get; private init; } = [];
 
-    /// <summary>The newest fencing token; 0 if there is no journal yet.</summary>
+    /// <summary>
+    /// The newest fencing token, which counts how often the journal was opened; 0 if there is no journal yet.
+    /// </summary>
     public long FencingToken => Segments is [.., var last] ? last.FencingToken : 0;
 
     /// <summary>The number after the last record of a segment.</summary>

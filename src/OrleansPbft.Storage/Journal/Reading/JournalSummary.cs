@@ -9,7 +9,9 @@ internal sealed class JournalSummary
 {
     private readonly List<(long Segment, long Highest)> _segments = [];
 
-    /// <summary>The segments, each with the highest sequence number in it.</summary>
+    /// <summary>
+    /// The number of each segment (file of the journal), with the highest PBFT sequence number among its records.
+    /// </summary>
     public IReadOnlyList<(long Segment, long Highest)> Segments => _segments;
 
     /// <summary>The records that say in which view the replica was.</summary>

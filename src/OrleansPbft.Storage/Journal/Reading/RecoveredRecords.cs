@@ -36,8 +36,8 @@ internal sealed class RecoveredRecords(
             foreach (var (offset, head, body) in file.Records(layout.EndOf(i)))
             {
                 var kind = i == 0 ? (byte)(head.Kind & ~RecordKinds.Repeated) : head.Kind;
-                // A StateFetched record is skipped too. Either the snapshot above covers the fetched state, or that
-                // state was never saved.
+                // A StateFetched record, which notes a state transfer from peers, is skipped too. Either the snapshot
+                // above covers the fetched state, or that state was never saved.
                 if (RecordKinds.IsOfJournal(kind) || kind == (byte)JournalRecordKind.StateFetched)
                     continue;
                 if (

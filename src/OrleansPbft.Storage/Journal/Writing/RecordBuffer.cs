@@ -21,8 +21,8 @@ internal sealed class RecordBuffer
     public int Written { get; set; }
 
     /// <summary>
-    /// True if a record says that the replica's state has diverged. A <see cref="DivergedCopy"/> must then be saved
-    /// before these records are written.
+    /// True if a record says that the replica's state differs from a quorum's state, and will be replaced. The old
+    /// journal and state must then be saved as a <see cref="DivergedCopy"/> before these records are written.
     /// </summary>
     public bool NeedsDivergedCopy { get; set; }
 
