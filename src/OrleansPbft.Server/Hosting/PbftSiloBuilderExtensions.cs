@@ -258,7 +258,10 @@ public static class PbftSiloBuilderExtensions
             connections.ConfigureSiloInboundConnection(PrimaryMonitor.Watch);
             connections.ConfigureSiloOutboundConnection(PrimaryMonitor.Watch);
         });
-        builder.Services.AddSingleton<PrimaryMonitor>().AddHostedService<DuplicateSiloCheck>();
+        builder
+            .Services.AddSingleton<PrimaryMonitor>()
+            .AddHostedService<DuplicateSiloCheck>()
+            .AddHostedService<PredecessorCleanup>();
         builder.Services.AddSingleton(static provider => new ReplyRouter
         {
             Watch = provider.GetRequiredService<ReplyMonitor>().OnRouted,
