@@ -28,6 +28,7 @@ internal sealed class Agreement(ReplicaContext context) : ReplicaComponent(conte
     public const int MaxUncommittedBatches = 16;
 
     private SequenceNumber _highestPrepared;
+    private long _uncheckedBytes; // of the proposals since HasRoomFor last added up the log and found room
     private NewView? _lastOwnNewView; // the latest NEW-VIEW that this replica sent as a primary
 
     /// <inheritdoc cref="IReplicaState.View"/>
@@ -319,16 +320,25 @@ internal sealed class Agreement(ReplicaContext context) : ReplicaComponent(conte
         )
             return false;
 
-        // The log has 2 * LogWindow slots. Even with proposals this small in every slot, the log takes only the memory
-        // of a few full batches. So the common case skips the loop over all slots.
+        // The log has 2 * LogWindow slots. Even with proposals this small in every slot, their encodings add up to half
+        // of a full batch. So small proposals skip the loop over all slots.
         if (proposal.Batch.Encoding.Length <= Options.MaxBatchBytes / (4 * Options.LogWindow))
             return true;
 
         var isNext = slot.Sequence <= SequenceNumber.Max(Replica.LastExecuted, LowWatermark).Plus(Options.Pipeline);
+
+        // A correct primary under load sends many proposals of a few kilobytes for the next slots. Those share one loop,
+        // so the log can exceed its limit by at most a quarter of a full batch.
+        if (isNext && (_uncheckedBytes += proposal.Batch.Encoding.Length) <= Options.MaxBatchBytes / 4)
+            return true;
+
         var bytes = 0L;
         foreach (var other in Log.AllSlots)
             bytes += (isNext ? other?.UncommittedBytesOfView : other?.UncommittedBytes) ?? 0;
-        return bytes < (isNext ? 2L : 1L) * MaxUncommittedBatches * Options.MaxBatchBytes;
+        var hasRoom = bytes < (isNext ? 2L : 1L) * MaxUncommittedBatches * Options.MaxBatchBytes;
+        if (hasRoom)
+            _uncheckedBytes = 0;
+        return hasRoom;
     }
 
     private bool MayAccept(Slot slot) => IsActive && slot.Proposal is null && slot.Sequence <= Log.HighWatermark;
