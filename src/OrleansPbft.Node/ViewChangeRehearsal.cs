@@ -15,7 +15,7 @@ namespace OrleansPbft.Node;
 internal sealed class ViewChangeRehearsal : ILoopObserver
 {
     private readonly List<PbftNode> _nodes = [];
-    private readonly List<InlineLeader> _leaders = [];
+    private readonly List<AppointedLeader> _leaders = [];
     private readonly Queue<int> _woken = [];
 
     private ViewChangeRehearsal() { }

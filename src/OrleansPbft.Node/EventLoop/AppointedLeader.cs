@@ -3,47 +3,40 @@ using OrleansPbft.Core;
 namespace OrleansPbft.Node;
 
 /// <summary>
-/// Holds one instance of <see cref="Leader"/>, the state machine that queues requests and puts them into batches for
-/// the primary. The instance is discarded when the replica makes a new appointment. Not thread-safe.
+/// Holds a replica's current <see cref="Leader"/>, the state machine that queues requests and puts them into batches
+/// for the primary. Not thread-safe.
 /// </summary>
-internal sealed class AppointedLeader(LeaderAppointment appointment)
+/// <remarks>
+/// A leader grain owns this object. Simulations, and silos that share no Orleans cluster (a federation), call it on the
+/// replica's own thread instead.
+/// </remarks>
+internal sealed class AppointedLeader
 {
-    private readonly Leader _machine = new(appointment.Replica, appointment.Options);
     private readonly EffectBuffer _effects = new();
+    private LeaderAppointment? _appointment;
+    private Leader? _leader;
     private long _rounds;
 
-    public LeaderAppointment Appointment => appointment;
-
-    /// <summary>Passes an input to the leader: a request to queue, or an update from the replica.</summary>
-    public void Take(Instant now, in LeaderInput input) => _machine.Take(now, input);
-
     /// <summary>
-    /// Called after all inputs of one call from the replica (a round). Makes the batches that are due, and gives each
-    /// the next sequence number.
+    /// Takes the new requests and updates of one call from the replica. Then makes the batches that are due, and gives
+    /// each the next sequence number.
     /// </summary>
-    public LeaderAnswer ProposeBatches(Instant now)
-    {
-        _machine.Poll(now, _effects);
-        var answer = new LeaderAnswer([.. _effects.Effects], ++_rounds, _machine.Queued, _machine.Outstanding);
-        _effects.Clear();
-        return answer;
-    }
-}
-
-/// <summary>
-/// Runs the leader on the replica's own thread instead of in a leader grain. Simulations use it, and so do silos that
-/// share no Orleans cluster (a federation).
-/// </summary>
-internal sealed class InlineLeader
-{
-    private AppointedLeader? _leader;
-
     public LeaderAnswer Order(LeaderRound round)
     {
-        if (_leader?.Appointment != round.Appointment)
-            _leader = new(round.Appointment);
+        // The replica passes a new appointment to have the leader's state discarded. That happens when the cluster's
+        // configuration has changed, or when an earlier call has failed or its answer was refused.
+        if (_leader is null || _appointment != round.Appointment)
+        {
+            _appointment = round.Appointment;
+            _leader = new(_appointment.Replica, _appointment.Options);
+            _rounds = 0;
+        }
+
+        // All requests are queued before any is proposed, so that requests that arrived together share a batch.
         foreach (var input in round.Inputs)
             _leader.Take(round.Now, input);
-        return _leader.ProposeBatches(round.Now);
+        _effects.Clear();
+        _leader.Poll(round.Now, _effects);
+        return new([.. _effects.Effects], ++_rounds, _leader.Queued, _leader.Outstanding);
     }
 }

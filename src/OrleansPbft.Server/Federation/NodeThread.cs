@@ -25,7 +25,7 @@ internal sealed class NodeThread(HostClock clock) : IDisposable, IThreadPoolWork
 
         void Run()
         {
-            LeaderCall leader = new InlineLeader().Order;
+            LeaderCall leader = new AppointedLeader().Order;
             lease.WakeWith(Wake);
             for (Poller.Poll(TimeSpan.Zero); !lease.IsRevoked; Poller.Poll(TimeUntil(node.WakeAt)))
             {

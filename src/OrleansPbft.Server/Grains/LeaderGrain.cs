@@ -24,23 +24,11 @@ namespace OrleansPbft.Server;
 internal sealed class LeaderGrain(IPeers peers, HostClock clock) : Grain, ILeaderGrain
 {
     /// <summary>The queue of requests, the next sequence number, and the proposals that are not executed yet.</summary>
-    private AppointedLeader? _leader;
+    private readonly AppointedLeader _leader = new();
 
-    public Task<InProcess<LeaderAnswer>> Order(InProcess<LeaderRound> round)
-    {
-        var (appointment, now, inputs) = round.Value;
-
-        // An appointment is a token that says which queue the replica expects this grain to hold. The replica passes a
-        // new token to make the grain discard its state. That happens when the cluster's configuration has changed,
-        // when an earlier call has failed, or when the replica has refused an earlier answer.
-        if (_leader?.Appointment != appointment)
-            _leader = new(appointment);
-
-        // All requests are queued before any is proposed, so that requests that arrived together share a batch.
-        foreach (var input in inputs)
-            _leader.Take(now, input);
-        return Task.FromResult(new InProcess<LeaderAnswer>(_leader.ProposeBatches(now)));
-    }
+    /// <summary>Queues the new requests, and returns the batches that are due, each with its sequence number.</summary>
+    public Task<InProcess<LeaderAnswer>> Order(InProcess<LeaderRound> round) =>
+        Task.FromResult(new InProcess<LeaderAnswer>(_leader.Order(round.Value)));
 
     public Task Broadcast(InProcess<SignedProposal> proposal)
     {

@@ -6,8 +6,8 @@ namespace OrleansPbft.Simulator.Cluster;
 internal sealed class SimulatedLeader(VirtualTime time, LoopOptions options)
 {
     private readonly Prng _random = new(options.LeaderSeed ^ (ulong)time.Now.Microseconds);
-    private InlineLeader _current = new();
-    private InlineLeader _twin = new();
+    private AppointedLeader _current = new();
+    private AppointedLeader _twin = new();
 
     public Action<Occurrence> OnMishap { get; init; } = static _ => { };
 

@@ -176,7 +176,7 @@ public sealed class WriteCostTests(ITestOutputHelper output) : IDisposable
             (
                 new(new ReplicaHost(cluster, id, [new KeyValueStore()], ReplicaStorage.Of(journal), resources)),
                 disk,
-                new InlineLeader().Order
+                new AppointedLeader().Order
             )
         );
         _owned.Add(_replicas[^1].Node);

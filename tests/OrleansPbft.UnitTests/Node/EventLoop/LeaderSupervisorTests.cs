@@ -52,7 +52,7 @@ public sealed class LeaderSupervisorTests
     {
         Ask(client: 1);
         _primary.Loop.Deliver(new(default, 0, Verified: Proposals[0]));
-        _primary.Leader = new InlineLeader().Order;
+        _primary.Leader = new AppointedLeader().Order;
 
         Ask(client: 2);
         _primary.Run();

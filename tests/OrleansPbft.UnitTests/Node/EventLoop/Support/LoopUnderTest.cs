@@ -47,7 +47,7 @@ internal sealed class LoopUnderTest : IEnvelopeSink
 
     public ReplicaLoop Loop { get; }
 
-    public LeaderCall Leader { get; set; } = new InlineLeader().Order;
+    public LeaderCall Leader { get; set; } = new AppointedLeader().Order;
 
     /// <inheritdoc cref="ReplicaLoop.Step"/>
     public bool Step() => Loop.Step(Leader);
