@@ -23,7 +23,13 @@ public sealed partial class ReadmeTests
     {
         await using var silo = ProgramProcess.Start(
             "Quickstart",
-            ["--urls", "http://127.0.0.1:0", "--Pbft:PrimaryTerm=01:00:00"]
+            [
+                "--urls",
+                "http://127.0.0.1:0",
+                "--Pbft:PrimaryTerm=01:00:00",
+                "--Pbft:SilenceTimeout=01:00:00",
+                "--Pbft:RequestTimeout=00:01:00",
+            ]
         );
         var address = (await silo.LineAsync("  dashboard")).Split(' ')[^1];
         await silo.LineAsync("alice is a teller.");

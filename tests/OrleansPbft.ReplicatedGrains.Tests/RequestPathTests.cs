@@ -13,7 +13,9 @@ public sealed class RequestPathTests
         using var silo = await HostTests.StartAsync(typeof(Kettle), add: builder => builder.AddIncomingGrainCallFilter(
                 call =>
                 {
-                    seen.Enqueue($"{call.Grain.GetType().Name}.{call.MethodName}");
+                    // Orleans passes the timers of its own system targets through the filter too.
+                    if (call.Grain is not SystemTarget && !IsRoundWithoutRequests(call))
+                        seen.Enqueue($"{call.Grain.GetType().Name}.{call.MethodName}");
                     (call.Grain as Server.ClientGrain as IGrainBase)?.DeactivateOnIdle();
                     return call.Invoke();
                 }
@@ -31,4 +33,10 @@ public sealed class RequestPathTests
         );
         await silo.StopAsync(TestContext.Current.CancellationToken);
     }
+
+    /// <summary>A replica also calls its leader for time-outs, which can fall between any two other calls.</summary>
+    private static bool IsRoundWithoutRequests(IIncomingGrainCallContext call) =>
+        call.MethodName == "Order"
+        && call.Request.GetArgument(0) is Server.InProcess<Node.LeaderRound> round
+        && !round.Value.Inputs.Any(static input => input.Kind == Core.LeaderInputKind.Order);
 }

@@ -36,9 +36,16 @@ public sealed class SmokeTests(SharedSilos silos, BrowserFixture browser)
         await using var page = await browser.OpenAsync(silo.Address);
 
         await page.PutAsync(Hostile, Hostile);
-        await page.Page.GetByRole(AriaRole.Button, new() { Name = "Get", Exact = true }).ClickAsync();
 
-        await Expect(page.Answer).ToContainTextAsync("by quorum read");
+        // On a busy machine the client gives up on a quorum read, and has the read ordered.
+        await Poll.UntilNoneAsync(async () =>
+        {
+            await page.Page.GetByRole(AriaRole.Button, new() { Name = "Get", Exact = true }).ClickAsync();
+            await Expect(page.Answer).Not.ToHaveAttributeAsync("aria-busy", "true");
+            var answer = await page.Answer.InnerTextAsync();
+            return answer.Contains("by quorum read", StringComparison.Ordinal) ? null : answer;
+        });
+
         await Expect(page.Answer.Locator("strong")).ToHaveTextAsync($"{Hostile} = {Hostile}");
         Assert.Equal(0, await page.Answer.Locator("img, script").CountAsync());
         await Expect(page.Page).ToHaveTitleAsync("OrleansPbft");

@@ -183,8 +183,18 @@ public sealed class RequestPathTests
         Assert.Equal(8 + 1, _calls.Seen.Count(static name => name == "ClientGrain.Relay"));
     }
 
-    private static void BePatient(PbftOptions options) =>
-        options.Protocol = options.Protocol with { PrimaryTerm = TimeSpan.FromDays(1) };
+    /// <summary>Keeps the view, however long a test or the machine holds up the primary.</summary>
+    internal static void BePatient(PbftOptions options)
+    {
+        options.ClientTimeout = SafetyNet.Limit;
+        options.Protocol = options.Protocol with
+        {
+            PrimaryTerm = TimeSpan.FromDays(1),
+            SilenceTimeout = SafetyNet.Limit,
+            RequestTimeout = SafetyNet.Limit,
+            ViewChangeTimeout = options.Protocol.MaxViewChangeTimeout,
+        };
+    }
 
     private Task<TestSilo> StartLocalAsync() =>
         TestSilo.StartWithAsync(silo => Observe(silo.AddPbftLocalCluster(BePatient)));

@@ -76,7 +76,7 @@ public sealed class TelemetryTests
     {
         var cancelled = TestContext.Current.CancellationToken;
         await using var silo = await TestSilo.StartWithAsync(static silo =>
-            silo.AddPbftLocalCluster().AddPbftEndpoints(TestSilo.AnyPort)
+            silo.AddPbftLocalCluster(RequestPathTests.BePatient).AddPbftEndpoints(TestSilo.AnyPort)
         );
         await using var outside = await PbftClient.ConnectAsync(silo.Address, cancellationToken: cancelled);
         using var caller = Client.Spans.Adopt(

@@ -38,10 +38,14 @@ internal sealed class SlotDiagram
         for (var i = 0; Batch is { Requests: > 0 } && i < slots.Length; i++)
         {
             var isKept = slots[i] is { ExecutedAt: not 0 } slot && slot.First.Id == Batch.First.Id;
+
+            // A forwarded copy of the request can arrive after the slot has copied the request's record. So the current record
+            // is preferred, unless that has been overwritten since.
+            var current = scope.IsHosted(i) ? findRequest(i, Batch.First.Id) : default;
             _requests[i] =
-                isKept ? slots[i]!.First
-                : scope.IsHosted(i) ? findRequest(i, Batch.First.Id)
-                : default;
+                isKept && (current.Id != Batch.First.Id || current.ArrivedAt != slots[i]!.First.ArrivedAt)
+                    ? slots[i]!.First
+                    : current;
         }
 
         var isProposed = _known.Any(slot =>
