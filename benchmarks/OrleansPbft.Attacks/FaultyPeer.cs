@@ -80,6 +80,7 @@ internal sealed class FaultyPeer : IDisposable
 
     private void Repeat(Action send)
     {
+        // The sleep keeps this thread from spinning while all links are full, which would take a core from the silos.
         for (var links = _services.GetRequiredService<ReplicaLinks>(); !_isStopped; Thread.Sleep(1))
         {
             Targets = links

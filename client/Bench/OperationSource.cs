@@ -9,7 +9,7 @@ namespace OrleansPbft.ClientConsole.Bench;
 /// </summary>
 internal sealed class OperationSource
 {
-    /// <summary>An upper bound on the bytes of a result, excluding its value.</summary>
+    /// <summary>The most bytes that the result of a key-value operation has in addition to the value read.</summary>
     public const int ResultOverheadBytes = 32;
 
     private readonly BenchOptions _options;

@@ -13,7 +13,10 @@ namespace OrleansPbft.Server;
 internal interface IClientConnector
 {
     /// <summary>Makes the client of a <see cref="ClientGrain"/>. The grain disposes of the result.</summary>
-    /// <param name="key">Signs the requests, and is not disposed with the client; null for a new key.</param>
+    /// <param name="key">
+    /// Signs the requests, and is not disposed with the client; null for a new key. Silos that share no Orleans cluster
+    /// (a federation) always sign with their own client key, because the other silos may admit no other key.
+    /// </param>
     /// <param name="mailbox">
     /// The grain's queue for arriving replies. Unused if the transport verifies the replies on a thread of its own.
     /// </param>

@@ -92,6 +92,7 @@ internal sealed class HostedNode : IDisposable
     }
 
     /// <summary>Waits for the last iteration, and closes the node.</summary>
+    /// <remarks>This method blocks, because a service container may be disposed of synchronously.</remarks>
     public void Dispose()
     {
         StopAsync().GetAwaiter().GetResult();

@@ -33,6 +33,7 @@ internal sealed class OutboxWorker(
 
     private static readonly TimeSpan MaxAttempt = TimeSpan.FromMinutes(5);
     private static readonly TimeSpan MaxBackoff = TimeSpan.FromMinutes(1);
+
     // The outbox is also polled at this interval, because a starting replica may load requests without signalling a
     // change.
     private static readonly TimeSpan Recheck = TimeSpan.FromSeconds(5);
