@@ -76,3 +76,13 @@ mistake "a member enters its own epoch again" "$remembers" \
   'pointer + 1 .. newest' 'pointer .. newest'
 mistake "a retired key survives a crash" "$remembers" \
   'retired -> erase_keys()' 'retired'
+
+model=(endorsement -DN=4)
+innocent="a request fails only if correct replicas differ or cannot finish it"
+mistake "f endorsements prove an outcome" "a correct replica has computed each outcome" '(F + 1)' '(F)'
+mistake "an outcome needs f + 2 endorsements" "$innocent" '(F + 1)' '(F + 2)'
+mistake "2f endorsements prove a failure" "$innocent" '(2 * F + 1)' '(2 * F)'
+mistake "replicas with another first outcome count for the failure of the second request" "$innocent" \
+  'first[a] >= TO_FAIL' 'first[a] >= TO_ACCEPT && received >= TO_FAIL'
+mistake "a failure needs all endorsements" "the correct replicas' endorsements settle a request" '(2 * F + 1)' '(N)'
+mistake "the primary decides with 2f endorsements" "a deterministic draft is accepted whole" '(F + F + 1)' '(F + F)'

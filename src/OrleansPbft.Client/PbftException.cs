@@ -115,7 +115,13 @@ public sealed class PbftResultDroppedException(SequenceNumber sequence)
 /// <param name="status">See <see cref="Status"/>.</param>
 /// <param name="message">The service's reason.</param>
 public sealed class PbftOperationException(OperationStatus status, string message)
-    : PbftException(status == OperationStatus.Rejected ? "rejected" : "failed", message, mayHaveExecuted: false)
+    : PbftException(
+        status == OperationStatus.Rejected ? "rejected"
+            : status == OperationStatus.NotAgreed ? "not-agreed"
+            : "failed",
+        message,
+        mayHaveExecuted: false
+    )
 {
     /// <summary>
     /// Says whether the service rejected the operation, failed, or produced a result that was too large.
@@ -125,11 +131,19 @@ public sealed class PbftOperationException(OperationStatus status, string messag
     /// <summary>The exception that a replicated grain threw; null if none did.</summary>
     internal ExceptionDetails? Details { get; init; }
 
+    /// <param name="call">What has failed, such as <c>Account/alice.Deposit</c>.</param>
+    internal static PbftOperationException NotAgreed(string call) =>
+        new(
+            OperationStatus.NotAgreed,
+            $"The replicas did not agree on the outcome of {call}, so nothing changed. The code is not deterministic, for example because it reads its machine's clock, or it hangs or ends its process. 'pbft doctor' and the silos' logs say what differed."
+        );
+
     /// <summary>Returns the data of a result that is <see cref="OperationStatus.Done"/>.</summary>
     /// <exception cref="PbftOperationException">The result has any other status.</exception>
     internal static ReadOnlyMemory<byte> ThrowUnlessDone(in OperationResult result) =>
         result.Status switch
         {
+            OperationStatus.NotAgreed => throw NotAgreed("this operation"),
             OperationStatus.Done => result.Data,
             OperationStatus.Rejected => throw new PbftOperationException(
                 result.Status,

@@ -98,6 +98,17 @@ internal interface IReplicaState
     /// <summary>True if the replicated access list admits the client.</summary>
     bool IsAllowed(ClientId client);
 
+    // ServiceWorker and Endorser
+
+    /// <summary>The job that reads the tables now, so that nothing may change them; null if there is none.</summary>
+    ServiceJob? RunningJob { get; }
+
+    /// <summary>True if the state is sound, no job is running, and the executor has nothing to do first.</summary>
+    bool MayStartJob { get; }
+
+    /// <summary>The last trial that has ended; null before the first.</summary>
+    EndorsedTrial? LastTrial { get; }
+
     // RequestPool
 
     bool HasPendingRequests { get; }

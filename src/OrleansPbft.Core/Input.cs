@@ -81,6 +81,15 @@ internal enum InputKind : byte
     /// instance has an empty queue, and does not know the next sequence number.
     /// </summary>
     LeaderReplaced,
+
+    /// <summary>A DRAFT arrived, from the primary or from our own leader, every request in it authenticated.</summary>
+    Draft,
+
+    Endorsement,
+
+    FetchOutcomes,
+
+    Outcomes,
 }
 
 /// <summary>
@@ -161,6 +170,14 @@ internal readonly struct Input
 
     public Chunks Chunks => (Chunks)_subject!;
 
+    public Draft Draft => (Draft)_subject!;
+
+    public Endorsement Endorsement => (Endorsement)_subject!;
+
+    public FetchOutcomes FetchOutcomes => (FetchOutcomes)_subject!;
+
+    public FetchedOutcomes Outcomes => (FetchedOutcomes)_subject!;
+
     public Reply Reply => (Reply)_subject!;
 
     public Read Read => (Read)_subject!;
@@ -208,6 +225,14 @@ internal readonly struct Input
     public static Input Of(FetchChunks fetch) => new(InputKind.FetchChunks, fetch);
 
     public static Input Of(Chunks chunks) => new(InputKind.Chunks, chunks);
+
+    public static Input Of(Draft message) => new(InputKind.Draft, message);
+
+    public static Input Of(Endorsement message) => new(InputKind.Endorsement, message);
+
+    public static Input Of(FetchOutcomes message) => new(InputKind.FetchOutcomes, message);
+
+    public static Input Of(FetchedOutcomes message) => new(InputKind.Outcomes, message);
 
     public static Input Of(Reply reply) => new(InputKind.Reply, reply);
 

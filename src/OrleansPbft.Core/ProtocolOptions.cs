@@ -215,6 +215,15 @@ public sealed record ProtocolOptions
 
     internal long MaxStateBytes => (long)MaxStateMiB << 20;
 
+    /// <summary>The most bytes of the requests in a batch with outcomes. A single request always fits.</summary>
+    internal int MaxDraftBytes => Math.Max(MaxRequestBytes, MaxBatchBytes / 4);
+
+    /// <summary>The most bytes of the outcomes in one batch, and so of one call. The largest results always fit.</summary>
+    internal int MaxOutcomeBytes => Math.Max(MaxBatchBytes / 4 * 3, 2 * MaxResultBytes);
+
+    /// <summary>Once the rows that a trial has changed weigh this much, its other requests are skipped.</summary>
+    internal long MaxTrialWeight => MaxChangedWeightInBatch - MaxChangedWeight;
+
     internal long LedgerBytes => (long)LedgerMiB << 20;
 
     /// <summary>

@@ -24,6 +24,9 @@ internal sealed class Replica : IReplicaState
     private readonly BatchFetcher _batchFetcher;
     private readonly StateTransfer _stateTransfer;
     private readonly StateDonor _donor;
+    private readonly ServiceWorker _worker;
+    private readonly Endorser _endorser;
+    private readonly EndorsementCollector _collector;
     private readonly ReplicaComponent[] _components;
 
     /// <summary>
@@ -47,12 +50,14 @@ internal sealed class Replica : IReplicaState
         // The components are polled in this order. The Leader, which makes the batches, must learn that this replica is
         // the primary before the request pool sends it requests. The pacemaker checks the view's time-outs only after
         // execution and the pool are up to date.
+        // The components that run grain code come last, because no batch can be executed while that code runs.
         _components =
         [
+            _worker = new(_context),
             _executor = new(_context, state),
             _checkpointer = new(_context, state.Store),
             _stateTransfer = new(_context, state),
-            _reads = new(_context, state),
+            _collector = new(_context, state.Endorsed),
             _leader = new(_context, state),
             _requests = new(_context),
             _pacemaker = new(_context),
@@ -62,6 +67,8 @@ internal sealed class Replica : IReplicaState
             _viewChanger,
             _donor = new(_context, state),
             new Scrubber(_context, state.Store.Storage),
+            _endorser = new(_context, state, _worker),
+            _reads = new(_context, state, _worker),
         ];
     }
 
@@ -141,6 +148,12 @@ internal sealed class Replica : IReplicaState
     IEnumerable<StateSnapshot> IReplicaState.KeptStates => _checkpointer.KeptStates;
 
     bool IReplicaState.HasPendingRequests => Pending > 0;
+
+    ServiceJob? IReplicaState.RunningJob => _worker.Job;
+
+    bool IReplicaState.MayStartJob => _worker.Job is null && !_checkpointer.NeedsState && _executor.IsIdle;
+
+    EndorsedTrial? IReplicaState.LastTrial => _endorser.LastTrial;
 
     bool IReplicaState.HasOpenWork => Array.Exists(_components, static component => component.HasOpenWork);
 
@@ -274,12 +287,15 @@ internal sealed class Replica : IReplicaState
         );
 
     /// <summary>
-    /// Returns true if the sender is a peer. Proposals and votes may also come from this replica itself, because the
-    /// host feeds our own leader's proposals back as inputs.
+    /// Returns true if the sender is a peer. Drafts, endorsements, proposals and votes may also come from this replica
+    /// itself, because the host feeds our own messages of those kinds back as inputs.
     /// </summary>
     private bool IsValidSender(ReplicaId sender, InputKind kind) =>
         _context.Options.Cluster.Contains(sender)
-        && (sender != _context.Self || kind is InputKind.PrePrepare or InputKind.Vote);
+        && (
+            sender != _context.Self
+            || kind is InputKind.PrePrepare or InputKind.Vote or InputKind.Draft or InputKind.Endorsement
+        );
 
     private void Route(in Input input)
     {
@@ -298,6 +314,22 @@ internal sealed class Replica : IReplicaState
             case InputKind.Vote:
                 _pacemaker.OnHeard(input.Vote.Sender, input.Vote.View);
                 _agreement.OnVote(input.Vote);
+                break;
+            case InputKind.Draft:
+                _pacemaker.OnHeard(input.Draft.Sender, input.Draft.View);
+                if (input.Draft.Sender == _context.Self)
+                    _collector.OnOwnDraft(input.Draft);
+                _endorser.OnDraft(input.Draft);
+                break;
+            case InputKind.Endorsement:
+                _collector.OnEndorsement(input.Endorsement);
+                break;
+            case InputKind.FetchOutcomes:
+                _endorser.OnFetchOutcomes(input.FetchOutcomes);
+                break;
+            case InputKind.Outcomes:
+                if (!_endorser.TryCompare(input.Outcomes))
+                    _collector.OnOutcomes(input.Outcomes);
                 break;
             case InputKind.Checkpoint:
                 _checkpointer.OnCheckpoint(input.Checkpoint);
@@ -370,7 +402,17 @@ internal sealed class Replica : IReplicaState
                 _requests.OnExecuted(executed);
                 _leader.OnExecuted(executed);
                 _pacemaker.OnExecuted(executed);
+                _endorser.OnExecuted(executed);
                 _synchronizer.OnExecuted();
+                break;
+            case ReplicaEvent.ServiceJobEnded { Job: Trial trial, IsValid: true }:
+                _endorser.OnTried(trial);
+                break;
+            case ReplicaEvent.ServiceJobEnded { Job: ReadJob read, IsValid: true }:
+                _reads.OnAnswered(read);
+                break;
+            case ReplicaEvent.DraftEndorsed endorsed:
+                _leader.OnEndorsed(endorsed.Batch);
                 break;
             case ReplicaEvent.CheckpointReached reached:
                 _checkpointer.OnCheckpointReached(reached.Snapshot);
@@ -421,6 +463,7 @@ internal sealed class Replica : IReplicaState
             case ReplicaEvent.StateRestored restored:
                 _checkpointer.OnStateRestored(restored.Snapshot);
                 _donor.OnStateRestored();
+                _worker.DiscardResult();
                 _agreement.Resume();
                 _viewChanger.Resume();
                 _synchronizer.ResetBackOff();
@@ -442,6 +485,7 @@ internal sealed class Replica : IReplicaState
                 _viewChanger.OnStalled();
                 _batchFetcher.OnStalled();
                 _leader.OnStalled();
+                _collector.OnStalled();
                 break;
         }
     }

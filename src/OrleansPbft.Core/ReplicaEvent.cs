@@ -63,4 +63,10 @@ internal abstract record ReplicaEvent
     /// time-out.
     /// </summary>
     public sealed record Stalled : ReplicaEvent;
+
+    /// <summary>A trial or a read has ended. Its result is not valid if the state was lost or replaced meanwhile.</summary>
+    public sealed record ServiceJobEnded(ServiceJob Job, bool IsValid) : ReplicaEvent;
+
+    /// <summary>Our leader's draft has its outcome and endorsements, and can be proposed.</summary>
+    public sealed record DraftEndorsed(Batch Batch) : ReplicaEvent;
 }

@@ -56,6 +56,7 @@ internal sealed class ReplicaHost : IDisposable
             Faults = Wire.Faults,
             Observer = Observers,
             Wake = resources.Wake,
+            ServiceHost = resources.ServiceHost,
             RunInBackground = resources.RunInBackground,
             EnvelopesPerIteration = resources.EnvelopesPerIteration,
             VerifiesInParallel = resources.VerifiesInParallel,

@@ -115,19 +115,6 @@ internal static partial class Log
     public static partial void FailureNotLogged(this ILogger log, string operation, string type);
 
     [LoggerMessage(
-        1208,
-        LogLevel.Critical,
-        "The call {Call} of the client {Client} at {Sequence} halts this replica with {Type}. It may do so at every replica, and again after a restart"
-    )]
-    public static partial void CallHalts(
-        this ILogger log,
-        string call,
-        ClientId client,
-        SequenceNumber sequence,
-        string type
-    );
-
-    [LoggerMessage(
         3005,
         LogLevel.Debug,
         "A connection between silos ended, and this silo could not check whether the primary is still there"

@@ -236,6 +236,14 @@ internal sealed class OrderedStore
         return true;
     }
 
+    /// <summary>Follows writes that the replica has made in this store's table.</summary>
+    public void OnWritten(IReadOnlyList<RowWrite> writes)
+    {
+        Revision = BinaryPrimitives.ReadInt64LittleEndian(_table.Header);
+        if (writes.Any(static write => write.Key.Span is [HiddenMark, ..]))
+            (_mayHaveHidden, _withoutHidden) = (true, EmptyRanges.None);
+    }
+
     /// <summary>Returns the range of the hidden prefix that covers a key, or null if the key is visible.</summary>
     /// <remarks>
     /// The search is not charged to the operation, or one client's deletions could exhaust the work budget of other

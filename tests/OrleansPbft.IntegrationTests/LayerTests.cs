@@ -21,8 +21,8 @@ public sealed partial class LayerTests
     {
         ["Core"] = (
             "",
-            "Primitives | . Agreement Checkpoints Clients Encoding Execution Messages Ordering Pacemaker Quorums "
-                + "Requests Scheduling State Synchronization"
+            "Primitives | . Agreement Checkpoints Clients Encoding Endorsement Execution Messages Ordering Pacemaker "
+                + "Quorums Requests Scheduling State Synchronization"
         ),
         ["Security"] = ("Core", "Files | . | Keys | Signatures | SessionKeys | Envelopes"),
         ["Services"] = ("Core Security", ". | KeyValue | Clients | Ledger | Configuration"),

@@ -272,9 +272,6 @@ public sealed class FrozenTests : IDisposable, IGrainServiceObserver
 
     void IGrainServiceObserver.OnOutboxChanged() { }
 
-    // The exception reaches the test anyway.
-    void IGrainServiceObserver.OnHalting(string call, in OperationContext context, Exception failure) { }
-
     private static string PathOf(string release, string name) => Path.Combine(release, name);
 
     /// <summary>Reads the filings of the archive "second" from an export, without the product's code.</summary>

@@ -55,24 +55,15 @@ public sealed class TesterTests
     }
 
     [Fact]
-    public async Task The_call_that_halts_a_replica_is_logged_although_its_caller_catches_everything()
+    public async Task A_call_that_exhausts_the_stack_is_not_agreed_although_its_caller_catches_everything()
     {
-        using var log = new CapturedLog();
-        using var factory = LoggerFactory.Create(logging => logging.AddProvider(log));
         var services = new ServiceCollection().AddSingleton(new Fees(1)).BuildServiceProvider();
-        var monitor = new GrainMonitor(
-            new(TimeProvider.System, NullLogger<Server.FailureLog>.Instance),
-            factory.CreateLogger<GrainMonitor>()
-        );
-        var service = new ReplicatedGrainService(new([typeof(Careless)], services)) { Observer = monitor };
-        var call = new GrainCall(nameof(Careless), "a", nameof(ICareless.Use), [JsonElement.Parse("\"ignores\"")]);
-        var operation = call.Encode();
+        var careless = new ReplicatedGrainTester(services, typeof(Careless)).GetGrain<ICareless>("a");
 
-        Assert.Throws<InsufficientExecutionStackException>(() =>
-            service.Apply(operation, new(new(7), new(1), new(9), 0, 0), new System.Buffers.ArrayBufferWriter<byte>())
-        );
+        var failure = await Assert.ThrowsAsync<PbftOperationException>(() => careless.Use("ignores"));
 
-        Assert.Matches(@"Careless/a\.Use of the client 0+7 at n9 halts this replica", await log.LineAsync("halts"));
+        Assert.Equal(OperationStatus.NotAgreed, failure.Status);
+        Assert.Contains("Careless/a.Use", failure.Message, StringComparison.Ordinal);
     }
 
     public interface ICareless : IReplicatedGrain, IGrainWithStringKey

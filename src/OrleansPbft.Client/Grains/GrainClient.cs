@@ -90,6 +90,8 @@ internal sealed class GrainClient(IPbftClient client) : IGrainCaller
                 ? _service.QueryAsync([call.Encode()], cancellationToken)
                 : _service.SubmitAsync([call.Encode()], cancellationToken)
         );
+        if (outcome.Results[0].Status == OperationStatus.NotAgreed)
+            throw PbftOperationException.NotAgreed(GrainCall.NameIn(call.Encode()) ?? call.Call);
         try
         {
             var result = ServiceJson.Decode<JsonElement>(

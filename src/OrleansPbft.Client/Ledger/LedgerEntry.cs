@@ -80,6 +80,7 @@ public sealed record LedgerCall(string Service, ReadOnlyMemory<byte> Operation, 
             OperationStatus.Rejected =>
                 $"rejected: {Quote(Encoding.UTF8.GetBytes(GrainClient.SplitDetails(Encoding.UTF8.GetString(Result.Data.Span)).Message))}",
             OperationStatus.Failed => "failed",
+            OperationStatus.NotAgreed => "not done, because the replicas did not agree on its outcome",
             OperationStatus.ResultTooLarge => "not done, because its request had no room left",
             _ when Service == GrainCall.Service && Result.Data.Span.SequenceEqual("null"u8) => "done, without a value",
             _ when Service == GrainCall.Service && DescribeGrainResult() is { } json => EscapeInvisible(json),

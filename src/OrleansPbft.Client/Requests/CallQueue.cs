@@ -1,3 +1,5 @@
+using OrleansPbft.Core;
+
 namespace OrleansPbft.Client;
 
 /// <summary>
@@ -22,7 +24,7 @@ internal sealed class CallQueue<TCall>(Func<ClientContext> context, Lock gate, A
     public bool IsNearlyFull => 2 * Count > _maxShared;
 
     /// <summary>True if the first call could share its request with calls that are still to come.</summary>
-    public bool IsFirstShared => _calls.First?.Value is { NeedsOwnRequest: false } first && MayShare(first);
+    public bool IsFirstShared => _calls.First?.Value is { MaxShared: > 1 } first && MayShare(first);
 
     /// <summary>
     /// True for a moment after a shared request has completed, while its callers' continuations run. Those callers
@@ -56,14 +58,14 @@ internal sealed class CallQueue<TCall>(Func<ClientContext> context, Lock gate, A
     public TCall[] Take(out bool isShared)
     {
         isShared = MayShare(_calls.First!.Value);
-        var limit = isShared && !_calls.First.Value.NeedsOwnRequest ? _maxShared : 1;
+        var limit = isShared ? Math.Min(_maxShared, _calls.First.Value.MaxShared) : 1;
         List<TCall> taken = [];
         var bytes = 0L;
         for (var node = _calls.First; node is not null && taken.Count < limit; )
         {
             var call = node.Value;
             node = node.Next;
-            if (taken.Count > 0 && (!MayShare(call) || call.NeedsOwnRequest))
+            if (taken.Count > 0 && !MayJoin(call, taken[0]))
                 continue;
             bytes += call.Operations[0].Length;
             if (taken.Count > 0 && context().RequestBytes(taken.Count + 1, bytes) > context().Protocol.MaxRequestBytes)
@@ -81,6 +83,15 @@ internal sealed class CallQueue<TCall>(Func<ClientContext> context, Lock gate, A
     /// </summary>
     public void Complete(TCall[] calls, BundleOutcome outcome, Action<TCall, BundleOutcome> accept)
     {
+        if (calls.Length > 1 && outcome.Results[0].Status == OperationStatus.NotAgreed)
+        {
+            // One of the calls is to blame, and none has changed anything. Halving the request finds that call.
+            foreach (var call in calls)
+                call.MaxShared = (calls.Length + 1) / 2;
+            Requeue(calls);
+            return;
+        }
+
         for (var i = 0; i < calls.Length; i++)
         {
             if (calls.Length == 1)
@@ -94,7 +105,7 @@ internal sealed class CallQueue<TCall>(Func<ClientContext> context, Lock gate, A
         // Results fill the size-limited reply in order, so the first call had nearly all of the space. If even its
         // result did not fit, sharing again cannot help, and the call is retried alone. Requeue skips the calls that
         // have ended.
-        calls[0].NeedsOwnRequest = true;
+        calls[0].MaxShared = 1;
         Requeue(calls);
         AdjustSize(calls.Length, outcome);
         if (IsPaused || calls.Length == 1)
@@ -141,4 +152,11 @@ internal sealed class CallQueue<TCall>(Func<ClientContext> context, Lock gate, A
     /// consecutively, so an operation whose result did not fit in a shared reply could not be retried alone.
     /// </summary>
     private bool MayShare(QueuedCall call) => context().Options.SharesRequests && call.Operations.Length == 1;
+
+    /// <summary>Replicas try the calls of grains before they order them, so a request has the calls of only one service.</summary>
+    private bool MayJoin(QueuedCall call, QueuedCall first) =>
+        MayShare(call)
+        && call.MaxShared == first.MaxShared
+        && ServiceAddress.Find(call.Operations[0].Span, context().Info.Services.Count)
+            == ServiceAddress.Find(first.Operations[0].Span, context().Info.Services.Count);
 }

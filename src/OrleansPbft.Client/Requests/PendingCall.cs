@@ -24,10 +24,10 @@ internal abstract class QueuedCall(ReadOnlyMemory<byte>[] operations, Instant su
     public LinkedListNode<QueuedCall>? Node { get; set; }
 
     /// <summary>
-    /// True if the call must not be combined with other calls in one request, because its result did not fit in a
-    /// shared reply.
+    /// The most calls that may be combined in the request of this call. The limit falls when the result did not fit in
+    /// a shared reply, or when the replicas did not agree on the outcome of a shared request.
     /// </summary>
-    public bool NeedsOwnRequest { get; set; }
+    public int MaxShared { get; set; } = int.MaxValue;
 
     public bool HasEnded => Task.IsCompleted;
 

@@ -7,6 +7,7 @@ namespace OrleansPbft.Core;
 /// <summary>The canonical encoding of a batch, which its digest covers (docs/reference/wire-format.md).</summary>
 /// <remarks>
 /// timestamp (i64, 0 or more) ‖ count (u32) ‖ count × (length (u32) ‖ the request's signed envelope), little-endian.
+/// A <see cref="BatchOutcome"/> may follow.
 /// </remarks>
 internal static class BatchEncoding
 {
@@ -41,6 +42,40 @@ internal static class BatchEncoding
         return new(timestamp, requests, encoding, DigestOf(encoding));
     }
 
+    /// <summary>Adds an outcome to a draft.</summary>
+    public static Batch Encode(Batch draft, BatchOutcome outcome)
+    {
+        var encoding = GC.AllocateUninitializedArray<byte>(draft.Encoding.Length + outcome.EncodedBytes);
+        var writer = new WireWriter(encoding);
+        writer.WriteBytes(draft.Encoding.Span);
+        outcome.Write(ref writer);
+        return new(draft.Timestamp, draft.Requests, encoding, DigestOf(encoding));
+    }
+
+    public static int ListBytes(ImmutableArray<ReadOnlyMemory<byte>> items) =>
+        sizeof(uint) + items.Sum(static item => sizeof(uint) + item.Length);
+
+    /// <summary>Writes count (u32) ‖ count × (length (u32) ‖ bytes).</summary>
+    public static void WriteList(ref WireWriter writer, ImmutableArray<ReadOnlyMemory<byte>> items) =>
+        MessageEncoding.WriteOperations(ref writer, items.AsSpan());
+
+    /// <summary>Reads what <see cref="WriteList"/> writes, as slices.</summary>
+    public static bool TryReadList(ref WireReader reader, int maxCount, out ImmutableArray<ReadOnlyMemory<byte>> items)
+    {
+        items = [];
+        if (!reader.TryReadLength(out var count) || count > Math.Min(maxCount, reader.Remaining / sizeof(uint)))
+            return false;
+        var read = new ReadOnlyMemory<byte>[count];
+        for (var i = 0; i < read.Length; i++)
+        {
+            if (!reader.TryReadLength(out var length) || !reader.TryReadBytes(length, out read[i]))
+                return false;
+        }
+
+        items = ImmutableCollectionsMarshal.AsImmutableArray(read);
+        return true;
+    }
+
     /// <summary>
     /// Splits the encoding of a batch into its timestamp and its requests' envelopes. The envelopes are slices of the
     /// input, and are neither parsed nor verified here.
@@ -65,10 +100,6 @@ internal static class BatchEncoding
         if (count > (uint)(reader.Remaining / RequestHeaderBytes))
             return RejectReason.Malformed;
 
-        var requestBytes = reader.Remaining - ((int)count * RequestHeaderBytes);
-        if (requestBytes > limits.MaxBatchRequestBytes)
-            return RejectReason.TooLarge;
-
         var read = new ReadOnlyMemory<byte>[count];
         for (var i = 0; i < read.Length; i++)
         {
@@ -76,7 +107,9 @@ internal static class BatchEncoding
                 return RejectReason.Malformed;
         }
 
-        if (reader.Remaining > 0)
+        if (reader.Position - HeaderBytes - (read.Length * RequestHeaderBytes) > limits.MaxBatchRequestBytes)
+            return RejectReason.TooLarge;
+        if (reader.Remaining > 0 && BatchOutcome.TryRead(encoding[reader.Position..], read.Length) is null)
             return RejectReason.Malformed;
         timestamp = new(microseconds);
         envelopes = ImmutableCollectionsMarshal.AsImmutableArray(read);

@@ -81,7 +81,8 @@ internal static class EnvelopeEncoding
     /// Returns true for the kinds that need only a MAC. A MAC convinces only its receiver, which is enough for messages
     /// that are never relayed or shown as proof.
     /// </summary>
-    public static bool IsMaced(MessageKind kind) => kind is MessageKind.Pack or MessageKind.Batch || IsPacked(kind);
+    public static bool IsMaced(MessageKind kind) =>
+        kind is MessageKind.Pack or MessageKind.Batch or MessageKind.Draft or MessageKind.Outcomes || IsPacked(kind);
 
     /// <summary>
     /// Returns true for a client's request. Nothing in <paramref name="envelope"/> need be authenticated yet.
@@ -137,6 +138,7 @@ internal static class EnvelopeEncoding
                 or MessageKind.Reply
                 or MessageKind.ReadReply
                 or MessageKind.FetchBatch
+                or MessageKind.FetchOutcomes
                 or MessageKind.FetchChunks
                 or MessageKind.Chunks;
 

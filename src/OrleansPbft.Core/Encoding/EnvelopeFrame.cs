@@ -71,7 +71,8 @@ internal readonly struct EnvelopeFrame
     public ReadOnlyMemory<byte> Payload { get; private init; }
 
     /// <summary>Returns true for the kinds that carry the encoding of a batch behind their tag.</summary>
-    public static bool HasPayload(MessageKind kind) => kind is MessageKind.PrePrepare or MessageKind.Batch;
+    public static bool HasPayload(MessageKind kind) =>
+        kind is MessageKind.PrePrepare or MessageKind.Batch or MessageKind.Draft or MessageKind.Outcomes;
 
     /// <summary>
     /// Returns a frame for one message inside a PACK, an envelope that carries several messages. The PACK's tag

@@ -64,7 +64,10 @@ internal static class MessageEncoding
         kind switch
         {
             MessageKind.Request or MessageKind.Read => limits.MaxRequestBytes - EnvelopeEncoding.SignedBytes(kind),
-            MessageKind.PrePrepare or MessageKind.Prepare or MessageKind.Commit => ProposalBodyBytes,
+            MessageKind.PrePrepare or MessageKind.Prepare or MessageKind.Commit or MessageKind.Draft =>
+                ProposalBodyBytes,
+            MessageKind.Endorsement => Endorsement.BodyBytesOf(limits.MaxBatchRequests),
+            MessageKind.Outcomes => sizeof(long),
             MessageKind.Checkpoint => CheckpointBodyBytes,
             MessageKind.Reply => MinReplyBodyBytes + limits.MaxResultsBytes + Digest.Bytes,
             MessageKind.Status => StatusBodyBytes,
@@ -73,7 +76,7 @@ internal static class MessageEncoding
             MessageKind.StableCheckpoint => limits.MaxCertificateBytes,
             MessageKind.ViewChange => limits.MaxViewChangeBodyBytes,
             MessageKind.NewView => limits.MaxNewViewBodyBytes,
-            MessageKind.FetchBatch or MessageKind.Batch => BatchBodyBytes,
+            MessageKind.FetchBatch or MessageKind.Batch or MessageKind.FetchOutcomes => BatchBodyBytes,
             MessageKind.FetchChunks => ChunkEncoding.FetchBytes(Core.FetchChunks.MaxIds),
             MessageKind.Chunks => ChunkEncoding.MaxChunksBytes,
             MessageKind.ReadReply => MinReadReplyBodyBytes + limits.MaxResultsBytes,
@@ -143,6 +146,17 @@ internal static class MessageEncoding
                 if (reason == RejectReason.None)
                     input = Input.Of(new FetchBatch(sequence, digest, frame.Replica));
                 return reason;
+            case MessageKind.Endorsement:
+                return AsInput(Endorsement.TryRead(frame), out input);
+            case MessageKind.FetchOutcomes:
+                return AsInput(
+                    TryReadBatchName(frame, out sequence, out digest) == RejectReason.None
+                        ? new FetchOutcomes(sequence, digest, frame.Replica)
+                        : null,
+                    out input
+                );
+            case MessageKind.Outcomes:
+                return AsInput(FetchedOutcomes.TryRead(frame, limits), out input);
             case MessageKind.FetchChunks:
                 reason = ChunkEncoding.TryRead(frame, limits, out FetchChunks? fetch);
                 if (reason == RejectReason.None)
@@ -460,5 +474,11 @@ internal static class MessageEncoding
             )
         );
         return RejectReason.None;
+    }
+
+    private static RejectReason AsInput(IPeerMessage? message, out Input input)
+    {
+        input = message?.AsInput() ?? default;
+        return message is null ? RejectReason.Malformed : RejectReason.None;
     }
 }

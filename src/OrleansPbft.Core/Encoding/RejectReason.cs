@@ -87,4 +87,7 @@ internal enum RejectReason : byte
     /// A replica passed on a message that only its author may send, such as a vote, a fetch or a session key.
     /// </summary>
     Repeated,
+
+    /// <summary>The endorsements of a proposed batch do not prove its outcome.</summary>
+    UnprovenOutcome,
 }

@@ -28,10 +28,20 @@ internal sealed class WireLimits
         MaxOperationsPerRequest = options.MaxOperationsPerRequest;
         MaxBatchRequests = options.MaxBatchSize;
         MaxBatchRequestBytes = options.MaxBatchBytes;
+        var endorsement =
+            sizeof(uint)
+            + EnvelopeEncoding.SignedBytes(MessageKind.Endorsement)
+            + Endorsement.BodyBytesOf(options.MaxBatchSize);
+        var endorsed =
+            options.MaxDraftBytes
+            + BatchOutcome.MinBytes
+            + options.MaxOutcomeBytes
+            + (options.MaxBatchSize * sizeof(uint))
+            + (Verdict.NeededToFail(options.Cluster) * endorsement);
         MaxBatchEncodingBytes =
             BatchEncoding.HeaderBytes
             + (options.MaxBatchSize * BatchEncoding.RequestHeaderBytes)
-            + options.MaxBatchBytes;
+            + Math.Max(options.MaxBatchBytes, endorsed);
 
         // Add room for the status of every operation, so that a reply can report failures however small MaxResultBytes
         // is.

@@ -24,7 +24,10 @@ internal sealed class Executor(ReplicaContext context, ReplicatedState state) : 
     public long StateSize => state.Size;
 
     /// <summary>Now, if a committed batch is ready but the scheduler has postponed it. Otherwise never.</summary>
-    public override Instant NextDue => NextBatch is null ? Instant.Never : Now;
+    public override Instant NextDue => NextBatch is null || Replica.RunningJob is not null ? Instant.Never : Now;
+
+    /// <summary>True unless a committed batch waits to be executed.</summary>
+    public bool IsIdle => NextBatch is null;
 
     private Batch? NextBatch =>
         Replica.IsDiverged || state.IsCheckpointDue || HasEnded || IsStateLost
@@ -83,6 +86,8 @@ internal sealed class Executor(ReplicaContext context, ReplicatedState state) : 
     /// </summary>
     public override void Poll()
     {
+        if (Replica.RunningJob is not null)
+            return;
         AdvanceCheckpoint();
         var sequence = LastExecuted.Next;
         if (Context.Events.Count > 0 || NextBatch is not { } batch || !Context.Scheduler.TryBeginBatch())
@@ -95,6 +100,7 @@ internal sealed class Executor(ReplicaContext context, ReplicatedState state) : 
             Self,
             CanReply ? Context.Output : _discarded,
             Context.Scheduler,
+            Replica.LastTrial,
             isOwnProposal: IsPrimary && Replica.FindSlot(sequence) is { Proposal: not null, Reproposed: null }
         );
         _discarded.Clear();

@@ -5,13 +5,19 @@ namespace OrleansPbft.Core;
 /// Reads do not depend on the view, so they continue during a view change. Each answer names the last executed batch,
 /// so the client can tell that a replica is behind.
 /// </remarks>
-internal sealed class ReadHandler(ReplicaContext context, ReplicatedState state) : ReplicaComponent(context)
+internal sealed class ReadHandler(ReplicaContext context, ReplicatedState state, ServiceWorker worker)
+    : ReplicaComponent(context)
 {
     private readonly Queue<(Read Read, SequenceNumber Prepared)> _waiting = [];
+    private readonly ReadQueue _forWorker = new();
     private readonly LongPolls _polls = new(context.Options.MaxPendingRequests);
     private readonly IWatchedService? _watched = state.Services.OfType<IWatchedService>().FirstOrDefault();
     private readonly Dictionary<ClientId, long> _waitingByClient = []; // in the units of RoomOf
     private long _usedRoom;
+
+    /// <summary>The reads of throttled clients are looked at again after this time.</summary>
+    public override Instant NextDue =>
+        !_forWorker.IsEmpty && Replica.MayStartJob ? Now.Plus(Options.BusyRetryAfter / 5) : Instant.Never;
 
     /// <summary>
     /// False while the state differs from the certified state, is unusable after a storage error, or is not durable.
@@ -51,19 +57,9 @@ internal sealed class ReadHandler(ReplicaContext context, ReplicatedState state)
 
         var prepared = Replica.HighestPrepared;
         if (prepared <= state.LastExecuted || HasGapBelow(prepared))
-        {
             Answer(read, prepared);
-        }
-        else if (_waitingByClient.GetValueOrDefault(read.Client) + RoomOf(read) <= Options.MaxPendingBytes - _usedRoom)
-        {
+        else if (TryUseRoom(read, prepared))
             _waiting.Enqueue((read, prepared));
-            UseRoom(read.Client, RoomOf(read));
-        }
-        else
-        {
-            Report(ProtocolEventKind.RefusedBusy, default, amount: _waiting.Count);
-            Send(read, prepared, ReadStatus.Busy, RetryHint.Encode(Options.BusyRetryAfter));
-        }
     }
 
     /// <summary>
@@ -87,6 +83,49 @@ internal sealed class ReadHandler(ReplicaContext context, ReplicatedState state)
             if (CanAnswer && !Context.Scheduler.TryRequeue(resumed))
                 OnRead(resumed);
         }
+
+        while (
+            !_forWorker.IsEmpty
+            && Context.Events.Count == 0
+            && Replica.MayStartJob
+            && _forWorker.Take(Context.Scheduler) is { } next
+        )
+        {
+            UseRoom(next.Client, -RoomOf(next));
+            if (CanAnswer && Replica.IsAllowed(next.Client))
+                worker.Start(new ReadJob(state.OpenSandbox(), next));
+        }
+    }
+
+    /// <summary>Sends what a job has read. No batch was executed meanwhile.</summary>
+    /// <remarks>A read that could not be finished gets no answer. Its client has it ordered, and learns the outcome then.</remarks>
+    public void OnAnswered(ReadJob job)
+    {
+        if (job.Problem is { } problem)
+            Emit(
+                Effect.Report(
+                    ProtocolEventKind.CallAbandoned,
+                    Replica.View,
+                    default,
+                    $"{state.Describe(job.Read.Operations)}: {problem}"
+                )
+            );
+        else if (CanAnswer)
+            SendOrKeep(job.Read, job.Read.WaitedFor!.Value, job.Results!, job.Awaited);
+    }
+
+    /// <summary>Takes room for a read that must wait. If its client has too much waiting, answers Busy and returns false.</summary>
+    private bool TryUseRoom(Read read, SequenceNumber prepared)
+    {
+        if (_waitingByClient.GetValueOrDefault(read.Client) + RoomOf(read) <= Options.MaxPendingBytes - _usedRoom)
+        {
+            UseRoom(read.Client, RoomOf(read));
+            return true;
+        }
+
+        Report(ProtocolEventKind.RefusedBusy, default, amount: _waiting.Count);
+        Send(read, prepared, ReadStatus.Busy, RetryHint.Encode(Options.BusyRetryAfter));
+        return false;
     }
 
     /// <summary>
@@ -122,12 +161,21 @@ internal sealed class ReadHandler(ReplicaContext context, ReplicatedState state)
     private void Answer(Read read, SequenceNumber prepared)
     {
         Invariant.Require(CanAnswer, "a read is answered only from a right and durable state");
-        var results = state.Query(read, out _);
-        var awaited = _watched?.TakeAwaited();
-        if (
-            results is not null
-            && (awaited is null || read.Operations.Length > 1 || !_polls.TryAdd(read, awaited, results, Now))
-        )
+        if (state.IsProgramAgreed && state.Endorsed.Find(read.Operations[0].Span) is not null)
+        {
+            if (TryUseRoom(read, prepared))
+                _forWorker.Add(read.AfterWaitingFor(prepared));
+        }
+        else if (state.Query(read, out _) is { } results)
+        {
+            SendOrKeep(read, prepared, results, _watched?.TakeAwaited());
+        }
+    }
+
+    /// <param name="awaited">The topics for which the answer waits; null if it does not.</param>
+    private void SendOrKeep(Read read, SequenceNumber prepared, byte[] results, string[]? awaited)
+    {
+        if (awaited is null || read.Operations.Length > 1 || !_polls.TryAdd(read, awaited, results, Now))
             Send(read, prepared, ReadStatus.Answered, results);
     }
 

@@ -26,4 +26,22 @@ internal sealed class Batch(
     public ReadOnlyMemory<byte> Encoding { get; } = encoding;
 
     public Digest Digest { get; } = digest;
+
+    /// <summary>The endorsed outcomes of its first requests; null in a draft, and if no request needs endorsements.</summary>
+    public BatchOutcome? Outcome { get; } =
+        BatchOutcome.TryRead(encoding[DraftBytes(requests, encoding)..], requests.Length);
+
+    /// <summary>The digest that the batch had without its <see cref="Outcome"/>.</summary>
+    public Digest DraftDigest { get; } =
+        DraftBytes(requests, encoding) is var bytes && bytes < encoding.Length
+            ? BatchEncoding.DigestOf(encoding.Span[..bytes])
+            : digest;
+
+    private static int DraftBytes(ImmutableArray<Request> requests, ReadOnlyMemory<byte> encoding)
+    {
+        var bytes = BatchEncoding.HeaderBytes;
+        foreach (var request in requests)
+            bytes += BatchEncoding.RequestHeaderBytes + request.Envelope.Length;
+        return Math.Min(bytes, encoding.Length);
+    }
 }

@@ -68,4 +68,16 @@ internal enum MessageKind : byte
 
     /// <summary>HEALTH: a replica's condition, for the health checks of its peers.</summary>
     Health = 20,
+
+    /// <summary>⟨DRAFT, v, n, d⟩ of the primary, with the requests that all replicas are to try.</summary>
+    Draft = 21,
+
+    /// <summary>⟨ENDORSEMENT, n, d, b, c*, i⟩: the digests of what replica i has computed for a draft.</summary>
+    Endorsement = 22,
+
+    /// <summary>⟨FETCH-OUTCOMES, n, d, i⟩: replica i asks for what the receiver has computed for a draft.</summary>
+    FetchOutcomes = 23,
+
+    /// <summary>⟨OUTCOMES, n, o*, i⟩: what replica i has computed for a draft.</summary>
+    Outcomes = 24,
 }

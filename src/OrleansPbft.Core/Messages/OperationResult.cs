@@ -24,6 +24,12 @@ public enum OperationStatus : byte
     /// limit, in UTF-8.
     /// </summary>
     ResultTooLarge = 3,
+
+    /// <summary>
+    /// The replicas computed different outcomes for the request, or could not finish it. So one of its calls is not
+    /// deterministic, hangs, or ends its process. All operations of the request have this status, and nothing changed.
+    /// </summary>
+    NotAgreed = 4,
 }
 
 /// <summary>One operation's result.</summary>

@@ -22,6 +22,9 @@ internal sealed class Leader(ReplicaId self, ProtocolOptions options)
     private readonly PipelineLoad _load = new(period: options.RequestTimeout / 20);
     private readonly SessionCounter _sessions = new(period: options.RequestTimeout / 20, options.MaxBatchSize);
     private CongestionWindow _window = new(options);
+    private DraftOrder _draftOrder = new();
+    private EndorsedServices _services;
+    private Batch? _draft; // for _next. Nothing else is proposed until it has its outcome
     private View _view;
     private Instant _viewBeganAt;
     private bool _leads;
@@ -98,20 +101,37 @@ internal sealed class Leader(ReplicaId self, ProtocolOptions options)
     {
         Advance(now);
 
+        if (_draft is { Outcome: not null } endorsed)
+        {
+            _draft = null;
+            _draftOrder.OnEndorsed(endorsed, _services);
+            Propose(endorsed, output);
+        }
+
         // The state's changes since the last checkpoint have reached their memory limit. So until the next checkpoint
         // (_defersUntil), execution would skip ("defer") every request. Fill the sequence numbers up to there with
         // empty batches. They ignore the pipeline limit, so the queued requests wait for one round of votes instead of
         // up to CheckpointInterval / Pipeline rounds.
-        while (_leads && Queued > 0 && _next <= _defersUntil && _next <= _stableCheckpoint.Plus(_options.LogWindow))
-            Propose([], output);
+        while (
+            _leads
+            && _draft is null
+            && Queued > 0
+            && _next <= _defersUntil
+            && _next <= _stableCheckpoint.Plus(_options.LogWindow)
+        )
+            Propose(Encode([]), output);
         while (IsTimeToPropose(output))
         {
-            Propose(TakeBatch(), output);
+            var requests = TakeBatch();
+            if (_services.Mask != 0 && requests.Any(_services.Includes))
+                SendDraft(requests, output);
+            else
+                Propose(Encode(requests), output);
             Invariant.RequireAtMost(_outstanding.Count, _options.Pipeline, "the pipeline is within its limit");
         }
 
         Invariant.RequireAtMost(_queue.Count, _known.Count, "a request is queued at most once");
-        _load.SetIdle(_outstanding.Count == 0 && (_burst is null || _queue.Count == 0));
+        _load.SetIdle(_outstanding.Count == 0 && _draft is null && (_burst is null || _queue.Count == 0));
     }
 
     private void Advance(Instant now)
@@ -155,6 +175,7 @@ internal sealed class Leader(ReplicaId self, ProtocolOptions options)
             _known.Clear();
             _outstanding.Clear();
             _window = new(_options);
+            (_draft, _draftOrder) = (null, new());
             (_expected, _burst) = (0, null);
             _lastTook = _options.MaxBatchDelay;
         }
@@ -163,6 +184,20 @@ internal sealed class Leader(ReplicaId self, ProtocolOptions options)
         _stableCheckpoint = SequenceNumber.Max(_stableCheckpoint, update.StableCheckpoint);
         _requestedCheckpoint = SequenceNumber.Max(_requestedCheckpoint, update.RequestedCheckpoint);
         _defersUntil = SequenceNumber.Max(_defersUntil, update.DefersUntil);
+        _services = update.Services;
+        if (_leads && update.Draft is { } draft && draft.Sequence == _next)
+        {
+            // The draft of an earlier leader has requests that the replica sends again, and that must not be queued.
+            if (_draft is null)
+            {
+                List<RequestId> drafted = [.. draft.Batch.Requests.Select(static request => request.Id)];
+                _queue.Drop(drafted, _known);
+                _known.UnionWith(drafted);
+            }
+
+            _draft = draft.Batch;
+        }
+
         if (update.Evicted is { } evicted)
             _queue.Drop(evicted, _known);
         Finish(update.Deferred);
@@ -215,7 +250,7 @@ internal sealed class Leader(ReplicaId self, ProtocolOptions options)
     /// </remarks>
     private bool IsTimeToPropose(EffectBuffer output)
     {
-        if (!_leads || _outstanding.Count >= _options.Pipeline || _window.Room == 0)
+        if (!_leads || _draft is not null || _outstanding.Count >= _options.Pipeline || _window.Room == 0)
             return false;
         if (_next > _stableCheckpoint.Plus(_options.LogWindow))
             return false;
@@ -303,16 +338,12 @@ internal sealed class Leader(ReplicaId self, ProtocolOptions options)
     /// Proposes the next batch. The proposal is made durable first, then sent to every replica, our own
     /// included.
     /// </summary>
-    private void Propose(ImmutableArray<Request> content, EffectBuffer output)
+    private void Propose(Batch batch, EffectBuffer output)
     {
         Invariant.Require(_leads, "only the primary of an active view proposes");
         Invariant.RequireAbove(_next, _lastProposed, "no sequence number is proposed twice in a view");
         Invariant.RequireAtMost(_next, _stableCheckpoint.Plus(_options.LogWindow), "a proposal is in the window");
 
-        // Take the timestamp from our own clock only. The log may hold any time that a faulty primary invented, and
-        // backups would refuse a proposal that continued from there.
-        var timestamp = new Instant(Math.Clamp(_now.Microseconds + _wallOffset, 0, WireLimits.MaxTimestamp));
-        var batch = BatchEncoding.Encode(timestamp, content);
         var proposal = new PrePrepare(_view, _next, batch, self);
         Invariant.RequireAtMost(batch.Requests.Length, _options.MaxBatchSize, "a batch is within its limit");
         if (_next == _requestedCheckpoint)
@@ -329,14 +360,32 @@ internal sealed class Leader(ReplicaId self, ProtocolOptions options)
         output.Add(Effect.Broadcast(proposal));
     }
 
+    /// <summary>Has all replicas try a batch, our own included. They do so once they have executed the batches before it.</summary>
+    private void SendDraft(ImmutableArray<Request> requests, EffectBuffer output)
+    {
+        _draft = Encode(_draftOrder.Sort(requests, _services));
+        output.Add(Effect.Broadcast(new Draft(_view, _next, _draft, self)));
+    }
+
+    // Take the timestamp from our own clock only. The log may hold any time that a faulty primary invented, and
+    // backups would refuse a proposal that continued from there.
+    private Batch Encode(ImmutableArray<Request> requests) =>
+        BatchEncoding.Encode(new(Math.Clamp(_now.Microseconds + _wallOffset, 0, WireLimits.MaxTimestamp)), requests);
+
     private ImmutableArray<Request> TakeBatch()
     {
         var requests = ImmutableArray.CreateBuilder<Request>(Math.Min(_options.MaxBatchSize, _queue.Count));
         var (bytes, room) = (BatchEncoding.HeaderBytes, _window.Room);
+        var (envelopeBytes, isDraft) = (0, false);
         while (requests.Count < _options.MaxBatchSize && room > 0 && _queue.Peek() is { } request)
         {
             bytes += RequestQueue.BytesOf(request);
-            if (bytes > _options.MaxBatchBytes && requests.Count > 0)
+            envelopeBytes += request.Envelope.Length;
+            isDraft |= _services.Includes(request);
+            if (
+                (bytes > _options.MaxBatchBytes || (isDraft && envelopeBytes > _options.MaxDraftBytes))
+                && requests.Count > 0
+            )
                 break;
             requests.Add(_queue.Take());
             room -= request.Envelope.Length;

@@ -13,8 +13,12 @@ internal sealed class LeaderUpdater(ReplicaContext context, ReplicatedState stat
     // repair, because it cannot be sure which sequence numbers it had used.
     private View? _divergedIn;
     private LeaderUpdate? _sent;
+    private Draft? _draft; // the last draft that was accepted from any leader, with its outcome once that is endorsed
     private List<RequestId>? _evicted;
     private HashSet<RequestId>? _deferred;
+
+    /// <summary>The draft for the next proposal; null if no leader has sent such a draft.</summary>
+    private Draft? OpenDraft => _draft?.View == Replica.View && _draft.Sequence == _nextUnused ? _draft : null;
 
     private bool Leads =>
         IsPrimary && Replica.IsActive && !Replica.IsDiverged && _divergedIn != Replica.View && !Replica.HasEnded;
@@ -44,21 +48,37 @@ internal sealed class LeaderUpdater(ReplicaContext context, ReplicatedState stat
     /// A leader that has lost its state, or a second leader, proposes at numbers that are taken. Signing such a
     /// proposal would make a correct primary equivocate. The replica exists only once, and after a restart its journal
     /// says which numbers are taken. So this check alone ensures one proposal for each view and sequence number.
+    /// A draft (a batch whose grain calls the replicas try before it is proposed) is checked likewise, because the
+    /// backups would ignore a second draft for the same number.
     /// </remarks>
     public bool TryAcceptProposals(ReadOnlySpan<Effect> effects)
     {
-        var next = _nextUnused;
+        var (next, open) = (_nextUnused, OpenDraft);
         foreach (ref readonly var effect in effects)
         {
-            if (effect is not { Kind: EffectKind.Broadcast, Message: PrePrepare proposal })
-                continue;
-            if (!Leads || proposal.View != Replica.View || proposal.Sequence != next)
-                return false;
-            next = next.Next;
+            if (effect is { Kind: EffectKind.Broadcast, Message: Draft draft })
+            {
+                if (!Leads || draft.View != Replica.View || draft.Sequence != next || open is not null)
+                    return false;
+                open = draft;
+            }
+            else if (effect is { Kind: EffectKind.Broadcast, Message: PrePrepare proposal })
+            {
+                if (!Leads || proposal.View != Replica.View || proposal.Sequence != next)
+                    return false;
+                (next, open) = (next.Next, null);
+            }
         }
 
-        _nextUnused = next;
+        (_nextUnused, _draft) = (next, open);
         return true;
+    }
+
+    /// <summary>Has the leader propose its draft, to which the outcome and its endorsements are now attached.</summary>
+    public void OnEndorsed(Batch batch)
+    {
+        if (OpenDraft is { } open && open.Batch.Digest == batch.DraftDigest)
+            (_draft, _sent) = (open with { Batch = batch }, null);
     }
 
     public void OnExecuted(ReplicaEvent.BatchExecuted executed)
@@ -107,6 +127,8 @@ internal sealed class LeaderUpdater(ReplicaContext context, ReplicatedState stat
         {
             Evicted = _evicted,
             Deferred = _deferred,
+            Services = state.Endorsed,
+            Draft = leads ? OpenDraft : null,
             RequestedCheckpoint = state.RequestedCheckpoint,
             DefersUntil = state.DefersUntil,
         };

@@ -10,6 +10,16 @@ internal interface IReplicaScheduler
     /// <summary>Runs a job on any thread. Then sets <see cref="Job.IsDone"/> between two steps, and steps the replica.</summary>
     void Start(Job job);
 
+    /// <summary>Runs the application's code in the same way, but may abandon it. By default it runs at once.</summary>
+    void Start(ServiceJob job)
+    {
+        job.Run(monitor: null);
+        job.IsDone = true;
+    }
+
+    /// <summary>Returns true while a client has exceeded its share of the time.</summary>
+    bool IsThrottled(ClientId client) => false;
+
     /// <summary>Returns false if the next batch must wait for a later step, because messages need to leave first.</summary>
     bool TryBeginBatch();
 

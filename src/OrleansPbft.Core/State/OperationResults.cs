@@ -37,7 +37,7 @@ internal static class OperationResults
         {
             if (
                 !reader.TryReadByte(out var status)
-                || (OperationStatus)(status & ~Unrecorded) > OperationStatus.ResultTooLarge
+                || (OperationStatus)(status & ~Unrecorded) > OperationStatus.NotAgreed
                 || !reader.TryReadLength(out var length)
                 || !reader.TryReadBytes(length, out var data)
             )
@@ -165,6 +165,13 @@ internal sealed class OperationResultsBuilder : IBufferWriter<byte>
         _resultStart = _length;
         _length += OperationResults.ResultHeaderBytes;
         _room = 0;
+    }
+
+    /// <summary>Adds a whole result that no service writes.</summary>
+    public void Add(OperationStatus status, ReadOnlySpan<byte> data)
+    {
+        StartResult();
+        EndResult(status, data);
     }
 
     /// <summary>Ends the result. Its data is what was written since its start.</summary>

@@ -1,4 +1,4 @@
-using System.Buffers.Binary;
+using System.Collections.Immutable;
 using System.Text;
 
 namespace OrleansPbft.Core;
@@ -22,7 +22,6 @@ internal sealed class ReplicatedState
 
     private readonly ProtocolOptions _options;
     private readonly IStateMachine[] _services;
-    private readonly ICountedService[] _counted; // the services that count their steps
     private readonly IClientList? _clients; // one of the services; null if all clients are served
     private readonly IConfigurationService? _configuration; // the last service; null in a local cluster
     private readonly ILedger? _ledger; // one of the services; null if the cluster keeps none
@@ -34,10 +33,11 @@ internal sealed class ReplicatedState
     private long _uncommittedWork;
     private readonly Dictionary<ClientId, long> _workInBatch = [];
     private readonly HashSet<RequestId> _deferred = []; // in the last batch
-    private readonly OperationResultsBuilder _results = new();
+    private readonly OperationRunner _writes;
 
     // Reads have their own builder. They differ between replicas, so they must not influence ordered execution.
-    private readonly OperationResultsBuilder _readResults = new();
+    private readonly OperationRunner _reads;
+    private ServiceSandbox? _sandbox;
 
     /// <summary>Starts empty, before the first batch.</summary>
     /// <param name="cacheBytes">About how much memory the unchanged rows of one table may take.</param>
@@ -68,7 +68,9 @@ internal sealed class ReplicatedState
 
         _options = options;
         _services = services;
-        _counted = [.. services.OfType<ICountedService>()];
+        Endorsed = EndorsedServices.Of(services);
+        _writes = new(options, services, [.. services.OfType<ICountedService>()], ReportFailure);
+        _reads = new(options, services, [.. services.OfType<ICountedService>()], ReportFailure);
         _clients = services.OfType<IClientList>().SingleOrDefault();
         _configuration = services[^1] as IConfigurationService;
         _ledger = services.OfType<ILedger>().SingleOrDefault();
@@ -154,6 +156,15 @@ internal sealed class ReplicatedState
     public OperationFailureHandler? OnOperationFailed { get; set; }
 
     public int Sessions => _sessions.Count;
+
+    public EndorsedServices Endorsed { get; }
+
+    /// <summary>A digest of all outcomes that were applied so far. An outcome names the value on which it was computed.</summary>
+    /// <remarks>A recovery may lack a batch. This shows which later outcomes are void then.</remarks>
+    public Digest OutcomeChain => _sessions.OutcomeChain;
+
+    /// <inheritdoc cref="IConfigurationService.IsProgramAgreed"/>
+    public bool IsProgramAgreed => _configuration?.IsProgramAgreed != false;
 
     /// <summary>The services, in the order of the cluster.</summary>
     public IReadOnlyList<IStateMachine> Services => _services;
@@ -301,7 +312,16 @@ internal sealed class ReplicatedState
     /// <remarks>If the batch ends a checkpoint interval, this also computes the checkpoint.</remarks>
     internal bool Execute(SequenceNumber sequence, Batch batch, View view, ReplicaId self, EffectBuffer output)
     {
-        var isExecuted = Execute(sequence, batch, view, self, output, InlineScheduler.Instance, isOwnProposal: false);
+        var isExecuted = Execute(
+            sequence,
+            batch,
+            view,
+            self,
+            output,
+            InlineScheduler.Instance,
+            ownTrial: null,
+            isOwnProposal: false
+        );
         return isExecuted && (!IsCheckpointDue || TryCompleteCheckpoint(SealCheckpoint().TryBuild(Checkpoint.Rows)));
     }
 
@@ -337,6 +357,7 @@ internal sealed class ReplicatedState
         ReplicaId self,
         EffectBuffer output,
         IReplicaScheduler scheduler,
+        EndorsedTrial? ownTrial,
         bool isOwnProposal
     )
     {
@@ -354,7 +375,7 @@ internal sealed class ReplicatedState
             RequireState(); // another thread may have found damage just now
             if (!batch.Requests.IsEmpty)
             {
-                ExecuteRequests(batch, view, self, output, scheduler, isOwnProposal);
+                ExecuteRequests(batch, view, self, output, scheduler, ownTrial, isOwnProposal);
                 foreach (var service in _services)
                     service.EndBatch();
                 Commit();
@@ -384,10 +405,18 @@ internal sealed class ReplicatedState
     internal byte[]? Query(Read read, out long work)
     {
         using var culture = CommonCulture.Enter();
-        Begin(_readResults, read.Operations.Length);
+        _reads.Begin(read.Operations.Length);
         foreach (var operation in read.Operations)
-            Run(operation.Span, default(OperationContext) with { Client = read.Client }, _readResults, isRead: true);
-        var results = End(_readResults, out work);
+            _reads.Run(
+                operation.Span,
+                default(OperationContext) with
+                {
+                    Client = read.Client,
+                },
+                isRead: true,
+                EndorsedServiceOf(read.Operations[0].Span)
+            );
+        var results = _reads.End(out work);
         return IsLost ? null : results;
     }
 
@@ -395,11 +424,130 @@ internal sealed class ReplicatedState
     internal byte[] RunAlone(ReadOnlySpan<byte> operation, in OperationContext context, bool isRead, out long work)
     {
         using var culture = CommonCulture.Enter();
-        Begin(_results, operations: 1);
-        Run(operation, context, _results, isRead);
-        var results = End(_results, out work);
+        var service = EndorsedServiceOf(operation);
+        if (service is not null && !isRead)
+            return TryAndApplyAlone(
+                new(new(context.Client, default, 1), [operation.ToArray()], default),
+                context,
+                out work
+            );
+        _writes.Begin(operations: 1);
+        _writes.Run(operation, context, isRead, service);
+        var results = _writes.End(out work);
         Commit();
         return results;
+    }
+
+    /// <summary>Returns the sandbox for the next job, in which nothing is written yet.</summary>
+    internal ServiceSandbox OpenSandbox()
+    {
+        if (_sandbox is not { Problem: null })
+            _sandbox = new(_options, _services, _buffer, ReportFailure);
+        _sandbox.Reset();
+        return _sandbox;
+    }
+
+    /// <summary>Prepares the trial of a draft for the next sequence number; null if the state is not ready for that.</summary>
+    internal Trial? TryCreateTrial(Batch draft)
+    {
+        if (HasEnded || IsCheckpointDue)
+            return null;
+        try
+        {
+            var context = ContextOf(draft, LastExecuted.Next);
+            return new(
+                OpenSandbox(),
+                _options,
+                draft,
+                PredictAdmission(draft, context.Timestamp),
+                context,
+                OutcomeChain
+            );
+        }
+        catch (DamagedStateException)
+        {
+            ReportDamage();
+            return null;
+        }
+    }
+
+    /// <summary>Names the first few operations of a request or read of an endorsed service, for people.</summary>
+    internal string Describe(ImmutableArray<ReadOnlyMemory<byte>> operations)
+    {
+        const int MaxNamed = 3;
+        var service = EndorsedServiceOf(operations[0].Span);
+        var names = operations
+            .Take(MaxNamed)
+            .Select(operation => service?.Describe(ServiceAddress.Remove(operation, _services.Length).Span));
+        return string.Join(", ", names)
+            + (operations.Length > MaxNamed ? $" and {operations.Length - MaxNamed} more" : "");
+    }
+
+    private IEndorsedService? EndorsedServiceOf(ReadOnlySpan<byte> operation) =>
+        Endorsed.Find(operation) is { } index ? (IEndorsedService)_services[index] : null;
+
+    private void ReportFailure(ReadOnlySpan<byte> operation, Exception failure) =>
+        OnOperationFailed?.Invoke(operation, failure);
+
+    /// <summary>The context of a batch's first operation, if that batch is the next to be executed.</summary>
+    private OperationContext ContextOf(Batch batch, SequenceNumber sequence)
+    {
+        // The primary's clock may stand still or go back. The agreed time never does.
+        var time = Instant.Max(batch.Timestamp, new(LastTimestamp.Microseconds + 1));
+        return new(default, time, sequence, position: 0, seed: 0) { IsStateFull = Size >= _options.MaxStateBytes };
+    }
+
+    /// <summary>Finds the requests of a draft that its batch will execute, whichever of the earlier ones are skipped.</summary>
+    /// <remarks>A request that is left out by mistake is only deferred. The sessions do not change here.</remarks>
+    private bool[] PredictAdmission(Batch draft, Instant time)
+    {
+        var admitted = new bool[Endorsed.CountTried(draft)];
+        HashSet<RequestId> seen = [];
+        Dictionary<(ClientId, SessionId), long> highest = [];
+        var opened = 0;
+        for (var i = 0; i < admitted.Length && _buffer.ChangedWeight < _options.MaxChangedWeight; i++)
+        {
+            var id = draft.Requests[i].Id;
+            var isNew =
+                !highest.TryGetValue((id.Client, id.Session), out var highestSoFar) && _sessions.Find(id) is null;
+            admitted[i] =
+                seen.Add(id)
+                && id.Session.Expiry > time
+                && id.Number > highestSoFar - _options.SessionWindow
+                && FindAnswer(draft.Requests[i], time, default, default, isNew ? opened : 0) is null;
+            if (!admitted[i])
+                continue;
+            highest[(id.Client, id.Session)] = Math.Max(highestSoFar, id.Number);
+            opened += isNew ? 1 : 0;
+        }
+
+        return admitted;
+    }
+
+    private byte[] TryAndApplyAlone(Request request, OperationContext context, out long work)
+    {
+        Commit();
+        var trial = new Trial(
+            OpenSandbox(),
+            _options,
+            BatchEncoding.Encode(context.Timestamp, [request]),
+            [true],
+            context,
+            default
+        )
+        {
+            SeedAt = _ => context.Seed,
+        };
+        trial.Run(monitor: null);
+        var tried = trial.Finished.SingleOrDefault();
+        _writes.Begin(operations: 1);
+        if (tried is null)
+            FailAsNotAgreed(request, context, ledger: null);
+        else
+            Apply(request, context, tried.Outcome, tried.Traces, ledger: null);
+        Commit();
+        work = tried?.Work ?? 0;
+        return _writes.End(out _);
     }
 
     private void ExecuteRequests(
@@ -408,34 +556,59 @@ internal sealed class ReplicatedState
         ReplicaId self,
         EffectBuffer output,
         IReplicaScheduler scheduler,
+        EndorsedTrial? ownTrial,
         bool isOwnProposal
     )
     {
         using var culture = CommonCulture.Enter();
 
-        // The primary's clock may stand still or go back. The agreed time never does.
-        var next = new Instant(LastTimestamp.Microseconds + 1);
-        LastTimestamp = batch.Timestamp > next ? batch.Timestamp : next;
+        var context = ContextOf(batch, LastExecuted);
+        LastTimestamp = context.Timestamp;
         _sessions.Expire(LastTimestamp);
+        var agreed = batch.Outcome?.Base == OutcomeChain ? batch.Outcome : null;
+        var own = ownTrial?.IsOf(LastExecuted, batch.DraftDigest) == true ? ownTrial.Requests : [];
+        for (var i = 0; i < batch.Requests.Length; i++)
+        {
+            var request = batch.Requests[i];
 
-        var context = new OperationContext(default, LastTimestamp, LastExecuted, position: 0, seed: 0)
-        {
-            IsStateFull = Size >= _options.MaxStateBytes,
-        };
-        foreach (var request in batch.Requests)
-        {
             // A client that is charged much processing time gets throttled. A faulty primary could cause that by
             // proposing a correct client's request again and again. So only the replica that proposed the batch charges
             // the client for a request that is not executed.
             using var measured = new WorkloadScope(scheduler, WorkloadKind.Request, isOwnProposal ? request : null);
-            if (
-                Execute(batch, request, context with { Client = request.Id.Client }, view, self, scheduler) is { } reply
-            )
+            context = context with { Client = request.Id.Client };
+            var outcome = i < agreed?.Outcomes.Length ? agreed.Outcomes[i] : default;
+            var reply = FindAnswer(request, LastTimestamp, view, self);
+            if (reply is not null && !outcome.IsEmpty)
+            {
+                // The sessions differ from those of the trial, which only a recovery can cause. Later outcomes rely on this one.
+                _sessions.OutcomeChain = BatchOutcome.ChainOf(agreed!.Base, agreed.Outcomes.Take(i));
+                agreed = null;
+            }
+
+            var isNotAgreed = agreed is { FailsNext: true } && i == agreed.Outcomes.Length;
+            if (reply is null && (Endorsed.Includes(request) ? !outcome.IsEmpty || isNotAgreed : HasRoomFor(request)))
+            {
+                using var executing = new WorkloadScope(
+                    scheduler,
+                    request.Operations is [var only] && IsPoll(only.Span)
+                        ? WorkloadKind.ScheduledWork
+                        : WorkloadKind.Request,
+                    request
+                );
+                var traces = i < own.Length && own[i].Outcome.Span.SequenceEqual(outcome.Span) ? own[i].Traces : null;
+                reply = ReplyOf(request, Execute(batch, request, context, outcome, traces), view, self);
+            }
+
+            if (reply is not null)
                 output.Add(Effect.Answer(reply));
             else
                 _deferred.Add(request.Id);
             context = context with { Position = context.Position + request.Operations.Length };
         }
+
+        // A failure may change rows too, so it moves the chain.
+        if (agreed is not null)
+            _sessions.OutcomeChain = agreed.FailsNext ? Endorsement.Extend(agreed.Chain, [1]) : agreed.Chain;
     }
 
     private StateBuffer Open(StateSnapshot checkpoint) => new(checkpoint, _cacheBytes, ReportDamage);
@@ -452,6 +625,7 @@ internal sealed class ReplicatedState
         }
 
         (_buffer, _sessions) = (buffer, sessions);
+        _sandbox = null;
         _repairedDamage = Store.Storage.RepairedDamage;
         (LastExecuted, LastTimestamp) = (snapshot.Sequence, snapshot.Header.Timestamp);
         IsCheckpointDue = false;
@@ -506,38 +680,9 @@ internal sealed class ReplicatedState
             throw new DamagedStateException();
     }
 
-    private void Begin(OperationResultsBuilder results, int operations)
-    {
-        results.Start(operations, _options.MaxResultBytes - (_ledger is null ? 0 : OperationResults.LedgerIndexBytes));
-        foreach (var service in _counted)
-            service.BeginRequest();
-    }
-
-    /// <summary>
-    /// Returns the encoded results, and the <see cref="Work"/> that they took. A result that did not fit is charged as
-    /// a result of the maximum size.
-    /// </summary>
-    private byte[] End(OperationResultsBuilder results, out long work)
-    {
-        var bytes = results.ToArray();
-        work =
-            bytes.Length
-            + ((long)results.Oversized * _options.MaxResultBytes)
-            + ((long)results.Failures * Work.OfFailure);
-        foreach (var service in _counted)
-            work += service.Steps;
-        return bytes;
-    }
-
-    /// <summary>Returns the reply, or null if the request is deferred.</summary>
-    private Reply? Execute(
-        Batch batch,
-        Request request,
-        OperationContext context,
-        View view,
-        ReplicaId self,
-        IReplicaScheduler scheduler
-    )
+    /// <summary>Returns the reply to a request that a batch with this agreed time does not execute; else null.</summary>
+    /// <param name="opening">How many other sessions may be opened before the request.</param>
+    private Reply? FindAnswer(Request request, Instant time, View view, ReplicaId self, int opening = 0)
     {
         // A request can be ordered twice: after a retransmission, after a view change, or by a faulty primary. The
         // sessions are replicated state, so all correct replicas skip the same duplicates.
@@ -545,7 +690,7 @@ internal sealed class ReplicatedState
             return known;
         if (!Allows(request.Id.Client))
             return Reply.Refuse(request, view, ReplyStatus.NotListed, default, self);
-        if (request.Id.Session.Expiry > LastTimestamp.Plus(_options.MaxSessionLifetime))
+        if (request.Id.Session.Expiry > time.Plus(_options.MaxSessionLifetime))
         {
             var agreedTime = AgreedTimeEncoding.Encode(LastTimestamp, _options);
             return Reply.Refuse(request, view, ReplyStatus.ExpiryTooFar, agreedTime, self);
@@ -555,56 +700,128 @@ internal sealed class ReplicatedState
         if (request.Id.Number - (session?.Highest ?? 0) > _options.SessionWindow)
             return Reply.Refuse(request, view, ReplyStatus.AboveWindow, default, self);
 
-        // The work limit is for each client separately. With a shared limit, a faulty primary could censor a request by
-        // putting costly requests before it. The one shared limit within a batch is MaxChangedWeightInBatch, which is
-        // needed to bound the memory whatever the batch contains.
-        var before = _workInBatch.GetValueOrDefault(request.Id.Client);
-        if (
-            before >= _options.MaxClientWork
-            || _weightBeforeBatch >= _options.MaxChangedWeight
-            || _buffer.ChangedWeight >= _options.MaxChangedWeightInBatch
-        )
-            return null;
-        var sessionWork = _sessions.WorkDone;
-        var mayRun = _configuration?.IsProgramAgreed != false || request.Operations.All(IsForConfiguration);
-        session = mayRun ? session ?? _sessions.TryOpen(request.Id, _clients) : null;
-        if (session is null)
-            return Reply.Refuse(request, view, ReplyStatus.Busy, RetryHint.Encode(_options.RequestTimeout / 2), self);
+        var mayRun = IsProgramAgreed || request.Operations.All(IsForConfiguration);
+        return mayRun && (session is not null || _sessions.HasRoom(request.Id, _clients, opening))
+            ? null
+            : Reply.Refuse(request, view, ReplyStatus.Busy, RetryHint.Encode(_options.RequestTimeout / 2), self);
+    }
 
-        using var executing = new WorkloadScope(scheduler, WorkloadKind.Request, request);
-        Begin(_results, request.Operations.Length);
+    /// <summary>Returns false if a request of a built-in service must be deferred.</summary>
+    /// <remarks>
+    /// The work limit is for each client separately. With a shared limit, a faulty primary could censor a request by
+    /// putting costly requests before it. The one shared limit within a batch is MaxChangedWeightInBatch, which is
+    /// needed to bound the memory whatever the batch contains.
+    /// </remarks>
+    private bool HasRoomFor(Request request) =>
+        _workInBatch.GetValueOrDefault(request.Id.Client) < _options.MaxClientWork
+        && _weightBeforeBatch < _options.MaxChangedWeight
+        && _buffer.ChangedWeight < _options.MaxChangedWeightInBatch;
+
+    /// <summary>Executes a request that is admitted, and records it in its session and in the ledger.</summary>
+    /// <param name="outcome">Its endorsed outcome; empty if it is not agreed, or is for a built-in service.</param>
+    private CachedReply Execute(
+        Batch batch,
+        Request request,
+        OperationContext context,
+        ReadOnlyMemory<byte> outcome,
+        object?[]? traces
+    )
+    {
+        var sessionWork = _sessions.WorkDone;
+        var session = _sessions.Find(request.Id) ?? _sessions.TryOpen(request.Id, _clients)!;
+        _writes.Begin(request.Operations.Length);
         var firstIndex = _ledger?.Begin(request);
-        foreach (var operation in request.Operations)
-        {
-            using var measured = IsPoll(operation.Span)
-                ? new WorkloadScope(scheduler, WorkloadKind.ScheduledWork, request)
-                : default;
-            var seeded = context with { Seed = SeedOf(batch.Digest, context.Position) };
-            Run(operation.Span, seeded, _results, isRead: false);
-            RequireState();
-            if (_ledger?.TryAppend(context, operation.Span, _results.Last, WasPrivileged(operation.Span)) == false)
-                _results.MarkLastUnrecorded();
-            context = context with { Position = context.Position + 1 };
-        }
+        if (!Endorsed.Includes(request))
+            Run(batch, request, context);
+        else if (outcome.IsEmpty)
+            FailAsNotAgreed(request, context, _ledger);
+        else
+            Apply(request, context, outcome, traces, _ledger);
 
         if (firstIndex is { } index)
-            _results.WriteLedgerIndex(index);
-        var results = End(_results, out var work);
+            _writes.Results.WriteLedgerIndex(index);
+        var results = _writes.End(out var work);
         var reply = new CachedReply(request.Id.Number, context.Sequence, request.ComputeDigest(), results);
         _sessions.Record(session, reply);
         work += _sessions.WorkDone - sessionWork;
-        _workInBatch[request.Id.Client] = before + work;
+        _workInBatch[request.Id.Client] = _workInBatch.GetValueOrDefault(request.Id.Client) + work;
         if ((_uncommittedWork += work) > _options.MaxClientWork / 16)
         {
             Commit(); // so that ChangedWeight includes these changes when the next request is checked
             _uncommittedWork = 0;
         }
 
-        return ReplyOf(request, reply, view, self);
+        return reply;
+    }
+
+    private void Run(Batch batch, Request request, OperationContext context)
+    {
+        foreach (var operation in request.Operations)
+        {
+            _writes.Run(
+                operation.Span,
+                context with
+                {
+                    Seed = OperationRunner.SeedOf(batch.Digest, context.Position),
+                },
+                isRead: false,
+                endorsed: null
+            );
+            EndOperation(operation.Span, ref context, _ledger);
+        }
+    }
+
+    /// <summary>Takes a request's results and writes from its outcome. No code of the application runs.</summary>
+    private void Apply(
+        Request request,
+        OperationContext context,
+        ReadOnlyMemory<byte> encoded,
+        object?[]? traces,
+        ILedger? ledger
+    )
+    {
+        var index = Endorsed.Find(request.Operations[0].Span)!.Value;
+        var service = (IEndorsedService)_services[index];
+        var outcome = RequestOutcome.Read(encoded);
+        Invariant.Require(
+            OperationResults.TryRead(outcome.Results, out var results),
+            "a correct replica has computed the outcome"
+        );
+        var table = service.State;
+        table.CommitTo(_buffer.Tables[index + 1]);
+        outcome.ApplyTo(_buffer.Tables[index + 1]);
+        table.Rebase(_buffer.Tables[index + 1]);
+        service.OnWritten(outcome.Writes);
+        for (var i = 0; i < request.Operations.Length; i++)
+        {
+            _writes.Results.Add(results[i].Status, results[i].Data.Span);
+            service.OnApplied(context, outcome.Notes[i], traces?[i]);
+            EndOperation(request.Operations[i].Span, ref context, ledger);
+        }
+    }
+
+    private void FailAsNotAgreed(Request request, OperationContext context, ILedger? ledger)
+    {
+        if (request.Operations is [var only])
+            EndorsedServiceOf(only.Span)!.OnDiscarded(ServiceAddress.Remove(only, _services.Length).Span, context);
+        foreach (var operation in request.Operations)
+        {
+            _writes.Results.Add(OperationStatus.NotAgreed, []);
+            EndOperation(operation.Span, ref context, ledger);
+        }
+    }
+
+    /// <summary>Gives the ledger the operation whose result was just added, and moves on to the next position.</summary>
+    private void EndOperation(ReadOnlySpan<byte> operation, ref OperationContext context, ILedger? ledger)
+    {
+        RequireState();
+        if (ledger?.TryAppend(context, operation, _writes.Results.Last, WasPrivileged(operation)) == false)
+            _writes.Results.MarkLastUnrecorded();
+        context = context with { Position = context.Position + 1 };
     }
 
     private bool WasPrivileged(ReadOnlySpan<byte> lastOperation) =>
-        _results.Last.Status == OperationStatus.Done
+        _writes.Results.Last.Status == OperationStatus.Done
         && _services[ServiceAddress.Take(ref lastOperation, _services.Length)].WasLastPrivileged;
 
     private bool IsPoll(ReadOnlySpan<byte> operation) =>
@@ -626,67 +843,6 @@ internal sealed class ReplicatedState
         return _services
             .Zip(buffer.Tables.Skip(1))
             .All(static pair => pair.First.Restore(new(pair.Second)) && pair.First.State.TryMoveTo(pair.Second));
-    }
-
-    private static void ApplyWithoutGrowth(
-        IStateMachine service,
-        ReadOnlySpan<byte> operation,
-        in OperationContext context,
-        OperationResultsBuilder results
-    )
-    {
-        var before = service.State.Fork();
-        service.Apply(operation, context, results);
-        var (sizeBefore, size) = (before.Size, service.State.Size);
-        if (size > sizeBefore)
-            Invariant.Require(service.Restore(before), "a service can restore the state that it has just had");
-        StateQuota.Require(context, sizeBefore, size);
-    }
-
-    /// <summary>Runs one operation and adds its result.</summary>
-    private void Run(
-        ReadOnlySpan<byte> operation,
-        in OperationContext context,
-        OperationResultsBuilder results,
-        bool isRead
-    )
-    {
-        results.StartResult();
-        if (results.IsFull)
-        {
-            results.EndResult(OperationStatus.ResultTooLarge);
-            return;
-        }
-
-        try
-        {
-            var service = _services[ServiceAddress.Take(ref operation, _services.Length)];
-            if (_configuration?.IsProgramAgreed == false && service != _configuration)
-                throw new OperationRejectedException("The replicas have yet to agree on their program.");
-            if (isRead)
-                service.Query(operation, context.Client, results);
-            else if (context.IsStateFull && !service.ChecksQuota)
-                ApplyWithoutGrowth(service, operation, context, results);
-            else
-                service.Apply(operation, context, results);
-            results.EndResult(OperationStatus.Done);
-        }
-        catch (OperationRejectedException rejection)
-        {
-            OnOperationFailed?.Invoke(operation, rejection);
-            results.EndResult(OperationStatus.Rejected, Encoding.UTF8.GetBytes(rejection.Message));
-        }
-        catch (ResultTooLargeException tooLarge)
-        {
-            results.EndTooLarge(tooLarge.Sizes);
-        }
-        catch (Exception failure) when (isRead || !IsOfThisMachine(failure))
-        {
-            // Every replica runs the same code on the same state, so every replica gets here. The exception's text may
-            // differ between runtimes, so the result holds none of it.
-            OnOperationFailed?.Invoke(operation, failure);
-            results.EndResult(OperationStatus.Failed, default);
-        }
     }
 
     /// <summary>
@@ -722,17 +878,6 @@ internal sealed class ReplicatedState
             RequestDigest = cached.Request,
             KeyGeneration = request.KeyGeneration,
         };
-
-    private static ulong SeedOf(Digest batch, int position)
-    {
-        // The finaliser of SplitMix64, over the batch's digest and the operation's index in the batch.
-        Span<byte> bytes = stackalloc byte[Digest.Bytes];
-        batch.CopyTo(bytes);
-        var z = BinaryPrimitives.ReadUInt64LittleEndian(bytes) + ((ulong)(position + 1) * 0x9E3779B97F4A7C15);
-        z = (z ^ (z >> 30)) * 0xBF58476D1CE4E5B9;
-        z = (z ^ (z >> 27)) * 0x94D049BB133111EB;
-        return z ^ (z >> 31);
-    }
 
     private static Digest DigestOf(ProtocolOptions options, ClusterId cluster)
     {

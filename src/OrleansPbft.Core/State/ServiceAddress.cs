@@ -24,6 +24,10 @@ internal static class ServiceAddress
     public static bool IsFor(ReadOnlySpan<byte> operation, int service) =>
         !operation.IsEmpty && operation[0] == First + service;
 
+    /// <summary>Returns an operation as its service gets it.</summary>
+    public static ReadOnlyMemory<byte> Remove(ReadOnlyMemory<byte> operation, int services) =>
+        services == 1 || operation.IsEmpty ? operation : operation[1..];
+
     /// <summary>The index of an operation's service in a cluster with several; null if there is none.</summary>
     public static int? Find(ReadOnlySpan<byte> operation, int services) =>
         operation is [>= First and var address, ..] && address - First < services ? address - First : null;

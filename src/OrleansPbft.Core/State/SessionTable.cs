@@ -23,7 +23,7 @@ internal sealed class SessionTable(ProtocolOptions options)
     /// <summary>How much <see cref="Work"/> one batch spends on removing sessions: about 1,000 small rows.</summary>
     private const int RemovalWorkPerBatch = 1024 * Work.OfScannedRow;
 
-    private const int HeaderBytes = (2 * sizeof(long)) + ClientId.Bytes;
+    private const int HeaderBytes = (2 * sizeof(long)) + ClientId.Bytes + Digest.Bytes;
 
     private static readonly Comparer<Session> ByExpiry = Comparer<Session>.Create(
         static (left, right) => (left.Id.Value, left.Client.Value).CompareTo((right.Id.Value, right.Client.Value))
@@ -54,6 +54,9 @@ internal sealed class SessionTable(ProtocolOptions options)
     /// </summary>
     public Instant RemovedUpTo { get; private set; }
 
+    /// <inheritdoc cref="ReplicatedState.OutcomeChain"/>
+    public Digest OutcomeChain { get; set; }
+
     /// <summary>
     /// All sessions as rows, with <see cref="RemovedUpTo"/> and the last released session as its header.
     /// </summary>
@@ -66,6 +69,7 @@ internal sealed class SessionTable(ProtocolOptions options)
             writer.WriteInt64(RemovedUpTo.Microseconds);
             writer.WriteInt64(_lastReleased.Session);
             writer.WriteIdentifier(_lastReleased.Client);
+            writer.WriteDigest(OutcomeChain);
             _rows.SetHeader(header);
             return _rows;
         }
@@ -81,12 +85,18 @@ internal sealed class SessionTable(ProtocolOptions options)
             !header.TryReadInt64(out var removedUpTo)
             || !header.TryReadInt64(out var lastSession)
             || !header.TryReadIdentifier(out var lastClient)
+            || !header.TryReadDigest(out var chain)
             || header.Remaining > 0
             || Session.ReadAll(rows, options.SessionWindow) is not { } sessions
             || sessions.Count > options.MaxSessions
         )
             return null;
-        var result = new SessionTable(options) { _rows = rows, RemovedUpTo = new(removedUpTo) };
+        var result = new SessionTable(options)
+        {
+            _rows = rows,
+            OutcomeChain = chain,
+            RemovedUpTo = new(removedUpTo),
+        };
         foreach (var session in sessions)
         {
             result.Add(session);
@@ -128,18 +138,27 @@ internal sealed class SessionTable(ProtocolOptions options)
     /// </remarks>
     public Session? TryOpen(RequestId id, IClientList? clients = null)
     {
-        var share = Math.Max(1, options.MaxSessions / Math.Max(1, clients?.PermanentClients ?? 1));
-        var quarter = (share + 3) / 4;
-        var allowedBy = clients?.AllowedBy(id.Client) ?? default;
-        if (
-            _held.Count >= options.MaxSessions
-            || _heldByClient.GetValueOrDefault(id.Client) >= quarter
-            || (allowedBy != default && _heldByAllowedBy.GetValueOrDefault(allowedBy) >= Math.Max(1, share - quarter))
-        )
+        if (!HasRoom(id, clients))
             return null;
         if (Count >= options.MaxSessions)
             Remove(_removable.Min!);
-        return Add(new(_rows, id.Session, id.Client, options.SessionWindow, allowedBy));
+        return Add(new(_rows, id.Session, id.Client, options.SessionWindow, clients?.AllowedBy(id.Client) ?? default));
+    }
+
+    /// <summary>Returns true if <see cref="TryOpen"/> would succeed, even after any <paramref name="opening"/> other sessions.</summary>
+    public bool HasRoom(RequestId id, IClientList? clients, int opening = 0)
+    {
+        var share = Math.Max(1, options.MaxSessions / Math.Max(1, clients?.PermanentClients ?? 1));
+        var quarter = (share + 3) / 4;
+        var allowedBy = clients?.AllowedBy(id.Client) ?? default;
+        var isFull =
+            _held.Count + opening >= options.MaxSessions
+            || _heldByClient.GetValueOrDefault(id.Client) + opening >= quarter
+            || (
+                allowedBy != default
+                && _heldByAllowedBy.GetValueOrDefault(allowedBy) + opening >= Math.Max(1, share - quarter)
+            );
+        return !isFull;
     }
 
     /// <summary>Records that a request was executed, with its results.</summary>

@@ -31,14 +31,18 @@ public sealed class StateTable
     private ImmutableSortedSet<Row>.Builder _changes = NoChanges.ToBuilder(); // only what differs from _committed
     private ImmutableArray<byte> _header = [];
     private TableBuffer? _committed;
-    private EmptyRanges _empty = EmptyRanges.None; // runs of in-memory removals that scans can skip
-    private SequenceNumber _emptyTrimmedAt;
+    private EmptyRanges _empty = EmptyRanges.None; // runs of removals in _changes that scans can skip
+    private TableLease? _lease;
     private long _insertions;
 
     /// <summary>Starts empty.</summary>
     public StateTable() { }
 
-    internal StateTable(TableBuffer committed) => Rebase(committed);
+    internal StateTable(TableBuffer committed, TableLease? lease = null)
+    {
+        _lease = lease;
+        Rebase(committed);
+    }
 
     /// <summary>
     /// The part of the state that is not in entries, such as counters. At most <see cref="MaxHeaderBytes"/> bytes.
@@ -77,6 +81,9 @@ public sealed class StateTable
 
     /// <summary>How many scans were begun, and how many rows they gave. It is equal at every replica.</summary>
     internal long RowsScanned { get; set; }
+
+    /// <summary>Is told of each change; null for none. A fork has none.</summary>
+    internal ChangeRecorder? Recorder { get; set; }
 
     /// <summary>Sets the header; the bytes are copied.</summary>
     /// <exception cref="ArgumentException">The header has more than <see cref="MaxHeaderBytes"/> bytes.</exception>
@@ -130,7 +137,7 @@ public sealed class StateTable
             _committed = _committed,
             _changes = _changes.ToImmutable().ToBuilder(),
             _empty = _empty,
-            _emptyTrimmedAt = _emptyTrimmedAt,
+            _lease = _lease,
             _header = _header,
             LongCount = LongCount,
             Size = Size,
@@ -141,13 +148,13 @@ public sealed class StateTable
         Visit(
             key.Length > StateEntry.MaxKeyBytes ? null
             : _changes.Count > 0 && _changes.TryGetValue(Row.Removal(key), out var change) ? change.Result
-            : _committed?.Get(key)
+            : _committed?.Get(key, _lease)
         );
 
     /// <summary>Sets or removes a row, and returns what was at its key before.</summary>
     internal Row? Apply(Row change)
     {
-        var committed = _committed?.Get(change.KeySpan);
+        var committed = _committed?.Get(change.KeySpan, _lease);
         var before =
             _changes.TryGetValue(change, out var earlier) && _changes.Remove(change) ? earlier.Result : committed;
         if (change.IsRemoval ? committed is not null : !change.IsSameAs(committed))
@@ -160,6 +167,7 @@ public sealed class StateTable
 
         LongCount += change.Count - (before?.Count ?? 0);
         Size += change.Size - (before?.Size ?? 0);
+        Recorder?.Add(before, change);
         return Visit(before);
     }
 
@@ -203,9 +211,6 @@ public sealed class StateTable
 
         buffer.Header = _header;
         Rebase(buffer);
-        if (_empty.IsFull || _emptyTrimmedAt != buffer.LastCheckpoint)
-            _empty = _empty.RemoveShort(out _).Evict(out _);
-        _emptyTrimmedAt = buffer.LastCheckpoint;
     }
 
     /// <summary>
@@ -221,23 +226,19 @@ public sealed class StateTable
     )
     {
         var cursor = new ScanCursor(empty, keys, isDescending, Remember);
-        foreach (var part in cursor.Parts())
+        foreach (var row in cursor.SkipRemovals(ScanPart))
         {
-            var committed = _committed?.Scan(part, isDescending) ?? [];
-            foreach (var row in Row.Merge(part.Select(changes, changes.IndexOf, isDescending), committed, isDescending))
-            {
-                if (row.IsRemoval)
-                {
-                    cursor.OnTombstones(1);
-                    continue;
-                }
-
-                cursor.OnRow(row);
-                BytesVisited += row.Size + StateRange.RowWeight;
-                RowsScanned++;
-                yield return row;
-            }
+            BytesVisited += row.Size + StateRange.RowWeight;
+            RowsScanned++;
+            yield return row;
         }
+
+        IEnumerable<Row> ScanPart(KeyRange part) =>
+            Row.Merge(
+                part.Select(changes, changes.IndexOf, isDescending),
+                _committed?.Scan(part, isDescending, _lease) ?? [],
+                isDescending
+            );
 
         void Remember(EmptyRange range)
         {
@@ -262,9 +263,11 @@ public sealed class StateTable
         return result._changes;
     }
 
-    private void Rebase(TableBuffer committed)
+    /// <summary>Drops the pending changes, and makes <paramref name="committed"/> the base of this table.</summary>
+    internal void Rebase(TableBuffer committed)
     {
         _changes.Clear();
+        _empty = EmptyRanges.None;
         _committed = committed;
         _header = committed.Header;
         LongCount = committed.Count;

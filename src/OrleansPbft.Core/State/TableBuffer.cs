@@ -5,7 +5,8 @@ namespace OrleansPbft.Core;
 
 /// <summary>
 /// One table of the replicated state after the last executed batch: a checkpoint's rows (key-value entries), the
-/// changes since, and a cache of unchanged rows. Not thread-safe.
+/// changes since, and a cache of unchanged rows. The replica and a <see cref="ServiceJob"/> may read at the same
+/// time, but nobody may read while the table is changed.
 /// </summary>
 /// <remarks>
 /// At the end of a checkpoint interval, its changes are <i>sealed</i>: they are set aside while a background job hashes
@@ -24,6 +25,7 @@ internal sealed class TableBuffer
     private ChangedSlots _sealed = new(); // in the previous interval, until its checkpoint is computed
     private StateSnapshot _checkpoint;
     private long _cachedBytes;
+    private EmptyRanges _empty = EmptyRanges.None; // because of removals that are still in memory
 
     /// <param name="cacheBytes">About how much memory unchanged rows may take.</param>
     /// <param name="onDamage">
@@ -50,8 +52,6 @@ internal sealed class TableBuffer
     /// </summary>
     public long ChangedWeight { get; private set; }
 
-    public SequenceNumber LastCheckpoint => _checkpoint.Sequence;
-
     public bool IsChanged => _changed.Count > 0 || !Header.SequenceEqual(_checkpoint.Header.Tables[_table].Header);
 
     /// <summary>
@@ -61,17 +61,37 @@ internal sealed class TableBuffer
     public ulong ChangesChecksum { get; private set; }
 
     /// <inheritdoc cref="IRowReader.Get"/>
-    public Row? Get(ReadOnlySpan<byte> key) => SlotOf(key).Row.Result;
-
-    /// <summary>Enumerates rows and recent removals in order. Nothing may be applied meanwhile.</summary>
-    /// <inheritdoc cref="IRowReader.Get"/>
-    public IEnumerable<Row> Scan(KeyRange keys, bool isDescending)
+    public Row? Get(ReadOnlySpan<byte> key, TableLease? lease = null)
     {
-        var stored = _checkpoint.Rows.ScanWithRemovals(_table, keys, isDescending);
-        using var rows = _changed
-            .LayOver(_sealed.LayOver(stored, keys, isDescending), keys, isDescending)
+        lock (_slots) // a read changes the cache
+        {
+            lease?.RequireValid();
+            return SlotOf(key).Row.Result;
+        }
+    }
+
+    /// <summary>Ends a lease, and waits for the read that its holder has under way.</summary>
+    public void Revoke(TableLease lease)
+    {
+        lock (_slots)
+            lease.IsRevoked = true;
+    }
+
+    /// <summary>Enumerates rows in order. Nothing may be applied meanwhile.</summary>
+    /// <inheritdoc cref="IRowReader.Get"/>
+    public IEnumerable<Row> Scan(KeyRange keys, bool isDescending, TableLease? lease = null)
+    {
+        var cursor = new ScanCursor(_empty, keys, isDescending, range => _empty = _empty.Add(range).Evict(out _));
+        using var rows = cursor
+            .SkipRemovals(part =>
+                _changed.LayOver(
+                    _sealed.LayOver(_checkpoint.Rows.ScanWithRemovals(_table, part, isDescending), part, isDescending),
+                    part,
+                    isDescending
+                )
+            )
             .GetEnumerator();
-        while (MoveNext(rows))
+        while (MoveNext(rows, lease))
             yield return rows.Current;
     }
 
@@ -99,6 +119,8 @@ internal sealed class TableBuffer
             _cachedBytes -= slot.IsSealed ? 0 : MemoryOf(before);
         }
 
+        if (before.IsRemoval && !change.IsRemoval)
+            _empty = _empty.SplitAt(change.KeySpan).Evict(out _);
         slot.Row = change;
         (Count, Size) = (Count + change.Count - before.Count, Size + change.Size - before.Size);
         ChangedWeight += change.Encoded.Length + StateRange.RowWeight;
@@ -137,6 +159,7 @@ internal sealed class TableBuffer
         }
 
         _sealed.Clear();
+        _empty = _empty.RemoveShort(out _);
         LimitCache();
     }
 
@@ -162,13 +185,17 @@ internal sealed class TableBuffer
         return slot;
     }
 
-    private bool MoveNext(IEnumerator<Row> rows)
+    private bool MoveNext(IEnumerator<Row> rows, TableLease? lease)
     {
         try
         {
-            return rows.MoveNext();
+            lock (_slots)
+            {
+                lease?.RequireValid();
+                return rows.MoveNext();
+            }
         }
-        catch (DamagedStateException)
+        catch (DamagedStateException) when (lease?.IsRevoked != true)
         {
             _onDamage?.Invoke();
             throw;
@@ -273,5 +300,18 @@ internal sealed class TableBuffer
             string.GetHashCode(MemoryMarshal.Cast<byte, char>(key)) + (key.Length % 2 == 0 ? 0 : key[^1] + 1);
 
         public Slot Create(ReadOnlySpan<byte> key) => new(Row.Removal(key));
+    }
+}
+
+/// <summary>The right of a <see cref="ServiceJob"/> to read a replica's tables, until the replica gives the job up.</summary>
+internal sealed class TableLease
+{
+    public bool IsRevoked { get; set; }
+
+    /// <exception cref="DamagedStateException">The lease is revoked. Services let this exception pass.</exception>
+    public void RequireValid()
+    {
+        if (IsRevoked)
+            throw new DamagedStateException("The replica has abandoned this call.");
     }
 }

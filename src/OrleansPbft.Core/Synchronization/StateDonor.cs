@@ -104,7 +104,7 @@ internal sealed class StateDonor(ReplicaContext context, ReplicatedState state) 
         }
 
         Context.Jobs.RemoveAll(static job => job.IsDone);
-        if (Now >= _retained.Until || Store.Id != _retained.Stored)
+        if (Replica.RunningJob is null && (Now >= _retained.Until || Store.Id != _retained.Stored))
             FreeOldStates();
     }
 

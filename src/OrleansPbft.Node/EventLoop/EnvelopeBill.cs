@@ -47,7 +47,7 @@ internal struct EnvelopeBill(int envelopeBytes)
     public void Add(in Input message, in Account payer, ReadOnlySpan<Effect> effects)
     {
         var isNeeded =
-            message.Kind is InputKind.PrePrepare or InputKind.Vote
+            message.Kind is InputKind.PrePrepare or InputKind.Vote or InputKind.Draft or InputKind.Endorsement
             || message.PeerMessage is Chunks { Items.IsEmpty: false };
         var isOfClient = payer.Kind == AccountKind.Client;
         if (!isOfClient && message.Kind == InputKind.Request)

@@ -31,6 +31,9 @@ internal sealed record LoopContext
     /// <summary>Runs a <see cref="Core.Job"/>: on another thread in a silo, and later in a simulation. By default, at once.</summary>
     public Action<Action> RunInBackground { get; init; } = static job => job();
 
+    /// <summary>Runs the code of grains; null to run that code like other jobs, with no time limit.</summary>
+    public IServiceHost? ServiceHost { get; init; }
+
     /// <summary>
     /// The Diffie-Hellman keys from which MAC keys are derived. The loop announces the public key to its peers when it
     /// starts. Null to sign all messages instead.

@@ -53,6 +53,7 @@ internal sealed class LoopScheduler(LoopContext context, Inbox inbox, TimeShares
     private long _began;
     private int _batches;
 
+    private ServiceJob? _endedServiceJob; // set by any thread
     private Workload _current;
     private long _switchedAt;
     private Instant _idleAt;
@@ -69,7 +70,7 @@ internal sealed class LoopScheduler(LoopContext context, Inbox inbox, TimeShares
     /// </summary>
     public HashSet<ClientId> Overdrawn { get; } = [];
 
-    public bool HasEndedJobs => !_ended.IsEmpty;
+    public bool HasEndedJobs => !_ended.IsEmpty || Volatile.Read(ref _endedServiceJob) is not null;
 
     /// <summary>
     /// True if <see cref="Requeue"/> has put a message back. The loop must check this flag, because requeuing does not
@@ -91,7 +92,9 @@ internal sealed class LoopScheduler(LoopContext context, Inbox inbox, TimeShares
     /// <remarks>If a job has thrown, this throws the same exception, which halts the replica.</remarks>
     public bool CollectJobs()
     {
-        var hasAny = false;
+        var serviceJob = Interlocked.Exchange(ref _endedServiceJob, null);
+        serviceJob?.IsDone = true;
+        var hasAny = serviceJob is not null;
         for (; _ended.TryDequeue(out var ended); hasAny = true)
         {
             ended.Failure?.Throw();
@@ -173,6 +176,29 @@ internal sealed class LoopScheduler(LoopContext context, Inbox inbox, TimeShares
     }
 
     public bool TryBeginBatch() => _batches++ == 0 || (_batches <= context.EnvelopesPerIteration && !IsIterationOver);
+
+    public bool IsThrottled(ClientId client) => shares.Clients.ThrottledUntil(client) > context.Clock.Now;
+
+    public void Start(ServiceJob job)
+    {
+        if (context.ServiceHost is { } host)
+        {
+            host.Start(job, shares.Clients, OnEnded);
+            return;
+        }
+
+        context.RunInBackground(() =>
+        {
+            job.Run(monitor: null);
+            OnEnded();
+        });
+
+        void OnEnded()
+        {
+            Volatile.Write(ref _endedServiceJob, job);
+            context.Wake();
+        }
+    }
 
     public bool TryRequeue(Read read)
     {

@@ -425,7 +425,10 @@ internal sealed class ReplicaLoop
         foreach (var input in inputs)
         {
             var before = _output.Buffer.Count;
-            if (payer.Kind == AccountKind.PeerMessages && input.Kind is InputKind.FetchBatch or InputKind.FetchChunks)
+            if (
+                payer.Kind == AccountKind.PeerMessages
+                && input.Kind is InputKind.FetchBatch or InputKind.FetchChunks or InputKind.FetchOutcomes
+            )
                 _scheduler.Requeue(new(default, envelope.Origin, envelope.TraceParent, input.PeerMessage));
             else if (fault?.Accepts(input) != false)
                 StepInput(new(input, envelope.TraceParent, _clock.Now, envelope.Origin));
@@ -514,6 +517,8 @@ internal sealed class ReplicaLoop
     private void Perform(Instant now, in Effect effect)
     {
         var traceParent = _observer.OnPerforming(now, effect);
+        if (effect is { Kind: EffectKind.Broadcast, IsVote: false, Message: Draft draft })
+            Deliver(new(default, _context.Replica.Index, traceParent, draft)); // our own replica needs no envelope
         if (effect.Kind is not (EffectKind.Accuse or EffectKind.Report or EffectKind.Order or EffectKind.InformLeader))
             _sender.Add(now, effect, traceParent);
     }

@@ -6,7 +6,7 @@ namespace OrleansPbft.ReplicatedGrains;
 /// The context in which a replica executes one operation of an ordered request. The operation is either one call with
 /// its nested calls, or a poll that runs the due reminders and other scheduled work, each as its own transaction.
 /// </summary>
-internal sealed class GrainOperation(OperationContext context, HashSet<string> topics)
+internal sealed class GrainOperation(OperationContext context)
 {
     public const int MaxTracedErrorChars = 500;
 
@@ -33,12 +33,18 @@ internal sealed class GrainOperation(OperationContext context, HashSet<string> t
     /// Names the event logs, and the keys in them, that were appended to. Clients that wait for events under these
     /// names are woken. Some of the events may have been rolled back.
     /// </summary>
-    public HashSet<string> Topics => topics;
+    public HashSet<string> Topics => field ??= [];
 
     /// <summary>
     /// How many scheduled work items the operation ran; null if the operation is not a poll for scheduled work.
     /// </summary>
     public int? ScheduledRuns { get; set; }
+
+    public OperationEffects Effects =>
+        (HasChangedOutbox ? OperationEffects.ChangedOutbox : 0)
+        | (HasScheduled ? OperationEffects.Scheduled : 0)
+        | (ScheduledRuns is null ? 0 : OperationEffects.Polled)
+        | (ScheduledRuns > 0 ? OperationEffects.RanScheduled : 0);
 
     /// <summary>
     /// Traces of the first 100 calls, in the order in which they began. Only operators see the traces.

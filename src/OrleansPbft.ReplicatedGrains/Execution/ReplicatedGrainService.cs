@@ -21,9 +21,6 @@ internal interface IGrainServiceObserver
 
     /// <summary>The outbox, which stores the grains' requests to external systems, may have new requests.</summary>
     void OnOutboxChanged();
-
-    /// <summary>A call has exhausted this machine's memory or stack, which halts the replica.</summary>
-    void OnHalting(string call, in OperationContext context, Exception failure);
 }
 
 /// <summary>
@@ -33,7 +30,7 @@ internal interface IGrainServiceObserver
 /// </summary>
 /// <param name="clock">Is told when scheduled work is due; null if nobody polls for reminders.</param>
 internal sealed class ReplicatedGrainService(GrainClasses classes, ReminderClock? clock = null)
-    : IStateMachine,
+    : IEndorsedService,
         ICountedService,
         IHistorySource,
         ICallRecorder,
@@ -42,7 +39,6 @@ internal sealed class ReplicatedGrainService(GrainClasses classes, ReminderClock
 {
     public const string TableName = "ReplicatedGrains/4";
 
-    private const int MaxScheduledInOperation = 100;
     private const int MaxRecordedOperations = 256;
     private const int MaxRecordedInBatch = 16;
     private const int MaxChangedTopics = 100_000;
@@ -54,7 +50,11 @@ internal sealed class ReplicatedGrainService(GrainClasses classes, ReminderClock
     private (long Sequence, int Operations) _recording;
     private Instant _lastCalledAt;
     private HashSet<string> _changed = [];
-    private bool _hasPurgedInBatch;
+    private bool _wasPolledInBatch;
+    private ReplicatedGrainService? _owner; // at a runner: the replica's instance, which has the settings
+    private bool _hasLedger; // at a runner
+    private OperationNotes? _notes; // of the last operation that was run or applied; null if that has failed
+    private List<GrainCallTrace>? _calls; // at a runner: of the last operation
     private bool _hasAllChanged;
     private string[]? _awaited;
     private bool _hasFollowedClasses; // caches that ChangeFeed.FollowClasses has run, and affects no result
@@ -104,11 +104,10 @@ internal sealed class ReplicatedGrainService(GrainClasses classes, ReminderClock
     /// </summary>
     public bool WasLastPrivileged { get; private set; }
 
-    /// <remarks>
-    /// The key of a grain's record is the grain's path. All other keys, including the keys of collection entries, begin
-    /// with a tilde.
-    /// </remarks>
-    IEnumerable<ReadOnlyMemory<byte>> IHistorySource.LastChanged =>
+    IEnumerable<ReadOnlyMemory<byte>> IHistorySource.LastChanged => _notes?.Grains ?? [];
+
+    /// <remarks>Keys of records are grain paths. All other keys, those of collections too, begin with a tilde.</remarks>
+    private IEnumerable<ReadOnlyMemory<byte>> ChangedGrains =>
         Values
             .ChangedKeys.Select(static key => key.StartsWith('~') ? CollectionHeader.OwnerOf(key)?.ToString() : key)
             .OfType<string>()
@@ -120,7 +119,15 @@ internal sealed class ReplicatedGrainService(GrainClasses classes, ReminderClock
         if (!_store.Restore(state))
             return false;
         (_hasAllChanged, _hasFollowedClasses) = (true, false);
-        _hasPurgedInBatch = false;
+        _wasPolledInBatch = false;
+        if (_owner is { } owner)
+        {
+            RoleAuthority = owner.RoleAuthority;
+            ListedClients = owner.ListedClients;
+            Members = owner.Members;
+            return true;
+        }
+
         OnOutboxChanged();
         clock?.OnScheduled(_store.MayHaveHidden ? 0 : NextDue);
         return true;
@@ -142,15 +149,21 @@ internal sealed class ReplicatedGrainService(GrainClasses classes, ReminderClock
 
     public void BeginRequest() => Meter.BeginRequest();
 
-    bool IStateMachine.IsPoll(ReadOnlySpan<byte> operation) => operation.SequenceEqual(EncodedRemind);
+    public bool IsPoll(ReadOnlySpan<byte> operation) => operation.SequenceEqual(EncodedRemind);
 
     /// <summary>
-    /// Requests another poll while the entries of cleared collections still have to be purged. Clearing a large
-    /// collection only hides its entries, and each poll deletes a limited number of them.
+    /// Purges entries of cleared collections, and requests another poll while some are left. Clearing a large
+    /// collection only hides its entries, and each batch with a poll deletes a limited number of them.
     /// </summary>
+    /// <remarks>
+    /// Silos delay their polls so that scheduled work takes only a fraction of the replicas' time. If every batch
+    /// purged, one large cleared collection would slow all calls. Purging runs no grain, so it needs no endorsement.
+    /// </remarks>
     void IStateMachine.EndBatch()
     {
-        _hasPurgedInBatch = false;
+        if (_wasPolledInBatch)
+            _store.Purge();
+        _wasPolledInBatch = false;
         if (_store.MayHaveHidden)
             clock?.OnScheduled(_lastCalledAt.Microseconds);
     }
@@ -163,10 +176,7 @@ internal sealed class ReplicatedGrainService(GrainClasses classes, ReminderClock
         // is refused, because it would let that client fill the ledger.
         if (call is { Grain: "", Call: nameof(GrainCall.Remind) } && operation.Length > EncodedRemind.Length)
             throw new OperationRejectedException("Send Remind without a key, arguments, an id, a user or white space.");
-        if (_changed.Count > MaxChangedTopics)
-            (_changed, _hasAllChanged) = ([], true);
-        var ordered = new GrainOperation(context, _changed);
-        _lastCalledAt = context.Timestamp;
+        var ordered = new GrainOperation(context);
         _store.Begin();
         try
         {
@@ -187,23 +197,76 @@ internal sealed class ReplicatedGrainService(GrainClasses classes, ReminderClock
 
         _store.Commit();
         _hasFollowedClasses = true;
-
-        // Only polls purge the entries of cleared collections, because silos delay their polls so that scheduled work
-        // takes only a fraction of the replicas' time. Otherwise one large cleared collection would slow every batch.
-        if (ordered.ScheduledRuns is not null && !_hasPurgedInBatch)
-        {
-            _store.Purge();
-            _hasPurgedInBatch = true;
-        }
-
-        if (ordered.HasChangedOutbox)
-            OnOutboxChanged();
-        if (ordered.ScheduledRuns is { } runs)
-            clock?.OnPolled(NextDue, hasRun: runs > 0);
-        else if (ordered.HasScheduled)
-            clock?.OnScheduled(NextDue);
+        _notes = new(
+            ordered.Effects | (WasLastPrivileged ? OperationEffects.Privileged : 0),
+            ordered.Topics,
+            _hasLedger ? ChangedGrains : []
+        );
         Report(ordered, failure: null);
     }
+
+    public IEndorsedService CreateRunner(ProtocolOptions options) =>
+        new ReplicatedGrainService(classes)
+        {
+            _owner = this,
+            _hasLedger = options.LedgerMiB > 0,
+            Observer = Observer,
+        };
+
+    public object? TakeNotes(ArrayBufferWriter<byte> notes)
+    {
+        _notes?.Write(notes);
+        var calls = _calls;
+        (_notes, _calls) = (null, null);
+        return calls;
+    }
+
+    public void OnWritten(IReadOnlyList<RowWrite> writes) => _store.OnWritten(writes);
+
+    public void OnApplied(in OperationContext context, ReadOnlyMemory<byte> notes, object? trace)
+    {
+        _lastCalledAt = context.Timestamp;
+        Follow(OperationNotes.Read(notes));
+        if (trace is List<GrainCallTrace> calls)
+            Record(context, calls);
+    }
+
+    /// <summary>After a poll without an outcome, makes the next polls smaller, and at last postpones the work that is to blame.</summary>
+    public void OnDiscarded(ReadOnlySpan<byte> operation, in OperationContext context)
+    {
+        if (!IsPoll(operation))
+            return;
+        var scheduled = new Reminders(Values);
+        if (
+            scheduled.FirstDue <= context.Timestamp.Microseconds
+            && scheduled.All.First() is var work
+            && (scheduled.PollLimit == 1 || work.Postponements > 0)
+        )
+        {
+            StopTakingAnswers(work);
+            scheduled.Remove(work);
+            scheduled.Add(work.Postponed(context.Timestamp));
+            Observer?.OnFailed(
+                $"The {work.Describe()} {work.Path}.{work.Name}",
+                new OperationRejectedException(
+                    "The replicas did not agree on its outcome, or it writes too much. It changed nothing, and is tried again later."
+                )
+            );
+        }
+        else
+        {
+            scheduled.PollLimit = 1;
+        }
+
+        _notes = OperationNotes.None with
+        {
+            Effects = OperationEffects.Polled | OperationEffects.RanScheduled | OperationEffects.ChangedOutbox,
+        };
+        if (_owner is null)
+            Follow(_notes.Value);
+    }
+
+    public string Describe(ReadOnlySpan<byte> operation) => GrainCall.NameIn(operation) ?? "a malformed call";
 
     public void Query(ReadOnlySpan<byte> operation, IBufferWriter<byte> result) =>
         Query(operation, client: default, result);
@@ -290,32 +353,54 @@ internal sealed class ReplicatedGrainService(GrainClasses classes, ReminderClock
         Observer?.OnOutboxChanged();
     }
 
-    /// <summary>Tells the observer of an operation that was committed or rolled back.</summary>
+    /// <summary>Wakes those in this process who wait for what an executed operation has done.</summary>
+    private void Follow(OperationNotes notes)
+    {
+        _notes = notes;
+        WasLastPrivileged = notes.Effects.HasFlag(OperationEffects.Privileged);
+        if (_changed.Count > MaxChangedTopics)
+            (_changed, _hasAllChanged) = ([], true);
+        _changed.UnionWith(notes.Topics);
+        _wasPolledInBatch |= notes.Effects.HasFlag(OperationEffects.Polled);
+        if (notes.Effects.HasFlag(OperationEffects.ChangedOutbox))
+            OnOutboxChanged();
+        if (notes.Effects.HasFlag(OperationEffects.Polled))
+            clock?.OnPolled(NextDue, hasRun: notes.Effects.HasFlag(OperationEffects.RanScheduled));
+        else if (notes.Effects.HasFlag(OperationEffects.Scheduled))
+            clock?.OnScheduled(NextDue);
+    }
+
+    /// <summary>Keeps the calls of an executed operation for the operator.</summary>
+    private void Record(in OperationContext context, List<GrainCallTrace> calls)
+    {
+        var sequence = context.Sequence.Value;
+        _recording = (sequence, _recording.Sequence == sequence ? _recording.Operations + 1 : 1);
+        if (_recording.Operations <= MaxRecordedInBatch)
+            _recorded.Enqueue((sequence, calls));
+        if (_recorded.Count > MaxRecordedOperations)
+            _recorded.Dequeue();
+        Observer?.OnEnded(
+            new(sequence, context.Position, context.Timestamp.ToDateTimeOffset(), $"{context.Client}", calls)
+        );
+    }
+
+    /// <summary>Ends the outbox's request of a callback. Returns false if the work is no callback, or the request has ended.</summary>
+    private bool StopTakingAnswers(ScheduledWork work)
+    {
+        if (work is not OutboxCallback callback || new OutboxStore(Values).Find(callback.Id) is not { } expired)
+            return false;
+        new OutboxStore(Values).Remove(expired);
+        return true;
+    }
+
+    /// <summary>Completes the trace of an operation that was committed or rolled back.</summary>
     private void Report(GrainOperation operation, Exception? failure)
     {
         if (operation.Calls is not [var first, ..])
             return;
-        var context = operation.Context;
-        _recording = (
-            context.Sequence.Value,
-            _recording.Sequence == context.Sequence.Value ? _recording.Operations + 1 : 1
-        );
-        if (_recording.Operations <= MaxRecordedInBatch)
-            _recorded.Enqueue((context.Sequence.Value, operation.Calls));
-        if (_recorded.Count > MaxRecordedOperations)
-            _recorded.Dequeue();
+        _calls = operation.Calls;
         if (failure is null && operation.ScheduledRuns is null && operation.NestedFailure is var (call, caught))
             Observer?.OnFailed($"The nested call {call}", caught);
-        if (
-            failure is not null
-            && ReplicatedState.IsOfThisMachine(failure)
-            && failure.GetBaseException() is not DamagedStateException
-        )
-            Observer?.OnHalting(
-                operation.Calls.FindLast(static trace => trace.Depth == 0)!.ToString(),
-                context,
-                failure
-            );
         if (failure is not null)
             first.Error ??=
                 failure is ResultTooLargeException
@@ -324,15 +409,6 @@ internal sealed class ReplicatedGrainService(GrainClasses classes, ReminderClock
                         GrainClient.SplitDetails(failure.Message).Message,
                         GrainOperation.MaxTracedErrorChars
                     );
-        Observer?.OnEnded(
-            new(
-                context.Sequence.Value,
-                context.Position,
-                context.Timestamp.ToDateTimeOffset(),
-                $"{context.Client}",
-                operation.Calls
-            )
-        );
     }
 
     private ReadOnlyMemory<byte> Apply(GrainCall call, GrainOperation operation)
@@ -450,18 +526,24 @@ internal sealed class ReplicatedGrainService(GrainClasses classes, ReminderClock
     {
         var (scheduled, now) = (new Reminders(Values), operation.Context.Timestamp);
         var (outbox, done) = (new OutboxStore(Values), 0);
-        for (; HasRoom(MaxScheduledInOperation / 2) && outbox.FindOrphan(Members) is var (orphan, member); done++)
+        for (; HasRoom(Reminders.MaxPollLimit / 2) && outbox.FindOrphan(Members) is var (orphan, member); done++)
         {
             outbox.StopWaiting(orphan, member, now);
             operation.HasChangedOutbox = true;
         }
 
-        for (; HasRoom(MaxScheduledInOperation) && scheduled.FirstDue <= now.Microseconds; done++)
+        var pollLimit = scheduled.PollLimit;
+        for (var limit = pollLimit; HasRoom(limit) && scheduled.FirstDue <= now.Microseconds; done++)
         {
+            // Work that was postponed will probably fail its poll again, so it has a poll of its own.
+            var work = scheduled.All.First();
+            if (work.Postponements > 0 && done > 0)
+                break;
+            limit = work.Postponements > 0 ? 1 : limit;
             var savepoint = Values.Save();
             try
             {
-                RunScheduled(operation, scheduled, scheduled.All.First());
+                RunScheduled(operation, scheduled, work);
             }
             // The request has run out of steps. The work stays due, and runs first in the next poll, with a full
             // budget.
@@ -472,6 +554,8 @@ internal sealed class ReplicatedGrainService(GrainClasses classes, ReminderClock
             }
         }
 
+        if (done > 0 && pollLimit < Reminders.MaxPollLimit)
+            scheduled.PollLimit = 2 * pollLimit;
         operation.ScheduledRuns = done;
         var next = outbox.FindOrphan(Members) is null ? scheduled.FirstDue : 0;
         Meter.ChargeAccesses();
@@ -493,11 +577,7 @@ internal sealed class ReplicatedGrainService(GrainClasses classes, ReminderClock
         // Answered outbox requests are removed at once. So if this callback's request still exists, the callback is due
         // because the request has timed out. Remove the request before the savepoint, so that no late answer is
         // accepted even if the callback fails and is rolled back.
-        if (work is OutboxCallback callback && new OutboxStore(Values).Find(callback.Id) is { } expired)
-        {
-            new OutboxStore(Values).Remove(expired);
-            operation.HasChangedOutbox = true;
-        }
+        operation.HasChangedOutbox |= StopTakingAnswers(work);
 
         var (savepoint, now) = (Values.Save(), operation.Context.Timestamp);
         scheduled.Remove(work);

@@ -28,6 +28,7 @@ internal sealed class GrainImport(GrainClasses classes, OrderedStore store)
         "~room/",
         "~old/",
         "~feed",
+        Reminders.PollLimitKey,
     ];
     private static readonly string[] History = ["~event/", "~call/"];
 

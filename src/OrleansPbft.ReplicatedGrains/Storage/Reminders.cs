@@ -21,6 +21,18 @@ internal abstract record ScheduledWork(string Grain, string Key, string Name, lo
     [JsonIgnore]
     public GrainPath Path => new(Grain, Key);
 
+    /// <summary>How often in a row the work got no outcome, because the replicas did not agree or it wrote too much.</summary>
+    [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)]
+    public int Postponements { get; init; }
+
+    /// <summary>Returns the same work, due later. It is never dropped: one liar and one restart can fail good work.</summary>
+    public ScheduledWork Postponed(Instant now) =>
+        this with
+        {
+            Due = RetryAt(now, Postponements),
+            Postponements = Postponements + 1,
+        };
+
     /// <summary>Names the kind of work, for error messages.</summary>
     public abstract string Describe();
 
@@ -88,6 +100,7 @@ internal sealed record Reminder(
             {
                 Due = First + ((((now.Microseconds - First) / Period) + 1) * Period),
                 Failures = 0,
+                Postponements = 0,
             };
 
     public override string Describe() => "reminder";
@@ -202,6 +215,23 @@ internal sealed record OutboxCallback(
 internal sealed class Reminders(ServiceState state)
 {
     public const string ByTime = "~due/";
+
+    public const string PollLimitKey = "~poll";
+
+    public const int MaxPollLimit = 100;
+
+    /// <summary>How much work one poll runs. It is 1 after a poll without an outcome, and doubles with each poll that has one.</summary>
+    public int PollLimit
+    {
+        get => state.Get<int?>(PollLimitKey) ?? MaxPollLimit;
+        set
+        {
+            if (value < MaxPollLimit)
+                state.Put(PollLimitKey, value);
+            else
+                state.Delete(PollLimitKey);
+        }
+    }
 
     /// <summary>When the first work is due, in microseconds; null if there is none.</summary>
     /// <remarks>Only the key is parsed, because the arguments of a one-way call can take megabytes.</remarks>

@@ -125,9 +125,6 @@ internal sealed class TestReplica : IGrainServiceObserver
 
     public void OnEnded(GrainOperationTrace operation) { }
 
-    // Nothing to report: the exception propagates to the test.
-    public void OnHalting(string call, in OperationContext context, Exception failure) { }
-
     /// <summary>True if a replica would hold back its answer to this read until there are new events.</summary>
     public bool IsAwaited(ReadOnlySpan<byte> read, ClientId client)
     {

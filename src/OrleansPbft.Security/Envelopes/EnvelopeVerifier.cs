@@ -175,7 +175,7 @@ internal sealed class EnvelopeVerifier(
             return reason;
         return frame.Kind switch
         {
-            MessageKind.PrePrepare => TryVerifyProposal(frame, out input),
+            MessageKind.PrePrepare or MessageKind.Draft => TryVerifyProposal(frame, out input),
             MessageKind.Batch => TryVerifyFetchedBatch(frame, out input),
             var kind when CertificateEncoding.Handles(kind) => CertificateEncoding.TryRead(
                 frame,
@@ -377,14 +377,25 @@ internal sealed class EnvelopeVerifier(
         if (reason != RejectReason.None)
             return reason;
         reason = TryVerifyBatch(frame, digest, Proof.MacOrSignature, out var batch, out var isUnauthenticated);
-        if (reason == RejectReason.None)
-            input = Input.Of(
-                new PrePrepare(view, sequence, batch!, frame.Replica, frame.Envelope)
-                {
-                    IsUnauthenticated = isUnauthenticated,
-                }
-            );
-        return reason;
+        if (reason != RejectReason.None)
+            return reason;
+        if (frame.Kind == MessageKind.Draft)
+        {
+            if (isUnauthenticated || batch!.Outcome is not null)
+                return RejectReason.BadRequestInBatch;
+            input = Input.Of(new Draft(view, sequence, batch, frame.Replica));
+            return RejectReason.None;
+        }
+
+        if (!BatchOutcome.IsProven(batch!, sequence, Limits, IsSignedByReplica))
+            return RejectReason.UnprovenOutcome;
+        input = Input.Of(
+            new PrePrepare(view, sequence, batch!, frame.Replica, frame.Envelope)
+            {
+                IsUnauthenticated = isUnauthenticated,
+            }
+        );
+        return RejectReason.None;
     }
 
     private RejectReason TryVerifyFetchedBatch(in EnvelopeFrame frame, out Input input)

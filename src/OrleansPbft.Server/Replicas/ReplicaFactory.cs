@@ -40,6 +40,7 @@ internal sealed class ReplicaFactory(
             // sockets and timers.
             RunInBackground = static job =>
                 new Thread(job.Invoke) { IsBackground = true, Name = "pbft job" }.UnsafeStart(),
+            ServiceHost = new ServiceThread(clock.Time),
             Observe = Observe,
             Log = log,
             SessionKeys = new() { Lifetime = _options.SessionKeyLifetime },

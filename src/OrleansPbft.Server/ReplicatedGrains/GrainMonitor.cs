@@ -6,7 +6,7 @@ namespace OrleansPbft.Server;
 /// Keeps the recent operations of replicated grains for this silo's operator, logs their failures, and signals changes
 /// of the outbox (the grains' stored requests to external systems). Thread-safe.
 /// </summary>
-internal sealed class GrainMonitor(FailureLog failures, ILogger<GrainMonitor> log) : IGrainServiceObserver
+internal sealed class GrainMonitor(FailureLog failures) : IGrainServiceObserver
 {
     /// <summary>How many operations are kept.</summary>
     public const int Kept = 256;
@@ -47,7 +47,4 @@ internal sealed class GrainMonitor(FailureLog failures, ILogger<GrainMonitor> lo
         Interlocked.Exchange(ref _outboxChanged, new(TaskCreationOptions.RunContinuationsAsynchronously)).SetResult();
 
     public void OnFailed(string call, Exception failure) => failures.Report(call, failure);
-
-    public void OnHalting(string call, in OperationContext context, Exception failure) =>
-        log.CallHalts(call, context.Client, context.Sequence, failure.GetBaseException().GetType().Name);
 }

@@ -97,6 +97,11 @@ internal sealed class GrainsBackgroundService(
                 // have executed the poll yet, or the batches' timestamps may lag behind this silo's clock.
                 await Task.WhenAny(changed, Task.Delay(Stagger, time, stop));
             }
+            catch (PbftOperationException)
+            {
+                // The replicas have logged the cause, and have set the next poll up to get past it.
+                await Task.WhenAny(changed, Task.Delay(Stagger, time, stop));
+            }
             catch (PbftException failure)
             {
                 log.RemindersLate(failure.Message);

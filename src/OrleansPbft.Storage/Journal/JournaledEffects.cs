@@ -43,7 +43,7 @@ internal sealed class JournaledEffects(IReplicaJournal journal)
 
             // If a vote left before its record was durable, a crash could make the replica forget the vote and cast a
             // conflicting vote. A correct replica would then count against the f tolerated faults.
-            _needsFlush |= _hasUnflushed && effect.Kind is EffectKind.Broadcast or EffectKind.Send or EffectKind.Relay;
+            _needsFlush |= _hasUnflushed && ReliesOnCommits(effect);
         }
 
         return _needsFlush || journal.HasUnwrittenRows;
@@ -75,4 +75,12 @@ internal sealed class JournaledEffects(IReplicaJournal journal)
 
         Buffer.Clear();
     }
+
+    /// <summary>Drafts and endorsements rely only on a batch being committed, as replies do, and not on our record of that.</summary>
+    private static bool ReliesOnCommits(in Effect effect) =>
+        effect.Kind == EffectKind.Relay
+        || (
+            effect.Kind is EffectKind.Broadcast or EffectKind.Send
+            && (effect.IsVote || effect.Message is not (Draft or Endorsement))
+        );
 }

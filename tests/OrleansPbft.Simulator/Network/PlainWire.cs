@@ -144,7 +144,7 @@ internal sealed class PlainWire(ProtocolOptions options) : SimulatedWire
                 if (reason == RejectReason.None)
                     input = Input.Of(read!);
                 return reason;
-            case MessageKind.PrePrepare:
+            case MessageKind.PrePrepare or MessageKind.Draft:
                 return TryVerifyProposal(frame, out input);
             case MessageKind.Batch:
                 return TryVerifyFetchedBatch(frame, out input);
@@ -170,9 +170,20 @@ internal sealed class PlainWire(ProtocolOptions options) : SimulatedWire
         if (reason != RejectReason.None)
             return reason;
         reason = TryVerifyBatch(frame, digest, out var batch);
-        if (reason == RejectReason.None)
-            input = Input.Of(new PrePrepare(view, sequence, batch!, frame.Replica, frame.Envelope));
-        return reason;
+        if (reason != RejectReason.None)
+            return reason;
+        if (frame.Kind == MessageKind.Draft)
+        {
+            if (batch!.Outcome is not null)
+                return RejectReason.BadRequestInBatch;
+            input = Input.Of(new Draft(view, sequence, batch, frame.Replica));
+            return RejectReason.None;
+        }
+
+        if (!BatchOutcome.IsProven(batch!, sequence, Limits, static (in _) => true))
+            return RejectReason.UnprovenOutcome;
+        input = Input.Of(new PrePrepare(view, sequence, batch!, frame.Replica, frame.Envelope));
+        return RejectReason.None;
     }
 
     private RejectReason TryVerifyFetchedBatch(in EnvelopeFrame frame, out Input input)

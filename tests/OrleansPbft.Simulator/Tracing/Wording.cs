@@ -29,6 +29,11 @@ internal sealed class Wording
             InputKind.NewView =>
                 $"NEW-VIEW {message.NewView.View} of {string.Join(',', message.NewView.ViewChanges.Select(static one => one.Sender.Index))}: "
                     + $"{Describe(message.NewView.Decision)}",
+            InputKind.Draft => $"DRAFT {message.Draft.View} {message.Draft.Sequence} d:{message.Draft.Batch.Digest}",
+            InputKind.Endorsement =>
+                $"ENDORSEMENT {message.Endorsement.Sequence} c:[{string.Join(' ', message.Endorsement.Chain)}]",
+            InputKind.FetchOutcomes => $"FETCH-OUTCOMES {message.FetchOutcomes.Sequence}",
+            InputKind.Outcomes => $"OUTCOMES {message.Outcomes.Sequence}",
             InputKind.FetchBatch => $"FETCH-BATCH {message.FetchBatch.Sequence} d:{message.FetchBatch.Digest}",
             InputKind.StableCheckpoint => $"STABLE-CHECKPOINT {message.StableCheckpoint.Certificate}",
             InputKind.FetchChunks => Without(message.FetchChunks.Sender, $"{message.FetchChunks}"),
@@ -133,6 +138,7 @@ internal sealed class Wording
             MessageKind.ViewChange => "VIEW-CHANGE",
             MessageKind.NewView => "NEW-VIEW",
             MessageKind.StableCheckpoint => "STABLE-CHECKPOINT",
+            MessageKind.FetchOutcomes => "FETCH-OUTCOMES",
             MessageKind.FetchBatch => "FETCH-BATCH",
             MessageKind.FetchChunks => "FETCH-CHUNKS",
             _ => kind.ToString().ToUpperInvariant(),

@@ -33,6 +33,22 @@ internal sealed class ScanCursor(EmptyRanges known, KeyRange keys, bool isDescen
         ReportRangeBefore(null);
     }
 
+    /// <summary>Runs the whole scan over a source that yields its tombstones as removals.</summary>
+    public IEnumerable<Row> SkipRemovals(Func<KeyRange, IEnumerable<Row>> scan)
+    {
+        foreach (var row in Parts().SelectMany(scan))
+        {
+            if (row.IsRemoval)
+            {
+                OnTombstones(1);
+                continue;
+            }
+
+            OnRow(row);
+            yield return row;
+        }
+    }
+
     public void OnTombstones(long count) => _tombstones += count;
 
     public void OnRow(Row row)

@@ -1,0 +1,99 @@
+using System.Collections.Immutable;
+using System.Runtime.CompilerServices;
+
+namespace OrleansPbft.Core;
+
+/// <summary>What a batch carries beside its requests: their outcomes, and the endorsements that prove them.</summary>
+/// <remarks>Encoded: base ‖ fails next (u8) ‖ the list of outcomes ‖ the list of endorsements.</remarks>
+/// <param name="Base">The <see cref="ReplicatedState.OutcomeChain"/> of the state on which the requests were tried.</param>
+/// <param name="Outcomes">The encoded <see cref="RequestOutcome"/> of the batch's first requests.</param>
+/// <param name="FailsNext">True if the request after those is <see cref="OperationStatus.NotAgreed"/>.</param>
+/// <param name="Endorsements">Signed envelopes, in ascending order of their senders.</param>
+internal sealed record BatchOutcome(
+    Digest Base,
+    ImmutableArray<ReadOnlyMemory<byte>> Outcomes,
+    bool FailsNext,
+    ImmutableArray<ReadOnlyMemory<byte>> Endorsements
+)
+{
+    /// <summary>The size without any outcomes and endorsements.</summary>
+    public const int MinBytes = Digest.Bytes + sizeof(byte) + (2 * sizeof(uint));
+
+    private StrongBox<Digest>? _chain; // a reference, so that threads may race to set it
+
+    public int EncodedBytes =>
+        Digest.Bytes + sizeof(byte) + BatchEncoding.ListBytes(Outcomes) + BatchEncoding.ListBytes(Endorsements);
+
+    /// <summary>Computes the digest of a chain after some outcomes.</summary>
+    public static Digest ChainOf(Digest start, IEnumerable<ReadOnlyMemory<byte>> outcomes) =>
+        outcomes.Aggregate(start, static (chain, outcome) => Endorsement.Extend(chain, outcome.Span));
+
+    /// <summary>Reads what follows the requests of a batch; null if that is malformed.</summary>
+    public static BatchOutcome? TryRead(ReadOnlyMemory<byte> bytes, int requests)
+    {
+        var reader = new WireReader(bytes);
+        return
+            reader.TryReadDigest(out var basis)
+            && reader.TryReadByte(out var failsNext)
+            && failsNext <= 1
+            && BatchEncoding.TryReadList(ref reader, requests - failsNext, out var outcomes)
+            && BatchEncoding.TryReadList(ref reader, ClusterSize.MaxReplicas, out var endorsements)
+            && reader.Remaining == 0
+            ? new(basis, outcomes, failsNext == 1, endorsements)
+            : null;
+    }
+
+    /// <summary>Returns true if a batch has no outcome, or its endorsements prove the outcome. This needs no state.</summary>
+    /// <param name="verify">Verifies the signature and the epoch of an endorsement.</param>
+    public static bool IsProven(Batch batch, SequenceNumber sequence, WireLimits limits, FrameVerifier verify)
+    {
+        if (batch.Outcome is not { } outcome)
+            return true;
+        var endorsements = outcome.ReadEndorsements(limits, verify);
+
+        // Every endorsement must be about this slot, these requests and this state, and must have these outcomes.
+        return endorsements is not null
+            && endorsements.TrueForAll(endorsement =>
+                endorsement.Sequence == sequence
+                && endorsement.Draft == batch.DraftDigest
+                && endorsement.Base == outcome.Base
+                && endorsement.After(outcome.Outcomes.Length) == outcome.Chain
+            )
+            && (
+                outcome.FailsNext
+                    ? Verdict.ProvesFailure(new(limits.Replicas), endorsements, outcome.Outcomes.Length)
+                    : endorsements.Count >= new ClusterSize(limits.Replicas).WeakQuorum
+            );
+    }
+
+    /// <summary>The digest of the chain after all its outcomes.</summary>
+    public Digest Chain => (_chain ??= new(ChainOf(Base, Outcomes))).Value;
+
+    /// <summary>Reads the endorsements; null unless all are valid, and of distinct replicas.</summary>
+    public List<Endorsement>? ReadEndorsements(WireLimits limits, FrameVerifier verify)
+    {
+        List<Endorsement> endorsements = [];
+        foreach (var envelope in Endorsements)
+        {
+            if (
+                EnvelopeFrame.TryRead(envelope, limits, out var frame) != RejectReason.None
+                || frame.Kind != MessageKind.Endorsement
+                || endorsements.LastOrDefault()?.Sender.Index >= frame.Replica.Index
+                || !verify(frame)
+                || Endorsement.TryRead(frame) is not { } endorsement
+            )
+                return null;
+            endorsements.Add(endorsement);
+        }
+
+        return endorsements;
+    }
+
+    public void Write(ref WireWriter writer)
+    {
+        writer.WriteDigest(Base);
+        writer.WriteByte(FailsNext ? (byte)1 : (byte)0);
+        BatchEncoding.WriteList(ref writer, Outcomes);
+        BatchEncoding.WriteList(ref writer, Endorsements);
+    }
+}

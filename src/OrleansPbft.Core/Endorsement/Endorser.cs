@@ -1,0 +1,214 @@
+using System.Collections.Immutable;
+
+namespace OrleansPbft.Core;
+
+/// <summary>Tries the primary's drafts, and endorses their outcomes (ADR 0063). Every replica does so, the primary too.</summary>
+/// <remarks>
+/// A trial changes nothing, and an endorsement only says what a correct replica may compute. So nothing is journaled,
+/// and a replica that endorses another outcome after a restart does no harm.
+/// </remarks>
+internal sealed class Endorser(ReplicaContext context, ReplicatedState state, ServiceWorker worker)
+    : ReplicaComponent(context)
+{
+    private readonly List<Draft> _drafts = []; // of one view, in ascending order, and not executed yet
+    private EndorsedTrial? _disputed; // the last trial with a request that was not agreed, for peers that compare
+    private (int Request, Endorsement Other)? _comparing; // whose outcome for that request is being fetched
+
+    /// <inheritdoc cref="IReplicaState.LastTrial"/>
+    public EndorsedTrial? LastTrial { get; private set; }
+
+    /// <summary>True while a draft waits, so that a replica which lacks the batch before it asks for that batch.</summary>
+    public override bool HasOpenWork => _drafts.Count > 0;
+
+    /// <summary>Takes at most one draft for each slot of a view, so that a primary cannot keep the replicas trying.</summary>
+    public void OnDraft(Draft draft)
+    {
+        DropOldDrafts();
+        var reason =
+            draft.View != Replica.View ? IgnoreReason.OtherView
+            : draft.Sender != Primary ? IgnoreReason.WrongSender
+            : draft.Sequence <= Replica.LastExecuted ? IgnoreReason.BelowWindow
+            : draft.Sequence > LowWatermark.Plus(2L * Options.LogWindow) ? IgnoreReason.AboveWindow
+            : _drafts is [.., var last] && draft.Sequence <= last.Sequence ? IgnoreReason.Duplicate
+            : state.Endorsed.CountTried(draft.Batch) == 0 ? IgnoreReason.NotWanted
+            : draft.Batch.Timestamp.Since(Context.Clock.WallTime).Duration() > Options.MaxTimestampSkew
+                ? IgnoreReason.TimestampOutOfBounds
+            : IgnoreReason.None;
+        if (reason == IgnoreReason.None)
+        {
+            // The primary has got the endorsements for older drafts from others.
+            if (_drafts.Count > Options.Pipeline)
+                _drafts.RemoveAt(0);
+            _drafts.Add(draft);
+        }
+        else
+        {
+            Ignore(reason, draft.Sender);
+        }
+
+        // The primary repeats a draft if our endorsement was lost.
+        if (
+            reason is IgnoreReason.None or IgnoreReason.Duplicate
+            && LastTrial?.IsOf(draft.Sequence, draft.Batch.Digest) == true
+        )
+            Emit(Effect.Send(draft.Sender, LastTrial.Endorsement));
+    }
+
+    /// <summary>Begins a trial once the state is exactly the one before the draft's slot.</summary>
+    public override void Poll()
+    {
+        DropOldDrafts();
+        if (
+            _drafts is not [var draft, ..]
+            || draft.Sequence != Replica.LastExecuted.Next
+            || LastTrial?.IsOf(draft.Sequence, draft.Batch.Digest) == true
+            || !Replica.MayStartJob
+        )
+            return;
+        if (state.TryCreateTrial(draft.Batch) is not { } trial)
+            return;
+        Report(ProtocolEventKind.TrialStarted, draft.Sequence, draft.Batch.Digest, batch: draft.Batch);
+        worker.Start(trial);
+    }
+
+    /// <summary>Endorses the requests that a trial has finished. A shorter chain says that the next could not be.</summary>
+    public void OnTried(Trial trial)
+    {
+        Invariant.RequireEqual(trial.Sequence, Replica.LastExecuted.Next, "nothing is executed during a trial");
+        LastTrial = EndorsedTrial.Of(trial, Self);
+        if (trial.Problem is { } problem && LastTrial.Requests.Length < trial.Draft.Requests.Length)
+            ReportCall(ProtocolEventKind.CallAbandoned, LastTrial, LastTrial.Requests.Length, problem);
+        Report(ProtocolEventKind.Endorsed, trial.Sequence, trial.Draft.Digest);
+        if (_drafts is [var draft, ..] && LastTrial.IsOf(draft.Sequence, draft.Batch.Digest))
+            Emit(Effect.Send(draft.Sender, LastTrial.Endorsement));
+    }
+
+    /// <summary>Reports where an executed batch differs from our own trial.</summary>
+    public void OnExecuted(ReplicaEvent.BatchExecuted executed)
+    {
+        if (executed.Batch.Outcome is not { } agreed)
+            return;
+        var accepted = agreed.Outcomes.Length;
+        if (agreed.FailsNext)
+            Emit(
+                Effect.Report(
+                    ProtocolEventKind.NotAgreed,
+                    Replica.View,
+                    executed.Sequence,
+                    state.Describe(executed.Batch.Requests[accepted].Operations)
+                )
+            );
+        if (LastTrial is not { } own || !own.IsOf(executed.Sequence, executed.Batch.DraftDigest))
+            return;
+
+        var equal =
+            own.Endorsement.After(accepted) == agreed.Chain
+                ? accepted
+                : own
+                    .Requests.Zip(agreed.Outcomes)
+                    .TakeWhile(static pair => pair.First.Outcome.Span.SequenceEqual(pair.Second.Span))
+                    .Count();
+        if (equal == own.Requests.Length)
+            return;
+        if (equal < accepted)
+            ReportCall(
+                ProtocolEventKind.Outvoted,
+                own,
+                equal,
+                RequestOutcome.DescribeDifference(own.Requests[equal].Outcome, agreed.Outcomes[equal])
+            );
+        else if (agreed.FailsNext)
+            FetchOtherOutcome(own, agreed);
+    }
+
+    public void OnFetchOutcomes(FetchOutcomes fetch)
+    {
+        var trial = LastTrial?.IsOf(fetch.Sequence, fetch.Draft) == true ? LastTrial : _disputed;
+        if (trial?.IsOf(fetch.Sequence, fetch.Draft) == true)
+            Emit(Effect.Send(fetch.Sender, new FetchedOutcomes(fetch.Sequence, trial.Outcomes, Self)));
+        else
+            Ignore(IgnoreReason.NotWanted, fetch.Sender);
+    }
+
+    /// <summary>Reports how a peer's outcome differs from ours, if we have asked for it. Returns false if not.</summary>
+    public bool TryCompare(FetchedOutcomes fetched)
+    {
+        if (
+            _comparing is not var (index, other)
+            || (fetched.Sequence, fetched.Sender) != (other.Sequence, other.Sender)
+        )
+            return false;
+        _comparing = null;
+        if (
+            index >= fetched.Outcomes.Length
+            || Endorsement.Extend(other.After(index)!.Value, fetched.Outcomes[index].Span) != other.After(index + 1)
+        )
+            return false;
+        var difference = RequestOutcome.DescribeDifference(_disputed!.Requests[index].Outcome, fetched.Outcomes[index]);
+        ReportCall(
+            ProtocolEventKind.OutcomesDiffer,
+            _disputed,
+            index,
+            $"beside replica {other.Sender.Index}, {difference}"
+        );
+        return true;
+    }
+
+    /// <summary>Asks one replica whose outcome differs from ours, only so that the operator can see the difference.</summary>
+    private void FetchOtherOutcome(EndorsedTrial own, BatchOutcome agreed)
+    {
+        var index = agreed.Outcomes.Length;
+        var other = agreed
+            .ReadEndorsements(new(Options), static (in _) => true)
+            ?.Find(endorsement =>
+                endorsement.Sender != Self
+                && endorsement.After(index + 1) is { } theirs
+                && theirs != own.Requests[index].Chain
+            );
+        _disputed = own;
+        _comparing = other is null ? null : (index, other);
+        if (other is not null)
+            Emit(Effect.Send(other.Sender, new FetchOutcomes(other.Sequence, other.Draft, Self)));
+    }
+
+    private void DropOldDrafts()
+    {
+        while (_drafts is [var oldest, ..] && (oldest.View != Replica.View || oldest.Sequence <= Replica.LastExecuted))
+            _drafts.RemoveAt(0);
+    }
+
+    private void ReportCall(ProtocolEventKind kind, EndorsedTrial trial, int request, string detail) =>
+        Emit(
+            Effect.Report(
+                kind,
+                Replica.View,
+                trial.Endorsement.Sequence,
+                $"{state.Describe(trial.Draft.Requests[request].Operations)}: {detail}"
+            )
+        );
+}
+
+/// <summary>A trial that has ended, and this replica's endorsement of it.</summary>
+internal sealed record EndorsedTrial(Batch Draft, ImmutableArray<TriedRequest> Requests, Endorsement Endorsement)
+{
+    public ImmutableArray<ReadOnlyMemory<byte>> Outcomes => [.. Requests.Select(static request => request.Outcome)];
+
+    public static EndorsedTrial Of(Trial trial, ReplicaId self)
+    {
+        ImmutableArray<TriedRequest> requests = [.. trial.Finished];
+        return new(
+            trial.Draft,
+            requests,
+            new(
+                trial.Sequence,
+                trial.Draft.Digest,
+                trial.Base,
+                [.. requests.Select(static request => request.Chain)],
+                self
+            )
+        );
+    }
+
+    public bool IsOf(SequenceNumber sequence, Digest draft) =>
+        Endorsement.Sequence == sequence && Draft.Digest == draft;
+}

@@ -1,0 +1,62 @@
+using System.Buffers;
+
+namespace OrleansPbft.Core;
+
+/// <summary>A service that runs the application's code, which replicas do not trust to be deterministic (ADR 0063).</summary>
+/// <remarks>
+/// Each replica has two instances. The <em>runner</em> tries operations and answers reads, on another thread and on a
+/// fork of the table. The replica's own instance only follows the endorsed outcomes, and runs no code of the application.
+/// </remarks>
+internal interface IEndorsedService : IStateMachine
+{
+    /// <summary>Makes a runner. Before each use, the runner gets its table through <see cref="IStateMachine.Restore"/>.</summary>
+    IEndorsedService CreateRunner(ProtocolOptions options);
+
+    /// <summary>At the runner: writes what <see cref="OnApplied"/> needs to know of the last operation, beside its rows.</summary>
+    /// <returns>A trace for this replica's operator, on which replicas need not agree; null for none.</returns>
+    object? TakeNotes(ArrayBufferWriter<byte> notes);
+
+    /// <summary>Tells the replica's instance that an outcome has changed the rows and the header of its table.</summary>
+    void OnWritten(IReadOnlyList<RowWrite> writes);
+
+    /// <summary>Tells the replica's instance of one operation of that outcome, just before the ledger records it.</summary>
+    /// <param name="trace">What <see cref="TakeNotes"/> has returned, if this replica has computed the same outcome.</param>
+    void OnApplied(in OperationContext context, ReadOnlyMemory<byte> notes, object? trace);
+
+    /// <summary>
+    /// Handles an operation that was alone in its request and got no outcome: the replicas did not agree, or it wrote too
+    /// much. This may change the table, deterministically, so that scheduled work does not fail in the same way for ever.
+    /// </summary>
+    void OnDiscarded(ReadOnlySpan<byte> operation, in OperationContext context);
+
+    /// <summary>Names an operation for people, such as <c>Account/alice.Deposit</c>. It never throws.</summary>
+    string Describe(ReadOnlySpan<byte> operation);
+}
+
+/// <summary>Which of a cluster's services are an <see cref="IEndorsedService"/>.</summary>
+/// <param name="Mask">One bit for each index of a service.</param>
+/// <param name="Count">How many services the cluster has.</param>
+internal readonly record struct EndorsedServices(ulong Mask, int Count)
+{
+    public static EndorsedServices Of(IStateMachine[] services) =>
+        new(
+            services
+                .Index()
+                .Aggregate(0UL, static (mask, service) =>
+                    service.Item is IEndorsedService ? mask | (1UL << service.Index) : mask
+                ),
+            services.Length
+        );
+
+    /// <summary>The index of the endorsed service that an operation is for; null if it is for another.</summary>
+    public int? Find(ReadOnlySpan<byte> operation) =>
+        (Count == 1 ? 0 : ServiceAddress.Find(operation, Count)) is { } index && (Mask & (1UL << index)) != 0
+            ? index
+            : null;
+
+    /// <summary>Returns true if a request needs endorsements. Its first operation decides.</summary>
+    public bool Includes(Request request) => Mask != 0 && Find(request.Operations[0].Span) is not null;
+
+    /// <summary>How many requests of a draft are tried: those before the first that needs no endorsements.</summary>
+    public int CountTried(Batch draft) => draft.Requests.TakeWhile(Includes).Count();
+}

@@ -1,0 +1,86 @@
+namespace OrleansPbft.Core;
+
+/// <summary>The runners of a replica's endorsed services, and their forks of its tables. One job at a time uses it.</summary>
+/// <remarks>A job that fails or is abandoned may leave a runner in any state, so the replica then makes a new sandbox.</remarks>
+internal sealed class ServiceSandbox
+{
+    private readonly IStateMachine[] _services;
+    private readonly EndorsedServices _endorsed;
+    private readonly StateBuffer _buffer;
+    private readonly TableLease _lease = new();
+    private readonly StateTable?[] _forks;
+    private volatile string? _problem;
+
+    public ServiceSandbox(
+        ProtocolOptions options,
+        IStateMachine[] services,
+        StateBuffer buffer,
+        OperationFailureHandler onFailed
+    )
+    {
+        _services = [.. services.Select(service => (service as IEndorsedService)?.CreateRunner(options) ?? service)];
+        _endorsed = EndorsedServices.Of(services);
+        _buffer = buffer;
+        _forks = new StateTable?[services.Length];
+        Runner = new(options, _services, [.. _services.OfType<IEndorsedService>().OfType<ICountedService>()], onFailed);
+    }
+
+    public OperationRunner Runner { get; }
+
+    /// <summary>Why the sandbox was closed; null while it can be used.</summary>
+    public string? Problem => _problem;
+
+    /// <summary>Discards all that the previous job has written. Call it on the replica's thread.</summary>
+    public void Reset() => Array.Clear(_forks);
+
+    /// <summary>Returns the runner for an operation, with the replica's rows and all that this job has written.</summary>
+    public IEndorsedService Open(ReadOnlySpan<byte> operation)
+    {
+        var index = _endorsed.Find(operation)!.Value;
+        if (_forks[index] is null)
+        {
+            var isRestored = _services[index].Restore(_forks[index] = new(_buffer.Tables[index + 1], _lease));
+            Invariant.Require(isRestored, "a runner can restore its service's state");
+        }
+
+        return (IEndorsedService)_services[index];
+    }
+
+    /// <summary>Runs an operation, and adds its result to the <see cref="Runner"/>. Returns false if the job must end.</summary>
+    public bool TryRun(
+        IEndorsedService service,
+        ReadOnlyMemory<byte> operation,
+        in OperationContext context,
+        bool isRead,
+        ICallMonitor? monitor
+    )
+    {
+        if (monitor?.Enter(context.Client, service, WithoutAddress(operation)) is { } refusal)
+        {
+            Close(refusal);
+            return false;
+        }
+
+        try
+        {
+            Runner.Run(operation.Span, context, isRead, service);
+        }
+        finally
+        {
+            monitor?.Exit();
+        }
+
+        return Problem is null;
+    }
+
+    public ReadOnlyMemory<byte> WithoutAddress(ReadOnlyMemory<byte> operation) =>
+        ServiceAddress.Remove(operation, _services.Length);
+
+    /// <summary>Ends all access to the replica's tables. When this returns, the replica may change them.</summary>
+    public void Close(string problem)
+    {
+        _problem ??= problem;
+        foreach (var table in _buffer.Tables)
+            table.Revoke(_lease);
+    }
+}

@@ -1,0 +1,38 @@
+namespace OrleansPbft.Core;
+
+/// <summary>Has the host run one <see cref="ServiceJob"/> at a time, and reports when it has ended.</summary>
+internal sealed class ServiceWorker(ReplicaContext context) : ReplicaComponent(context)
+{
+    private bool _isStale; // the state that the job reads is wrong or was replaced
+
+    /// <inheritdoc cref="IReplicaState.RunningJob"/>
+    public ServiceJob? Job { get; private set; }
+
+    public void Start(ServiceJob job)
+    {
+        Invariant.Require(Job is null, "one job at a time reads the tables");
+        (Job, _isStale) = (job, false);
+        Context.Scheduler.Start(job);
+        Poll();
+    }
+
+    public override void Poll()
+    {
+        if (Job is not { } job)
+            return;
+        if (Replica.NeedsState)
+            DiscardResult();
+        if (!job.IsDone)
+            return;
+        Job = null;
+        Raise(new ReplicaEvent.ServiceJobEnded(job, IsValid: !_isStale));
+    }
+
+    /// <summary>Makes sure that nothing is endorsed or answered from a state that is damaged or replaced.</summary>
+    public void DiscardResult()
+    {
+        if (!_isStale)
+            Job?.Abandon("This replica is fetching its state.");
+        _isStale = true;
+    }
+}

@@ -1,0 +1,190 @@
+using System.Buffers;
+using System.Collections.Immutable;
+using System.Text;
+
+namespace OrleansPbft.Core;
+
+/// <summary>What a replica has computed for one request of a draft.</summary>
+/// <param name="Outcome">The encoded <see cref="RequestOutcome"/>; empty if the request was skipped.</param>
+/// <param name="Chain">The digest of the outcomes up to this one.</param>
+/// <param name="Traces">For each operation, what <see cref="IEndorsedService.TakeNotes"/> has returned.</param>
+/// <param name="Work">The <see cref="Core.Work"/> of the request.</param>
+internal sealed record TriedRequest(ReadOnlyMemory<byte> Outcome, Digest Chain, object?[] Traces, long Work);
+
+/// <summary>Runs the requests of a draft on a fork of the state, and computes their outcomes.</summary>
+/// <remarks>
+/// A request is skipped if it will not be executed, if its client has caused enough work, or if the batch has no room
+/// for its outcome. Correct replicas decide that alike. A skipped request is answered or deferred when the batch executes.
+/// </remarks>
+/// <param name="admitted">For each request that is tried, whether the batch will execute it.</param>
+/// <param name="start">The context of the batch's first operation, without client and seed.</param>
+internal sealed class Trial(
+    ServiceSandbox sandbox,
+    ProtocolOptions options,
+    Batch draft,
+    bool[] admitted,
+    OperationContext start,
+    Digest basis
+) : ServiceJob(sandbox)
+{
+    private readonly ArrayBufferWriter<byte> _outcome = new();
+    private readonly ArrayBufferWriter<byte> _notes = new();
+    private readonly ArrayBufferWriter<byte> _note = new();
+    private volatile ImmutableList<TriedRequest> _finished = [];
+    private long _weight; // of the rows that the trial has changed
+
+    public Batch Draft => draft;
+
+    public SequenceNumber Sequence => start.Sequence;
+
+    /// <inheritdoc cref="Endorsement.Base"/>
+    public Digest Base => basis;
+
+    /// <summary>The requests that are finished so far, in order. Any thread may ask.</summary>
+    public ImmutableList<TriedRequest> Finished => _finished;
+
+    /// <summary>Gives the seed of the operation at a position. By default it follows from the draft's digest.</summary>
+    public Func<int, ulong> SeedAt { get; init; } = position => OperationRunner.SeedOf(draft.Digest, position);
+
+    protected override void RunOperations(ICallMonitor? monitor)
+    {
+        Dictionary<ClientId, long> workByClient = [];
+        var (chain, context) = (basis, start);
+        var room = options.MaxOutcomeBytes;
+        foreach (var (request, isAdmitted) in draft.Requests.Zip(admitted))
+        {
+            var client = request.Id.Client;
+            var tried = new TriedRequest(default, default, [], 0);
+            if (
+                isAdmitted
+                && room > 0
+                && _weight < options.MaxTrialWeight
+                && workByClient.GetValueOrDefault(client) < options.MaxClientWork
+            )
+            {
+                if (Try(request, context with { Client = client }, monitor) is not { } result)
+                    return;
+                workByClient[client] = workByClient.GetValueOrDefault(client) + result.Work;
+
+                // If the outcome does not fit, all later requests are skipped too, because they would see its writes.
+                if ((room -= result.Outcome.Length) >= 0)
+                    tried = result;
+            }
+
+            chain = Endorsement.Extend(chain, tried.Outcome.Span);
+            _finished = _finished.Add(tried with { Chain = chain });
+            context = context with { Position = context.Position + request.Operations.Length };
+        }
+    }
+
+    /// <summary>Computes an outcome that fits into a batch by itself; null if an operation could not be finished.</summary>
+    private TriedRequest? Try(Request request, OperationContext context, ICallMonitor? monitor)
+    {
+        var service = Sandbox.Open(request.Operations[0].Span);
+        var before = service.State.Fork();
+        var (limit, work) = (request.Operations.Length, 0L);
+        while (true)
+        {
+            var recorder = service.State.Recorder = new();
+            var traces = new object?[request.Operations.Length];
+            Sandbox.Runner.Begin(request.Operations.Length);
+            _notes.ResetWrittenCount();
+            var count =
+                limit == 0
+                    ? Refuse(service, request, context)
+                    : RunOperations(service, request.Operations[..limit], context, traces, monitor);
+            if (Problem is not null)
+                return null;
+            work += Encode(service.State, request.Operations.Length, count);
+            if (_outcome.WrittenCount <= options.MaxOutcomeBytes || limit == 0)
+            {
+                _weight += recorder.Weight;
+                return new(_outcome.WrittenSpan.ToArray(), default, traces, work);
+            }
+
+            // The last operation has written too much. Without it the client gets the others' results, and sends it alone.
+            var isRestored = service.Restore(before.Fork());
+            Invariant.Require(isRestored, "a runner can restore the state that it has just had");
+            limit = limit == request.Operations.Length ? count - 1 : count / 2;
+        }
+    }
+
+    /// <summary>Runs operations until their writes take most of an outcome, and returns how many have run.</summary>
+    private int RunOperations(
+        IEndorsedService service,
+        ImmutableArray<ReadOnlyMemory<byte>> operations,
+        OperationContext context,
+        object?[] traces,
+        ICallMonitor? monitor
+    )
+    {
+        var recorder = service.State.Recorder!;
+        var measureAt = options.MaxOutcomeBytes * 3L / 4;
+        foreach (var (index, operation) in operations.Index())
+        {
+            // Deltas are much smaller than whole rows, and are computed only when the rows would not fit.
+            if (recorder.BytesWritten + _notes.WrittenCount > measureAt)
+            {
+                _outcome.ResetWrittenCount();
+                RequestOutcome.WriteRows(_outcome, recorder.Changes);
+                if (_outcome.WrittenCount + _notes.WrittenCount > options.MaxOutcomeBytes / 2)
+                    return index;
+                measureAt = recorder.BytesWritten + (options.MaxOutcomeBytes * 3L / 4) - _outcome.WrittenCount;
+            }
+
+            var position = context.Position + index;
+            if (
+                !Sandbox.TryRun(
+                    service,
+                    operation,
+                    context with
+                    {
+                        Position = position,
+                        Seed = SeedAt(position),
+                    },
+                    isRead: false,
+                    monitor
+                )
+            )
+                return index;
+            traces[index] = TakeNotes(service);
+        }
+
+        return operations.Length;
+    }
+
+    /// <summary>Rejects the first operation of a request, whose outcome was just found too large. Returns 1.</summary>
+    private int Refuse(IEndorsedService service, Request request, in OperationContext context)
+    {
+        var reason =
+            $"The changes of this call take {_outcome.WrittenCount} bytes, and may take {options.MaxOutcomeBytes}. Nothing changed. Spread the work over several calls, or have MaxBatchBytes raised.";
+        Sandbox.Runner.Results.Add(OperationStatus.Rejected, Encoding.UTF8.GetBytes(reason));
+        if (request.Operations is [var only])
+            service.OnDiscarded(Sandbox.WithoutAddress(only).Span, context);
+        TakeNotes(service);
+        return 1;
+    }
+
+    private object? TakeNotes(IEndorsedService service)
+    {
+        _note.ResetWrittenCount();
+        var trace = service.TakeNotes(_note);
+        _notes.WritePrefixed(_note.WrittenSpan);
+        return trace;
+    }
+
+    /// <summary>Encodes the outcome, in which the operations that have not run have no room. Returns the request's work.</summary>
+    private long Encode(StateTable table, int operations, int haveRun)
+    {
+        for (var i = haveRun; i < operations; i++)
+        {
+            Sandbox.Runner.Results.Add(OperationStatus.ResultTooLarge, []);
+            _notes.WritePrefixed([]);
+        }
+
+        _outcome.ResetWrittenCount();
+        RequestOutcome.Write(_outcome, Sandbox.Runner.End(out var work), table.Header, operations, _notes.WrittenSpan);
+        RequestOutcome.WriteRows(_outcome, table.Recorder!.Changes);
+        return work;
+    }
+}

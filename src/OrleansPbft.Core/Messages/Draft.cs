@@ -1,0 +1,20 @@
+namespace OrleansPbft.Core;
+
+/// <summary>⟨DRAFT, v, n, d⟩ with its batch: the primary asks all replicas to try these requests for slot n (ADR 0063).</summary>
+/// <remarks>A draft is no vote and is not journaled. Its batch has no <see cref="Batch.Outcome"/> yet.</remarks>
+internal sealed record Draft(View View, SequenceNumber Sequence, Batch Batch, ReplicaId Sender) : IPeerMessage
+{
+    public MessageKind Kind => MessageKind.Draft;
+
+    public int BodyBytes => MessageEncoding.ProposalBodyBytes;
+
+    public ReadOnlyMemory<byte> Payload => Batch.Encoding;
+
+    public Input AsInput() => Input.Of(this);
+
+    public void WriteBody(ref WireWriter writer) =>
+        MessageEncoding.WriteProposal(ref writer, View, Sequence, Batch.Digest);
+
+    public override string ToString() =>
+        $"DRAFT {View} {Sequence} d:{Batch.Digest} from {Sender} ({Batch.Requests.Length} requests)";
+}

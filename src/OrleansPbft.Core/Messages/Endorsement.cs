@@ -1,0 +1,74 @@
+using System.Collections.Immutable;
+
+namespace OrleansPbft.Core;
+
+/// <summary>⟨ENDORSEMENT, n, d, b, c*, i⟩: replica i has tried the draft d on the state after n - 1. It is always signed.</summary>
+/// <remarks>It names no view, because the state after n - 1 is the same in all views.</remarks>
+/// <param name="Base">b: the <see cref="ReplicatedState.OutcomeChain"/> of that state.</param>
+/// <param name="Chain">
+/// c: for each request that the replica has finished, a digest of the outcomes up to that request. So two endorsements
+/// show how far their replicas agree.
+/// </param>
+internal sealed record Endorsement(
+    SequenceNumber Sequence,
+    Digest Draft,
+    Digest Base,
+    ImmutableArray<Digest> Chain,
+    ReplicaId Sender
+) : IPeerMessage
+{
+    public ReadOnlyMemory<byte> Envelope { get; init; }
+
+    public MessageKind Kind => MessageKind.Endorsement;
+
+    public int BodyBytes => BodyBytesOf(Chain.Length);
+
+    public static int BodyBytesOf(int requests) => sizeof(long) + ((2 + requests) * Digest.Bytes);
+
+    public static Endorsement? TryRead(in EnvelopeFrame frame)
+    {
+        var reader = new WireReader(frame.Body);
+        if (
+            !reader.TryReadNumber(min: 1, out var sequence)
+            || !reader.TryReadDigest(out var draft)
+            || !reader.TryReadDigest(out var basis)
+        )
+            return null;
+        var chain = ImmutableArray.CreateBuilder<Digest>(reader.Remaining / Digest.Bytes);
+        while (reader.TryReadDigest(out var link))
+            chain.Add(link);
+        return reader.Remaining > 0
+            ? null
+            : new(new(sequence), draft, basis, chain.MoveToImmutable(), frame.Replica) { Envelope = frame.Envelope };
+    }
+
+    /// <summary>Computes the next digest of a chain.</summary>
+    public static Digest Extend(Digest chain, ReadOnlySpan<byte> outcome)
+    {
+        Span<byte> previous = stackalloc byte[Digest.Bytes];
+        chain.CopyTo(previous);
+        using var hasher = Blake3.Hasher.NewKeyed(previous);
+        hasher.Update(outcome);
+        return new(hasher.Finalize().AsSpan());
+    }
+
+    /// <summary>The digest after so many requests; null if the replica has finished fewer.</summary>
+    public Digest? After(int requests) =>
+        requests == 0 ? Base
+        : requests <= Chain.Length ? Chain[requests - 1]
+        : null;
+
+    public Input AsInput() => Input.Of(this);
+
+    public void WriteBody(ref WireWriter writer)
+    {
+        writer.WriteInt64(Sequence.Value);
+        writer.WriteDigest(Draft);
+        writer.WriteDigest(Base);
+        foreach (var link in Chain)
+            writer.WriteDigest(link);
+    }
+
+    public override string ToString() =>
+        $"ENDORSEMENT {Sequence} d:{Draft} c:{After(Chain.Length)} from {Sender} ({Chain.Length} requests)";
+}

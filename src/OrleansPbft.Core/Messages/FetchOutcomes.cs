@@ -1,0 +1,19 @@
+namespace OrleansPbft.Core;
+
+/// <summary>⟨FETCH-OUTCOMES, n, d, i⟩: replica i asks what the receiver has computed for the draft d.</summary>
+internal sealed record FetchOutcomes(SequenceNumber Sequence, Digest Draft, ReplicaId Sender) : IPeerMessage
+{
+    public MessageKind Kind => MessageKind.FetchOutcomes;
+
+    public int BodyBytes => MessageEncoding.BatchBodyBytes;
+
+    public Input AsInput() => Input.Of(this);
+
+    public void WriteBody(ref WireWriter writer)
+    {
+        writer.WriteInt64(Sequence.Value);
+        writer.WriteDigest(Draft);
+    }
+
+    public override string ToString() => $"FETCH-OUTCOMES {Sequence} d:{Draft} from {Sender}";
+}

@@ -1,0 +1,63 @@
+using System.Buffers;
+using System.Text;
+using OrleansPbft.Core;
+
+namespace OrleansPbft.ReplicatedGrains;
+
+/// <summary>What an ordered operation has done. The numbers are part of its outcome.</summary>
+[Flags]
+internal enum OperationEffects : byte
+{
+    None = 0,
+
+    /// <summary>It has changed more than the stored results of calls with ids.</summary>
+    Privileged = 1,
+
+    ChangedOutbox = 2,
+
+    /// <summary>It has changed a reminder, or queued work.</summary>
+    Scheduled = 4,
+
+    /// <summary>It was a poll for scheduled work.</summary>
+    Polled = 8,
+
+    /// <summary>That poll has found work that was due.</summary>
+    RanScheduled = 16,
+}
+
+/// <summary>What a replica must know of an operation that it applies without running it.</summary>
+/// <remarks>Encoded: effects (u8) ‖ count ‖ topic* ‖ grain*. An operation that has failed has no bytes.</remarks>
+/// <param name="Topics">Those of the logs that it has appended to, for subscribers that wait.</param>
+/// <param name="Grains">The paths of the grains that it has changed, in UTF-8, if the cluster keeps a ledger.</param>
+internal readonly record struct OperationNotes(
+    OperationEffects Effects,
+    IReadOnlyCollection<string> Topics,
+    IEnumerable<ReadOnlyMemory<byte>> Grains
+)
+{
+    public static OperationNotes None => new(OperationEffects.None, [], []);
+
+    public static OperationNotes Read(ReadOnlyMemory<byte> bytes)
+    {
+        var reader = new WireReader(bytes);
+        if (!reader.TryReadByte(out var effects))
+            return None;
+        var topics = new string[reader.ReadVarint()];
+        for (var i = 0; i < topics.Length; i++)
+            topics[i] = Encoding.UTF8.GetString(reader.ReadPrefixed().Span);
+        List<ReadOnlyMemory<byte>> grains = [];
+        while (reader.Remaining > 0)
+            grains.Add(reader.ReadPrefixed());
+        return new((OperationEffects)effects, topics, grains);
+    }
+
+    public void Write(ArrayBufferWriter<byte> bytes)
+    {
+        bytes.Write([(byte)Effects]);
+        bytes.WriteVarint(Topics.Count);
+        foreach (var topic in Topics)
+            bytes.WritePrefixed(Encoding.UTF8.GetBytes(topic));
+        foreach (var grain in Grains)
+            bytes.WritePrefixed(grain.Span);
+    }
+}
