@@ -24,4 +24,7 @@ internal sealed class Checkout(string name, string folder)
     /// <summary>The current load process, compiled against this version's client library.</summary>
     public BuiltProgram Load =>
         new($"artifacts/load/{name}/bin/OrleansPbft.Load/{Configuration.ToLowerInvariant()}/OrleansPbft.Load.dll");
+
+/// <summary>The silo and load process of the business grains, compiled against this version.</summary>
+public BuiltProgram Business => new($"artifacts/business/{name}/OrleansPbft.Business.dll");
 }

@@ -4,12 +4,12 @@ using System.Text.Json;
 
 namespace OrleansPbft.Benchmarks;
 
-/// <summary>Controls a process of OrleansPbft.Load, whose client stays connected between measurements.</summary>
+/// <summary>Controls a load process, whose client stays connected between measurements.</summary>
 /// <param name="target">A client's folder, the address of a silo, or the comma-separated endpoints of etcd.</param>
 /// <param name="servers">The processes of the system under load, whose use of resources is measured.</param>
-internal sealed class LoadProcess(Checkout checkout, string target, IEnumerable<Process> servers) : IDisposable
+internal sealed class LoadProcess(BuiltProgram program, string target, IEnumerable<Process> servers) : IDisposable
 {
-    private readonly Process _process = checkout.Load.Start(target);
+    private readonly Process _process = program.Start(target);
 
     /// <inheritdoc cref="Workload.HasOrderedKeys"/>
     public bool HasOrderedKeys { get; init; }

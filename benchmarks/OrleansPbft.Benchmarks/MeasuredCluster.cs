@@ -37,6 +37,9 @@ internal sealed class MeasuredCluster(Checkout checkout, int replicas, int port)
 
     public ClusterKind Kind { get; init; }
 
+/// <summary>Whether the cluster replicates the grains of OrleansPbft.Business instead of the key-value store.</summary>
+public bool HasGrains { get; init; }
+
     /// <inheritdoc cref="Workload.HasOrderedKeys"/>
     public bool HasOrderedKeys { get; init; }
 
@@ -49,8 +52,7 @@ internal sealed class MeasuredCluster(Checkout checkout, int replicas, int port)
     public string ClientFolder => Path.Combine(Cluster, "client");
 
     public LoadProcess Load =>
-        _load ??= new(
-            checkout,
+        _load ??= new(HasGrains ? checkout.Business : checkout.Load,
             Kind == ClusterKind.Federation ? ClientFolder : $"{EndpointOf(0)}",
             _silos.OfType<Process>()
         )
@@ -106,7 +108,7 @@ internal sealed class MeasuredCluster(Checkout checkout, int replicas, int port)
             $"{port}",
             "--http-port",
             $"{port + 100}",
-            .. keyOptions,
+            .. keyOptions, .. HasGrains ? ["--service", "Grains"] : Array.Empty<string>(),
             .. Kind == ClusterKind.OrleansCluster ? ["--access", "Open"] : Array.Empty<string>(),
         ]);
         await Task.WhenAll(Enumerable.Range(0, replicas).Select(replica => StartAsync(replica, executed: 0)));
@@ -213,7 +215,7 @@ internal sealed class MeasuredCluster(Checkout checkout, int replicas, int port)
             $"--Pbft:Links:Listen=127.0.0.1:{port + 200 + replica}",
             $"--Pbft:Monitoring:Urls=http://127.0.0.1:{port + 300 + replica}",
         ];
-        var silo = _silos[replica] = checkout.Silo.Start([
+        var silo = _silos[replica] = (HasGrains ? checkout.Business : checkout.Silo).Start([
             .. ArgumentsOf(replica),
             .. Settings,
             .. _relays.Count > 0 ? behindRelay : [],

@@ -17,7 +17,7 @@ internal sealed class MeasuredEtcd : IDisposable
     private LoadProcess? _load;
 
     public LoadProcess Load =>
-        _load ??= new(Checkout.Current, string.Join(',', All(static i => Url(ClientPort, i))), _members);
+        _load ??= new(Checkout.Current.Load, string.Join(',', All(static i => Url(ClientPort, i))), _members);
 
     /// <summary>Returns the name and version, such as "etcd 3.4.16".</summary>
     public static async Task<string> ReadVersionAsync()
