@@ -1,14 +1,15 @@
 using System.ComponentModel;
 using System.Diagnostics.CodeAnalysis;
 using System.Reflection;
+using System.Runtime.CompilerServices;
 using OrleansPbft.Core;
 using OrleansPbft.ReplicatedGrains;
 
 namespace OrleansPbft;
 
 /// <summary>
-/// Meters the code of replicated grains, so that a call that exceeds a limit is stopped at the same point at every
-/// replica. Work is counted in steps: a method call or a loop iteration is one step. The weaver, a build tool, inserts
+/// Meters the code of replicated grains, so that a call that exceeds a limit is stopped whatever the speed of the
+/// machine. Work is counted in steps: a method call or a loop iteration is one step. The weaver, a build tool, inserts
 /// the calls of these methods into grain code (ADR 0030). Outside of a grain call at a replica they do nothing.
 /// </summary>
 [EditorBrowsable(EditorBrowsableState.Never)]
@@ -40,37 +41,38 @@ public static class GrainMeter
             .GetCustomAttributes<AssemblyMetadataAttribute>()
             .Any(static metadata => metadata.Key == "OrleansPbft.Counted");
 
-    /// <summary>Charges one step at the start of a method.</summary>
-    /// <returns>The method's depth in the stack, for <see cref="Leave"/> and <see cref="Catch"/>.</returns>
+    /// <summary>Charges one step at the start of a method, and adds the method to the call's depth.</summary>
+    /// <param name="levels">How many exceptions the method's handlers can hold at once, and at least 1.</param>
+    /// <returns>The depth before the method, for <see cref="Leave"/>; 0 outside of a call.</returns>
     /// <exception cref="OperationRejectedException">
-    /// The call exceeds 5,000,000 steps or a depth of 250 methods.
+    /// The call exceeds 5,000,000 steps, a depth of 250, or 6 MiB of stack.
     /// </exception>
-    public static int Enter()
+    public static int Enter(int levels)
     {
         if (_budget is not { } budget)
             return 0;
         budget.Charge(1);
-        return ++budget.Depth <= budget.MaxDepth
-            ? budget.Depth
+        budget.RequireStack();
+        var before = budget.Depth;
+        budget.Depth += levels;
+        return budget.Depth <= budget.MaxDepth
+            ? before
             : throw budget.Abort($"The call went more than {MaxDepth} methods deep, so it was stopped.");
     }
 
-    /// <summary>Restores the depth when a method returns.</summary>
-    public static void Leave(int depth)
-    {
-        if (_budget is { } budget)
-            budget.Depth = depth - 1;
-    }
+    /// <summary>Gets the call's depth at the start of a try block, for <see cref="Leave"/>.</summary>
+    public static int EnterTry() => _budget?.Depth ?? 0;
 
-    /// <summary>Restores the depth and charges 500 steps when a method catches an exception.</summary>
+    /// <summary>Restores the depth when a method returns, or when a catch block ends.</summary>
+    public static void Leave(int depth) => _budget?.Depth = depth;
+
+    /// <summary>Charges 500 steps at the start of a catch block.</summary>
+    /// <remarks>
+    /// The depth stays as it was at the throw. .NET runs a handler on top of the frames that have thrown, and frees
+    /// them only when the handler ends.
+    /// </remarks>
     /// <exception cref="OperationRejectedException">The call exceeds its steps, or was stopped earlier.</exception>
-    public static void Catch(int depth)
-    {
-        if (_budget is not { } budget)
-            return;
-        budget.Depth = depth;
-        budget.Charge(StepsPerException);
-    }
+    public static void Catch() => _budget?.Charge(StepsPerException);
 
     /// <summary>Charges one step for a backward branch.</summary>
     /// <exception cref="OperationRejectedException">The call exceeds its steps, or was stopped earlier.</exception>
@@ -211,7 +213,7 @@ public static class GrainMeter
 internal sealed class CallBudget(int stepsTaken = 0)
 {
     private readonly int _maxSteps = GrainMeter.MaxSteps - stepsTaken;
-    private Dictionary<object, int>? _numbers;
+    private nint _stackStart;
 
     public int Steps { get; private set; }
 
@@ -246,17 +248,6 @@ internal sealed class CallBudget(int stepsTaken = 0)
     /// </summary>
     public Exception? Failure { get; private set; }
 
-    /// <summary>
-    /// Returns a deterministic identity hash code: objects are numbered in the order in which the call first hashes
-    /// them.
-    /// </summary>
-    public int NumberOf(object value)
-    {
-        _numbers ??= new(ReferenceEqualityComparer.Instance);
-        _numbers.TryAdd(value, _numbers.Count);
-        return _numbers[value];
-    }
-
     public void Charge(int steps)
     {
         Steps += steps;
@@ -268,6 +259,19 @@ internal sealed class CallBudget(int stepsTaken = 0)
         if (_maxSteps < GrainMeter.MaxSteps)
             Failure ??= new ResultTooLargeException();
         throw Abort($"The call took more than {_maxSteps} steps, so it was stopped.");
+    }
+
+    /// <summary>
+    /// Stops a call whose frames are much larger than its depth suggests, such as frames of a library.
+    /// </summary>
+    public void RequireStack()
+    {
+        byte marker = 0;
+        var position = Unsafe.ByteOffset(ref Unsafe.NullRef<byte>(), ref marker);
+        if (_stackStart == 0)
+            _stackStart = position;
+        else if (_stackStart - position > GrainStack.MaxCallBytes) // the stack grows downwards on all platforms of .NET
+            throw Abort($"The call took more than {GrainStack.MaxCallBytes} bytes of stack, so it was stopped.");
     }
 
     public Exception Abort(string problem) => Failure ??= new OperationRejectedException(problem);

@@ -21,8 +21,6 @@ internal static class AllowList
 
     public static bool IsUnordered(string type) => EntriesOf(type).Any(static entry => entry.Has("unordered"));
 
-    public static bool IsLookup(string type) => EntriesOf(type).Any(static entry => entry.Has("lookup"));
-
     /// <summary>True if the list names the type, and grains may use some of it.</summary>
     public static bool IsKnown(string type) =>
         EntriesOf(type).Any(entry => entry.IsAllowed && entry.Types.Contains(type));
@@ -65,7 +63,7 @@ internal static class AllowList
                     types = previous == "type" ? types : [];
                     types.AddRange(words.Skip(1).Select(name => prefix + name));
                     break;
-                case "immutable" or "lookup" or "unordered":
+                case "immutable" or "unordered":
                     entries.Add(new(types, words));
                     break;
                 case ">":

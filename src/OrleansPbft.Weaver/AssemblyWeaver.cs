@@ -6,8 +6,8 @@ namespace OrleansPbft.Weaver;
 /// <summary>Checks the grains of one assembly, and rewrites its code if they pass.</summary>
 internal static class AssemblyWeaver
 {
-    /// <returns>All errors. If there are any, the assembly is as the compiler wrote it.</returns>
-    public static IReadOnlyList<BuildError> Run(WeaverOptions options)
+    /// <returns>All errors and warnings. After an error, the assembly stays as the compiler wrote it.</returns>
+    public static IReadOnlyList<BuildDiagnostic> Run(WeaverOptions options)
     {
         // A build runs this again if only a reference has changed. It must then see what a clean build sees.
         var unwoven = Path.Combine(
@@ -46,20 +46,28 @@ internal static class AssemblyWeaver
         var runtime = new RuntimeLibrary(references);
         var sources = new SourceMap(module, options.Sources);
         var check = new GrainCheck(module, grains, types, runtime, sources);
-        var errors = check.Run().ToList();
+        var found = check.Run().ToList();
         if (declaresGrains && !options.NoWarn.Contains(Rules.GrainClass))
-            errors.AddRange(ClassCheck.Run(options.Assembly, references, sources));
-        errors.RemoveAll(error => options.NoWarn.Contains(error.Rule));
-        if (errors.Count > 0)
-            return [.. errors.OrderBy(static one => one.Location.File).ThenBy(static one => one.Location.Line)];
+            found.AddRange(ClassCheck.Run(options.Assembly, references, sources));
+        var diagnostics = found
+            .Where(diagnostic => !options.NoWarn.Contains(diagnostic.Rule))
+            .Select(diagnostic =>
+                options.TreatsAsError(diagnostic.Rule) ? diagnostic with { IsError = true } : diagnostic
+            )
+            .OrderBy(static diagnostic => diagnostic.Location.File)
+            .ThenBy(static diagnostic => diagnostic.Location.Line)
+            .ToList();
+        if (diagnostics.Exists(static diagnostic => diagnostic.IsError))
+            return diagnostics;
 
         // Which parts of a library grains use is not known here.
         var isLibrary = options.IsGrainLibrary || grains.Count == 0;
         new ModuleRewriter(module, runtime).Rewrite(isUsedByGrains: method => isLibrary || check.Reaches(method));
+        UnwovenImage.Embed(module, File.ReadAllBytes(options.Assembly));
         var key = options.KeyFile is null ? null : File.ReadAllBytes(options.KeyFile);
         CopyWithSymbols(options.Assembly, unwoven);
         module.Write(options.Assembly, new() { WriteSymbols = module.HasSymbols, StrongNameKeyBlob = key });
-        return [];
+        return diagnostics;
     }
 
     private static bool IsRewritten(string assembly)

@@ -81,6 +81,13 @@ internal static class CecilExtensions
     public static IEnumerable<TypeDefinition> UserParts(this TypeReference type) =>
         type.Parts().Select(static part => part.Resolve()).Where(static part => part?.Module.IsPlatform() == false);
 
+    /// <summary>The base class, if any, and the interfaces that a type declares.</summary>
+    public static IEnumerable<TypeReference> Parents(this TypeDefinition type) =>
+        type
+            .Interfaces.Select(static implemented => implemented.InterfaceType)
+            .Prepend(type.BaseType)
+            .OfType<TypeReference>();
+
     public static IEnumerable<FieldDefinition> InstanceFields(this TypeDefinition type) =>
         type.Fields.Where(static field => !field.IsStatic);
 

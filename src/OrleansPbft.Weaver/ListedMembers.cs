@@ -1,4 +1,3 @@
-using System.Collections.Frozen;
 using Mono.Cecil;
 
 namespace OrleansPbft.Weaver;
@@ -6,16 +5,8 @@ namespace OrleansPbft.Weaver;
 /// <summary>Looks compiled members up in the allow-list.</summary>
 internal static class ListedMembers
 {
-    private static readonly FrozenSet<string> Reviewed = ReadReviewed().ToFrozenSet();
-
     public static AllowListEntry? Find(IMemberDefinition member) =>
         AllowList.Find(TypeOf(member.DeclaringType), MemberOf(member));
-
-    /// <summary>False for a member of .NET that the list matches only because a later version has added it.</summary>
-    public static bool IsReviewed(IMemberDefinition member) =>
-        !NeedsReview(member.DeclaringType) || Reviewed.Contains($"{TypeOf(member.DeclaringType)} {MemberOf(member)}");
-
-    public static bool NeedsReview(TypeReference type) => TypeOf(type).StartsWith("System.", StringComparison.Ordinal);
 
     public static string TypeOf(TypeReference type) => $"{type.Outermost().Namespace}.{type.Outermost().PlainName()}";
 
@@ -38,19 +29,4 @@ internal static class ListedMembers
             ByReferenceType or IModifierType => NameOf(((TypeSpecification)type).ElementType),
             _ => type.Name,
         };
-
-    private static IEnumerable<string> ReadReviewed()
-    {
-        using var reader = new StreamReader(
-            typeof(ListedMembers).Assembly.GetManifestResourceStream("ReviewedMembers.txt")!
-        );
-        var type = "";
-        while (reader.ReadLine() is { } line)
-        {
-            if (line.StartsWith(' '))
-                yield return $"{type} {line.TrimStart().Split(' ')[0]}";
-            else
-                type = line;
-        }
-    }
 }

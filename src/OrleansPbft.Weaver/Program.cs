@@ -6,7 +6,7 @@ if (args is not [var optionsFile])
     return 2;
 }
 
-var errors = AssemblyWeaver.Run(WeaverOptions.Parse(File.ReadLines(optionsFile)));
-foreach (var error in errors)
-    Console.WriteLine(error);
-return errors.Count == 0 ? 0 : 1;
+var diagnostics = AssemblyWeaver.Run(WeaverOptions.Parse(File.ReadLines(optionsFile)));
+foreach (var diagnostic in diagnostics)
+    Console.WriteLine(diagnostic);
+return diagnostics.Any(static diagnostic => diagnostic.IsError) ? 1 : 0;

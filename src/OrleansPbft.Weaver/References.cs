@@ -20,9 +20,7 @@ internal sealed class References(IEnumerable<string> paths) : IAssemblyResolver
     {
         if (_opened.TryGetValue(name, out var assembly))
             return assembly;
-        return _opened[name] = FindPath(name) is { } path
-            ? AssemblyDefinition.ReadAssembly(path, new() { AssemblyResolver = this })
-            : null;
+        return _opened[name] = FindPath(name) is { } path ? ReadUnwoven(path) : null;
     }
 
     public AssemblyDefinition? Resolve(AssemblyNameReference name) => Resolve(name.Name);
@@ -33,5 +31,17 @@ internal sealed class References(IEnumerable<string> paths) : IAssemblyResolver
     {
         foreach (var assembly in _opened.Values)
             assembly?.Dispose();
+    }
+
+    /// <summary>Reads a library as the compiler wrote it, so that its code meets the same rules as the project's.</summary>
+    private AssemblyDefinition ReadUnwoven(string path)
+    {
+        var assembly = AssemblyDefinition.ReadAssembly(path, new() { AssemblyResolver = this });
+        if (UnwovenImage.Extract(assembly.MainModule) is not { } image)
+            return assembly;
+        assembly.Dispose();
+        var unwoven = AssemblyDefinition.ReadAssembly(image, new() { AssemblyResolver = this });
+        ModuleRewriter.MarkAsRewritten(unwoven.MainModule);
+        return unwoven;
     }
 }

@@ -7,14 +7,24 @@ internal sealed record WeaverOptions(string Assembly, IReadOnlyList<string> Refe
 {
     public IReadOnlyList<string> Sources { get; init; } = [];
 
-    /// <summary>The ids of errors that the project has turned off.</summary>
+    /// <summary>The ids of errors and warnings that the project has turned off.</summary>
     public IReadOnlyList<string> NoWarn { get; init; } = [];
+
+    public bool TreatWarningsAsErrors { get; init; }
+
+    public IReadOnlyList<string> WarningsAsErrors { get; init; } = [];
+
+    public IReadOnlyList<string> WarningsNotAsErrors { get; init; } = [];
 
     /// <summary>The file with the key that signs the assembly, if any.</summary>
     public string? KeyFile { get; init; }
 
     /// <summary>True if the project has said that grains of other projects call its code.</summary>
     public bool IsGrainLibrary { get; init; }
+
+    /// <summary>True if the project makes a warning an error, with the properties that it uses for the compiler.</summary>
+    public bool TreatsAsError(string rule) =>
+        (TreatWarningsAsErrors || WarningsAsErrors.Contains(rule)) && !WarningsNotAsErrors.Contains(rule);
 
     /// <summary>Reads lines of the form name=value.</summary>
     public static WeaverOptions Parse(IEnumerable<string> lines)
@@ -26,9 +36,16 @@ internal sealed record WeaverOptions(string Assembly, IReadOnlyList<string> Refe
         return new(values["assembly"].Single(), [.. values["reference"]])
         {
             Sources = [.. values["source"]],
-            NoWarn = [.. values["nowarn"].SelectMany(static ids => ids.Split(',', ' '))],
+            NoWarn = Ids("nowarn"),
+            TreatWarningsAsErrors = IsSet("strict"),
+            WarningsAsErrors = Ids("error"),
+            WarningsNotAsErrors = Ids("warning"),
             KeyFile = values["key"].SingleOrDefault(),
-            IsGrainLibrary = values["weave"].Contains("true", StringComparer.OrdinalIgnoreCase),
+            IsGrainLibrary = IsSet("weave"),
         };
+
+        string[] Ids(string name) => [.. values[name].SelectMany(static ids => ids.Split(',', ' '))];
+
+        bool IsSet(string name) => values[name].Contains("true", StringComparer.OrdinalIgnoreCase);
     }
 }

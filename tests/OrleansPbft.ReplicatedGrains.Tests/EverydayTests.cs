@@ -14,7 +14,7 @@ using OrleansPbft.Testing;
 
 namespace OrleansPbft.ReplicatedGrains.Tests;
 
-/// <summary>Ordinary code and libraries have the same results and steps in a process with another zone and culture.</summary>
+/// <summary>Ordinary code and libraries have the same results in a process with another zone and culture.</summary>
 [Trait("Category", "Long")]
 public sealed class EverydayTests : IClassFixture<EverydayTests.TwoProcesses>
 {
@@ -90,7 +90,8 @@ public sealed class EverydayTests : IClassFixture<EverydayTests.TwoProcesses>
     [InlineData("uri", "https://Example.com:8443/a/../b?q=ü", "https://example.com:8443/b?q=%C3%BC")]
     [InlineData("uri", "/etc/hosts", "invalid")]
     [InlineData("uri", "file:///etc/hosts", "invalid")]
-    [InlineData("regex", "aaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaa!", "False")]
+    [InlineData("uri", "https://bücher.example/", "https://bücher.example/")]
+    [InlineData("lookahead", "ab", "True")]
     [InlineData(
         "json",
         "\"2030-03-01T10:00:00\"",
@@ -109,8 +110,6 @@ public sealed class EverydayTests : IClassFixture<EverydayTests.TwoProcesses>
         Assert.Equal(expected, await _grains.GetGrain<IWorkshop>("w").Try(what, text));
 
     [Theory]
-    [InlineData("uri", "https://bücher.example/", "not ASCII")]
-    [InlineData("lookahead", "ab", "cannot run in linear time")]
     [InlineData("assert", "", "An assertion has failed. The text is empty.")]
     [InlineData("squares", "", "so it was stopped")]
     [InlineData("shared lists", "", "so it was stopped")]
@@ -190,9 +189,10 @@ public interface IWorkshop : IReplicatedGrain, IGrainWithStringKey
     Task<string> Try(string what, string text);
 }
 
-public sealed class Workshop : ReplicatedGrain, IWorkshop
+public sealed partial class Workshop : ReplicatedGrain, IWorkshop
 {
-    private static readonly Regex Lookahead = new(string.Concat("a", "(?=b)"));
+    [GeneratedRegex("a(?=b)")]
+    private static partial Regex Lookahead { get; }
 
     public Task<string> Try(string what, string text) =>
         Task.FromResult(
@@ -202,7 +202,6 @@ public sealed class Workshop : ReplicatedGrain, IWorkshop
                     ? $"{time:yyyy-MM-ddTHH:mm}"
                     : "invalid",
                 "uri" => Uri.TryCreate(text, UriKind.Absolute, out var uri) ? uri.AbsoluteUri : "invalid",
-                "regex" => $"{Regex.IsMatch(text, "^(a+)+$", RegexOptions.None, TimeSpan.FromTicks(1))}",
                 "lookahead" => $"{Lookahead.IsMatch(text)}",
                 "json" =>
                     $"{JsonSerializer.Deserialize<DateTimeOffset>(text):o} {JsonElement.Parse(text).GetDateTimeOffset():o}",

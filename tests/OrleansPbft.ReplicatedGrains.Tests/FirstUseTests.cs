@@ -34,6 +34,7 @@ public sealed class FirstUseTests
             typeof(Shop)
         ).GetGrain<IShop>("a");
 
+    [Trusted]
     public sealed class Clerk
     {
         public bool WasMadeInCall { get; } = ExecutionScope.Current is not null;

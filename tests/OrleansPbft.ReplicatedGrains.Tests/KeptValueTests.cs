@@ -210,7 +210,7 @@ public sealed class KeptValueTests
                 "half a character" => State.Tags = ["\U0001F600"[..1]],
                 "subclass of a list" => State.Tags = new ContractTests.CountedList(),
                 "set as a collection" => State.Any = new HashSet<string>(),
-                "shared record" => State.Labels = [label, label],
+                "shared record" => State.Limits = [.. Enumerable.Repeat(new Limit(1), 2)],
                 "shared read-only list" => State.Labels = [label, label with { Name = "c" }],
                 "ordinal comparer" => State.Names = new(StringComparer.Ordinal) { "a" },
                 "sorted names" => State.Sorted = new() { "b", "A" },
@@ -263,6 +263,8 @@ public sealed class KeptValueTests
         public SortedSet<string>? Sorted { get; set; }
 
         public ImmutableList<Label> Labels { get; set; } = [];
+
+        public ImmutableList<Limit> Limits { get; set; } = [];
     }
 
     public enum Shade
@@ -311,7 +313,7 @@ public sealed class KeptValueTests
 
         public int Limit { get; init; } = 3;
 
-        [JsonIgnore]
+        [field: NonSerialized]
         public int Cache { get; set; } = 7;
 
         public Purse Add(long cents)

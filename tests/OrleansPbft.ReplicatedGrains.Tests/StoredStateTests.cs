@@ -129,7 +129,7 @@ public sealed class StoredStateTests
 
     public sealed class IgnoredLine
     {
-        [JsonIgnore]
+        [field: NonSerialized]
         public string? Text { get; set; }
     }
 }

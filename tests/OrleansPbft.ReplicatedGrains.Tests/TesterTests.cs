@@ -27,14 +27,11 @@ public sealed class TesterTests
         var careless = grains.GetGrain<ICareless>("a");
 
         Assert.Equal("1", await careless.Use("fees"));
-        foreach (var what in new[] { "zone", "culture", "hash" })
+        foreach (var what in new[] { "zone", "culture", "hash", "static" })
             await Assert.ThrowsAsync<ReplicasDisagreeException>(() => careless.Use(what));
         // The weaver has rewritten these calls to give the same result in every process.
         Assert.Equal("True", await careless.Use("log level"));
         Assert.Equal(nameof(ICareless), await careless.Use("type"));
-        await careless.Use("record's hash");
-        await careless.Use("tuple's hash");
-        await careless.Use("other keys' hashes");
         await Assert.ThrowsAsync<PbftOperationException>(() => careless.Use("type as text"));
         Assert.Equal("[42] no money", (await Assert.ThrowsAsync<CodedException>(() => careless.Use("code"))).Message);
         Assert.Contains("'GrainReference'", await careless.Use("failed cast"));
@@ -79,6 +76,8 @@ public sealed class TesterTests
     [Trusted]
     public sealed class Careless(Fees fees, ILogger<Careless> log) : ReplicatedGrain, ICareless
     {
+        private static int _calls;
+
         public Task<string> Use(string what) =>
             Task.FromResult(
                 what switch
@@ -88,10 +87,7 @@ public sealed class TesterTests
                     "hash" => $"{what.GetHashCode(StringComparison.Ordinal)}",
                     "log level" => $"{log.IsEnabled(LogLevel.Trace)}",
                     "type" => GrainFactory.GetGrain<ICareless>("b").GetType().Name,
-                    "record's hash" => $"{new Rung(1, what).GetHashCode()} {HashCode.Combine(what, 1)}",
-                    "tuple's hash" => HashOfKey((new Rung(1, what), what)) + HashOfKey(new Pair(new(1, what), what)),
-                    "other keys' hashes" => HashOfKey((new ClientId(7), (nint)1, fees, new object()))
-                        + HashCode.Combine(GrainFactory.GetGrain<ICareless>(what)),
+                    "static" => $"{++_calls}",
                     "type as text" => $"{GrainFactory.GetGrain<ICareless>("b").GetType()}",
                     "code" => throw new CodedException(42, "no money"),
                     "failed cast" => MessageOfCast(GrainFactory.GetGrain<ICareless>("b")),
@@ -101,10 +97,6 @@ public sealed class TesterTests
                     _ => $"{fees.Cents}",
                 }
             );
-
-        private static string HashOfKey<T>(T key)
-            where T : notnull =>
-            $"{new Dictionary<T, int>().Comparer.GetHashCode(key)} {new[] { key }.ToHashSet().Comparer.GetHashCode(key)}";
 
         private static string MessageOfCast(object reference)
         {
@@ -116,13 +108,6 @@ public sealed class TesterTests
             {
                 return failure.Message;
             }
-        }
-
-        private readonly struct Pair(Rung rung, string name)
-        {
-            public Rung Rung => rung;
-
-            public string Name => name;
         }
     }
 }

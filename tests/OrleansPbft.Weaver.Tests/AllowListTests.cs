@@ -1,5 +1,6 @@
 using System.Text;
 using Mono.Cecil;
+using Mono.Cecil.Cil;
 using Mono.Cecil.Rocks;
 using OrleansPbft.Tests;
 
@@ -25,7 +26,7 @@ public sealed class AllowListTests : IDisposable
             "# AllowListTests writes this file. Hooks for a type parameter are missing here: they depend on the call.\n"
         );
         foreach (
-            var type in PublicMembers()
+            var type in PublicMembers(_references)
                 .GroupBy(static member => ListedMembers.TypeOf(member.DeclaringType))
                 .OrderBy(static type => type.Key, StringComparer.Ordinal)
         )
@@ -39,22 +40,23 @@ public sealed class AllowListTests : IDisposable
                 text.AppendJoin('\n', lines.Prepend(type.Key)).Append('\n');
         }
 
-        var path = Path.Combine(Repository.Root, "src/OrleansPbft.Weaver/ReviewedMembers.txt");
+        var path = Path.Combine(Repository.Root, "tests/OrleansPbft.Weaver.Tests/ReviewedMembers.txt");
         if (Environment.GetEnvironmentVariable("PBFT_RECORD") == "1")
             File.WriteAllText(path, text.ToString());
         Assert.Equal(File.ReadAllText(path), text.ToString());
     }
 
     [Fact]
-    public void An_overload_of_a_later_version_is_refused()
+    public void An_overload_of_a_later_version_that_needs_a_replacement_gets_a_warning()
     {
-        var math = _references.Resolve("System.Runtime")!.MainModule.GetType("System.Math");
-        var known = math.Methods.First(static method => method.Name == "Abs");
-        var added = new MethodDefinition("Abs", known.Attributes, math) { Parameters = { new(math) } };
-        math.Methods.Add(added);
+        var guid = _references.Resolve("System.Runtime")!.MainModule.GetType("System.Guid");
+        var known = guid.Methods.First(static method => method.Name == "NewGuid");
+        var added = new MethodDefinition(known.Name, known.Attributes, guid) { Parameters = { new(guid) } };
+        guid.Methods.Add(added);
+        var rules = new PlatformRules(new(_references));
 
-        Assert.Null(PlatformRules.Check(known, known));
-        Assert.Contains("newer than the list", PlatformRules.Check(known, added)?.Message);
+        Assert.Null(rules.CheckRewriting(Instruction.Create(OpCodes.Call, known)));
+        Assert.Equal(Rules.Unknown, rules.CheckRewriting(Instruction.Create(OpCodes.Call, added))?.Rule);
     }
 
     /// <summary>A pattern that never decides about any member is misspelled, or shadowed by an earlier line.</summary>
@@ -62,7 +64,7 @@ public sealed class AllowListTests : IDisposable
     [Trait("Category", "Long")]
     public void Each_pattern_decides_about_a_member()
     {
-        var decided = PublicMembers().ToLookup(ListedMembers.Find, ListedMembers.MemberOf);
+        var decided = PublicMembers(_references).ToLookup(ListedMembers.Find, ListedMembers.MemberOf);
 
         var unused =
             from entry in AllowList.Entries
@@ -85,7 +87,7 @@ public sealed class AllowListTests : IDisposable
 
     private static string? Describe(IMemberDefinition member, RuntimeLibrary runtime)
     {
-        if (ListedMembers.Find(member) is not { IsAllowed: true } entry || (entry.Has("hash") && !entry.Has("use")))
+        if (ListedMembers.Find(member) is not { IsAllowed: true } entry || entry.Has("hash"))
             return null;
         var plan = member is MethodDefinition method
             ? CallPlan.Of(CallOf(method), method, entry, constraint: null, runtime)
@@ -102,12 +104,15 @@ public sealed class AllowListTests : IDisposable
             )
             : method;
 
-    private IEnumerable<IMemberDefinition> PublicMembers() =>
+    internal static IEnumerable<IMemberDefinition> PublicMembers(References references) =>
         TestProject
-            .References.Select(path => _references.Resolve(Path.GetFileNameWithoutExtension(path))!)
+            .References.Select(path => references.Resolve(Path.GetFileNameWithoutExtension(path))!)
             .Where(static assembly => assembly.Name.Name.StartsWith("System.", StringComparison.Ordinal))
             .SelectMany(static assembly => assembly.MainModule.GetTypes())
-            .Where(static type => (type.IsPublic || type.IsNestedPublic) && ListedMembers.NeedsReview(type))
+            .Where(static type =>
+                (type.IsPublic || type.IsNestedPublic)
+                && ListedMembers.TypeOf(type).StartsWith("System.", StringComparison.Ordinal)
+            )
             .SelectMany(static type =>
                 type.Methods.Where(static method => method.IsPublic || method.IsFamily)
                     .Concat<IMemberDefinition>(

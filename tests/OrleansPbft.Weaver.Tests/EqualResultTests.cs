@@ -28,7 +28,16 @@ public sealed partial class EqualResultTests
         ["CompareTo"] = (1, static () => People[0].CompareTo(People[1])),
         ["StartsWith"] = (false, static () => "\u00ADa".StartsWith(People[0][..1])),
         ["comparison"] = (-1, static () => "a\u00ADb".IndexOf("ab", StringComparison.InvariantCulture)),
-        ["casing"] = ("ÄΩЖ \u2C30", static () => "äωж \u2C30".ToUpper()),
+        ["NaN"] = ("000000000000F8FF", static () =>
+            Convert.ToHexString(BitConverter.GetBytes(double.CopySign(double.NaN, 1)))
+        ),
+        ["single NaN"] = ("0000C0FF", static () =>
+            Convert.ToHexString(BitConverter.GetBytes(float.CopySign(float.NaN, 1)))
+        ),
+        ["message"] = ("a\nb", static () => new InvalidOperationException("a\r\nb").Message),
+        ["local time of the host"] = (DateTime.UnixEpoch, static () =>
+            DateTime.UnixEpoch.ToLocalTime().ToUniversalTime()
+        ),
         ["line"] = ("a1\n", static () => new StringBuilder().AppendLine($"a{People.Length - 1}").ToString()),
         ["parsed offset"] = (TimeSpan.Zero, static () =>
             DateTimeOffset.ParseExact("2030-03-01", "yyyy-MM-dd", Invariant).Offset
@@ -79,8 +88,8 @@ public sealed partial class EqualResultTests
     [Fact]
     public void Outside_of_a_call_nothing_changes() =>
         Assert.Equal(
-            [DateTimeKind.Local, "ÄΩЖ \u2C00", true],
-            [Cases["local kind"].Work(), Cases["casing"].Work(), Cases["no year"].Work()]
+            [DateTimeKind.Local, "a\r\nb", true],
+            [Cases["local kind"].Work(), Cases["message"].Work(), Cases["no year"].Work()]
         );
 
     /// <summary>

@@ -158,6 +158,85 @@ public sealed class KeptFieldTests : IDisposable
         );
 
     [Fact]
+    public void A_record_is_compared_by_reference_if_one_of_its_members_is() =>
+        _project.Check(
+            """
+            public record Plan(string Name, ImmutableArray<string> Features)
+            {
+                public static readonly Plan Gold = new("gold", ["a"]);
+                public static Plan Empty => new("", []);
+            }
+            public record struct Limits(IReadOnlyList<int> Steps) { public static readonly Limits None = new([]); }
+            public sealed record Tier(string Name, ImmutableArray<string> Features)
+            {
+                public static readonly Tier Top = new("top", ["a"]);
+                public bool Equals(Tier? other) => Name == other?.Name;
+                public override int GetHashCode() => Name.GetHashCode();
+            }
+            public class Sample : ReplicatedGrain
+            {
+                Plan _plan; Limits _limits; Tier _tier;
+                void A() => _plan = Plan.Gold; // PBFT015
+                void B() => _limits = Limits.None; // PBFT010 PBFT015
+                void C() => (_tier, _plan) = (Tier.Top, Plan.Empty);
+            }
+            """
+        );
+
+    [Theory]
+    [InlineData(OptimizationLevel.Debug)]
+    [InlineData(OptimizationLevel.Release)]
+    public void A_field_that_is_not_stored_cannot_come_from_stored_fields_or_from_the_activation(
+        OptimizationLevel level
+    )
+    {
+        _project.Optimization = level;
+        _project.Check(
+            """
+            public class Machine { public Machine(int status) { } public Machine(Func<int> status) { } }
+            public class Copied : ReplicatedGrain
+            {
+                int _status;
+                [NonSerialized] readonly Machine _machine;
+                public Copied() => _machine = Create();
+                Machine Create() => new(_status); // PBFT015
+            }
+            public class Viewed : ReplicatedGrain
+            {
+                [Id(0)] List<int> Items { get; } = []; // PBFT015
+                [NonSerialized] readonly IReadOnlyList<int> _view;
+                public Viewed() => _view = Items.AsReadOnly();
+            }
+            public class Activated : ReplicatedGrain
+            {
+                [NonSerialized] readonly HashSet<string> _blocked = [];
+                [NonSerialized] Orleans.Streams.IStreamProvider _streams;
+                IGrainFactory _grains;
+                public override async Task OnActivateAsync(CancellationToken token)
+                {
+                    Block("XA");
+                    _streams ??= this.GetStreamProvider("any"); // PBFT015
+                    _grains = GrainFactory; // PBFT015
+                }
+                void Block(string code) => _blocked.Add(code); // PBFT015
+                void Run() => Block("XB");
+            }
+            public class Right : ReplicatedGrain
+            {
+                int _status;
+                [Id(0)] List<int> Items { get; } = [];
+                [NonSerialized] readonly Machine _following;
+                [NonSerialized] Machine _cached;
+                Machine Cached => _cached ??= new(_status);
+                public Right() { Items.Add(1); _following = new(() => _status); }
+                public override async Task OnActivateAsync(CancellationToken token) => _status = Cached == _following ? 1 : 2;
+                object Run() => Cached;
+            }
+            """
+        );
+    }
+
+    [Fact]
     public void A_grain_with_stored_fields_cannot_deactivate_itself()
     {
         var errors = _project.Check(
@@ -177,7 +256,7 @@ public sealed class KeptFieldTests : IDisposable
 
     [Fact]
     [Trait("Category", "Long")]
-    public void Injected_code_and_mutable_objects_of_dotnet_are_refused_unless_they_are_trusted() =>
+    public void Injected_code_and_mutable_objects_of_dotnet_get_a_warning_unless_they_are_trusted() =>
         _project.Check(
             """
             public delegate long Clock();

@@ -54,6 +54,64 @@ public sealed class LibraryTests : IDisposable
         _project.Check(Remedy + TestProject.Grain(Uses.Replace("{0}", "", StringComparison.Ordinal)));
     }
 
+    [Theory]
+    [InlineData(true)]
+    [InlineData(false)]
+    public void The_rules_are_the_same_in_a_woven_library_and_beside_the_grain(bool isInLibrary)
+    {
+        const string Contracts = """
+            public class Invoice
+            {
+                static readonly FrozenDictionary<string, int> Fees = new Dictionary<string, int>().ToFrozenDictionary();
+                static readonly FrozenSet<string> Codes = ["a"];
+                public DateTimeOffset Due;
+                public TimeSpan Left => Due - DateTimeOffset.Now;
+                public string ToJson() => JsonSerializer.Serialize(this);
+                public static object Harmless(string key) => (Fees.GetValueOrDefault(key), Codes.Order());
+                public static bool Matches(string pattern) => Regex.IsMatch("a", pattern);
+                public static double Grown(double rate) => Math.Pow(rate, 2);
+            }
+            """;
+        var grain = TestProject.Grain(
+            "_ = (new Invoice().ToJson(), Invoice.Harmless(text), Invoice.Matches(text), Invoice.Grown(1));"
+        );
+        if (isInLibrary)
+            _project.AddLibrary(Contracts, isWoven: true);
+
+        var found = AssemblyWeaver.Run(_project.Compile("Grains", isInLibrary ? grain : grain + Contracts));
+
+        Assert.Equal(["PBFT001", "PBFT006", "PBFT012"], found.Select(static diagnostic => diagnostic.Rule).Order());
+    }
+
+    [Fact]
+    public void The_constructor_of_a_service_is_checked_also_behind_a_trusted_interface()
+    {
+        _project.AddLibrary(
+            """
+            public interface IValidator<T> { bool IsValid(T value); }
+            public abstract class Validator<T> : IValidator<T> { protected Func<T, bool> Rule; public bool IsValid(T value) => Rule(value); }
+            """,
+            isWoven: false
+        );
+
+        _project.Check(
+            """
+            [assembly: TrustedAssembly("Library")]
+            public record Bid(DateTime At);
+            public record Form(DateTime At);
+            class Local : Validator<Bid> { public Local() => Rule = bid => bid.At > DateTime.Now; } // PBFT010
+            class Agreed : Validator<Bid> { public Agreed() => Rule = bid => bid.At > DateTime.UtcNow; }
+            class Started : Validator<Bid> { readonly DateTime _at = DateTime.UtcNow; } // PBFT010
+            class OfHost : Validator<Form> { public OfHost() => Rule = form => form.At > DateTime.Now; }
+            public class Rates { public IReadOnlyDictionary<int, int> All { get; } = new[] { 1 }.ToImmutableDictionary(key => key); } // PBFT016
+            public class Sample(IValidator<Bid> validator, Rates rates) : ReplicatedGrain
+            {
+                object Run(Bid bid) => (validator.IsValid(bid), rates.All.First());
+            }
+            """
+        );
+    }
+
     [Fact]
     public void Woven_code_is_checked_too()
     {

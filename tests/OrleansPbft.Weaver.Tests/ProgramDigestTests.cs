@@ -43,7 +43,7 @@ public sealed class ProgramDigestTests
     {
         using var project = new TestProject { Optimization = optimization };
         var options = project.Compile("Grains", source);
-        Assert.Empty(AssemblyWeaver.Run(options));
+        Assert.DoesNotContain(AssemblyWeaver.Run(options), static diagnostic => diagnostic.IsError);
         return AssemblyDigest.OfFile(options.Assembly);
     }
 }

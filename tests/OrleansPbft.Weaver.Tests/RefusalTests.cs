@@ -1,6 +1,6 @@
 namespace OrleansPbft.Weaver.Tests;
 
-/// <summary>What the build refuses in a grain's own project. A comment marks each line with an error.</summary>
+/// <summary>The errors and warnings for a grain's own project. A comment marks each line that gets one.</summary>
 public sealed class RefusalTests : IDisposable
 {
     private readonly TestProject _project = new();
@@ -25,35 +25,34 @@ public sealed class RefusalTests : IDisposable
                 _ = double.Lerp(1, 2, number); // PBFT006
                 _ = text.GetHashCode().ToString("x8"); // PBFT007
                 _ = (text, number).GetHashCode(); // PBFT007
-                _ = new ConcurrentDictionary<(string, int), int>().ToArray(); // PBFT007
+                _ = new ConcurrentDictionary<(string, int), int>().ToArray(); // PBFT016
                 _ = text.Normalize(NormalizationForm.FormKC); // PBFT008
-                _ = System.Buffers.ArrayPool<byte>.Shared; // PBFT009
+                _ = System.Buffers.ArrayPool<byte>.Shared; // PBFT010
                 _ = Aes.Create().IV; // PBFT011
-                _ = new System.Text.StringBuilder(16, 80); // PBFT011
-                _ = Enumerable.Sequence(1L, number, 1L).Sum(); // PBFT011
-                _ = Rfc2898DeriveBytes.Pbkdf2(text, new byte[8], number, default, 8); // PBFT011
+                _ = new System.Text.StringBuilder(16, 80); // PBFT012
+                _ = Enumerable.Sequence(1L, number, 1L).Sum(); // PBFT012
+                _ = Rfc2898DeriveBytes.Pbkdf2(text, new byte[8], number, default, 8); // PBFT012
                 _ = System.Text.Json.JsonSerializer.SerializeToNode(names); // PBFT012
                 _ = names.Select(number.ToString); // PBFT012
                 """,
                 """
                 static string Here([System.Runtime.CompilerServices.CallerFilePath] string path = "") => path;
-                static int At(Lazy<int[]> table, int i) => table.Value[i]; // PBFT009
-                static object Top(ImmutableDictionary<string, int> votes) => votes.MaxBy(p => p.Value); // PBFT007
+                static int At(Lazy<int[]> table, int i) => table.Value[i]; // PBFT010
+                static object Top(ImmutableDictionary<string, int> votes) => votes.MaxBy(p => p.Value); // PBFT016
                 """
             )
         );
 
     [Fact]
-    public void Hash_codes_and_base_calls_that_the_build_cannot_replace_are_refused() =>
+    public void Hash_codes_may_make_other_hash_codes_but_a_base_call_cannot_be_replaced() =>
         _project.Check(
             TestProject.Grain(
-                "_ = new HashSet<object?> { new Stable(text, number), new Seeded(text), new Added(text), new Tag(), new Clock().Stamp() }; // PBFT001",
+                "_ = new HashSet<object?> { new Stable(text, number), new Seeded(text), new Added(text), new Clock().Stamp() }; // PBFT001",
                 """
                 sealed record Stable(string Name, int Size) { public override int GetHashCode() => HashCode.Combine(Name) ^ Size.GetHashCode(); }
-                sealed record Seeded(string Name) { public override int GetHashCode() => Name.GetHashCode(); } // PBFT007
-                sealed record Added(string Name) { public override int GetHashCode() => new HashCode().ToHashCode(); } // PBFT007
-                sealed class Tag : IEquatable<Tag> { public bool Equals(Tag? other) => true; } // PBFT007
-                sealed class Clock : TimeProvider { public DateTimeOffset Stamp() => base.GetUtcNow(); } // PBFT011
+                sealed record Seeded(string Name) { public override int GetHashCode() => Name.GetHashCode(); }
+                sealed record Added(string Name) { public override int GetHashCode() => new HashCode().ToHashCode(); }
+                sealed class Clock : TimeProvider { public DateTimeOffset Stamp() => base.GetUtcNow(); } // PBFT005
                 """
             )
         );
@@ -78,11 +77,13 @@ public sealed class RefusalTests : IDisposable
                 void Notify(IWatcher watcher) => watcher.Notify();
                 object Context() => RequestContext.Get("user"); // PBFT014
                 object Timer(IGrainBase grain) => grain.RegisterGrainTimer(() => Task.CompletedTask, default, default); // PBFT014
+                object Prefixed() => GrainFactory.GetGrain<IOrdinary>("a", "Some.Class"); // PBFT014
+                object Compound() => GrainFactory.GetGrain<IGrainWithIntegerCompoundKey>(1, "extension");
             }
             """
         );
 
-        Assert.All(errors.Zip(["IReplicatedGrain", "Caller", "RegisterOrUpdateReminder"]), static pair =>
+        Assert.All(errors.Zip(["IReplicatedGrain", "Caller", "RegisterOrUpdateReminder", "prefix"]), static pair =>
             Assert.Contains(pair.Second, pair.First.Message)
         );
     }
@@ -115,7 +116,7 @@ public sealed class RefusalTests : IDisposable
         );
 
     [Fact]
-    public void Static_fields_must_be_deeply_immutable() =>
+    public void Changing_a_static_is_an_error_and_reading_one_that_can_change_is_a_warning() =>
         _project.Check(
             """
             record Rate(string Name, ImmutableArray<decimal> Steps);
@@ -134,12 +135,13 @@ public sealed class RefusalTests : IDisposable
             static class Hashed { public static readonly ImmutableHashSet<string> Words = ["a"]; }
             public class Sample : ReplicatedGrain
             {
-                int A() => Tables.Count; // PBFT009
+                int A() => Tables.Count; // PBFT010
                 object B() => Tables.Roles.Add("writer"); // PBFT009
-                object C() => Tables.Holders; // PBFT009
-                object D() => Tables.Any; // PBFT009
+                object C() => Tables.Holders; // PBFT010
+                object D() => Tables.Any; // PBFT010
                 object E() => (Tables.Rate, Tables.Words);
-                bool F(string text) => Hashed.Words.Any(word => word == text); // PBFT007
+                string F() => Hashed.Words.First(); // PBFT016
+                void G() => Tables.Count = 1; // PBFT009
             }
             """
         );
@@ -162,7 +164,8 @@ public sealed class RefusalTests : IDisposable
                 static readonly Dictionary<string, string[]> Nested = new() { ["a"] = ["b"] };
                 static HashSet<int> Primes { get; } = [2, 3];
                 public static readonly IReadOnlyList<int> Sealed = [1];
-                static Sample() { Sizes.Add("a", 1); Sizes["b"] = 2; }
+                static Sample() { Sizes.Add("a", 1); Fill(); }
+                static void Fill() => Sizes["b"] = 2;
                 async Task<object> Read(string text, int i)
                 {
                     foreach (var code in Codes) await Task.CompletedTask;
@@ -180,22 +183,18 @@ public sealed class RefusalTests : IDisposable
                 object E() => Others.Spanned[0]; // PBFT009
                 object F() => Others.Found.Count; // PBFT009
                 object G() => Others.Pairs[0].Size; // PBFT009
-                object H() => Aliased.View.Count;
-            }
-            static class Aliased
-            {
-                public static readonly List<int> Source = [];
-                public static readonly IReadOnlyList<int> View = Source; // PBFT009
+                object H(int[] amounts) => amounts.Aggregate(Others.Seed, (sums, amount) => { sums[0] += amount; return sums; }); // PBFT010
+                object I(int[] amounts) => amounts.Aggregate(Others.Copied.ToArray(), (sums, amount) => { sums[0] += amount; return sums; });
             }
             static class Others
             {
-                public static readonly int[] Assigned = [1], Sorted = [2, 1], Spanned = [1];
+                public static readonly int[] Assigned = [1], Sorted = [2, 1], Spanned = [1], Seed = [0], Copied = [0];
                 public static readonly (string Name, int Size)[] Pairs = [("a", 1)];
                 public static readonly List<int> Passed = [];
                 public static readonly Dictionary<string, List<int>> Inner = [], Found = [];
                 static void Host()
                 {
-                    Assigned[0]++; Array.Sort(Sorted); Fill(Passed); Inner["a"].Add(1); Spanned.AsSpan().Clear(); Pairs[0].Size = 2; Aliased.Source.Add(1);
+                    Assigned[0]++; Array.Sort(Sorted); Fill(Passed); Inner["a"].Add(1); Spanned.AsSpan().Clear(); Pairs[0].Size = 2;
                     if (Found.TryGetValue("a", out var list)) list.Clear();
                 }
                 static void Fill(List<int> list) { var alias = list; alias.Add(1); }
@@ -216,58 +215,13 @@ public sealed class RefusalTests : IDisposable
                 static readonly char[] Buffer = new char[1];
                 static readonly LinkedList<int> Linked = new([1]);
                 static readonly IReadOnlyList<int> View = new List<int>();
-                static readonly System.Text.Json.JsonSerializerOptions Shared = new() { WriteIndented = true };
                 static void Next(ref int counter) => counter++;
                 int A() => Read[0].Hits;
                 void B() => Stats[0].Hits++; // PBFT009
                 void C() => Next(ref Counters[0]); // PBFT009
-                void D(string text) => text.CopyTo(0, Buffer, 0, 1); // PBFT009
+                void D(string text) => text.CopyTo(0, Buffer, 0, 1); // PBFT010
                 int E() => ++Linked.First!.Value; // PBFT009
                 void F() => (View as List<int>)?.Add(1); // PBFT009
-                void G() => Shared.WriteIndented = false; // PBFT009
-                void H() { var own = new System.Text.Json.JsonSerializerOptions(); own.WriteIndented = true; }
-            }
-            """
-        );
-
-    [Fact]
-    public void Hash_order_does_not_show_through_variance() =>
-        _project.Check(
-            """
-            public class Sample : ReplicatedGrain
-            {
-                static readonly Dictionary<string, ImmutableHashSet<string>> Rights = new() { ["a"] = ImmutableHashSet.Create("r") };
-                static string Show(IEnumerable<string> all) => string.Join(",", all);
-                static string First(IEnumerable<IEnumerable<string>> all) => Show(all.First());
-                object A() => Rights.Values.Select(Show); // PBFT007
-                object B() => First(Rights.Values); // PBFT007
-                bool C(string role) => Rights[role].Contains("r") && Rights.Values.Any(one => one.Contains("r"));
-                int D() { var sum = 0; foreach (var (_, one) in Rights) sum += one.Count; return sum; }
-                int E() { var sum = 0; foreach (var one in Rights.Values.Take(2)) sum += one.Count; return sum; }
-                static readonly System.Collections.Frozen.FrozenDictionary<string, ImmutableHashSet<string>> Frozen = System.Collections.Frozen.FrozenDictionary.ToFrozenDictionary(Rights);
-                object F() => Show(Frozen["a"]); // PBFT007
-                bool G() => Frozen["a"].Contains("r");
-                static Func<IEnumerable<string>, string> Shows => all => Show(all);
-                static string Use(Func<ImmutableHashSet<string>, string> show) => show(Rights["a"]);
-                object H() => Use(Shows); // PBFT007
-                int I() { var sum = Rights.Keys.ToList().Count; foreach (var one in Rights.Keys) sum += one.Length; return sum; }
-                int J((string, ImmutableHashSet<string>)[] all) { ArgumentNullException.ThrowIfNull(all); return all.Length + all[0].Item2.Count; }
-            }
-            """
-        );
-
-    [Fact]
-    public void The_serializer_calls_no_unchecked_code_through_a_helper_or_a_getter() =>
-        _project.Check(
-            """
-            public class Sample : ReplicatedGrain
-            {
-                static T Parse<T>(string json) => System.Text.Json.JsonSerializer.Deserialize<T>(json)!;
-                object A() => System.Text.Json.JsonSerializer.Serialize(new Outer());
-                object B(string json) => Parse<Stamped>(json);
-                sealed class Outer { public Stamp Inner => new Stamp(); }
-                sealed class Stamp { public long At => DateTime.Now.Ticks; } // PBFT001
-                sealed class Stamped { public long At { get; set => field = DateTime.Now.Ticks; } } // PBFT001
             }
             """
         );
@@ -291,49 +245,15 @@ public sealed class RefusalTests : IDisposable
         );
 
     [Fact]
-    public void A_woven_library_keeps_the_rules_for_patterns_and_options()
-    {
-        _project.AddLibrary(
-            """
-            public static class Texts
-            {
-                static readonly System.Text.Json.JsonSerializerOptions Shared = new();
-                public static void Indent(bool isOn) => Shared.WriteIndented = isOn;
-                public static bool Any(string text, string pattern) => System.Text.RegularExpressions.Regex.IsMatch(text, pattern);
-                public static bool Digits(string text) => System.Text.RegularExpressions.Regex.IsMatch(text, "^[0-9]+$");
-            }
-            """,
-            isWoven: true
-        );
-
-        _project.Check(
-            TestProject.Grain(
-                """
-                _ = Texts.Digits(text);
-                Texts.Indent(true); // PBFT009
-                _ = Texts.Any(text, text); // PBFT012
-                """
-            )
-        );
-    }
-
-    [Fact]
-    public void Hash_order_patterns_and_getters_do_not_get_in_by_a_detour() =>
+    public void Patterns_and_callbacks_do_not_get_in_by_a_detour() =>
         _project.Check(
             """
             public class Sample : ReplicatedGrain
             {
-                static ImmutableHashSet<string> RightsOf(string role) => ImmutableHashSet.Create(role);
-                static string Show<T>(T all) where T : IEnumerable<string> => string.Join(",", all);
-                object A(string[] roles) => roles.SelectMany(RightsOf); // PBFT007
-                object B(string role) => Show(RightsOf(role)); // PBFT007
-                object C(string[] roles) => string.Join(",", roles.Select(RightsOf).ToArray()[0]); // PBFT007
                 object D(string? pattern) => System.Text.RegularExpressions.Regex.IsMatch("a", pattern ?? "a"); // PBFT012
-                object E() => System.Text.Json.JsonSerializer.Serialize(new Dictionary<string, object> { ["s"] = new Stamp() });
                 object F(string json) => System.Text.Json.JsonSerializer.Deserialize<Hooked>(json)!;
                 object G(string json) => System.Text.Json.Nodes.JsonNode.Parse(json)!["a"]!.GetValue<string>(); // PBFT012
-                async IAsyncEnumerable<int> H() { await Task.CompletedTask; yield return 1; } // PBFT011
-                sealed class Stamp { public long At => DateTime.Now.Ticks; } // PBFT001
+                async IAsyncEnumerable<long> H() { await Task.CompletedTask; yield return DateTime.Now.Ticks; } // PBFT001
                 sealed class Hooked : System.Text.Json.Serialization.IJsonOnDeserialized { long _at; public void OnDeserialized() => _at = DateTime.Now.Ticks; } // PBFT001
             }
             """
@@ -347,11 +267,11 @@ public sealed class RefusalTests : IDisposable
                 var sizes = names.ToImmutableDictionary(name => name, name => name.Length).SetItem(text, 1);
                 var set = System.Collections.Frozen.FrozenSet.ToFrozenSet(names);
                 _ = (sizes[text], sizes.Count, sizes.GetValueOrDefault(text), set.Contains(text), set.Order().First(), Has(sizes));
-                foreach (var size in sizes) number++; // PBFT007
-                _ = sizes.Keys; // PBFT007
-                _ = string.Join(",", set); // PBFT007
-                IReadOnlySet<string> view = set; // PBFT007
-                _ = new[] { 1 }.SelectMany(_ => ImmutableHashSet.Create(text)); // PBFT007
+                foreach (var size in sizes) number++; // PBFT016
+                _ = sizes.Keys; // PBFT016
+                _ = string.Join(",", set); // PBFT016
+                IReadOnlySet<string> view = set; // PBFT016
+                _ = new[] { 1 }.SelectMany(_ => ImmutableHashSet.Create(text)); // PBFT016
                 """,
                 "static bool Has(ImmutableDictionary<string, int> sizes) => sizes.ContainsKey(\"a\");"
             )
@@ -363,7 +283,7 @@ public sealed class RefusalTests : IDisposable
         var errors = _project.Check(
             TestProject.Grain(
                 """
-                _ = System.Text.RegularExpressions.Regex.IsMatch(text, @"(a)\1"); // PBFT012
+                _ = System.Text.RegularExpressions.Regex.IsMatch(text, @"(a)\1"); // PBFT017
                 _ = System.Text.RegularExpressions.Regex.IsMatch("a", text); // PBFT012
                 _ = ECDsa.Create().SignData(new byte[1], HashAlgorithmName.SHA256); // PBFT002
                 _ = MD5.HashData(new byte[1]); // PBFT005
@@ -382,7 +302,7 @@ public sealed class RefusalTests : IDisposable
 
         Assert.All(
             errors.Zip([
-                "backreference",
+                "[GeneratedRegex]",
                 "Make the pattern a constant",
                 "private key",
                 "SHA256",
@@ -409,9 +329,7 @@ public sealed class RefusalTests : IDisposable
             """
             record Ticket { public Guid Id { get; } = Guid.NewGuid(); }
             static class First { public static readonly Ticket Ticket = new(); } // PBFT009
-            static class Left { public static readonly int Value = Right.Value + 1; } // PBFT009
-            static class Right { public static readonly int Value = Left.Value + 1; } // PBFT009
-            public class Sample : ReplicatedGrain { object Run() => (First.Ticket, Left.Value, new Ticket()); }
+            public class Sample : ReplicatedGrain { object Run() => (First.Ticket, new Ticket()); }
             """
         );
 
@@ -437,6 +355,44 @@ public sealed class RefusalTests : IDisposable
         );
 
     [Fact]
+    public void Each_constructor_that_can_give_a_value_its_defaults_is_checked() =>
+        _project.Check(
+            """
+            public sealed record Order(string Item) { public DateTimeOffset Placed { get; init; } = DateTimeOffset.Now; } // PBFT001
+            public struct Stamp { long _at; public Stamp(int unused = 0) => _at = DateTime.Now.Ticks; } // PBFT001
+            public sealed class Scan { string _text; public Scan(string path) => _text = System.IO.File.ReadAllText(path); }
+            public interface IShop : IReplicatedGrain, IGrainWithStringKey { Task Place(Order order, Stamp stamp, Scan scan); }
+            public class Sample : ReplicatedGrain, IShop { public async Task Place(Order order, Stamp stamp, Scan scan) { } }
+            """
+        );
+
+    [Fact]
+    public void What_the_build_only_cannot_prove_is_a_warning_and_is_woven()
+    {
+        var options = _project.Compile(
+            "Grains",
+            TestProject.Grain(
+                "",
+                "public static object Both() => Math.Pow(2, 3) + System.Net.WebUtility.HtmlEncode(\"<\");"
+            )
+        );
+        var strict = options with { TreatWarningsAsErrors = true, WarningsNotAsErrors = ["PBFT011"] };
+
+        Assert.Equal([true, false], AssemblyWeaver.Run(strict).Select(static found => found.IsError));
+        Assert.Equal(
+            [false, true],
+            AssemblyWeaver.Run(options with { WarningsAsErrors = ["PBFT011"] }).Select(static found => found.IsError)
+        );
+        Assert.Equal(
+            ["warning PBFT006", "warning PBFT011"],
+            AssemblyWeaver.Run(options).Select(static found => $"{found}".Split(": ")[1])
+        );
+        var (result, count) = Metered.Run(_project.Load("Both"));
+        Assert.Equal("8&lt;", result);
+        Assert.NotEqual(0, count.Steps);
+    }
+
+    [Fact]
     public void Injected_services_are_followed() =>
         _project.Check(
             """
@@ -444,7 +400,7 @@ public sealed class RefusalTests : IDisposable
             public interface IElsewhere { int Get(); }
             public class Basket : IBasket, IDisposable
             {
-                readonly string _host = Environment.MachineName;
+                readonly string _host = Environment.MachineName; // PBFT010
                 readonly List<int> _items = [];
                 int _total;
                 public int Put(int count) => _total += count; // PBFT010

@@ -17,6 +17,7 @@ internal sealed partial class TestProject : IDisposable
         global using System.Numerics; global using System.Security.Cryptography; global using System.Text;
         global using System.Threading; global using System.Threading.Tasks; global using Microsoft.Extensions.Logging;
         global using Microsoft.Extensions.Options; global using Orleans; global using Orleans.Runtime;
+        global using System.Collections.Frozen; global using System.Text.Json; global using System.Text.RegularExpressions;
         global using OrleansPbft;
         """;
 
@@ -49,8 +50,10 @@ internal sealed partial class TestProject : IDisposable
             }
             """;
 
-    /// <summary>Checks that the errors are exactly on the lines that end with their rule, as in "// PBFT001".</summary>
-    public IReadOnlyList<BuildError> Check(string source)
+    /// <summary>
+    /// Checks that errors and warnings are exactly on the lines that end with their rule, as in "// PBFT001".
+    /// </summary>
+    public IReadOnlyList<BuildDiagnostic> Check(string source)
     {
         var expected = source
             .Split('\n')
@@ -98,7 +101,10 @@ internal sealed partial class TestProject : IDisposable
         );
         using var stream = File.Create(assembly);
         var result = compilation.Emit(stream, options: new(debugInformationFormat: DebugInformationFormat.Embedded));
-        Assert.Empty(result.Diagnostics.Where(static problem => problem.Severity == DiagnosticSeverity.Error));
+        Assert.True(
+            result.Success,
+            string.Join('\n', result.Diagnostics.Where(static problem => problem.Severity == DiagnosticSeverity.Error))
+        );
         return new(assembly, [.. References, .. _libraries]) { Sources = [file], NoWarn = NoWarn };
     }
 

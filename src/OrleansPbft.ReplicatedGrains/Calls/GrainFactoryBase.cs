@@ -84,9 +84,11 @@ internal abstract class GrainFactoryBase : IGrainFactory, IGrainReferenceFactory
     {
         ArgumentNullException.ThrowIfNull(key);
         if (!string.IsNullOrEmpty(classPrefix))
-            throw new NotSupportedException(
-                "A replicated grain is chosen by its interface, not by a prefix of its class. For a call id, use WithCallId."
-            );
+            throw GrainMeter.Throw(
+                new NotSupportedException(
+                    "A replicated grain is chosen by its interface, not by a prefix of its class. For a call id, use WithCallId."
+                )
+            )!;
         var path = new GrainPath(GrainInterface.Of(contract).Name, GrainInterface.FormatKey(key, extension));
         return (IGrain)CreateReference(contract, path);
     }

@@ -1,7 +1,6 @@
 using System.ComponentModel;
 using System.Diagnostics.CodeAnalysis;
 using System.Globalization;
-using System.Text;
 using Microsoft.Extensions.Logging;
 
 namespace OrleansPbft.ReplicatedGrains.CompilerServices;
@@ -24,12 +23,6 @@ public static class ArgumentFilters
             ? OrdinalComparer<T>.Simplest
             : comparer;
 
-    /// <summary>Gives tuples and structs of the grain's own types equal hash codes in every process.</summary>
-    public static IEqualityComparer<T>? Stable<T>(IEqualityComparer<T>? comparer) =>
-        GrainMeter.IsReplicated && (comparer is null || comparer == EqualityComparer<T>.Default)
-            ? StableEqualityComparer<T>.IfNeeded
-            : comparer;
-
     /// <summary>Compares strings by their code units.</summary>
     public static StringComparison Ordinal(StringComparison comparison) =>
         comparison switch
@@ -41,9 +34,20 @@ public static class ArgumentFilters
             _ => comparison,
         };
 
-    /// <summary>Takes a time without a zone as UTC.</summary>
+    /// <summary>
+    /// Gives every NaN the same bits. Its sign depends on the processor, and on how the JIT optimizes.
+    /// </summary>
+    public static double CanonicalNaN(double value) =>
+        double.IsNaN(value) && GrainMeter.IsReplicated ? double.NaN : value;
+
+    /// <inheritdoc cref="CanonicalNaN(double)"/>
+    public static float CanonicalNaN(float value) => float.IsNaN(value) && GrainMeter.IsReplicated ? float.NaN : value;
+
+    /// <summary>Treats a time without a zone as UTC. A local time, which options can hold, keeps its instant.</summary>
     public static DateTime Utc(DateTime time) =>
-        GrainMeter.IsReplicated ? DateTime.SpecifyKind(time, DateTimeKind.Utc) : time;
+        !GrainMeter.IsReplicated ? time
+        : time.Kind == DateTimeKind.Local ? time.ToUniversalTime()
+        : DateTime.SpecifyKind(time, DateTimeKind.Utc);
 
     /// <summary>Replaces <see cref="DateTimeKind.Local"/> with <see cref="DateTimeKind.Utc"/>.</summary>
     public static DateTimeKind Utc(DateTimeKind kind) =>
@@ -102,22 +106,12 @@ public static class ArgumentFilters
 
     /// <summary>
     /// Replaces a file URI or a file path with an invalid URI, because operating systems parse them differently.
-    /// Refuses a host name that is not ASCII.
     /// </summary>
     public static string? Portable(string? uri, UriKind kind)
     {
         if (uri is null || !GrainMeter.IsReplicated)
             return uri;
         var text = uri.AsSpan().TrimStart();
-        var authority = text.IndexOfAny('/', '\\') is >= 0 and var start ? text[start..].TrimStart("/\\") : text;
-        var hasAuthority = text.Contains("//", StringComparison.Ordinal) || text.Contains('\\') || text.Contains(':');
-        if (
-            hasAuthority
-            && !Ascii.IsValid(authority.IndexOfAny("/?#") is >= 0 and var end ? authority[..end] : authority)
-        )
-            GrainMeter.Refuse(
-                "The call parsed a URI whose host is not ASCII, which needs the machine's ICU library. Send its Punycode."
-            );
         var isFile =
             text.StartsWith("file:", StringComparison.OrdinalIgnoreCase)
             || text is ['\\', ..] or ['/', '/', ..] or [_, ':' or '|', ..];

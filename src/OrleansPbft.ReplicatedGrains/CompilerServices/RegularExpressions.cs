@@ -1,4 +1,3 @@
-using System.Collections.Concurrent;
 using System.ComponentModel;
 using System.Diagnostics.CodeAnalysis;
 using System.Text.RegularExpressions;
@@ -6,8 +5,9 @@ using System.Text.RegularExpressions;
 namespace OrleansPbft.ReplicatedGrains.CompilerServices;
 
 /// <summary>
-/// Makes the regular expressions in grain code run in linear time, and charges them to the call's work budget. See
-/// <see cref="Costs"/>.
+/// Charges the regular expressions in grain code to the call's work budget, by the length of their input. See
+/// <see cref="Costs"/>. Backtracking is counted only in a <c>[GeneratedRegex]</c>, whose matching code is woven like
+/// the application's own.
 /// </summary>
 [EditorBrowsable(EditorBrowsableState.Never)]
 [Experimental("PBFT903")]
@@ -16,33 +16,17 @@ public static class RegularExpressions
     private const int StepsPerSearch = 50;
     private const int StepsPerChar = 2;
     private const int BytesPerMatch = 128; // each character of the input may be a match
+    private const int StepsPerPatternChar = 20;
 
-    // Caches the non-backtracking version of each expression. The build allows only constant patterns, so the cache
-    // stays small.
-    private static readonly ConcurrentDictionary<(string Pattern, RegexOptions Options), Regex?> Twins = new();
+    /// <summary>
+    /// Charges for parsing a pattern. .NET caches only 15 patterns, so the price assumes a cache miss.
+    /// </summary>
+    public static void ParsePattern(long size) => GrainMeter.Charge(StepsPerPatternChar * size);
 
-    /// <summary>Gets the same expression without backtracking and without a time-out.</summary>
-    public static Regex? Linear(Regex? regex)
-    {
-        if (regex is null || !GrainMeter.IsReplicated)
-            return regex;
-        var twin = Twins.GetOrAdd((regex.ToString(), Linear(regex.Options)), TryCreate);
-        if (twin is null)
-            GrainMeter.Refuse(
-                $"The regular expression {regex} cannot run in linear time. Leave out backreferences, lookarounds, atomic groups and RightToLeft."
-            );
-        return twin;
-    }
-
-    /// <summary>Turns backtracking off.</summary>
-    public static RegexOptions Linear(RegexOptions options) =>
-        GrainMeter.IsReplicated
-            ? (options & ~RegexOptions.Compiled) | RegexOptions.NonBacktracking | RegexOptions.CultureInvariant
-            : options;
-
-    /// <summary>Drops a time-out, which would depend on the machine's speed.</summary>
-    public static TimeSpan NoTimeout(TimeSpan timeout) =>
-        GrainMeter.IsReplicated ? Regex.InfiniteMatchTimeout : timeout;
+    /// <summary>
+    /// Charges for a vectorized search through the rest of the input, in a generated regular expression.
+    /// </summary>
+    public static void SearchAhead(long size) => Costs.Pairs(size, 1);
 
     /// <summary>Charges for finding one match in an input of this length.</summary>
     public static void MatchOnce(long size) => GrainMeter.Charge(StepsPerSearch + (StepsPerChar * size));
@@ -70,16 +54,4 @@ public static class RegularExpressions
     /// <summary>Charges for the text that replaces each match.</summary>
     public static MatchEvaluator? Evaluate(MatchEvaluator? evaluator) =>
         evaluator is null || GrainMeter.Current is null ? evaluator : match => TextCosts.PrintResult(evaluator(match))!;
-
-    private static Regex? TryCreate((string Pattern, RegexOptions Options) key)
-    {
-        try
-        {
-            return new(key.Pattern, key.Options, Regex.InfiniteMatchTimeout);
-        }
-        catch (Exception problem) when (problem is NotSupportedException or ArgumentException)
-        {
-            return null;
-        }
-    }
 }

@@ -46,13 +46,16 @@ public static partial class Replacements
     public static string TypeName(MemberInfo member) =>
         (member is Type type && GrainMeter.IsReplicated ? TypeNames.Visible(type) : member).Name;
 
-    /// <summary>Replaces <see cref="Exception.Message"/>, which may name the class of a grain reference.</summary>
+    /// <summary>
+    /// Replaces <see cref="Exception.Message"/>. The messages of .NET have the line ends of the operating system, and
+    /// may name the generated class of a grain reference.
+    /// </summary>
     public static string Message(Exception exception)
     {
         var message = exception.Message;
         if (!GrainMeter.IsReplicated || message is null)
             return message!;
-        message = WithoutProxyNames(message);
+        message = WithoutProxyNames(message).Replace("\r\n", "\n", StringComparison.Ordinal);
         Costs.Scan(message.Length);
         return message;
     }
@@ -65,6 +68,31 @@ public static partial class Replacements
         GrainMeter.IsReplicated && OrdinalComparer<T>.Simplest != Comparer<T>.Default
             ? OrdinalComparer<T>.Instance
             : Comparer<T>.Default;
+
+    /// <summary>Replaces <see cref="string.Compare(string, string)"/>.</summary>
+    public static int Compare(string? left, string? right) => Compare(left, right, StringComparison.CurrentCulture);
+
+    /// <summary>Replaces <see cref="string.Compare(string, string, StringComparison)"/>.</summary>
+    public static int Compare(string? left, string? right, StringComparison comparison) =>
+        InRangeOf(comparison, string.Compare(left, right, ArgumentFilters.Ordinal(comparison)));
+
+    /// <summary>Replaces <see cref="string.Compare(string, int, string, int, int)"/>.</summary>
+    public static int Compare(string? left, int leftStart, string? right, int rightStart, int length) =>
+        Compare(left, leftStart, right, rightStart, length, StringComparison.CurrentCulture);
+
+    /// <summary>Replaces <see cref="string.Compare(string, int, string, int, int, StringComparison)"/>.</summary>
+    public static int Compare(
+        string? left,
+        int leftStart,
+        string? right,
+        int rightStart,
+        int length,
+        StringComparison comparison
+    ) =>
+        InRangeOf(
+            comparison,
+            string.Compare(left, leftStart, right, rightStart, length, ArgumentFilters.Ordinal(comparison))
+        );
 
     /// <summary>Replaces <see cref="string.CompareTo(string)"/>.</summary>
     public static int CompareTo(string left, string? right) => CompareTo<string?>(left, right);
@@ -109,6 +137,13 @@ public static partial class Replacements
         where TKey : notnull => ImmutableSortedDictionary.Create<TKey, TValue>(ArgumentFilters.Ordinal<TKey>(null));
 
     internal static string WithoutProxyNames(string message) => ProxyClass().Replace(message, "GrainReference");
+
+    /// <summary>
+    /// A culture compares strings as -1, 0 or 1, and application code often tests for exactly those values. The ordinal
+    /// comparison that replaces the culture's returns any integer, so its result is reduced to the sign.
+    /// </summary>
+    private static int InRangeOf(StringComparison requested, int order) =>
+        ArgumentFilters.Ordinal(requested) == requested ? order : Math.Sign(order);
 
     [GeneratedRegex("generatedProxy_[0-9]+")] // as DispatchProxy names its classes
     private static partial Regex ProxyClass();

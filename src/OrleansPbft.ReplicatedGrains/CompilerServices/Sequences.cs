@@ -66,6 +66,7 @@ public static class Sequences
             if (GrainMeter.Current is not { } budget)
                 return Advance();
             budget.Charge(1);
+            budget.RequireStack();
             try
             {
                 return ++budget.QueryDepth <= MaxQueryDepth

@@ -55,7 +55,7 @@ public static class TextCosts
                 Costs.Text(text.Length);
                 break;
             case FormattableString text:
-                var outer = GrainMeter.Enter();
+                var outer = GrainMeter.Enter(levels: 1);
                 Composite(text.Format, text.GetArguments().AsSpan());
                 GrainMeter.Leave(outer);
                 break;
@@ -67,7 +67,7 @@ public static class TextCosts
                 Costs.Pairs(Sizes.Of(number), Sizes.Of(number));
                 break;
             case ITuple tuple:
-                var depth = GrainMeter.Enter();
+                var depth = GrainMeter.Enter(levels: 1);
                 for (var i = 0; i < tuple.Length; i++)
                     Print(tuple[i]);
                 GrainMeter.Leave(depth);

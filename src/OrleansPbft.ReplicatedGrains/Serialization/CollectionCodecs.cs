@@ -68,7 +68,6 @@ internal abstract class CollectionCodec<TKey>(Type type, Type created) : Codec(t
 
     private static bool IsDefault(object comparer, bool isStored) =>
         comparer == EqualityComparer<TKey>.Default
-        || comparer is StableEqualityComparer<TKey>
         || comparer == Order
         || comparer == OrdinalComparer<TKey>.Instance
         || (comparer == Comparer<TKey>.Default && (!isStored || typeof(TKey) != typeof(string)));
@@ -80,7 +79,7 @@ internal sealed class SequenceCodec<T>(Type type, Type created, Codecs codecs) :
     private readonly Func<List<T>, IReadOnlyCollection<T>> _create = created.Name.Split('`')[0] switch
     {
         nameof(List<>) => static items => items,
-        nameof(HashSet<>) => static items => items.Aggregate(new HashSet<T>(ArgumentFilters.Stable<T>(null)), Added),
+        nameof(HashSet<>) => static items => items.Aggregate(new HashSet<T>(), Added),
         nameof(SortedSet<>) => static items => items.Aggregate(new SortedSet<T>(Order), Added),
         nameof(Queue<>) => static items => new Queue<T>(items),
         nameof(Stack<>) => static items => new Stack<T>(Enumerable.Reverse(items)),
@@ -141,7 +140,7 @@ internal sealed class DictionaryCodec<TKey, TValue>(Type type, Type created, Cod
     {
         nameof(SortedDictionary<,>) => static () => new SortedDictionary<TKey, TValue>(Order),
         nameof(SortedList<,>) => static () => new SortedList<TKey, TValue>(Order),
-        _ => static () => new Dictionary<TKey, TValue>(ArgumentFilters.Stable<TKey>(null)),
+        _ => static () => new Dictionary<TKey, TValue>(),
     };
 
     private readonly long _entryBytes = MemorySize.InNode(MemorySize.OfValue(typeof(KeyValuePair<TKey, TValue>)));

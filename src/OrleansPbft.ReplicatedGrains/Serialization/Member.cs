@@ -72,13 +72,7 @@ internal sealed record Member(FieldInfo Field, string Declared, string Name, str
             ?? property?.GetCustomAttribute<JsonPropertyNameAttribute>()
         )?.Name
             ?? declared;
-        // [JsonIgnore] on a property with a body says nothing about the field that it shows.
-        MemberInfo marked = field.Name[0] == '<' && property is not null ? property : field;
-        var isIgnored =
-            field.IsDefined(typeof(NonSerializedAttribute))
-            || (
-                id is null && marked.GetCustomAttribute<JsonIgnoreAttribute>()?.Condition == JsonIgnoreCondition.Always
-            );
+        var isIgnored = field.IsDefined(typeof(NonSerializedAttribute));
         return new(field, declared, name, id is null ? name : StoredNameOf(id.Id, level), isIgnored);
     }
 

@@ -28,7 +28,7 @@ internal sealed class ObjectCodec : Codec
         );
         _hasIgnored = all.Length > _members.Members.Length;
         _isMutable = !type.IsValueType && _members.Members.Any(static member => !member.Field.IsInitOnly);
-        _hasIdentity = !type.IsValueType && !TypeNames.IsOfPlatform(type) && !HasValueEquality(type);
+        _hasIdentity = !type.IsValueType && !TypeNames.IsOfPlatform(type) && !ValueEquality.HoldsFor(type);
         _isImmutable = type.IsDefined(typeof(ImmutableAttribute), inherit: false);
         _constructor = type.GetConstructors(Member.AnyInstance)
             .Where(one => one.GetParameters().All(parameter => IndexOf(parameter) >= 0 || parameter.HasDefaultValue))
@@ -149,11 +149,6 @@ internal sealed class ObjectCodec : Codec
         });
         return _constructor.Invoke(BindingFlags.DoNotWrapExceptions, binder: null, arguments, culture: null);
     }
-
-    private static bool HasValueEquality(Type type) =>
-        type.GetMethod(nameof(Equals), [typeof(object)])?.DeclaringType != typeof(object)
-        && type.GetMethods(BindingFlags.Public | BindingFlags.Static | BindingFlags.FlattenHierarchy)
-            .Any(static one => one.Name == "op_Equality");
 
     private static CodecException Lacks(string member) => new($"lacks the member '{member}', which has no default.");
 

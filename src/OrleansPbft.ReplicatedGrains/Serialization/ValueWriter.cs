@@ -100,7 +100,7 @@ internal sealed class ValueWriter
         if (ImmutableDepth > 0 || _owners?.TryAdd(value, isWritable) != false)
             return;
         throw new CodecException(
-            "is an object that another member holds too, and would be read back as two. Keep it in one place and its key elsewhere, copy it, or mark its class [Immutable]. If it cannot change, make it a record. "
+            "is an object that another member holds too, and would be read back as two. Keep it in one place and its key elsewhere, copy it, or mark its class [Immutable]. If it cannot change, make it a record, with an Equals of its own if it has collections. "
                 + "A record's 'with' shares its lists, so declare those as IReadOnlyList or ImmutableList."
         );
     }

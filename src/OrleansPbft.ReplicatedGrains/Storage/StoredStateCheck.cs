@@ -18,7 +18,10 @@ internal sealed class StoredStateCheck(GrainTransaction transaction, string reme
 
     /// <summary>Reads everything that is stored with these classes, without changing it.</summary>
     /// <returns>One message for each grain type that would lose data, describing the first loss found.</returns>
-    public static IReadOnlyList<string> FindLosses(GrainClasses classes, StateTable saved)
+    public static IReadOnlyList<string> FindLosses(GrainClasses classes, StateTable saved) =>
+        GrainStack.Run(() => Scan(classes, saved));
+
+    private static IReadOnlyList<string> Scan(GrainClasses classes, StateTable saved)
     {
         var service = new ReplicatedGrainService(classes);
         if (!service.Restore(saved.Fork()))

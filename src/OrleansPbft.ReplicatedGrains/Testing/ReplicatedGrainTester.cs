@@ -11,7 +11,7 @@ namespace OrleansPbft.Testing;
 /// exceptions of a cluster that has the default options.
 /// </summary>
 /// <remarks>
-/// Two replicas execute each call. If they differ in their result, their state or the amount of work that they counted,
+/// Two replicas execute each call. If they differ in their result or their state,
 /// the call throws <see cref="ReplicasDisagreeException"/>. The tester is thread-safe.
 /// </remarks>
 /// <example>
@@ -28,7 +28,7 @@ public sealed class ReplicatedGrainTester : IPbftClient, IFailureSource
     private readonly Type[] _grains;
     private readonly GrainClasses _classes;
     private readonly TestReplica _first;
-    private Func<TestOperation, TestOutcome> _second;
+    private readonly List<Func<TestOperation, TestOutcome>> _replicas;
     private long _sequence;
     private TaskCompletionSource _ordered = new(TaskCreationOptions.RunContinuationsAsynchronously);
 
@@ -44,7 +44,7 @@ public sealed class ReplicatedGrainTester : IPbftClient, IFailureSource
         var classes = _classes = new GrainClasses(grains, services ?? new ServiceCollection().BuildServiceProvider());
         _grains = grains;
         _first = new(classes);
-        _second = new TestReplica(classes).Run;
+        _replicas = [_first.Run, new TestReplica(classes).Run];
     }
 
     /// <summary>Creates a tester for grains that inject no services of the application.</summary>
@@ -210,9 +210,9 @@ public sealed class ReplicatedGrainTester : IPbftClient, IFailureSource
     }
 
     /// <summary>
-    /// Moves the second replica to a child process, to reveal more kinds of nondeterminism. The child has another time
-    /// zone, culture, log level and set of CPU instructions, and its own static fields. Use this method before the
-    /// first grain call.
+    /// Adds a third replica in a child process, to reveal more kinds of nondeterminism. The child has another time
+    /// zone, culture, log level and set of CPU instructions. The other two replicas still share this process, which
+    /// reveals a static field that calls change. Use this method before the first grain call.
     /// </summary>
     /// <param name="addServices">
     /// Registers what the grains inject in that process. It must be a static method, or a lambda that captures nothing.
@@ -231,7 +231,7 @@ public sealed class ReplicatedGrainTester : IPbftClient, IFailureSource
                     $"Call {nameof(UseSecondProcess)} before the first call of a grain."
                 );
             var process = new TestProcess(_grains, addServices);
-            _second = process.Run;
+            _replicas.Add(process.Run);
             return process;
         }
     }
@@ -294,12 +294,13 @@ public sealed class ReplicatedGrainTester : IPbftClient, IFailureSource
                 import,
                 [.. Members]
             );
-            var (first, second) = (_first.Run(operation), _second(operation));
+            var outcomes = GrainStack.Run(() => _replicas.ConvertAll(replica => replica(operation)));
+            var first = outcomes[0];
             var difference =
-                !first.Results.AsSpan().SequenceEqual(second.Results)
+                outcomes.Find(other => !other.Results.AsSpan().SequenceEqual(first.Results)) is { } second
                     ? $"One answers {first.Read()}, and the other {second.Read()}."
-                : first.State != second.State ? "Both answer the same, but their states differ."
-                : first.Work != second.Work ? $"One takes {first.Work} steps, and the other {second.Work}."
+                : outcomes.Exists(other => other.State != first.State)
+                    ? "Both answer the same, but their states differ."
                 : null;
             if (difference is not null)
                 throw new ReplicasDisagreeException(

@@ -84,7 +84,11 @@ internal sealed class TestProcess : IDisposable
         var grains = setup.Grains.Select(static name => Type.GetType(name, throwOnError: true)!);
         var replica = new TestReplica(new(grains, services.BuildServiceProvider()));
         while (Console.ReadLine() is { } line)
-            output.WriteLine(JsonSerializer.Serialize(replica.Run(JsonSerializer.Deserialize<TestOperation>(line)!)));
+        {
+            var operation = JsonSerializer.Deserialize<TestOperation>(line)!;
+            output.WriteLine(JsonSerializer.Serialize(GrainStack.Run(() => replica.Run(operation))));
+        }
+
         Environment.Exit(0);
     }
 
@@ -101,7 +105,7 @@ internal sealed class TestProcess : IDisposable
         {
             // The child has closed its pipes, so its error output is complete, and this does not wait.
             throw new InvalidOperationException(
-                $"The process of the second replica has ended. {_errors.GetAwaiter().GetResult()}",
+                $"The second process has ended. {_errors.GetAwaiter().GetResult()}",
                 closed
             );
         }

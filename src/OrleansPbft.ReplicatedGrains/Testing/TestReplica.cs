@@ -21,11 +21,8 @@ internal sealed record TestOperation(
 );
 
 /// <summary>Everything about an operation that replicas must agree on.</summary>
-/// <param name="Work">
-/// The metered cost of the operation, mostly the method calls and loop iterations of grain code.
-/// </param>
 /// <param name="State">The digest of the state after the operation.</param>
-internal sealed record TestOutcome(byte[] Results, long Work, string State)
+internal sealed record TestOutcome(byte[] Results, string State)
 {
     public OperationResult Read() =>
         OperationResults.TryRead(Results, out var results)
@@ -145,7 +142,7 @@ internal sealed class TestReplica : IGrainServiceObserver
             0,
             (ulong)operation.Sequence
         );
-        var results = _state.RunAlone(operation.Operation, context, isRead: operation.Sequence == 0, out var work);
-        return new(results, work, _state.ComputeDigest().ToString());
+        var results = _state.RunAlone(operation.Operation, context, isRead: operation.Sequence == 0, out _);
+        return new(results, _state.ComputeDigest().ToString());
     }
 }

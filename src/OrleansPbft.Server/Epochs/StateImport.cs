@@ -28,7 +28,9 @@ internal sealed class StateImport(ReplicatedState empty, IServiceProvider servic
     /// <exception cref="InvalidDataException">
     /// A line cannot be imported, or the state reaches the cluster's size limit (<c>MaxStateMiB</c>).
     /// </exception>
-    public (StateSnapshot State, string[] Report) Run(string path)
+    public (StateSnapshot State, string[] Report) Run(string path) => GrainStack.Run(() => Import(path));
+
+    private (StateSnapshot State, string[] Report) Import(string path)
     {
         foreach (var (initial, table) in empty.Initial.OpenTables().Zip(_buffer.Tables))
             initial.CommitTo(table); // keeps the data that a new cluster begins with, such as its allowed clients

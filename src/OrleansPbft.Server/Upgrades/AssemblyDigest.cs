@@ -170,10 +170,20 @@ internal sealed partial class AssemblyDigest : IDisposable
                 .AsSpan()
         );
         foreach (var resource in _metadata.ManifestResources.Select(_metadata.GetManifestResource))
-            Add(resource.Name);
-        var resources = _image.PEHeaders.CorHeader!.ResourcesDirectory;
-        if (resources.Size > 0)
-            Add(_image.GetSectionData(resources.RelativeVirtualAddress).GetContent(0, resources.Size).AsSpan());
+            AddResource(resource);
+    }
+
+    private void AddResource(ManifestResource resource)
+    {
+        // The weaver's copy of the compiler's output never runs, and has the version and the paths of its build.
+        if (_metadata.StringComparer.Equals(resource.Name, "OrleansPbft.Unwoven"))
+            return;
+        Add(resource.Name);
+        if (!resource.Implementation.IsNil)
+            return; // its content is in another file
+        var start = _image.PEHeaders.CorHeader!.ResourcesDirectory.RelativeVirtualAddress + (int)resource.Offset;
+        var content = _image.GetSectionData(start).GetReader();
+        Add(content.ReadBytes(content.ReadInt32()));
     }
 
     private IEnumerable<int> Rows(TableIndex table) => Enumerable.Range(1, _metadata.GetTableRowCount(table));

@@ -10,7 +10,7 @@ namespace OrleansPbft.Weaver;
 /// </summary>
 internal static class ClassCheck
 {
-    public static IReadOnlyList<BuildError> Run(string path, References references, SourceMap sources)
+    public static IReadOnlyList<BuildDiagnostic> Run(string path, References references, SourceMap sources)
     {
         var context = new ProjectContext(references);
         try
@@ -24,7 +24,7 @@ internal static class ClassCheck
             return
             [
                 .. findProblems(context.LoadFromStream(stream))
-                    .Select(found => new BuildError(
+                    .Select(found => new BuildDiagnostic(
                         sources.Find(found.Type) ?? sources.Assembly,
                         Rules.GrainClass,
                         found.Problem

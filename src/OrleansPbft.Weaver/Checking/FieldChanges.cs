@@ -4,12 +4,12 @@ using Mono.Cecil.Rocks;
 
 namespace OrleansPbft.Weaver;
 
-/// <summary>Finds out whether a method changes a field of a grain, or something that the field holds.</summary>
+/// <summary>Finds the code that changes a field, or an object that the field holds.</summary>
 /// <remarks>
-/// It follows each loaded value through the stack, variables, parameters and results, until something stores into it.
-/// A change that it misses is safe: the build then asks for [Id] or [NonSerialized].
+/// The search follows each loaded value through the stack, variables, parameters and results, until an instruction
+/// stores into it. This is no proof: a change in a lambda or through another field is missed.
 /// </remarks>
-internal sealed class FieldChanges(TypeHierarchy types, MemberUses uses)
+internal sealed class FieldChanges(TypeHierarchy types)
 {
     private static readonly string[] Mutators =
     [
@@ -18,10 +18,13 @@ internal sealed class FieldChanges(TypeHierarchy types, MemberUses uses)
         "Clear",
         "Dequeue",
         "Enqueue",
+        "Fill",
         "Insert",
         "Pop",
         "Push",
         "Remove",
+        "Reverse",
+        "Sort",
         "TryAdd",
         "UnionWith",
     ];
@@ -34,55 +37,111 @@ internal sealed class FieldChanges(TypeHierarchy types, MemberUses uses)
         "Get",
         "GetEnumerator",
         "get_Current",
+        "get_First",
         "get_Item",
+        "get_Last",
         "get_Values",
         "Where",
     ];
 
-    /// <summary>True for the constructor of a grain, and for its helpers and setters that nothing else calls.</summary>
-    public bool IsConstruction(MethodDefinition method) => IsConstruction(method, []);
+    /// <summary>
+    /// True for the constructors that initialize a grain's field or a static field, and for the helpers and setters that
+    /// only those constructors call.
+    /// </summary>
+    public bool IsConstruction(MethodDefinition method, FieldDefinition field) => IsConstruction(method, field, []);
 
-    public bool IsChanged(FieldDefinition field)
-    {
-        var accesses = UsesInCalls(field).ToList();
-        if (accesses.Exists(static use => use.Instruction.OpCode == OpCodes.Stfld))
-            return true;
-        var pending = new Stack<InstructionSite>(accesses);
-        HashSet<InstructionSite> seen = [];
-        while (pending.TryPop(out var value))
-        {
-            foreach (var (consumer, index) in seen.Add(value) ? OperandStack.ConsumersOf(value.Instruction) : [])
-            {
-                if (StoresInto(consumer, index))
-                    return true;
-                foreach (var next in Follow(new(value.Method, consumer), index))
-                    pending.Push(next);
-            }
-        }
+    /// <summary>Finds an instruction that assigns the field, or changes its content; null if none is found.</summary>
+    /// <param name="isSearched">True for the methods whose uses of the field count.</param>
+    public InstructionSite? FindChange(FieldDefinition field, Func<MethodDefinition, bool> isSearched) =>
+        types.Uses.Of(field).FirstOrDefault(use => use.Instruction.OpCode == OpCodes.Stfld && isSearched(use.Method))
+        ?? Trace(field, isSearched, followsParts: true)
+            .FirstOrDefault(static use => StoresInto(use.Site.Instruction, use.Index))
+            .Site;
 
-        return false;
-    }
+    /// <summary>Finds where a collection is handed on with a writable type, to a place that the search cannot follow.</summary>
+    /// <inheritdoc cref="FindChange"/>
+    public InstructionSite? FindEscape(FieldDefinition field, Func<MethodDefinition, bool> isSearched) =>
+        IsReadOnly(field.FieldType)
+            ? null
+            : Trace(field, isSearched, followsParts: false)
+                .FirstOrDefault(static use => Escapes(use.Site, use.Index))
+                .Site;
 
-    private bool IsConstruction(MethodDefinition method, HashSet<MethodDefinition> callees) =>
-        types.IsGrainClass(method.DeclaringType)
-        && (
-            method.IsConstructor
-            || !callees.Add(method)
-            || (
-                !method.IsVirtual
-                && uses.Of(method)
-                    .All(use => use.Instruction.OpCode != OpCodes.Ldftn && IsConstruction(use.Method, callees))
-            )
-        );
-
-    private IEnumerable<InstructionSite> UsesInCalls(IMemberDefinition member) =>
-        uses.Of(member).Where(use => !IsConstruction(use.Method));
-
-    private static bool StoresInto(Instruction instruction, int index) =>
+    /// <summary>True if an instruction changes the object that it takes as the operand with this index.</summary>
+    public static bool StoresInto(Instruction instruction, int index) =>
         instruction.Operand is MethodReference called
             ? instruction.OpCode.Code is Code.Call or Code.Callvirt && IsMutator(called, index)
             : index == 0
                 && instruction.OpCode.Name.Split('.')[0] is "stfld" or "stelem" or "stind" or "stobj" or "initobj";
+
+    private bool IsConstruction(MethodDefinition method, FieldDefinition field, HashSet<MethodDefinition> visited)
+    {
+        if (field.IsStatic ? method.DeclaringType != field.DeclaringType : !types.IsGrainClass(method.DeclaringType))
+            return false;
+        if (method.IsConstructor)
+            return method.IsStatic == field.IsStatic;
+        var callers = types.Uses.Of(method).ToList();
+        return !visited.Add(method)
+            || (
+                !method.IsVirtual
+                && (callers.Count > 0 || method.IsSetter) // an auto-property has a setter even if nothing calls it
+                && callers.TrueForAll(use =>
+                    use.Instruction.OpCode != OpCodes.Ldftn && IsConstruction(use.Method, field, visited)
+                )
+            );
+    }
+
+    /// <summary>Lists the instructions that take the field's value, each with the index of that operand.</summary>
+    /// <param name="followsParts">True to include the instructions that take its elements and members.</param>
+    private IEnumerable<(InstructionSite Site, int Index)> Trace(
+        FieldDefinition field,
+        Func<MethodDefinition, bool> isSearched,
+        bool followsParts
+    )
+    {
+        var pending = new Stack<InstructionSite>(
+            types
+                .Uses.Of(field)
+                .Where(use => use.Instruction.OpCode.Code is not (Code.Stfld or Code.Stsfld) && isSearched(use.Method))
+        );
+        HashSet<InstructionSite> seen = [];
+        while (pending.TryPop(out var value))
+        {
+            value.Method.Body.SimplifyMacros();
+            foreach (var (consumer, index) in seen.Add(value) ? OperandStack.ConsumersOf(value.Instruction) : [])
+            {
+                var use = new InstructionSite(value.Method, consumer);
+                yield return (use, index);
+                foreach (
+                    var next in CopiesOf(use, index, isSearched).Concat(followsParts && index == 0 ? PartsOf(use) : [])
+                )
+                    pending.Push(next);
+            }
+        }
+    }
+
+    private static bool Escapes(InstructionSite use, int index)
+    {
+        if (OperandStack.TargetOf(use.Method, use.Instruction, index) is not { } target || IsReadOnly(target))
+            return false;
+        return use.Instruction.Operand switch
+        {
+            FieldReference field => !field.DeclaringType.IsUnspeakable(),
+            // The first argument is what a method works on. A later one can be a destination, a seed or an element.
+            MethodReference called => index > 0 && IsOfPlatform(called) && !OnlyReadsArguments(called),
+            _ => false,
+        };
+    }
+
+    /// <summary>True for the methods of strings, and for the call by which an async method returns its result.</summary>
+    private static bool OnlyReadsArguments(MethodReference called) =>
+        called is { DeclaringType.Name: nameof(String), Name: not nameof(string.CopyTo) } or { Name: "SetResult" };
+
+    private static bool IsReadOnly(TypeReference type) =>
+        type.Name.Contains("ReadOnly", StringComparison.Ordinal) || type.PlainName() == "IEnumerable";
+
+    private static bool IsOfPlatform(MethodReference called) =>
+        called.DeclaringType.IsArray || called.Resolve()?.Module.IsPlatform() != false;
 
     /// <summary>True for a method of .NET that changes this argument.</summary>
     private static bool IsMutator(MethodReference called, int index) =>
@@ -96,28 +155,43 @@ internal sealed class FieldChanges(TypeHierarchy types, MemberUses uses)
                     )
                     || (
                         index == 0
-                        && method.DeclaringType.Namespace == "System.Collections.Generic"
+                        && method.DeclaringType
+                            is { Namespace: "System.Collections.Generic" }
+                                or { Name: "Array" or "Span`1" }
+                        && method is not { Name: "Reverse", DeclaringType.Name: "SortedSet`1" }
                         && Mutators.Any(start => method.Name.StartsWith(start, StringComparison.Ordinal))
                     )
                 );
 
-    /// <summary>Where the value, or a part of it, goes when an instruction takes it.</summary>
-    private IEnumerable<InstructionSite> Follow(InstructionSite value, int index)
-    {
-        value.Method.Body.SimplifyMacros();
-        var instruction = value.Instruction;
-        return (instruction.OpCode.Name.Split('.')[0], instruction.Operand) switch
+    /// <summary>The instructions that load a value again, after an instruction has stored, passed or returned it.</summary>
+    private IEnumerable<InstructionSite> CopiesOf(
+        InstructionSite use,
+        int index,
+        Func<MethodDefinition, bool> isSearched
+    ) =>
+        (use.Instruction.OpCode.Code, use.Instruction.Operand) switch
         {
-            ("ldfld" or "ldflda" or "ldelem" or "ldelema" or "castclass", _) when index == 0 => [value],
-            ("stloc", var variable) => OperandStack.Find(value.Method, one =>
-                one.Operand == variable && (one.OpCode == OpCodes.Ldloc || IsAddressOfCursor(one))
+            (Code.Castclass or Code.Isinst, _) => [use],
+            (Code.Stloc, var variable) => OperandStack.Find(use.Method, load =>
+                load.Operand == variable && (load.OpCode == OpCodes.Ldloc || IsAddressOfCursor(load))
             ),
-            ("stfld", FieldReference hoisted) when hoisted.DeclaringType.IsUnspeakable() => LoadsOf(hoisted),
-            ("ret", _) => UsesInCalls(value.Method),
-            ("call" or "callvirt", MethodReference called) => FollowCall(called, index, value),
+            (Code.Stfld, FieldReference hoisted) when hoisted.DeclaringType.IsUnspeakable() => LoadsOf(hoisted),
+            (Code.Ret, _) => types.Uses.Of(use.Method).Where(call => isSearched(call.Method)),
+            (Code.Call or Code.Callvirt, MethodReference called) when !IsOfPlatform(called) => LoadsOfArgument(
+                called.Resolve(),
+                index
+            ),
             _ => [],
         };
-    }
+
+    /// <summary>The instructions that yield an element or a member of an instruction's first operand.</summary>
+    private IEnumerable<InstructionSite> PartsOf(InstructionSite use) =>
+        (use.Instruction.OpCode.Name.Split('.')[0], use.Instruction.Operand) switch
+        {
+            ("ldfld" or "ldflda" or "ldelem" or "ldelema", _) => [use],
+            ("call" or "callvirt", MethodReference called) when IsOfPlatform(called) => FollowElement(called, use),
+            _ => [],
+        };
 
     /// <summary>True for the address of an enumerator, a pair or a span, whose copies share the elements.</summary>
     private static bool IsAddressOfCursor(Instruction load) =>
@@ -131,7 +205,10 @@ internal sealed class FieldChanges(TypeHierarchy types, MemberUses uses)
     /// <summary>Where a method of .NET hands out an element of its first argument.</summary>
     private IEnumerable<InstructionSite> FollowElement(MethodReference called, InstructionSite value)
     {
-        if (Views.Contains(called.Name) || called.ReturnType.IsGenericParameter)
+        if (
+            Views.Contains(called.Name)
+            || called is { ReturnType.IsGenericParameter: true, Name: not nameof(Enumerable.Aggregate) }
+        )
             return [value];
         // The last argument is the address of a variable, or of the field that an async method has for it.
         return (called.Name, value.Instruction.Previous?.Operand) switch
@@ -145,20 +222,16 @@ internal sealed class FieldChanges(TypeHierarchy types, MemberUses uses)
     }
 
     private IEnumerable<InstructionSite> LoadsOf(FieldReference hoisted) =>
-        uses.Of(hoisted.Resolve())
+        types
+            .Uses.Of(hoisted.Resolve())
             .Where(static use => use.Instruction.OpCode == OpCodes.Ldfld || IsAddressOfCursor(use.Instruction));
 
-    private IEnumerable<InstructionSite> FollowCall(MethodReference called, int index, InstructionSite value)
-    {
-        var method = called.DeclaringType.IsArray ? null : called.Resolve();
-        if (method is null || method.Module.IsPlatform())
-            return index == 0 ? FollowElement(called, value) : [];
-        return (method.IsVirtual ? types.ImplementationsOf(method) : [method])
+    private IEnumerable<InstructionSite> LoadsOfArgument(MethodDefinition method, int index) =>
+        (method.IsVirtual ? types.ImplementationsOf(method) : [method])
             .Where(static target => target.HasBody)
             .SelectMany(target =>
                 OperandStack.Find(target, one =>
                     one.OpCode == OpCodes.Ldarg && ((ParameterDefinition)one.Operand).Sequence == index
                 )
             );
-    }
 }

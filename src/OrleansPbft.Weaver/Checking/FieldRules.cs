@@ -6,29 +6,28 @@ namespace OrleansPbft.Weaver;
 /// <summary>Finds fields that carry data from call to call, but are not part of the replicated state.</summary>
 internal sealed class FieldRules(TypeHierarchy types)
 {
-    private readonly HashSet<TypeDefinition> _services = [];
+    private readonly FieldChanges _changes = new(types);
+    private readonly Dictionary<FieldDefinition, Violation?> _statics = [];
     private readonly HashSet<TypeDefinition> _injected = []; // services and options, with all that they hold
 
-    private ConstantTables Tables => field ??= new(types, type => IsImmutable(type, []));
+    /// <summary>The classes of the injected services, each with a grain that needs it.</summary>
+    public Dictionary<TypeDefinition, TypeDefinition> Services { get; } = [];
 
     /// <summary>Notes what dependency injection gives to a constructor, and what that gets in turn.</summary>
-    public void AddServicesOf(TypeDefinition consumer)
+    public void AddServicesOf(TypeDefinition consumer, TypeDefinition grain)
     {
         var parameters = consumer.InjectedParameters().Select(static one => one.ParameterType).ToList();
         _injected.UnionWith(types.HeldBy(parameters.Where(static type => !StoredFieldRules.IsFacet(type))));
-        var injected = parameters
-            .Select(static type => ServiceOf(type).Resolve())
-            .Where(static type => type is { IsValueType: false } && !type.Module.IsPlatform());
-        foreach (var service in injected.SelectMany(types.DescendantsOf).Where(one => !types.IsGrainClass(one)))
+        foreach (var service in parameters.Select(ServiceOf).SelectMany(ImplementationsOf))
         {
-            if (_services.Add(service))
-                AddServicesOf(service);
+            if (Services.TryAdd(service, grain))
+                AddServicesOf(service, grain);
         }
     }
 
-    public bool IsInjected(TypeDefinition type) => _services.Contains(type) || _injected.Contains(type);
+    public bool IsInjected(TypeDefinition type) => Services.ContainsKey(type) || _injected.Contains(type);
 
-    public bool IsService(TypeReference type) => type.Resolve() is { } definition && _services.Contains(definition);
+    public bool IsService(TypeReference type) => type.Resolve() is { } definition && Services.ContainsKey(definition);
 
     /// <summary>Refuses an injected delegate or mutable object of .NET, because the build cannot check it.</summary>
     public Violation? CheckInjected(ParameterDefinition parameter)
@@ -44,7 +43,7 @@ internal sealed class FieldRules(TypeHierarchy types)
         var isUnchecked = (HoldsCode(type) && !StoredFieldRules.IsFacet(type)) || (isUsable && !IsImmutable(type, []));
         return isUnchecked && !parameter.IsMarkedTrusted()
             ? new(
-                Rules.InjectedState,
+                Rules.ProcessState,
                 $"The build cannot check the {ListedMembers.NameOf(type)} that is injected as '{parameter.Name}', so it may differ between replicas. "
                     + "Inject an interface of your own, a TimeProvider or IOptions<T>, or mark the parameter [Trusted]."
             )
@@ -55,47 +54,81 @@ internal sealed class FieldRules(TypeHierarchy types)
     {
         var isInitializing =
             user.IsConstructor && user.IsStatic == field.IsStatic && user.DeclaringType == field.DeclaringType;
-        // Another field may become a read-only view of a table that somebody changes.
-        isInitializing &= access.OpCode != OpCodes.Ldsfld || !Tables.IsTable(field.FieldType);
         if (isInitializing || field.IsTrusted() || field.DeclaringType.IsUnspeakable())
             return null;
-        return field.IsStatic ? CheckStatic(field)
+        if (access.OpCode == OpCodes.Stsfld && !_changes.IsConstruction(user, field))
+            return ChangesStatic(field, user);
+        if (field.IsStatic && !_statics.ContainsKey(field))
+            _statics[field] = CheckStatic(field);
+        return field.IsStatic ? _statics[field]
             : HoldsCode(field.FieldType) && types.DescendantsOf(field.DeclaringType).Any(_injected.Contains)
                 ? RefuseCode(field)
-            : _services.Contains(field.DeclaringType) ? CheckService(access, field)
+            : Services.ContainsKey(field.DeclaringType) ? CheckService(access, field)
             : null;
+    }
+
+    /// <summary>The types that can supply a service. A validator of orders is no <c>IValidator&lt;Bid&gt;</c>.</summary>
+    private IEnumerable<TypeDefinition> ImplementationsOf(TypeReference service)
+    {
+        if (service.Resolve() is not { IsValueType: false } definition || definition.Module.IsPlatform())
+            return [];
+        var arguments = service.TypeArguments().SelectMany(static argument => argument.UserParts()).ToHashSet();
+        return types
+            .DescendantsOf(definition)
+            .Where(type =>
+                !types.IsGrainClass(type)
+                && (type.HasGenericParameters || arguments.IsSubsetOf(NamedByAncestorsOf(type)))
+            );
+
+        IEnumerable<TypeDefinition> NamedByAncestorsOf(TypeDefinition type) =>
+            types
+                .AncestorsOf(type)
+                .SelectMany(static ancestor => ancestor.Parents())
+                .SelectMany(static parent => parent.UserParts());
     }
 
     private Violation? CheckStatic(FieldDefinition field)
     {
-        const string Problem = "so replicas can have different values";
+        var type = ListedMembers.NameOf(field.FieldType);
         if (!field.IsInitOnly)
-        {
-            return new(
-                Rules.StaticState,
-                $"The static '{Rules.NameOf(field)}' can be assigned, {Problem}. Make it readonly, or keep the value in State."
-            );
-        }
-
+            return MayChange("can be assigned", "Make it readonly");
         if (IsLogMessage(field) || IsImmutable(field.FieldType, []))
             return null;
-        var holds = $"The static '{Rules.NameOf(field)}' holds a {ListedMembers.NameOf(field.FieldType)}";
-        if (Tables.IsTable(field.FieldType))
-            return Tables.FindChanger(field) is not { } changer
-                ? null
-                : new(
-                    Rules.StaticState,
-                    $"{holds} that '{Rules.NameOf(changer)}' may change or passes on, {Problem}. "
-                        + "Declare it as IReadOnlyList, IReadOnlySet or IReadOnlyDictionary, or keep the value in State."
-                );
-        return new(
-            Rules.StaticState,
-            $"{holds} that can change, {Problem}. Use an immutable type, such as a record without setters, or keep the value in State."
-        )
-        {
-            Source = field.FieldType.UserParts().Take(1).SelectMany(types.ClassesOf).LastOrDefault()?.Module,
-        };
+        if (!IsTable(field.FieldType))
+            return MayChange(
+                $"holds a {type} that can change",
+                "Use an immutable type, such as a record without setters"
+            );
+        if (_changes.FindChange(field, IsAfterInitialization) is { } change)
+            return ChangesStatic(field, change.Method);
+        return _changes.FindEscape(field, IsAfterInitialization) is { } escape
+            ? MayChange(
+                $"holds a {type} that '{Rules.NameOf(escape.Method)}' passes on to code that may change it",
+                "Pass a copy, declare it as IReadOnlyList, IReadOnlySet or IReadOnlyDictionary"
+            )
+            : null;
+
+        bool IsAfterInitialization(MethodDefinition method) => !_changes.IsConstruction(method, field);
+
+        Violation MayChange(string problem, string advice) =>
+            new(
+                Rules.ProcessState,
+                $"The static '{Rules.NameOf(field)}' {problem}, so replicas can have different values. {advice}, or keep the value in State."
+            );
     }
+
+    private static Violation ChangesStatic(FieldDefinition field, MethodDefinition changer) =>
+        new(
+            Rules.StaticState,
+            $"'{Rules.NameOf(changer)}' changes the static '{Rules.NameOf(field)}', which the replicas neither share nor store. Keep the value in State."
+        );
+
+    /// <summary>True for an array or a collection of .NET whose elements are immutable, or are such tables.</summary>
+    private bool IsTable(TypeReference type) =>
+        (type.IsArray || type.Namespace is "System.Collections.Generic" or "System.Collections.ObjectModel")
+        && (type is ArrayType array ? [array.ElementType] : type.TypeArguments()).All(element =>
+            IsImmutable(element, []) || IsTable(element)
+        );
 
     private static Violation? CheckService(Instruction access, FieldDefinition field)
     {
@@ -108,7 +141,7 @@ internal sealed class FieldRules(TypeHierarchy types)
             );
         return isAssigned || isMutableData
             ? new(
-                Rules.InjectedState,
+                Rules.ProcessState,
                 $"'{Rules.NameOf(field)}' of an injected service can change, but the replicas do not share it. "
                     + "Make it readonly and immutable, or keep the value in the grain's State."
             )
@@ -117,7 +150,7 @@ internal sealed class FieldRules(TypeHierarchy types)
 
     private static Violation RefuseCode(FieldDefinition field) =>
         new(
-            Rules.InjectedState,
+            Rules.ProcessState,
             $"'{Rules.NameOf(field)}' of an injected object holds code that the build cannot see, so it may differ between replicas. "
                 + $"Use a method or an interface of your own, or mark {field.DeclaringType.PlainName()} [Trusted]."
         );

@@ -21,28 +21,44 @@ internal sealed class GrainCheck(
     private readonly StoredFieldRules _storedFields = new(types, grains);
     private readonly StaticConstructorRules _staticConstructors = new();
     private readonly UnwovenCode _unwoven = new(project, types, runtime);
-    private readonly Dictionary<(SourceLocation, string), BuildError> _errors = [];
+    private readonly Dictionary<(SourceLocation, string), BuildDiagnostic> _diagnostics = [];
     private readonly Dictionary<ModuleDefinition, List<(Origin, Violation)>> _libraries = [];
 
-    public bool Reaches(MethodDefinition method) => _code.Methods.ContainsKey(method);
+    /// <summary>True if a grain call can run the method. Valid after <see cref="Run"/>.</summary>
+    public bool Reaches(MethodDefinition method) => _code.Methods.GetValueOrDefault(method) is { Service: null };
 
-    public IEnumerable<BuildError> Run()
+    public IEnumerable<BuildDiagnostic> Run()
     {
         foreach (var grain in grains)
-            _fields.AddServicesOf(grain);
+            _fields.AddServicesOf(grain, grain);
         foreach (var grain in grains.Where(static grain => !grain.IsAbstract))
             CheckClass(grain);
         foreach (var grain in grains.Where(static grain => !grain.IsTrusted()))
             AddGrain(grain);
-        foreach (var method in _code.Drain().Where(static method => method.HasBody))
-            Read(method);
+        ReadPending();
         foreach (var method in _code.Methods.Keys)
         {
             Report(method, OriginOf(method), _unwoven.Check(method, _calls));
             Report(method, OriginOf(method), _staticConstructors.Check(method, _calls));
         }
 
-        return _errors.Values.Concat(_libraries.Select(static one => UnwovenCode.Summarize(one.Key, one.Value)));
+        // These come last, so that code which a call can also run has had its errors.
+        foreach (var (service, grain) in _fields.Services.Where(pair => !pair.Value.IsTrusted()))
+        {
+            foreach (var constructor in service.Methods.Where(static method => method.Name == ".ctor"))
+                _code.Add(constructor, new(grain, sources.Find(grain)) { Service = service });
+        }
+
+        ReadPending();
+        return _diagnostics.Values.Concat(
+            _libraries.Select(static library => UnwovenCode.Summarize(library.Key, library.Value))
+        );
+    }
+
+    private void ReadPending()
+    {
+        foreach (var method in _code.Drain().Where(static method => method.HasBody))
+            Read(method);
     }
 
     private void CheckClass(TypeDefinition grain)
@@ -63,11 +79,7 @@ internal sealed class GrainCheck(
         foreach (var type in types.AncestorsOf(grain).Where(static type => !type.Module.IsPlatform()))
         {
             // Lambdas and local functions are checked with the method that has them, which may be trusted.
-            foreach (
-                var method in type.Methods.Where(static method =>
-                    !method.Name.StartsWith('<') && !RegexRules.IsGenerated(method)
-                )
-            )
+            foreach (var method in type.Methods.Where(static method => !method.Name.StartsWith('<')))
                 _code.Add(method, origin);
             foreach (var data in DataOf(type).Where(data => !_fields.IsService(data) && data.PlainName() != "ILogger"))
             {
@@ -92,29 +104,10 @@ internal sealed class GrainCheck(
 
     private void Read(MethodDefinition method)
     {
-        if (method.DeclaringType.Fields.Any(static one => one.FieldType.Name == "AsyncIteratorMethodBuilder"))
-        {
-            if (method.Name == "MoveNext")
-                Report(
-                    method,
-                    OriginOf(method),
-                    new(
-                        Rules.Unknown,
-                        "Return a list, or an ordinary iterator. The build cannot check an async iterator."
-                    )
-                );
-            return;
-        }
-
-        Report(method, OriginOf(method), PlatformRules.CheckEquality(method));
-        foreach (var noted in ModuleRewriter.ViolationsOf(method))
-            Report(method, OriginOf(method), noted);
-        foreach (var parameter in method.Parameters)
-            Report(method, OriginOf(method), PlatformRules.CheckType(parameter.ParameterType));
         method.Body.SimplifyMacros();
         foreach (var instruction in method.Body.Instructions.ToList())
         {
-            if (LookupRules.Check(method, instruction) is { } shown)
+            if (HashOrderRules.Check(method, instruction) is { } shown)
                 Report(method, OriginOf(method, instruction), shown);
             // The token of a method or a field is part of an expression, which a trusted library may run.
             if (
@@ -123,12 +116,14 @@ internal sealed class GrainCheck(
             )
                 continue;
             var origin = OriginOf(method, instruction);
+            if (instruction.Operand is TypeReference type)
+                _code.AddStructs(type, origin);
             var violation = instruction.Operand switch
             {
                 MethodReference called => ReadCall(method, instruction, called, origin),
                 FieldReference field => ReadField(method, instruction, field, origin),
-                TypeReference type => ReadType(type, origin),
-                _ => new(Rules.Unknown, "A call through a function pointer cannot be checked. Use a delegate."),
+                TypeReference => null,
+                _ => new(Rules.Uncounted, "A call through a function pointer cannot be checked. Use a delegate."),
             };
             Report(method, origin, violation);
         }
@@ -144,20 +139,24 @@ internal sealed class GrainCheck(
         if (called.Module.IsPlatform())
         {
             if (_platform.ReadsEnvironment(call))
+            {
+                // A service is created outside of the call, so its constructor gets the machine's time and random values.
+                if (origin.Service is not null && user.IsConstructor)
+                    return Rules.Refuse(Rules.Machine, called, "Use it in a method that the grain calls.");
                 _staticConstructors.AddEnvironmentRead(user, called);
+            }
+
             return PlatformRules.Check(user, called)
                 ?? _platform.CheckRewriting(call)
-                ?? (CountedMethod.IsCounted(user) ? null : PlatformRules.CheckArguments(user, call))
-                ?? _storedFields.CheckCollection(call, called)
-                ?? PlatformRules.CheckType(called.ReturnType);
+                ?? PlatformRules.CheckClassPrefix(user, call)
+                ?? RegexRules.Check(user, call, called)
+                ?? _storedFields.CheckCollection(call, called);
         }
 
         if (call.OpCode == OpCodes.Newobj)
             _code.AddInstance(called.DeclaringType, origin);
-        if (RegexRules.IsGenerated(called))
-            return RegexRules.CheckGenerated(called);
         if (called.IsTrusted())
-            return PlatformRules.CheckType(called.ReturnType);
+            return null;
         var violation = _userCalls.Check(user, called);
         if (_userCalls.IsGrainCall(called))
             _code.AddData(called.ReturnType, origin);
@@ -188,9 +187,7 @@ internal sealed class GrainCheck(
         {
             var isSerialized = called.DeclaringType.FullName == "System.Text.Json.JsonSerializer";
             if (isSerialized)
-                _code.AddSerialized(argument, origin);
-            else if (!called.Module.IsPlatform())
-                _code.AddTypeArgument(argument, origin);
+                _code.AddJsonType(argument, origin);
             var isStream = called.DeclaringType.Namespace.StartsWith("Orleans.Streams", StringComparison.Ordinal);
             if (isOurs || isSerialized || isStream || parameter.HasDefaultConstructorConstraint)
                 _code.AddData(argument, origin);
@@ -204,22 +201,18 @@ internal sealed class GrainCheck(
         if (reference.Resolve() is not { } field)
             return Rules.Refuse(Rules.Unknown, reference);
         if (field.Module.IsPlatform())
-            return PlatformRules.Check(user, field) ?? PlatformRules.CheckType(field.FieldType);
+            return PlatformRules.Check(user, field);
+        if (field.DeclaringType.Namespace == RegexRules.GeneratedNamespace)
+            return RegexRules.CheckGenerated(field);
         if (
             field.IsStatic
             && ReachableCode.StaticConstructorTriggeredBy(field) is { } constructor
             && constructor != user
         )
             Follow(user, constructor, origin);
-        return PlatformRules.CheckType(field.FieldType)
-            ?? _fields.Check(user, access, field)
-            ?? (user.IsStaticConstructor() ? null : _storedFields.CheckIdentity(field));
-    }
-
-    private Violation? ReadType(TypeReference type, Origin origin)
-    {
-        _code.AddStructs(type, origin);
-        return PlatformRules.CheckType(type);
+        if (!user.IsStaticConstructor())
+            Report(user, origin, _storedFields.CheckIdentity(field));
+        return _fields.Check(user, access, field);
     }
 
     private void Follow(MethodDefinition caller, MethodDefinition callee, Origin origin)
@@ -243,14 +236,17 @@ internal sealed class GrainCheck(
     {
         if (violation is null)
             return;
-        if (
-            (violation.Source ?? method.Module) is var source
-            && _unwoven.Contains(source)
-            && violation.Rule != Rules.LostValue
-        )
+        if (origin.Service is { } service && !Rules.IsWarning(violation.Rule))
         {
-            _libraries.TryAdd(source, []);
-            _libraries[source].Add((origin, violation));
+            // The constructor may only read settings that are equal everywhere, and its lambdas may never run in a call.
+            var message = $"The injected {service.PlainName()} may differ between replicas. {violation.Message}";
+            violation = violation with { Rule = Rules.ProcessState, Message = message };
+        }
+
+        if (_unwoven.Contains(method.Module) && violation.Rule != Rules.LostValue && !Rules.IsWarning(violation.Rule))
+        {
+            _libraries.TryAdd(method.Module, []);
+            _libraries[method.Module].Add((origin, violation));
             return;
         }
 
@@ -263,6 +259,6 @@ internal sealed class GrainCheck(
 
         // One call into a library can lead to hundreds of places that break the same rule.
         var key = (origin.Location, isForeign && violation.Rule != Rules.LostValue ? violation.Rule : violation.Cause);
-        _errors.TryAdd(key, new(origin.Location, violation.Rule, violation.Message + context));
+        _diagnostics.TryAdd(key, new(origin.Location, violation.Rule, violation.Message + context));
     }
 }

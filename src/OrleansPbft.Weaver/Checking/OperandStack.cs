@@ -33,11 +33,20 @@ internal static class OperandStack
         }
     }
 
-    /// <summary>The instructions whose result can be an operand of another.</summary>
-    public static IEnumerable<Instruction> ProducersOf(MethodDefinition method, Instruction consumer, int index) =>
-        method.Body.Instructions.Where(one =>
-            one.OpCode != OpCodes.Dup && Pushes(one) > 0 && ConsumersOf(one).Contains((consumer, index))
-        );
+    /// <summary>The instructions that can supply the argument of this name to a call; none if it has no such parameter.</summary>
+    public static List<Instruction> ProducersOf(MethodDefinition method, Instruction call, string parameterName)
+    {
+        var parameters = ((MethodReference)call.Operand).Resolve().Parameters;
+        if (parameters.FirstOrDefault(parameter => parameter.Name == parameterName) is not { } found)
+            return [];
+        var operand = (call, Pops(call) - parameters.Count + found.Index);
+        return
+        [
+            .. method.Body.Instructions.Where(producer =>
+                producer.OpCode != OpCodes.Dup && Pushes(producer) > 0 && ConsumersOf(producer).Contains(operand)
+            ),
+        ];
+    }
 
     /// <summary>Finds instructions in their long forms, whose operand is a variable or a parameter.</summary>
     public static IEnumerable<InstructionSite> Find(MethodDefinition method, Func<Instruction, bool> isSought)

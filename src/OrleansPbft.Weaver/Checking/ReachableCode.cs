@@ -10,9 +10,6 @@ internal sealed class ReachableCode(TypeHierarchy types)
     private readonly HashSet<TypeDefinition> _instantiated = [];
     private readonly HashSet<TypeDefinition> _deserialized = [];
     private readonly HashSet<TypeDefinition> _serialized = [];
-    private readonly List<(TypeReference Type, Origin Origin)> _typeArguments = [];
-    private bool _serializesAnything;
-    private bool _serializesTypeArguments;
 
     public IReadOnlyDictionary<MethodDefinition, Origin> Methods => _methods;
 
@@ -58,8 +55,6 @@ internal sealed class ReachableCode(TypeHierarchy types)
 
         foreach (var field in type.InstanceFields())
             AddStructs(field.FieldType, origin);
-        if (_serializesAnything)
-            AddJsonType(type, origin);
     }
 
     /// <summary>Adds the structs in a type. They need no constructor to exist.</summary>
@@ -77,8 +72,7 @@ internal sealed class ReachableCode(TypeHierarchy types)
             if (types.IsGrain(type) || !_deserialized.Add(type))
                 continue;
             AddInstance(type, origin);
-            var constructor = type.Methods.FirstOrDefault(static one => one is { Name: ".ctor", HasParameters: false });
-            if (constructor is not null)
+            foreach (var constructor in type.Methods.Where(CanSupplyDefaults))
                 Add(constructor, origin);
             foreach (var ancestor in types.AncestorsOf(type).Where(static one => !one.Module.IsPlatform()))
             {
@@ -102,37 +96,17 @@ internal sealed class ReachableCode(TypeHierarchy types)
             Add(method, origin);
     }
 
-    /// <summary>Adds what System.Text.Json calls of a type. Behind <see cref="object"/>, that may be any type that exists.</summary>
-    public void AddSerialized(TypeReference data, Origin origin)
-    {
-        AddJsonType(data, origin);
-        if (_serializesTypeArguments || !data.ContainsGenericParameter)
-            return;
-        _serializesTypeArguments = true;
-        SerializeAnything(origin);
-        _typeArguments.ForEach(one => AddData(one.Type, one.Origin));
-    }
-
-    /// <summary>Notes a type argument of the application's own code, which may hand it on to a serializer.</summary>
-    public void AddTypeArgument(TypeReference type, Origin origin)
-    {
-        if (_serializesTypeArguments)
-            AddData(type, origin);
-        else
-            _typeArguments.Add((type, origin));
-    }
-
     /// <summary>The static constructor that .NET runs before a member is used, if any.</summary>
     public static MethodDefinition? StaticConstructorTriggeredBy(IMemberDefinition member) =>
         member is FieldDefinition || !member.DeclaringType.IsBeforeFieldInit
             ? member.DeclaringType.Methods.FirstOrDefault(static method => method.IsStaticConstructor())
             : null;
 
-    /// <summary>Follows fields and properties, because a property need not have a field of its type.</summary>
-    private void AddJsonType(TypeReference data, Origin origin)
+    /// <summary>
+    /// Adds the members that System.Text.Json calls on a type, and on the declared types of its fields and properties.
+    /// </summary>
+    public void AddJsonType(TypeReference data, Origin origin)
     {
-        if (data.Parts().Any(IsUntyped))
-            SerializeAnything(origin);
         foreach (var type in types.HeldBy([data]).SelectMany(types.ClassesOf).Where(_serialized.Add))
         {
             foreach (var method in type.Methods.Where(IsCalledBySerializer))
@@ -144,17 +118,19 @@ internal sealed class ReachableCode(TypeHierarchy types)
         }
     }
 
-    private void SerializeAnything(Origin origin)
-    {
-        if (_serializesAnything)
-            return;
-        _serializesAnything = true;
-        foreach (var type in _instantiated.ToList())
-            AddJsonType(type, origin);
-    }
-
-    private static bool IsUntyped(TypeReference type) =>
-        type.MetadataType == MetadataType.Object || type.Namespace == "System.Collections";
+    /// <summary>
+    /// True for a constructor that may run when a value lacks a member: each of its required parameters is named like a
+    /// field. Other constructors are checked only if a grain calls them.
+    /// </summary>
+    private bool CanSupplyDefaults(MethodDefinition method) =>
+        method.Name == ".ctor"
+        && method.Parameters.All(parameter =>
+            parameter.IsOptional
+            || types
+                .ClassesOf(method.DeclaringType)
+                .SelectMany(static type => type.InstanceFields())
+                .Any(field => field.Name.Contains(parameter.Name.TrimStart('_'), StringComparison.OrdinalIgnoreCase))
+        );
 
     private static bool IsCalledBySerializer(MethodDefinition method) =>
         !method.IsStatic
@@ -169,4 +145,8 @@ internal sealed class ReachableCode(TypeHierarchy types)
 /// <summary>Why code is checked.</summary>
 /// <param name="Grain">The grain that can run it.</param>
 /// <param name="Location">The last place in the project's source on the way to it.</param>
-internal sealed record Origin(TypeDefinition Grain, SourceLocation Location);
+internal sealed record Origin(TypeDefinition Grain, SourceLocation Location)
+{
+    /// <summary>The injected service whose constructor alone leads to the code; null if a call can run the code.</summary>
+    public TypeDefinition? Service { get; init; }
+}

@@ -2,19 +2,23 @@ using Mono.Cecil;
 
 namespace OrleansPbft.Weaver;
 
-/// <summary>The errors of docs/guides/determinism.md.</summary>
+/// <summary>The ids and texts of the errors and warnings in docs/guides/determinism.md.</summary>
 internal static class Rules
 {
     public const string Random = "PBFT002";
     public const string Machine = "PBFT005";
-    public const string HashOrder = "PBFT007";
+    public const string Rounding = "PBFT006";
+    public const string HashCode = "PBFT007";
+    public const string Globalization = "PBFT008";
     public const string StaticState = "PBFT009";
-    public const string InjectedState = "PBFT010";
+    public const string ProcessState = "PBFT010";
     public const string Unknown = "PBFT011";
     public const string Uncounted = "PBFT012";
     public const string GrainClass = "PBFT013";
     public const string Orleans = "PBFT014";
     public const string LostValue = "PBFT015";
+    public const string HashOrder = "PBFT016";
+    public const string Backtracking = "PBFT017";
 
     private const string Trust = "If it is equal at every replica and ends soon, mark the calling method [Trusted].";
 
@@ -28,20 +32,31 @@ internal static class Rules
             "Let the caller do it and pass the outcome as an argument, or keep the data in State."
         ),
         [Machine] = ("depends on the machine", "Use a constant, an argument, UTC or the invariant culture."),
-        ["PBFT006"] = ("rounds differently on other processors", "Use integers, decimal or BigInteger."),
-        [HashOrder] = (
-            "depends on hash codes, which differ between processes",
-            "Use Dictionary, HashSet or a sorted one for a collection, and SHA256.HashData for a hash."
+        [Rounding] = ("may round differently on other processors", "Use integers, decimal or BigInteger."),
+        [HashCode] = (
+            "differs between processes",
+            "Use it only in a GetHashCode method. For a lasting hash, use SHA256.HashData."
         ),
-        ["PBFT008"] = (
+        [HashOrder] = (
+            "is in the order of hash codes, which differs between processes",
+            "To enumerate, use Dictionary, HashSet or a sorted collection."
+        ),
+        [Globalization] = (
             "depends on the machine's ICU library",
             "Use StringComparison.Ordinal or StringComparer.Ordinal."
         ),
-        [StaticState] = ("keeps data from call to call that the replicas do not share", "Keep the data in State."),
-        [Unknown] = ("is not on the allow-list", Trust),
+        [ProcessState] = ("keeps data from call to call that the replicas do not share", "Keep the data in State."),
+        [Unknown] = ("is not on the allow-list, so the build neither knows its result nor counts its work", Trust),
         [Uncounted] = ("has a cost that cannot be counted", Trust),
         [Orleans] = ("would act outside of the transaction", "Let the caller do it."),
     };
+
+    /// <summary>
+    /// True for the rules about code that may well be right. If such code does differ between replicas, only its call
+    /// fails. The other rules are errors: that code is surely wrong, or its work cannot be limited.
+    /// </summary>
+    public static bool IsWarning(string rule) =>
+        rule is Rounding or Globalization or ProcessState or Unknown or HashOrder or Backtracking;
 
     /// <summary>The rule's reason and advice about a member or a type.</summary>
     public static Violation Refuse(string rule, MemberReference member, string? advice = null) =>
@@ -75,9 +90,6 @@ internal static class Rules
 /// <summary>Something that replicated code must not do.</summary>
 internal sealed record Violation(string Rule, string Message)
 {
-    /// <summary>The module whose type causes it; null for that of the code in which it was found.</summary>
-    public ModuleDefinition? Source { get; init; }
-
     /// <summary>Violations with the same cause are one error in each statement.</summary>
     public string Cause { get; init; } = Message;
 }

@@ -13,28 +13,15 @@ internal sealed class StaticConstructorRules
     /// <summary>Call this when the call graph is complete.</summary>
     public Violation? Check(MethodDefinition method, CallGraph calls)
     {
-        if (!method.IsStaticConstructor())
+        if (
+            !method.IsStaticConstructor()
+            || calls.CalleesOf(method).Prepend(method).FirstOrDefault(_environmentReads.ContainsKey) is not { } reader
+        )
             return null;
-        var type = Rules.NameOf(method.DeclaringType);
-        var callees = calls.CalleesOf(method);
-        if (callees.Prepend(method).FirstOrDefault(_environmentReads.ContainsKey) is { } reader)
-        {
-            return new(
-                Rules.StaticState,
-                $"The static fields of '{type}' are initialized once in each process, so '{Rules.NameOf(_environmentReads[reader])}' "
-                    + "gives each replica another value. Use a constant, keep the value in State, or make the object in the call."
-            );
-        }
-
-        var partner = callees.FirstOrDefault(other =>
-            other != method && other.IsStaticConstructor() && calls.CalleesOf(other).Contains(method)
+        return new(
+            Rules.StaticState,
+            $"The static fields of '{Rules.NameOf(method.DeclaringType)}' are initialized once in each process, so '{Rules.NameOf(_environmentReads[reader])}' "
+                + "gives each replica another value. Use a constant, keep the value in State, or make the object in the call."
         );
-        return partner is null
-            ? null
-            : new(
-                Rules.StaticState,
-                $"The static fields of '{type}' and '{Rules.NameOf(partner.DeclaringType)}' need each other, so their values "
-                    + "depend on which class a process uses first. Move them into one class."
-            );
     }
 }

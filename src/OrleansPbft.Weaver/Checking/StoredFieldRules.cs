@@ -9,7 +9,6 @@ internal sealed class StoredFieldRules
     private static readonly string[] Infrastructure = ["IGrainFactory", "IGrainContext", "TimeProvider", "ILogger"];
 
     private readonly TypeHierarchy _types;
-    private readonly MemberUses _uses;
     private readonly FieldChanges _changes;
     private readonly HashSet<FieldDefinition> _storedFields;
     private readonly HashSet<TypeDefinition> _stored;
@@ -17,8 +16,7 @@ internal sealed class StoredFieldRules
     public StoredFieldRules(TypeHierarchy types, IReadOnlyList<TypeDefinition> grains)
     {
         _types = types;
-        _uses = new(grains.SelectMany(types.ClassesOf).Select(static one => one.Module).Distinct());
-        _changes = new(types, _uses);
+        _changes = new(types);
         _stored = types.HeldBy(grains.SelectMany(StoredTypesOf));
         _storedFields =
         [
@@ -26,7 +24,7 @@ internal sealed class StoredFieldRules
             .. _stored
                 .SelectMany(types.ClassesOf)
                 .SelectMany(static one => one.InstanceFields())
-                .Where(static one => !one.IsNotSerialized && !HasJsonIgnore(one)),
+                .Where(static one => !one.IsNotSerialized),
         ];
     }
 
@@ -46,17 +44,24 @@ internal sealed class StoredFieldRules
         var fields = StoredFieldsOf(grain).ToList();
         foreach (var field in fields.Where(static field => !HasId(field)))
         {
-            var assignment = _uses
-                .Of(field)
-                .FirstOrDefault(use => use.Instruction.OpCode == OpCodes.Stfld && IsRunByConstructor(use.Method));
-            if (assignment is not null && !_changes.IsChanged(field))
+            var assignment = _types
+                .Uses.Of(field)
+                .FirstOrDefault(use =>
+                    use.Instruction.OpCode == OpCodes.Stfld && IsRunByConstructor(use.Method, field)
+                );
+            if (
+                assignment is not null
+                && _changes.FindChange(field, method => !_changes.IsConstruction(method, field)) is null
+            )
                 yield return (assignment, RefuseAmbiguous(field));
         }
 
+        foreach (var found in new DerivedFieldRules(_types, grain, fields).Check())
+            yield return found;
         if (fields.Count == 0)
             yield break;
-        var deactivations = _uses
-            .Of("DeactivateOnIdle")
+        var deactivations = _types
+            .Uses.Of("DeactivateOnIdle")
             .Where(use => _types.ClassesOf(grain).Contains(Rules.Speakable(use.Method.DeclaringType)));
         foreach (var use in deactivations)
         {
@@ -75,8 +80,9 @@ internal sealed class StoredFieldRules
         && _types.HeldBy([field.FieldType]).FirstOrDefault(one => _stored.Contains(one) && HasIdentity(one)) is { } type
             ? new(
                 Rules.LostValue,
-                $"The static '{Rules.NameOf(field)}' holds a {type.PlainName()}, which is compared by reference. Grains store that class, and "
-                    + "read back a copy that is not equal to it. Make it a record or an enum, or give it Equals and ==."
+                $"The static '{Rules.NameOf(field)}' holds a {type.PlainName()}, which is compared by reference, or has a collection that is. Grains store that type, and "
+                    + "read back a copy that is not equal to it. Store an enum or a key instead, or give the type its own Equals and ==. "
+                    + "If nothing is compared with this object, make it a property that returns a new one."
             )
             : null;
 
@@ -113,17 +119,32 @@ internal sealed class StoredFieldRules
             );
     }
 
-    private bool IsRunByConstructor(MethodDefinition method) =>
-        _changes.IsConstruction(method) && (method.IsConstructor || _uses.Of(method).Any());
+    private bool IsRunByConstructor(MethodDefinition method, FieldDefinition field) =>
+        _changes.IsConstruction(method, field) && (method.IsConstructor || _types.Uses.Of(method).Any());
 
+    /// <summary>True if a copy of a value is not equal to it. ValueEquality decides the same at run time.</summary>
+    /// <remarks>Members of the application's own types are not followed here, because the caller checks those types too.</remarks>
     private bool HasIdentity(TypeDefinition type)
     {
-        var methods = _types.ClassesOf(type).SelectMany(static one => one.Methods).ToList();
-        return type is { IsValueType: false, IsAbstract: false }
-            && !(
-                methods.Exists(static one => one is { Name: nameof(Equals), IsVirtual: true, IsNewSlot: false })
-                && methods.Exists(static one => one.Name == "op_Equality")
-            );
+        if (type.IsAbstract)
+            return false;
+        var classes = _types.ClassesOf(type).ToList();
+        var methods = classes.SelectMany(static owner => owner.Methods).ToList();
+        var equals = methods.FindAll(static method => method is { Name: nameof(Equals), IsVirtual: true });
+        if (!type.IsValueType && (equals.Count == 0 || !methods.Exists(static method => method.Name == "op_Equality")))
+            return true;
+        return equals.TrueForAll(static method => method.Has("CompilerGeneratedAttribute"))
+            && classes
+                .SelectMany(static owner => owner.InstanceFields())
+                .Any(static field => HasCollection(field.FieldType));
+
+        static bool HasCollection(TypeReference member) =>
+            member.IsArray
+            || (
+                member.Namespace.StartsWith("System.Collections", StringComparison.Ordinal)
+                && member.PlainName() != "KeyValuePair"
+            )
+            || member.TypeArguments().Any(HasCollection);
     }
 
     private IEnumerable<TypeReference> StoredTypesOf(TypeDefinition grain) =>
@@ -138,9 +159,7 @@ internal sealed class StoredFieldRules
         _types
             .ClassesOf(grain)
             .SelectMany(static one => one.InstanceFields())
-            .Where(field =>
-                !field.IsNotSerialized && (HasId(field) || !HasJsonIgnore(field)) && !IsInjected(grain, field)
-            );
+            .Where(field => !field.IsNotSerialized && !IsInjected(grain, field));
 
     private bool IsInjected(TypeDefinition grain, FieldDefinition field)
     {
@@ -159,10 +178,6 @@ internal sealed class StoredFieldRules
     }
 
     private static bool HasId(FieldDefinition field) => AttributesOf(field, "IdAttribute").Any();
-
-    /// <summary>With a condition, the attribute says nothing about what is stored.</summary>
-    private static bool HasJsonIgnore(FieldDefinition field) =>
-        AttributesOf(field, "JsonIgnoreAttribute").Any(static one => !one.HasProperties);
 
     /// <summary>The attributes of a field, and of the property or parameter that the compiler made it for.</summary>
     private static IEnumerable<CustomAttribute> AttributesOf(FieldDefinition field, string name)

@@ -11,6 +11,9 @@ internal sealed class TypeHierarchy(ModuleDefinition project)
     /// <summary>The project, and the libraries that it uses at any depth.</summary>
     public IReadOnlyList<ModuleDefinition> Modules => field ??= FindModules();
 
+    /// <summary>Where the code of those modules names a member. Trusted libraries are left out.</summary>
+    public MemberUses Uses => field ??= new(Modules.Where(static module => !module.IsTrusted()));
+
     /// <summary>True for a class that derives from ReplicatedGrain.</summary>
     public bool IsGrainClass(TypeDefinition type) =>
         Inherits(type, $"{RuntimeLibrary.PublicNamespace}.ReplicatedGrain");
@@ -28,8 +31,7 @@ internal sealed class TypeHierarchy(ModuleDefinition project)
         if (_ancestors.TryGetValue(type, out var ancestors))
             return ancestors;
         _ancestors[type] = ancestors = [type];
-        var parents = type.Interfaces.Select(static one => one.InterfaceType).Prepend(type.BaseType);
-        foreach (var parent in parents.Select(static parent => parent?.Resolve()).OfType<TypeDefinition>())
+        foreach (var parent in type.Parents().Select(static parent => parent.Resolve()).OfType<TypeDefinition>())
             ancestors.UnionWith(AncestorsOf(parent));
         return ancestors;
     }

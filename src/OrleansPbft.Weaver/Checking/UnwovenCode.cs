@@ -12,7 +12,7 @@ internal sealed class UnwovenCode(ModuleDefinition project, TypeHierarchy types,
     public bool Contains(ModuleDefinition module) => module != project && !ModuleRewriter.IsRewritten(module);
 
     /// <summary>Makes one error of all that is wrong in a library.</summary>
-    public static BuildError Summarize(
+    public static BuildDiagnostic Summarize(
         ModuleDefinition library,
         IReadOnlyList<(Origin Origin, Violation Violation)> found
     )
@@ -35,10 +35,7 @@ internal sealed class UnwovenCode(ModuleDefinition project, TypeHierarchy types,
     }
 
     public bool Contains(MethodDefinition method) =>
-        method.Module != project
-        && method.HasBody
-        && !CountedMethod.IsCounted(method)
-        && !IsBoundedRecordMember(method);
+        Contains(method.Module) && method.HasBody && !IsBoundedRecordMember(method);
 
     public Violation? Check(MethodDefinition method, CallGraph calls)
     {

@@ -41,7 +41,7 @@ internal sealed class UserCallRules(TypeHierarchy types)
         }
 
         return called is { IsAbstract: false, HasBody: false }
-            ? Rules.Refuse(Rules.Unknown, called)
+            ? Rules.Refuse(Rules.Uncounted, called)
             : PlatformRules.CheckHashCode(user, called);
     }
 }

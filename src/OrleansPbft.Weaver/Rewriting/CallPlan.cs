@@ -51,11 +51,7 @@ internal sealed class CallPlan
             return null;
         if (!AllowList.IsKnown(ListedMembers.TypeOf(call.DeclaringType)) || call.Resolve() is not { } method)
             return null;
-        if (
-            !method.Module.IsPlatform()
-            || ListedMembers.Find(method) is not { IsAllowed: true } entry
-            || !ListedMembers.IsReviewed(method)
-        )
+        if (!method.Module.IsPlatform() || ListedMembers.Find(method) is not { IsAllowed: true } entry)
             return null;
         var constraint = instruction.Previous?.OpCode == OpCodes.Constrained ? instruction.Previous.Operand : null;
         return Of(call, method, entry, (TypeReference?)constraint, runtime);
@@ -121,14 +117,15 @@ internal sealed class CallPlan
             || !(IsWanted(parameter) || parameter.ParameterType.Name == nameof(IFormatProvider));
     }
 
-    private static MethodDefinition FindReplacement(MethodDefinition method, string name, RuntimeLibrary runtime)
+    /// <returns>Null for an overload that a later version of .NET has added.</returns>
+    private static MethodDefinition? FindReplacement(MethodDefinition method, string name, RuntimeLibrary runtime)
     {
         var receiver =
             method.IsStatic || method.IsConstructor ? [] : new[] { method.GetOriginalBaseMethod().DeclaringType.Name };
         var names = receiver.Concat(method.Parameters.Select(static one => one.ParameterType.Name));
         return runtime
             .Overloads(name)
-            .Single(ours => ours.Parameters.Select(static one => one.ParameterType.Name).SequenceEqual(names));
+            .SingleOrDefault(ours => ours.Parameters.Select(static one => one.ParameterType.Name).SequenceEqual(names));
     }
 
     private static IEnumerable<string> TypesOf(MethodDefinition method) =>

@@ -9,15 +9,11 @@ internal sealed class CountedMethod(MethodDefinition method, RuntimeLibrary runt
     private readonly MethodBody _body = method.Body;
     private readonly ILProcessor _il = method.Body.GetILProcessor();
 
-    /// <summary>True if an earlier build has woven the method so that grains can use it.</summary>
-    public static bool IsCounted(MethodDefinition method) =>
-        method.Body.Instructions[0].Operand is MethodReference first
-        && first.DeclaringType.Scope.Name is RuntimeLibrary.Name or $"{RuntimeLibrary.Name}.dll"
-        && (first.Name is "Enter" or "Begin" || method.DeclaringType.IsUnspeakable());
-
     public void AddCounters()
     {
         var depth = AddVariable(method.Module.TypeSystem.Int32);
+        var handlers = new HandlerRegions(_body);
+        MeterCatchBlocks(handlers, depth);
         var original = _body.Instructions.ToArray();
         var indexes = original.Index().ToDictionary(static one => one.Item, static one => one.Index);
         var loops = original
@@ -63,13 +59,7 @@ internal sealed class CountedMethod(MethodDefinition method, RuntimeLibrary runt
             }
         }
 
-        foreach (var handler in _body.ExceptionHandlers)
-        {
-            if (handler.HandlerType is ExceptionHandlerType.Catch or ExceptionHandlerType.Filter)
-                _il.Prepend(handler.HandlerStart, Load(depth), Call("Catch"));
-        }
-
-        Begin(Call("Enter"), depth);
+        Begin(depth, _il.Create(OpCodes.Ldc_I4, handlers.Levels), Call("Enter"));
     }
 
     /// <summary>Keeps a static constructor from charging the call that happens to trigger it.</summary>
@@ -86,7 +76,7 @@ internal sealed class CountedMethod(MethodDefinition method, RuntimeLibrary runt
         _il.Append(Call(isReplicated ? "End" : "Resume"));
         _il.Emit(OpCodes.Endfinally);
         _il.Append(end);
-        Begin(Call(isReplicated ? "Begin" : "Pause"), outer);
+        Begin(outer, Call(isReplicated ? "Begin" : "Pause"));
         _body.ExceptionHandlers.Add(
             new(ExceptionHandlerType.Finally)
             {
@@ -98,11 +88,33 @@ internal sealed class CountedMethod(MethodDefinition method, RuntimeLibrary runt
         );
     }
 
+    /// <summary>Charges for each caught exception, and restores the depth when its catch block ends.</summary>
+    private void MeterCatchBlocks(HandlerRegions handlers, VariableDefinition depthBeforeMethod)
+    {
+        foreach (var (handler, isInHandler, exits) in handlers.CatchBlocks)
+        {
+            // Inside another handler, the depth includes that handler's exception, and is known only at run time.
+            var depthAtTry = isInHandler ? AddVariable(method.Module.TypeSystem.Int32) : null;
+            foreach (var exit in exits)
+            {
+                Instruction[] depth = depthAtTry is null
+                    ? [Load(depthBeforeMethod), _il.Create(OpCodes.Ldc_I4, handlers.Levels), _il.Create(OpCodes.Add)]
+                    : [Load(depthAtTry)];
+                _il.Prepend(exit, [.. depth, Call("Leave")]);
+            }
+
+            if (depthAtTry is not null)
+                _il.Prepend(handler.TryStart, Call("EnterTry"), _il.Create(OpCodes.Stloc, depthAtTry));
+            _il.Prepend(handler.HandlerStart, Call("Catch"));
+        }
+    }
+
     /// <summary>Makes a call before the first instruction. A loop that begins there does not repeat it.</summary>
-    private void Begin(Instruction call, VariableDefinition result)
+    private void Begin(VariableDefinition result, params IEnumerable<Instruction> call)
     {
         var first = _body.Instructions[0];
-        _il.InsertBefore(first, call);
+        foreach (var instruction in call)
+            _il.InsertBefore(first, instruction);
         _il.InsertBefore(first, _il.Create(OpCodes.Stloc, result));
     }
 

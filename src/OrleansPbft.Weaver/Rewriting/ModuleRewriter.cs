@@ -7,7 +7,9 @@ namespace OrleansPbft.Weaver;
 /// <summary>Weaves all code of an assembly: it counts its steps, and calls .NET as the allow-list prescribes.</summary>
 internal sealed class ModuleRewriter(ModuleDefinition module, RuntimeLibrary runtime)
 {
-    private const string Marker = "OrleansPbft.Counted"; // the silo looks for it
+    private const string Marker = "OrleansPbft.Counted";
+
+    private static readonly AllowListEntry RegexSearch = new([], ["searchAhead(span)"]);
 
     public static bool IsRewritten(ModuleDefinition module) =>
         module.Assembly.CustomAttributes.Any(static attribute =>
@@ -15,38 +17,61 @@ internal sealed class ModuleRewriter(ModuleDefinition module, RuntimeLibrary run
             && attribute.ConstructorArguments is [{ Value: Marker }, _]
         );
 
-    /// <summary>The rules that a method broke before it was rewritten. They count if grains of another project use it.</summary>
-    public static IEnumerable<Violation> ViolationsOf(MethodDefinition method) =>
-        method
-            .CustomAttributes.Where(static one => one.AttributeType.Name == "AssemblyMetadataAttribute")
-            .Select(static one => new Violation(
-                (string)one.ConstructorArguments[0].Value,
-                (string)one.ConstructorArguments[1].Value
-            ));
+    /// <summary>Adds the attribute by which the silo and later builds recognize a woven assembly.</summary>
+    public static void MarkAsRewritten(ModuleDefinition module)
+    {
+        var types = module.TypeSystem;
+        var type = new TypeReference("System.Reflection", "AssemblyMetadataAttribute", module, types.CoreLibrary);
+        var constructor = new MethodReference(".ctor", types.Void, type)
+        {
+            HasThis = true,
+            Parameters = { new(types.String), new(types.String) },
+        };
+        module.Assembly.CustomAttributes.Add(
+            new(constructor) { ConstructorArguments = { new(types.String, Marker), new(types.String, "") } }
+        );
+    }
 
     /// <param name="isUsedByGrains">True for a static constructor that must run alike in and outside of calls.</param>
     public void Rewrite(Func<MethodDefinition, bool> isUsedByGrains)
     {
-        var methods = module
-            .UserTypes()
-            .Where(static type => !IsGenerated(type))
-            .SelectMany(static type => type.Methods);
+        var methods = module.UserTypes().SelectMany(static type => type.Methods);
         foreach (var method in methods.Where(static method => method.HasBody).ToList())
-            Rewrite(method, isUsedByGrains);
-        module.Assembly.CustomAttributes.Add(CreateMetadata(Marker, ""));
+        {
+            if (!IsGenerated(method.DeclaringType))
+                Rewrite(method, isUsedByGrains);
+            else if (method is { IsConstructor: false, DeclaringType.BaseType.Name: "RegexRunner" })
+                RewriteRegexRunner(method);
+        }
+
+        MarkAsRewritten(module);
+    }
+
+    /// <summary>Counts the matching code of a <c>[GeneratedRegex]</c>, including each time that it backtracks.</summary>
+    /// <remarks>
+    /// That code passes the whole rest of the input to each search, which mostly ends after a few characters. So the
+    /// allow-list's price for reading a span would be far too high.
+    /// </remarks>
+    private void RewriteRegexRunner(MethodDefinition method)
+    {
+        method.Body.SimplifyMacros();
+        foreach (var instruction in method.Body.Instructions.ToList())
+        {
+            if (
+                instruction.Operand is MethodReference call
+                && call.Name.Contains("IndexOf", StringComparison.Ordinal)
+                && CallPlan.Of(call, call.Resolve(), RegexSearch, constraint: null, runtime) is { } plan
+            )
+                new CallRewriter(method.Body, plan, runtime).Rewrite(instruction);
+        }
+
+        new CountedMethod(method, runtime).AddCounters();
+        method.Body.OptimizeMacros();
     }
 
     private void Rewrite(MethodDefinition method, Func<MethodDefinition, bool> isUsedByGrains)
     {
         method.Body.SimplifyMacros(); // short jumps may become long ones
-        if (
-            method
-                .Body.Instructions.Select(one => PlatformRules.CheckArguments(method, one))
-                .OfType<Violation>()
-                .FirstOrDefault() is
-            { } violation
-        )
-            method.CustomAttributes.Add(CreateMetadata(violation.Rule, violation.Message));
         foreach (var instruction in method.Body.Instructions.ToList())
         {
             if (
@@ -85,18 +110,6 @@ internal sealed class ModuleRewriter(ModuleDefinition module, RuntimeLibrary run
     /// <summary>True for generated regular expressions and JSON contracts, whose first use takes more steps.</summary>
     private static bool IsGenerated(TypeDefinition type) =>
         type.Outermost()
-            is TypeDefinition { Namespace: "System.Text.RegularExpressions.Generated" }
+            is TypeDefinition { Namespace: RegexRules.GeneratedNamespace }
                 or TypeDefinition { BaseType.Name: "JsonSerializerContext" };
-
-    private CustomAttribute CreateMetadata(string key, string value)
-    {
-        var types = module.TypeSystem;
-        var type = new TypeReference("System.Reflection", "AssemblyMetadataAttribute", module, types.CoreLibrary);
-        var constructor = new MethodReference(".ctor", types.Void, type)
-        {
-            HasThis = true,
-            Parameters = { new(types.String), new(types.String) },
-        };
-        return new(constructor) { ConstructorArguments = { new(types.String, key), new(types.String, value) } };
-    }
 }

@@ -59,9 +59,10 @@ public interface IPolicy : IReplicatedGrain, IGrainWithStringKey
     Task<List<string>> Latest(int count);
 }
 
-public sealed class ReportValidator : AbstractValidator<Report>
+public sealed partial class ReportValidator : AbstractValidator<Report>
 {
-    private static readonly Regex Plate = new("^[A-Z]{1,3}-[A-Z]{1,2} [1-9][0-9]{0,3}$", RegexOptions.Compiled);
+    [GeneratedRegex("^[A-Z]{1,3}-[A-Z]{1,2} [1-9][0-9]{0,3}$")]
+    private static partial Regex Plate { get; }
 
     public ReportValidator()
     {

@@ -1,0 +1,42 @@
+using Mono.Cecil;
+using Mono.Cecil.Cil;
+
+namespace OrleansPbft.Weaver;
+
+/// <summary>Warns where a collection in the order of hash codes becomes a sequence, which any code can enumerate.</summary>
+internal static class HashOrderRules
+{
+    /// <summary>Checks where the result of an instruction goes. The method's instructions must have their long forms.</summary>
+    public static Violation? Check(MethodDefinition method, Instruction producer)
+    {
+        var type = (producer.OpCode.Code, producer.Operand) switch
+        {
+            (Code.Ldloc, VariableDefinition variable) => variable.VariableType,
+            (Code.Ldarg, ParameterDefinition parameter) => parameter.ParameterType,
+            (Code.Ldfld or Code.Ldsfld, FieldReference field) => field.FieldType.At(field),
+            (Code.Call or Code.Callvirt, MethodReference called) => called.ReturnType.At(called),
+            _ => null,
+        };
+        if (type is null || !IsUnordered(type))
+            return null;
+        var becomesSequence = OperandStack
+            .ConsumersOf(producer)
+            .Any(use =>
+                OperandStack.TargetOf(method, use.Instruction, use.Index) is { } target
+                && !IsUnordered(target)
+                && !IgnoresOrder(use.Instruction)
+            );
+        return becomesSequence ? Rules.Refuse(Rules.HashOrder, type.Outermost()) : null;
+    }
+
+    private static bool IsUnordered(TypeReference type) =>
+        type is { IsArray: false, IsGenericParameter: false }
+        && AllowList.IsUnordered(ListedMembers.TypeOf(type.GetElementType()));
+
+    private static bool IgnoresOrder(Instruction consumer) =>
+        consumer.Operand
+            is MethodReference
+            {
+                Name: "All" or "Any" or "Contains" or "Count" or "GetValueOrDefault" or "Order" or "ThrowIfNull"
+            };
+}
