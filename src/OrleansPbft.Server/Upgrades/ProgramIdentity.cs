@@ -20,15 +20,29 @@ internal sealed class ProgramIdentity
     /// <summary>True if the replicas run only services that come with the library.</summary>
     public bool IsEmpty => _digests.Count == 0;
 
+    /// <summary>The properties of this process on which the results of application code depend.</summary>
+    private (string Name, string Value)[] Runtime =>
+        IsEmpty
+            ? []
+            :
+            [
+                ("runtime", $".NET {Environment.Version.Major}"),
+                (
+                    "globalization",
+                    CultureInfo.InvariantCulture.CompareInfo.Compare("a", "B") > 0 ? "invariant" : "cultures"
+                ),
+            ];
+
     /// <summary>
-    /// Returns this identity extended by the size limits of the state and the ledger (the log of executed operations),
-    /// and by the version of the data formats. Replaying a journal (write-ahead log) with other values could give other
-    /// results, just as with other code. Only a local cluster (all replicas in one process) needs this, because other
-    /// clusters agree on when these options change.
+    /// Returns this identity extended by the .NET runtime, the size limits of the state and the ledger (the log of
+    /// executed operations), and the version of the data formats. Replaying a journal (write-ahead log) with other
+    /// values could give other results, just as with other code. Only a local cluster (all replicas in one process)
+    /// needs this, because other clusters agree on when these values change.
     /// </summary>
     public ProgramIdentity WithLimits(ProtocolOptions options) =>
         new([
             .. _digests.Select(static entry => (entry.Key, entry.Value)),
+            .. Runtime.Select(static part => (part.Name, part.Value.Replace(' ', '-'))), // a space would end a digest
             (nameof(options.MaxStateMiB), $"{options.MaxStateMiB}"),
             (nameof(options.FormatVersion), $"{options.FormatVersion}"),
             .. options.LedgerMiB == 0 ? [] : new[] { (nameof(options.LedgerMiB), $"{options.LedgerMiB}") },
@@ -70,11 +84,8 @@ internal sealed class ProgramIdentity
     public Dictionary<string, string> ToSettings()
     {
         var settings = new Dictionary<string, string>(ClusterConfiguration.BuiltInProgram);
-        if (IsEmpty)
-            return settings;
-        settings[Setting.Program + "runtime"] = $".NET {Environment.Version.Major}";
-        settings[Setting.Program + "globalization"] =
-            CultureInfo.InvariantCulture.CompareInfo.Compare("a", "B") > 0 ? "invariant" : "cultures";
+        foreach (var (name, value) in Runtime)
+            settings[Setting.Program + name] = value;
         foreach (var (name, digest) in _digests)
             settings[$"{Setting.Program}code:{(System.Text.Ascii.IsValid(name) ? name : Uri.EscapeDataString(name))}"] =
                 digest;
