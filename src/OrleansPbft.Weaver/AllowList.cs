@@ -3,15 +3,18 @@ using System.IO.Enumeration;
 
 namespace OrleansPbft.Weaver;
 
-/// <summary>Reads and searches AllowList.txt, which explains its own syntax.</summary>
+/// <summary>
+/// Reads and searches AllowList.txt, which says which members of .NET and Orleans grains may use, and at what cost. The
+/// head of that file explains its syntax.
+/// </summary>
 internal static class AllowList
 {
     private static readonly ConcurrentDictionary<string, AllowListEntry[]> ByType = new();
 
-    /// <summary>All lines with terms, in the order of the file.</summary>
+    /// <summary>All entries, in the order of the file.</summary>
     public static IReadOnlyList<AllowListEntry> Entries { get; } = Read();
 
-    /// <summary>The first line about a member; null if there is none.</summary>
+    /// <summary>Returns the first entry that matches a member; null if the member is not listed.</summary>
     /// <param name="type">The outermost type, with its namespace and without its generic arity.</param>
     /// <param name="member">The member, such as "Substring(Int32,Int32)" or "Enumerator.Current()".</param>
     public static AllowListEntry? Find(string type, string member) =>
@@ -21,11 +24,13 @@ internal static class AllowList
 
     public static bool IsUnordered(string type) => EntriesOf(type).Any(static entry => entry.Has("unordered"));
 
-    /// <summary>True if the list names the type, and grains may use some of it.</summary>
+    /// <summary>True if the list names the type without a wildcard, and allows at least one of its members.</summary>
     public static bool IsKnown(string type) =>
         EntriesOf(type).Any(entry => entry.IsAllowed && entry.Types.Contains(type));
 
-    /// <summary>The name that the list has for a method or a field.</summary>
+    /// <summary>
+    /// Converts a member's compiled name to the list's spelling: "new" for ".ctor", and "X" for "get_X".
+    /// </summary>
     public static string NameOf(string metadataName) =>
         metadataName == ".ctor" ? "new"
         : Matches("get_*", metadataName) || Matches("set_*", metadataName) ? metadataName["get_".Length..]

@@ -3,13 +3,18 @@ using Mono.Cecil.Cil;
 
 namespace OrleansPbft.Weaver;
 
-/// <summary>Checks the grains of one assembly, and rewrites its code if they pass.</summary>
+/// <summary>
+/// Checks the replicated grains of one compiled assembly, and weaves the assembly if the check finds no error. Weaving
+/// rewrites the IL so that the code counts its work, and uses the time and random values that the replicas have agreed
+/// on.
+/// </summary>
 internal static class AssemblyWeaver
 {
     /// <returns>All errors and warnings. After an error, the assembly stays as the compiler wrote it.</returns>
     public static IReadOnlyList<BuildDiagnostic> Run(WeaverOptions options)
     {
-        // A build runs this again if only a reference has changed. It must then see what a clean build sees.
+        // MSBuild runs the weaver without compiling again if only a reference has changed. The assembly is then woven
+        // already, so start from the saved copy of the compiler's output.
         var unwoven = Path.Combine(
             Path.GetDirectoryName(options.Assembly)!,
             "unwoven",
@@ -37,11 +42,11 @@ internal static class AssemblyWeaver
 
         references.Trusted.UnionWith(
             types
-                .Modules.SelectMany(static one => one.Assembly.CustomAttributes)
-                .Where(static one =>
-                    one.AttributeType.FullName == $"{RuntimeLibrary.PublicNamespace}.TrustedAssemblyAttribute"
+                .Modules.SelectMany(static visible => visible.Assembly.CustomAttributes)
+                .Where(static attribute =>
+                    attribute.AttributeType.FullName == $"{RuntimeLibrary.PublicNamespace}.TrustedAssemblyAttribute"
                 )
-                .Select(static one => (string)one.ConstructorArguments[0].Value)
+                .Select(static attribute => (string)attribute.ConstructorArguments[0].Value)
         );
         var runtime = new RuntimeLibrary(references);
         var sources = new SourceMap(module, options.Sources);
@@ -60,7 +65,7 @@ internal static class AssemblyWeaver
         if (diagnostics.Exists(static diagnostic => diagnostic.IsError))
             return diagnostics;
 
-        // Which parts of a library grains use is not known here.
+        // The grains that use a library are in other projects, so assume that they use all of its methods.
         var isLibrary = options.IsGrainLibrary || grains.Count == 0;
         new ModuleRewriter(module, runtime).Rewrite(isUsedByGrains: method => isLibrary || check.Reaches(method));
         UnwovenImage.Embed(module, File.ReadAllBytes(options.Assembly));

@@ -4,7 +4,7 @@ using Mono.Cecil.Cil;
 
 namespace OrleansPbft.Weaver;
 
-/// <summary>Queries on compiled code that Cecil lacks.</summary>
+/// <summary>Queries and edits of compiled code that Mono.Cecil lacks.</summary>
 internal static class CecilExtensions
 {
     private static readonly ConditionalWeakTable<ModuleDefinition, object> PlatformModules = [];
@@ -16,8 +16,8 @@ internal static class CecilExtensions
             .Where(static type => !type.Outermost().Namespace.StartsWith("OrleansCodeGen", StringComparison.Ordinal));
 
     /// <summary>
-    /// True for .NET, Orleans, NodaTime and this library, and for an assembly without code. The allow-list decides about these.
-    /// The code of all others is read.
+    /// True for the platform: .NET, Orleans, NodaTime, OrleansPbft, and any reference assembly. The build judges
+    /// members of the platform by AllowList.txt, and reads the code of all other assemblies.
     /// </summary>
     public static bool IsPlatform(this ModuleDefinition module) =>
         (bool)
@@ -26,16 +26,18 @@ internal static class CecilExtensions
             );
 
     public static bool Has(this ICustomAttributeProvider member, string attribute) =>
-        member.HasCustomAttributes && member.CustomAttributes.Any(one => one.AttributeType.Name == attribute);
+        member.HasCustomAttributes && member.CustomAttributes.Any(applied => applied.AttributeType.Name == attribute);
 
-    /// <summary>True if the member, its property or a type around it is marked [Trusted], or its assembly is trusted.</summary>
+    /// <summary>
+    /// True if the member, its property or a type around it is marked [Trusted], or its assembly is trusted.
+    /// </summary>
     public static bool IsTrusted(this IMemberDefinition member) =>
         member.IsMarkedTrusted()
         || (member.DeclaringType?.IsTrusted() ?? ((TypeDefinition)member).Module.IsTrusted())
         || (
             member is MethodDefinition { IsSpecialName: true } method
-            && method.DeclaringType.Properties.Any(one =>
-                (one.GetMethod == method || one.SetMethod == method) && one.IsTrusted()
+            && method.DeclaringType.Properties.Any(property =>
+                (property.GetMethod == method || property.SetMethod == method) && property.IsTrusted()
             )
         );
 
@@ -43,8 +45,8 @@ internal static class CecilExtensions
         ((References)module.AssemblyResolver).Trusted.Contains(module.Assembly.Name.Name);
 
     public static bool IsMarkedTrusted(this ICustomAttributeProvider member) =>
-        member.CustomAttributes.Any(static one =>
-            one.AttributeType.FullName == $"{RuntimeLibrary.PublicNamespace}.TrustedAttribute"
+        member.CustomAttributes.Any(static attribute =>
+            attribute.AttributeType.FullName == $"{RuntimeLibrary.PublicNamespace}.TrustedAttribute"
         );
 
     /// <summary>The parameters that dependency injection fills.</summary>
@@ -77,7 +79,9 @@ internal static class CecilExtensions
             _ => [type],
         };
 
-    /// <summary>The definitions of <see cref="Parts"/> that are not part of the platform.</summary>
+    /// <summary>
+    /// Resolves <see cref="Parts"/>, and leaves out the types of the platform (<see cref="IsPlatform"/>).
+    /// </summary>
     public static IEnumerable<TypeDefinition> UserParts(this TypeReference type) =>
         type.Parts().Select(static part => part.Resolve()).Where(static part => part?.Module.IsPlatform() == false);
 
@@ -94,7 +98,10 @@ internal static class CecilExtensions
     public static IList<TypeReference> TypeArguments(this MemberReference member) =>
         member is IGenericInstance generic ? generic.GenericArguments : Array.Empty<TypeReference>();
 
-    /// <summary>What a type in the signature of a member stands for here.</summary>
+    /// <summary>
+    /// Substitutes the type arguments of a member reference into a type of the member's signature, and drops
+    /// <c>ref</c>. For example, the result of <c>List&lt;int&gt;.get_Item</c> becomes <c>int</c>.
+    /// </summary>
     public static TypeReference At(this TypeReference type, MemberReference use)
     {
         switch (type)
@@ -116,7 +123,10 @@ internal static class CecilExtensions
         }
     }
 
-    /// <summary>Substitutes a call's type arguments into a type of its signature, and imports the result.</summary>
+    /// <summary>
+    /// Substitutes a call's type arguments into a type of its signature, and imports the result into the calling
+    /// module, so that new instructions can use the type.
+    /// </summary>
     public static TypeReference Close(this TypeReference type, MethodReference call)
     {
         switch (type)
@@ -156,8 +166,8 @@ internal static class CecilExtensions
     }
 
     /// <summary>
-    /// Makes the operand of an instruction fit for a signature. Only a signature tells Cecil that a referenced type is
-    /// a struct, and this type may be in none yet.
+    /// Marks a reference to a struct as a value type, which is required before writing the type into a signature. Cecil
+    /// omits that mark from types that it has seen only as operands of instructions.
     /// </summary>
     public static TypeReference ForSignature(this TypeReference type)
     {
@@ -177,7 +187,7 @@ internal static class CecilExtensions
             _ => [],
         };
 
-    /// <summary>Replaces an instruction. Whatever jumped to it jumps to the first of the new ones.</summary>
+    /// <summary>Replaces an instruction. Jumps to that instruction then lead to the start of the replacement.</summary>
     public static void Expand(this ILProcessor il, Instruction instruction, IReadOnlyList<Instruction> replacement)
     {
         (instruction.OpCode, instruction.Operand) = (replacement[0].OpCode, replacement[0].Operand);
@@ -185,7 +195,7 @@ internal static class CecilExtensions
             il.InsertAfter(instruction, next);
     }
 
-    /// <summary>Inserts instructions before another one. Whatever jumped to it jumps to the first of them.</summary>
+    /// <summary>Inserts code before an instruction. Jumps to that instruction then lead to the inserted code.</summary>
     public static void Prepend(this ILProcessor il, Instruction instruction, params IEnumerable<Instruction> added)
     {
         var moved = Instruction.Create(OpCodes.Nop);

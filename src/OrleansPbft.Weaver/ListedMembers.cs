@@ -2,7 +2,7 @@ using Mono.Cecil;
 
 namespace OrleansPbft.Weaver;
 
-/// <summary>Looks compiled members up in the allow-list.</summary>
+/// <summary>Spells compiled types and members as AllowList.txt does, and looks them up there.</summary>
 internal static class ListedMembers
 {
     public static AllowListEntry? Find(IMemberDefinition member) =>
@@ -15,7 +15,9 @@ internal static class ListedMembers
         var name = AllowList.NameOf(member.Name);
         for (var type = member.DeclaringType; type.DeclaringType is not null; type = type.DeclaringType)
             name = $"{type.PlainName()}.{name}";
-        var parameters = (member as MethodDefinition)?.Parameters.Select(static one => NameOf(one.ParameterType));
+        var parameters = (member as MethodDefinition)?.Parameters.Select(static parameter =>
+            NameOf(parameter.ParameterType)
+        );
         return $"{name}({string.Join(',', parameters ?? [])})";
     }
 

@@ -33,7 +33,10 @@ internal sealed class References(IEnumerable<string> paths) : IAssemblyResolver
             assembly?.Dispose();
     }
 
-    /// <summary>Reads a library as the compiler wrote it, so that its code meets the same rules as the project's.</summary>
+    /// <summary>
+    /// Reads a library as the compiler wrote it. The rules of the check look for calls of .NET, which the weaver may
+    /// have replaced in the library's file.
+    /// </summary>
     private AssemblyDefinition ReadUnwoven(string path)
     {
         var assembly = AssemblyDefinition.ReadAssembly(path, new() { AssemblyResolver = this });

@@ -2,7 +2,7 @@ using Mono.Cecil;
 
 namespace OrleansPbft.Weaver;
 
-/// <summary>The methods of OrleansPbft.ReplicatedGrains that woven code calls.</summary>
+/// <summary>Finds the methods of OrleansPbft.ReplicatedGrains whose calls the weaver inserts into grain code.</summary>
 internal sealed class RuntimeLibrary(References references)
 {
     public const string Name = "OrleansPbft.ReplicatedGrains";

@@ -2,7 +2,7 @@ namespace OrleansPbft.Weaver;
 
 /// <summary>What the build tells the weaver about a project.</summary>
 /// <param name="Assembly">The compiled assembly, which is changed in place.</param>
-/// <param name="References">The assemblies that it may use. Of several with one name, the first counts.</param>
+/// <param name="References">The paths of the referenced assemblies. If names repeat, the first path counts.</param>
 internal sealed record WeaverOptions(string Assembly, IReadOnlyList<string> References)
 {
     public IReadOnlyList<string> Sources { get; init; } = [];
@@ -19,10 +19,10 @@ internal sealed record WeaverOptions(string Assembly, IReadOnlyList<string> Refe
     /// <summary>The file with the key that signs the assembly, if any.</summary>
     public string? KeyFile { get; init; }
 
-    /// <summary>True if the project has said that grains of other projects call its code.</summary>
+    /// <summary>True if the project sets PbftWeave, because grains of other projects call its code.</summary>
     public bool IsGrainLibrary { get; init; }
 
-    /// <summary>True if the project makes a warning an error, with the properties that it uses for the compiler.</summary>
+    /// <summary>True if the project's settings for compiler warnings turn this warning into an error.</summary>
     public bool TreatsAsError(string rule) =>
         (TreatWarningsAsErrors || WarningsAsErrors.Contains(rule)) && !WarningsNotAsErrors.Contains(rule);
 

@@ -2,7 +2,9 @@ using Mono.Cecil;
 
 namespace OrleansPbft.Weaver;
 
-/// <summary>Which checked method calls which, or triggers which static constructor.</summary>
+/// <summary>
+/// Records, for each method of grain code, the methods that it calls and the static constructors that it triggers.
+/// </summary>
 internal sealed class CallGraph
 {
     private readonly Dictionary<MethodDefinition, HashSet<MethodDefinition>> _callees = [];
@@ -13,8 +15,10 @@ internal sealed class CallGraph
             _callees[caller].Add(callee);
     }
 
-    /// <summary>All that a method calls, directly or not. It is among them only if it is recursive.</summary>
-    /// <param name="isFollowed">False for methods to leave out, with everything that only they lead to.</param>
+    /// <summary>
+    /// Returns all direct and indirect callees of a method. They include the method itself only if it is recursive.
+    /// </summary>
+    /// <param name="isFollowed">Returns false for a method that the search must neither return nor enter.</param>
     public HashSet<MethodDefinition> CalleesOf(MethodDefinition start, Func<MethodDefinition, bool>? isFollowed = null)
     {
         var found = new HashSet<MethodDefinition>();

@@ -5,8 +5,8 @@ using System.Runtime.Loader;
 namespace OrleansPbft.Weaver;
 
 /// <summary>
-/// Runs the library's own check of grain classes, by reflection over the compiled assembly. So the build and the silo
-/// cannot disagree about what a valid class is.
+/// Loads the compiled assembly, and runs the validation of grain classes that a silo runs when it starts. So the build
+/// and the silo cannot disagree about what a valid class is.
 /// </summary>
 internal static class ClassCheck
 {
@@ -20,7 +20,7 @@ internal static class ClassCheck
                 .GetType($"{RuntimeLibrary.Name}.GrainClassCheck", throwOnError: true)!
                 .GetMethod("FindProblems")!
                 .CreateDelegate<Func<Assembly, IReadOnlyList<(Type Type, string Problem)>>>();
-            using var stream = new MemoryStream(File.ReadAllBytes(path)); // the file is written afterwards
+            using var stream = new MemoryStream(File.ReadAllBytes(path)); // loading by path would lock the file
             return
             [
                 .. findProblems(context.LoadFromStream(stream))
@@ -57,7 +57,10 @@ internal static class ClassCheck
             return !isInRuntime && FindInOtherFramework(name) is { } path ? LoadFromAssemblyPath(path) : null;
         }
 
-        /// <summary>The compiler sees only the signatures of ASP.NET Core. Its code is beside the runtime.</summary>
+        /// <summary>
+        /// Finds an assembly of a shared framework such as ASP.NET Core, which is installed beside the runtime. The
+        /// project references only its reference assembly, which cannot be loaded.
+        /// </summary>
         private static string? FindInOtherFramework(string name) =>
             Runtime
                 .Parent!.Parent!.EnumerateDirectories()

@@ -3,10 +3,13 @@ using Mono.Cecil.Cil;
 
 namespace OrleansPbft.Weaver;
 
-/// <summary>Finds the fields of a grain that are not stored, and that would have a wrong value from the second call on.</summary>
+/// <summary>
+/// Finds the fields of a grain that are not stored, and that would have a wrong value from the second call on.
+/// </summary>
 /// <remarks>
-/// Each call runs the constructor, and loads the stored fields only afterwards. OnActivateAsync runs once in a grain's
-/// life. All replicas would agree on the resulting mistakes, so only the build can catch them.
+/// Each call of a replicated grain creates a new instance: it runs the constructor, and loads the stored fields only
+/// afterwards. OnActivateAsync runs only before the grain's first call. All replicas would agree on the resulting
+/// mistakes, so only the build can catch them.
 /// </remarks>
 internal sealed class DerivedFieldRules(
     TypeHierarchy types,
@@ -41,7 +44,8 @@ internal sealed class DerivedFieldRules(
             yield return (read, new(Rules.LostValue, message));
         }
 
-        // Filling a collection with its defaults is no read, also through a getter.
+        // Loading a collection only to add default elements does not count as reading the field. For an auto-property,
+        // the callers of the getter decide.
         bool IsRead(InstructionSite load) =>
             OperandStack
                 .ConsumersOf(load.Instruction)
@@ -65,7 +69,8 @@ internal sealed class DerivedFieldRules(
                 .Select(static use => use.Method);
             var searched = methods.Except(onDemand).ToHashSet();
 
-            // The other unstored fields hold services and states, whose content outlasts the call.
+            // An unstored field without [NonSerialized] holds an injected service or state. Changes inside such an
+            // object outlast the call, so only an assignment of the field is lost.
             var change =
                 field.IsNotSerialized && !StoredFieldRules.IsFacet(field.FieldType)
                     ? _changes.FindChange(field, searched.Contains)
@@ -86,7 +91,10 @@ internal sealed class DerivedFieldRules(
     private IEnumerable<InstructionSite> UsesIn(HashSet<MethodDefinition> methods, IMemberDefinition member) =>
         types.Uses.Of(member).Where(use => methods.Contains(use.Method));
 
-    /// <summary>The grain's methods of this name, and its methods that those call. Lambdas usually run later.</summary>
+    /// <summary>
+    /// Returns the grain's methods of this name, and all methods of the grain that they call. Lambdas are left out,
+    /// because they usually run later.
+    /// </summary>
     private HashSet<MethodDefinition> MethodsRunBy(string name)
     {
         HashSet<MethodDefinition> found = [];

@@ -29,7 +29,7 @@ internal sealed class FieldChanges(TypeHierarchy types)
         "UnionWith",
     ];
 
-    /// <summary>Methods of .NET whose result leads to the elements of their first argument, and is no copy.</summary>
+    /// <summary>Methods of .NET whose result gives access to the original elements of their first argument.</summary>
     private static readonly string[] Views =
     [
         "Address",
@@ -45,8 +45,8 @@ internal sealed class FieldChanges(TypeHierarchy types)
     ];
 
     /// <summary>
-    /// True for the constructors that initialize a grain's field or a static field, and for the helpers and setters that
-    /// only those constructors call.
+    /// True for the constructors that initialize a grain's field or a static field, and for the helpers and setters
+    /// that only those constructors call.
     /// </summary>
     public bool IsConstruction(MethodDefinition method, FieldDefinition field) => IsConstruction(method, field, []);
 
@@ -58,7 +58,9 @@ internal sealed class FieldChanges(TypeHierarchy types)
             .FirstOrDefault(static use => StoresInto(use.Site.Instruction, use.Index))
             .Site;
 
-    /// <summary>Finds where a collection is handed on with a writable type, to a place that the search cannot follow.</summary>
+    /// <summary>
+    /// Finds where a collection is handed on with a writable type, to a place that the search cannot follow.
+    /// </summary>
     /// <inheritdoc cref="FindChange"/>
     public InstructionSite? FindEscape(FieldDefinition field, Func<MethodDefinition, bool> isSearched) =>
         IsReadOnly(field.FieldType)
@@ -127,13 +129,16 @@ internal sealed class FieldChanges(TypeHierarchy types)
         return use.Instruction.Operand switch
         {
             FieldReference field => !field.DeclaringType.IsUnspeakable(),
-            // The first argument is what a method works on. A later one can be a destination, a seed or an element.
+            // Operand 0 is the collection that the method works on, which IsMutator judges. The method may write to or
+            // keep any later operand, such as the destination of CopyTo or the seed of Aggregate.
             MethodReference called => index > 0 && IsOfPlatform(called) && !OnlyReadsArguments(called),
             _ => false,
         };
     }
 
-    /// <summary>True for the methods of strings, and for the call by which an async method returns its result.</summary>
+    /// <summary>
+    /// True for the methods of strings, and for the call by which an async method returns its result.
+    /// </summary>
     private static bool OnlyReadsArguments(MethodReference called) =>
         called is { DeclaringType.Name: nameof(String), Name: not nameof(string.CopyTo) } or { Name: "SetResult" };
 
@@ -143,15 +148,17 @@ internal sealed class FieldChanges(TypeHierarchy types)
     private static bool IsOfPlatform(MethodReference called) =>
         called.DeclaringType.IsArray || called.Resolve()?.Module.IsPlatform() != false;
 
-    /// <summary>True for a method of .NET that changes this argument.</summary>
+    /// <summary>
+    /// True for a method of .NET that changes the argument with this index. Any receiver has index 0.
+    /// </summary>
     private static bool IsMutator(MethodReference called, int index) =>
         called.DeclaringType.IsArray
             ? index == 0 && called.Name == "Set"
             : called.Resolve() is { } method
                 && method.Module.IsPlatform()
                 && (
-                    method.Parameters.Any(one =>
-                        one.Sequence == index && one is { ParameterType.IsByReference: true, IsIn: false }
+                    method.Parameters.Any(parameter =>
+                        parameter.Sequence == index && parameter is { ParameterType.IsByReference: true, IsIn: false }
                     )
                     || (
                         index == 0
@@ -163,7 +170,9 @@ internal sealed class FieldChanges(TypeHierarchy types)
                     )
                 );
 
-    /// <summary>The instructions that load a value again, after an instruction has stored, passed or returned it.</summary>
+    /// <summary>
+    /// The instructions that load a value again, after an instruction has stored, passed or returned it.
+    /// </summary>
     private IEnumerable<InstructionSite> CopiesOf(
         InstructionSite use,
         int index,
@@ -193,7 +202,10 @@ internal sealed class FieldChanges(TypeHierarchy types)
             _ => [],
         };
 
-    /// <summary>True for the address of an enumerator, a pair or a span, whose copies share the elements.</summary>
+    /// <summary>
+    /// True if an instruction loads the address of an enumerator, a pair or a span. Such a struct is a copy, but still
+    /// refers to the collection's elements.
+    /// </summary>
     private static bool IsAddressOfCursor(Instruction load) =>
         load.OpCode.Code is Code.Ldloca or Code.Ldflda
         && load.Next.OpCode != OpCodes.Initobj // an async method clears its enumerator after the loop
@@ -202,7 +214,10 @@ internal sealed class FieldChanges(TypeHierarchy types)
                 or "KeyValuePair"
                 or "Span";
 
-    /// <summary>Where a method of .NET hands out an element of its first argument.</summary>
+    /// <summary>
+    /// Returns the instructions that push an element which a method of .NET has taken from its first argument, as its
+    /// result or through an <c>out</c> parameter.
+    /// </summary>
     private IEnumerable<InstructionSite> FollowElement(MethodReference called, InstructionSite value)
     {
         if (
@@ -210,11 +225,11 @@ internal sealed class FieldChanges(TypeHierarchy types)
             || called is { ReturnType.IsGenericParameter: true, Name: not nameof(Enumerable.Aggregate) }
         )
             return [value];
-        // The last argument is the address of a variable, or of the field that an async method has for it.
+        // An out argument is the address of a local variable, which in an async method has become a field.
         return (called.Name, value.Instruction.Previous?.Operand) switch
         {
-            ("TryGetValue" or "Deconstruct", VariableDefinition variable) => OperandStack.Find(value.Method, one =>
-                one.OpCode == OpCodes.Ldloc && one.Operand == variable
+            ("TryGetValue" or "Deconstruct", VariableDefinition variable) => OperandStack.Find(value.Method, load =>
+                load.OpCode == OpCodes.Ldloc && load.Operand == variable
             ),
             ("TryGetValue" or "Deconstruct", FieldReference hoisted) => LoadsOf(hoisted),
             _ => [],
@@ -230,8 +245,8 @@ internal sealed class FieldChanges(TypeHierarchy types)
         (method.IsVirtual ? types.ImplementationsOf(method) : [method])
             .Where(static target => target.HasBody)
             .SelectMany(target =>
-                OperandStack.Find(target, one =>
-                    one.OpCode == OpCodes.Ldarg && ((ParameterDefinition)one.Operand).Sequence == index
+                OperandStack.Find(target, load =>
+                    load.OpCode == OpCodes.Ldarg && ((ParameterDefinition)load.Operand).Sequence == index
                 )
             );
 }

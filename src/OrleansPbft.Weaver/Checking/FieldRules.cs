@@ -3,7 +3,10 @@ using Mono.Cecil.Cil;
 
 namespace OrleansPbft.Weaver;
 
-/// <summary>Finds fields that carry data from call to call, but are not part of the replicated state.</summary>
+/// <summary>
+/// Finds static fields and fields of injected services that can carry data from one grain call to the next. Such data
+/// lives in one process and not in the replicated state, so it can differ between replicas.
+/// </summary>
 internal sealed class FieldRules(TypeHierarchy types)
 {
     private readonly FieldChanges _changes = new(types);
@@ -13,10 +16,12 @@ internal sealed class FieldRules(TypeHierarchy types)
     /// <summary>The classes of the injected services, each with a grain that needs it.</summary>
     public Dictionary<TypeDefinition, TypeDefinition> Services { get; } = [];
 
-    /// <summary>Notes what dependency injection gives to a constructor, and what that gets in turn.</summary>
+    /// <summary>
+    /// Records the services that are injected into a class, and recursively the services of those services.
+    /// </summary>
     public void AddServicesOf(TypeDefinition consumer, TypeDefinition grain)
     {
-        var parameters = consumer.InjectedParameters().Select(static one => one.ParameterType).ToList();
+        var parameters = consumer.InjectedParameters().Select(static parameter => parameter.ParameterType).ToList();
         _injected.UnionWith(types.HeldBy(parameters.Where(static type => !StoredFieldRules.IsFacet(type))));
         foreach (var service in parameters.Select(ServiceOf).SelectMany(ImplementationsOf))
         {
@@ -29,7 +34,9 @@ internal sealed class FieldRules(TypeHierarchy types)
 
     public bool IsService(TypeReference type) => type.Resolve() is { } definition && Services.ContainsKey(definition);
 
-    /// <summary>Refuses an injected delegate or mutable object of .NET, because the build cannot check it.</summary>
+    /// <summary>
+    /// Warns about an injected delegate or mutable object of .NET, whose content the build cannot see.
+    /// </summary>
     public Violation? CheckInjected(ParameterDefinition parameter)
     {
         var type = ServiceOf(parameter.ParameterType);
@@ -67,7 +74,10 @@ internal sealed class FieldRules(TypeHierarchy types)
             : null;
     }
 
-    /// <summary>The types that can supply a service. A validator of orders is no <c>IValidator&lt;Bid&gt;</c>.</summary>
+    /// <summary>
+    /// Returns the classes that could be registered for a service. Type arguments must match, so a validator of orders
+    /// is not returned for <c>IValidator&lt;Bid&gt;</c>.
+    /// </summary>
     private IEnumerable<TypeDefinition> ImplementationsOf(TypeReference service)
     {
         if (service.Resolve() is not { IsValueType: false } definition || definition.Module.IsPlatform())
@@ -123,7 +133,9 @@ internal sealed class FieldRules(TypeHierarchy types)
             $"'{Rules.NameOf(changer)}' changes the static '{Rules.NameOf(field)}', which the replicas neither share nor store. Keep the value in State."
         );
 
-    /// <summary>True for an array or a collection of .NET whose elements are immutable, or are such tables.</summary>
+    /// <summary>
+    /// True for a table: an array or a collection of .NET whose elements are immutable, or are tables too.
+    /// </summary>
     private bool IsTable(TypeReference type) =>
         (type.IsArray || type.Namespace is "System.Collections.Generic" or "System.Collections.ObjectModel")
         && (type is ArrayType array ? [array.ElementType] : type.TypeArguments()).All(element =>
@@ -165,7 +177,9 @@ internal sealed class FieldRules(TypeHierarchy types)
                 )
             );
 
-    /// <summary>The container gives all services of a type for an IEnumerable.</summary>
+    /// <summary>
+    /// Unwraps <c>IEnumerable&lt;T&gt;</c>, for which dependency injection supplies all services of type T.
+    /// </summary>
     private static TypeReference ServiceOf(TypeReference parameter) =>
         parameter.Name == "IEnumerable`1" ? parameter.TypeArguments()[0] : parameter;
 
@@ -186,13 +200,13 @@ internal sealed class FieldRules(TypeHierarchy types)
     private bool IsImmutable(TypeReference type, HashSet<TypeDefinition> assumed)
     {
         if (type is GenericParameter)
-            return assumed.Count > 0; // the type around it has checked its type arguments
+            return assumed.Count > 0; // the enclosing type has checked its type arguments
         if (!type.IsArray && type.Resolve()?.Module.IsTrusted() == true)
             return true;
         if (
             type.IsArray
             || type.Resolve() is not { } definition
-            || !type.TypeArguments().All(one => IsImmutable(one, assumed))
+            || !type.TypeArguments().All(argument => IsImmutable(argument, assumed))
         )
             return false;
         if (definition.IsEnum || definition.IsTrusted() || assumed.Contains(definition))
@@ -203,10 +217,10 @@ internal sealed class FieldRules(TypeHierarchy types)
         var classes = types
             .DescendantsOf(definition)
             .SelectMany(types.AncestorsOf)
-            .Where(static one => !one.IsInterface)
+            .Where(static owner => !owner.IsInterface)
             .Distinct()
             .ToList();
-        return classes.Count > 0 && classes.All(one => HasImmutableFields(one, inner));
+        return classes.Count > 0 && classes.All(owner => HasImmutableFields(owner, inner));
     }
 
     private bool HasImmutableFields(TypeDefinition type, HashSet<TypeDefinition> assumed) =>

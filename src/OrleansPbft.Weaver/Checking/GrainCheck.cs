@@ -4,7 +4,10 @@ using Mono.Cecil.Rocks;
 
 namespace OrleansPbft.Weaver;
 
-/// <summary>Reads all code that the grains of a project can run, and finds what breaks a rule (ADR 0047).</summary>
+/// <summary>
+/// Reads all IL that the replicated grains of a project can run, and reports code that may differ between replicas,
+/// whose work cannot be limited, or that would silently lose a value (ADR 0047).
+/// </summary>
 internal sealed class GrainCheck(
     ModuleDefinition project,
     IReadOnlyList<TypeDefinition> grains,
@@ -42,7 +45,8 @@ internal sealed class GrainCheck(
             Report(method, OriginOf(method), _staticConstructors.Check(method, _calls));
         }
 
-        // These come last, so that code which a call can also run has had its errors.
+        // Problems in a service's constructor are only warnings. Each method is read once, so the constructors come
+        // last: a helper that grain calls can also run has then been reported with errors.
         foreach (var (service, grain) in _fields.Services.Where(pair => !pair.Value.IsTrusted()))
         {
             foreach (var constructor in service.Methods.Where(static method => method.Name == ".ctor"))
@@ -78,7 +82,8 @@ internal sealed class GrainCheck(
         var origin = new Origin(grain, sources.Find(grain));
         foreach (var type in types.AncestorsOf(grain).Where(static type => !type.Module.IsPlatform()))
         {
-            // Lambdas and local functions are checked with the method that has them, which may be trusted.
+            // Lambdas and local functions are reached through their enclosing method, so that its [Trusted] covers
+            // them.
             foreach (var method in type.Methods.Where(static method => !method.Name.StartsWith('<')))
                 _code.Add(method, origin);
             foreach (var data in DataOf(type).Where(data => !_fields.IsService(data) && data.PlainName() != "ILogger"))
@@ -90,12 +95,14 @@ internal sealed class GrainCheck(
         }
     }
 
-    /// <summary>The types that a serializer makes for a grain's class or interface.</summary>
+    /// <summary>
+    /// Returns the types of a grain's states, arguments and results, whose objects a deserializer may create.
+    /// </summary>
     private static IEnumerable<TypeReference> DataOf(TypeDefinition type) =>
         [
             .. type.InstanceFields().Select(static field => field.FieldType),
             .. type.BaseType?.TypeArguments() ?? [],
-            .. type.Interfaces.SelectMany(static one => one.InterfaceType.TypeArguments()),
+            .. type.Interfaces.SelectMany(static implemented => implemented.InterfaceType.TypeArguments()),
             .. type.Methods.Where(method => type.IsInterface || method.IsConstructor).SelectMany(SignatureOf),
         ];
 
@@ -109,7 +116,8 @@ internal sealed class GrainCheck(
         {
             if (HashOrderRules.Check(method, instruction) is { } shown)
                 Report(method, OriginOf(method, instruction), shown);
-            // The token of a method or a field is part of an expression, which a trusted library may run.
+            // An ldtoken of a method or field is checked like a use: it is part of an expression tree, which a library
+            // may compile and run.
             if (
                 instruction.Operand is not (MemberReference or CallSite)
                 || instruction is { OpCode.Code: Code.Ldtoken, Operand: TypeReference }
@@ -140,7 +148,8 @@ internal sealed class GrainCheck(
         {
             if (_platform.ReadsEnvironment(call))
             {
-                // A service is created outside of the call, so its constructor gets the machine's time and random values.
+                // A service is created outside of the call, so its constructor gets the machine's time and random
+                // values.
                 if (origin.Service is not null && user.IsConstructor)
                     return Rules.Refuse(Rules.Machine, called, "Use it in a method that the grain calls.");
                 _staticConstructors.AddEnvironmentRead(user, called);
@@ -164,10 +173,11 @@ internal sealed class GrainCheck(
             return violation;
         var isDispatched = called.IsVirtual && (call.OpCode != OpCodes.Call || called.IsStatic);
         var targets = isDispatched ? types.ImplementationsOf(called) : [called];
-        // Most observers are objects of clients. One that a grain creates is checked as an instance.
+        // Most implementations of an observer interface run in clients, and need no check. If a grain creates an
+        // observer itself, AddInstance adds its methods.
         if (isDispatched && !called.IsStatic && _userCalls.IsObserverCall(called))
-            targets = targets.Where(one =>
-                one.DeclaringType.IsInterface || types.DescendantsOf(one.DeclaringType).Any(_fields.IsInjected)
+            targets = targets.Where(target =>
+                target.DeclaringType.IsInterface || types.DescendantsOf(target.DeclaringType).Any(_fields.IsInjected)
             );
         foreach (var target in targets)
             Follow(user, target, origin);
@@ -238,7 +248,8 @@ internal sealed class GrainCheck(
             return;
         if (origin.Service is { } service && !Rules.IsWarning(violation.Rule))
         {
-            // The constructor may only read settings that are equal everywhere, and its lambdas may never run in a call.
+            // Lower the error to a warning. The service's constructor might read only settings that are equal at all
+            // replicas, and its lambdas might never run in a grain call.
             var message = $"The injected {service.PlainName()} may differ between replicas. {violation.Message}";
             violation = violation with { Rule = Rules.ProcessState, Message = message };
         }
@@ -257,7 +268,7 @@ internal sealed class GrainCheck(
             : method.DeclaringType.Outermost() == origin.Grain.Outermost() ? ""
             : $" (used by {origin.Grain.PlainName()})";
 
-        // One call into a library can lead to hundreds of places that break the same rule.
+        // One call into a library can lead to hundreds of places that break the same rule. Report only the first.
         var key = (origin.Location, isForeign && violation.Rule != Rules.LostValue ? violation.Rule : violation.Cause);
         _diagnostics.TryAdd(key, new(origin.Location, violation.Rule, violation.Message + context));
     }

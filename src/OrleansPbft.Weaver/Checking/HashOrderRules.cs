@@ -3,10 +3,15 @@ using Mono.Cecil.Cil;
 
 namespace OrleansPbft.Weaver;
 
-/// <summary>Warns where a collection in the order of hash codes becomes a sequence, which any code can enumerate.</summary>
+/// <summary>
+/// Warns where a collection such as ImmutableHashSet is converted to a type that any code can enumerate. Its order
+/// follows from hash codes, which differ between processes, and so between replicas.
+/// </summary>
 internal static class HashOrderRules
 {
-    /// <summary>Checks where the result of an instruction goes. The method's instructions must have their long forms.</summary>
+    /// <summary>
+    /// Checks the uses of the value that an instruction pushes. Call <c>SimplifyMacros</c> on the method first.
+    /// </summary>
     public static Violation? Check(MethodDefinition method, Instruction producer)
     {
         var type = (producer.OpCode.Code, producer.Operand) switch

@@ -3,14 +3,16 @@ using Mono.Cecil.Cil;
 
 namespace OrleansPbft.Weaver;
 
-/// <summary>Knows where the code of some modules names a field or a method.</summary>
+/// <summary>An index from fields and methods to the instructions that refer to them.</summary>
 internal sealed class MemberUses(IEnumerable<ModuleDefinition> modules)
 {
     private readonly ILookup<string, InstructionSite> _uses = modules
         .SelectMany(static module => module.UserTypes())
         .SelectMany(static type => type.Methods)
         .Where(static method => method.HasBody)
-        .SelectMany(static method => method.Body.Instructions.Select(one => new InstructionSite(method, one)))
+        .SelectMany(static method =>
+            method.Body.Instructions.Select(instruction => new InstructionSite(method, instruction))
+        )
         .Where(static place => place.Instruction.Operand is FieldReference or MethodReference)
         .ToLookup(static place => ((MemberReference)place.Instruction.Operand).Name);
 

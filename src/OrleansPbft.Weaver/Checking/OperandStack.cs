@@ -7,10 +7,14 @@ namespace OrleansPbft.Weaver;
 /// <summary>Follows values through the evaluation stack of a method.</summary>
 internal static class OperandStack
 {
-    /// <summary>The instructions that take the result of another, each with the index of that operand.</summary>
+    /// <summary>
+    /// Returns the instructions that can pop the value which <paramref name="producer"/> pushes, each with the position
+    /// of that value among its operands.
+    /// </summary>
     public static IEnumerable<(Instruction Instruction, int Index)> ConsumersOf(Instruction producer)
     {
-        var pending = new Stack<(Instruction Next, int Depth)>([(producer.Next, 0)]); // with so many values above it
+        // Depth is the number of values above the followed value, before the instruction Next runs.
+        var pending = new Stack<(Instruction Next, int Depth)>([(producer.Next, 0)]);
         HashSet<(Instruction, int)> seen = [];
         while (pending.TryPop(out var value))
         {
@@ -33,7 +37,10 @@ internal static class OperandStack
         }
     }
 
-    /// <summary>The instructions that can supply the argument of this name to a call; none if it has no such parameter.</summary>
+    /// <summary>
+    /// Returns the instructions that can push the named argument of a call; empty if the called method has no such
+    /// parameter.
+    /// </summary>
     public static List<Instruction> ProducersOf(MethodDefinition method, Instruction call, string parameterName)
     {
         var parameters = ((MethodReference)call.Operand).Resolve().Parameters;
@@ -48,11 +55,13 @@ internal static class OperandStack
         ];
     }
 
-    /// <summary>Finds instructions in their long forms, whose operand is a variable or a parameter.</summary>
+    /// <summary>
+    /// Finds instructions, after expanding short forms such as <c>ldloc.0</c> so that they have explicit operands.
+    /// </summary>
     public static IEnumerable<InstructionSite> Find(MethodDefinition method, Func<Instruction, bool> isSought)
     {
         method.Body.SimplifyMacros();
-        return method.Body.Instructions.Where(isSought).Select(one => new InstructionSite(method, one));
+        return method.Body.Instructions.Where(isSought).Select(found => new InstructionSite(method, found));
     }
 
     /// <summary>The parameter that an operand of a call becomes; null for the receiver.</summary>
@@ -61,8 +70,11 @@ internal static class OperandStack
             ? called.Parameters.ElementAtOrDefault(index - 1)
             : called.Parameters[index];
 
-    /// <summary>The declared type of the place where an instruction puts an operand; null if it puts it nowhere.</summary>
-    /// <remarks>The method's instructions must have their long forms.</remarks>
+    /// <summary>
+    /// Returns the declared type of the variable, field, parameter or result that receives an instruction's operand;
+    /// null if the instruction does not pass the operand on.
+    /// </summary>
+    /// <remarks>Call <c>SimplifyMacros</c> on the method first.</remarks>
     public static TypeReference? TargetOf(MethodDefinition method, Instruction consumer, int index) =>
         (consumer.OpCode.Code, consumer.Operand) switch
         {
@@ -77,7 +89,7 @@ internal static class OperandStack
             _ => null,
         };
 
-    /// <summary>True if it only compares a reference, or drops it.</summary>
+    /// <summary>True if an instruction only compares or discards its operand.</summary>
     public static bool OnlyTests(Instruction consumer) =>
         consumer.OpCode.FlowControl == FlowControl.Cond_Branch
         || consumer.OpCode.Code is Code.Pop or Code.Ceq or Code.Cgt_Un;

@@ -3,7 +3,7 @@ using Mono.Cecil.Cil;
 
 namespace OrleansPbft.Weaver;
 
-/// <summary>Applies the allow-list to what a method uses of .NET, Orleans and this library.</summary>
+/// <summary>Checks the members of .NET, Orleans and OrleansPbft that grain code uses, against AllowList.txt.</summary>
 internal sealed class PlatformRules(RuntimeLibrary runtime)
 {
     public static Violation? Check(MethodDefinition user, IMemberDefinition member)
@@ -18,7 +18,8 @@ internal sealed class PlatformRules(RuntimeLibrary runtime)
             return CheckHashCode(user, member);
         if (!entry.IsAllowed)
         {
-            // Our base class may offer its own version of something that Orleans has.
+            // An entry for all types forbids a method name of Orleans. It does not apply to a method of the same name
+            // that OrleansPbft provides for replicated grains.
             var isOurs = name.Module.Assembly.Name.Name == RuntimeLibrary.Name && entry.Types is ["*"];
             return isOurs ? null : Rules.Refuse(entry.Rule ?? Rules.Unknown, name, entry.Advice);
         }
@@ -26,14 +27,20 @@ internal sealed class PlatformRules(RuntimeLibrary runtime)
         return entry.Has("generated") && !user.DeclaringType.IsUnspeakable() ? Rules.Refuse(entry.Rule!, name) : null;
     }
 
-    /// <summary>A hash code may only go into another hash code, which then serves look-ups.</summary>
+    /// <summary>
+    /// Refuses the use of a hash code outside of a GetHashCode method. Hash codes differ between processes, which is
+    /// harmless only while they serve look-ups.
+    /// </summary>
     public static Violation? CheckHashCode(MethodDefinition user, IMemberDefinition member) =>
         ListedMembers.Find(member)?.Has("hash") == true
         && !user.Name.EndsWith(nameof(GetHashCode), StringComparison.Ordinal)
             ? Rules.Refuse(Rules.HashCode, (MemberReference)member)
             : null;
 
-    /// <summary>Refuses the rare uses of an allowed method that cannot be rewritten.</summary>
+    /// <summary>
+    /// Reports the rare uses of an allowed method in which the weaver cannot insert the charge or the replacement that
+    /// the list prescribes.
+    /// </summary>
     public Violation? CheckRewriting(Instruction call)
     {
         var called = (MethodReference)call.Operand;
@@ -50,7 +57,7 @@ internal sealed class PlatformRules(RuntimeLibrary runtime)
             return null;
         if (MethodGroups.IsMethodGroup(call) && !MethodGroups.CanWrap(call, plan))
             return Rules.Refuse(Rules.Uncounted, called, "Call it in a lambda, instead of passing the method itself.");
-        // base.Message is safe, because every read of the overriding Message is replaced.
+        // base.Message needs no replacement, because the calls of the overriding Message are replaced.
         if (plan.Replacement is null || !call.CallsBaseClass() || called.Name == "get_Message")
             return null;
         return called.Name == ".ctor"
@@ -69,7 +76,10 @@ internal sealed class PlatformRules(RuntimeLibrary runtime)
             )
             : null;
 
-    /// <summary>True for the agreed time and random values, which only a call has.</summary>
+    /// <summary>
+    /// True if the instruction reads the time or a random value. Replicas agree on those values only during a grain
+    /// call.
+    /// </summary>
     public bool ReadsEnvironment(Instruction call) =>
         (CallPlan.Of(call, runtime)?.Replacement ?? call.Operand as MethodReference)?.DeclaringType.FullName
         == RuntimeLibrary.Environment;

@@ -2,7 +2,10 @@ using Mono.Cecil;
 
 namespace OrleansPbft.Weaver;
 
-/// <summary>Collects the methods that grains can run, each once, with the place that first led to it.</summary>
+/// <summary>
+/// The work list of the build's check: the methods that grains can run, each with the place in the source that first
+/// led to the method.
+/// </summary>
 internal sealed class ReachableCode(TypeHierarchy types)
 {
     private readonly Dictionary<MethodDefinition, Origin> _methods = [];
@@ -38,12 +41,12 @@ internal sealed class ReachableCode(TypeHierarchy types)
             .AncestorsOf(type)
             .ToLookup(static ancestor => ancestor.Module.IsPlatform() || ancestor.Module.IsTrusted());
         var slots = ancestors[true]
-            .Where(static one =>
-                one.Module.Assembly.Name.Name == RuntimeLibrary.Name
-                || one.Module.IsTrusted()
-                || AllowList.IsKnown(ListedMembers.TypeOf(one))
+            .Where(static ancestor =>
+                ancestor.Module.Assembly.Name.Name == RuntimeLibrary.Name
+                || ancestor.Module.IsTrusted()
+                || AllowList.IsKnown(ListedMembers.TypeOf(ancestor))
             )
-            .Concat(ancestors[false].Where(one => one.IsInterface && types.IsObserver(one)))
+            .Concat(ancestors[false].Where(ancestor => ancestor.IsInterface && types.IsObserver(ancestor)))
             .SelectMany(static ancestor => ancestor.Methods)
             .Where(static slot => slot.IsVirtual)
             .ToList();
@@ -57,7 +60,9 @@ internal sealed class ReachableCode(TypeHierarchy types)
             AddStructs(field.FieldType, origin);
     }
 
-    /// <summary>Adds the structs in a type. They need no constructor to exist.</summary>
+    /// <summary>
+    /// Adds the structs among a type and its type arguments, because a struct can exist without a constructor call.
+    /// </summary>
     public void AddStructs(TypeReference type, Origin origin)
     {
         foreach (var part in type.UserParts().Where(static part => part.IsValueType))
@@ -74,7 +79,7 @@ internal sealed class ReachableCode(TypeHierarchy types)
             AddInstance(type, origin);
             foreach (var constructor in type.Methods.Where(CanSupplyDefaults))
                 Add(constructor, origin);
-            foreach (var ancestor in types.AncestorsOf(type).Where(static one => !one.Module.IsPlatform()))
+            foreach (var ancestor in types.AncestorsOf(type).Where(static owner => !owner.Module.IsPlatform()))
             {
                 var fields = ancestor.InstanceFields().Select(static field => field.FieldType);
                 foreach (var part in fields.Concat(ancestor.BaseType?.TypeArguments() ?? []))
@@ -83,14 +88,16 @@ internal sealed class ReachableCode(TypeHierarchy types)
         }
     }
 
-    /// <summary>Adds the methods of a type, and of those that it holds, that somebody calls by reflection.</summary>
+    /// <summary>
+    /// Adds methods that are called by reflection, of a type and of the types that its fields can hold.
+    /// </summary>
     public void AddReflected(TypeReference data, Func<MethodDefinition, bool> isCalled, Origin origin)
     {
         foreach (
             var method in types
                 .HeldBy([data])
                 .SelectMany(types.ClassesOf)
-                .SelectMany(static one => one.Methods)
+                .SelectMany(static owner => owner.Methods)
                 .Where(isCalled)
         )
             Add(method, origin);
@@ -111,16 +118,19 @@ internal sealed class ReachableCode(TypeHierarchy types)
         {
             foreach (var method in type.Methods.Where(IsCalledBySerializer))
                 Add(method, origin);
-            var fields = type.InstanceFields().Select(static one => one.FieldType);
-            var properties = type.Properties.Where(static one => one.HasThis).Select(static one => one.PropertyType);
+            var fields = type.InstanceFields().Select(static field => field.FieldType);
+            var properties = type
+                .Properties.Where(static property => property.HasThis)
+                .Select(static property => property.PropertyType);
             foreach (var member in fields.Concat(properties).Concat(type.BaseType.TypeArguments()))
                 AddJsonType(member, origin);
         }
     }
 
     /// <summary>
-    /// True for a constructor that may run when a value lacks a member: each of its required parameters is named like a
-    /// field. Other constructors are checked only if a grain calls them.
+    /// True for a constructor that the deserializer may run to get defaults for members that its input lacks. Each
+    /// required parameter of such a constructor is named like a field. Other constructors are checked only if a grain
+    /// calls them.
     /// </summary>
     private bool CanSupplyDefaults(MethodDefinition method) =>
         method.Name == ".ctor"
@@ -142,11 +152,13 @@ internal sealed class ReachableCode(TypeHierarchy types)
         );
 }
 
-/// <summary>Why code is checked.</summary>
-/// <param name="Grain">The grain that can run it.</param>
-/// <param name="Location">The last place in the project's source on the way to it.</param>
+/// <summary>Why a method is checked, for the location and the text of its diagnostics.</summary>
+/// <param name="Grain">A grain that can run the method.</param>
+/// <param name="Location">The last place in the project's own source on the call path to the method.</param>
 internal sealed record Origin(TypeDefinition Grain, SourceLocation Location)
 {
-    /// <summary>The injected service whose constructor alone leads to the code; null if a call can run the code.</summary>
+    /// <summary>
+    /// The injected service, if only its constructor leads to the method; null if a grain call leads there.
+    /// </summary>
     public TypeDefinition? Service { get; init; }
 }

@@ -3,7 +3,10 @@ using Mono.Cecil.Cil;
 
 namespace OrleansPbft.Weaver;
 
-/// <summary>Reports the regular expressions that run inside .NET, where their backtracking cannot be counted.</summary>
+/// <summary>
+/// Reports the regular expressions that run inside .NET, where their backtracking cannot be counted against the work
+/// limit of a grain call. The code of a <c>[GeneratedRegex]</c> is in the application, and is counted.
+/// </summary>
 internal static class RegexRules
 {
     /// <summary>Where the source generator of <c>[GeneratedRegex]</c> puts a class for each pattern.</summary>

@@ -58,7 +58,9 @@ internal static class Rules
     public static bool IsWarning(string rule) =>
         rule is Rounding or Globalization or ProcessState or Unknown or HashOrder or Backtracking;
 
-    /// <summary>The rule's reason and advice about a member or a type.</summary>
+    /// <summary>
+    /// Creates the violation of a rule by a member or type. Without advice, the rule's default advice is given.
+    /// </summary>
     public static Violation Refuse(string rule, MemberReference member, string? advice = null) =>
         new(rule, $"'{NameOf(member)}' {Texts[rule].Reason}. {advice ?? Texts[rule].Advice}")
         {
@@ -75,7 +77,9 @@ internal static class Rules
             _ => $"{NameOf(Speakable(member.DeclaringType))}.{AllowList.NameOf(SourceNameOf(member))}",
         };
 
-    /// <summary>The type, or for a closure or a state machine the type whose code it has.</summary>
+    /// <summary>
+    /// Returns the type itself, or for a compiler-generated closure or state machine the enclosing type in the source.
+    /// </summary>
     public static TypeReference Speakable(TypeReference type) =>
         type.IsUnspeakable() && type.DeclaringType is { } outer ? Speakable(outer) : type;
 
@@ -87,9 +91,11 @@ internal static class Rules
         ?? member.Name;
 }
 
-/// <summary>Something that replicated code must not do.</summary>
+/// <summary>
+/// A breach of a rule by grain code. Together with a source location, it becomes an error or a warning.
+/// </summary>
 internal sealed record Violation(string Rule, string Message)
 {
-    /// <summary>Violations with the same cause are one error in each statement.</summary>
+    /// <summary>The key for removing duplicates: a statement gets one diagnostic for each cause.</summary>
     public string Cause { get; init; } = Message;
 }

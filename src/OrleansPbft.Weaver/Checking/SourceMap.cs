@@ -7,10 +7,12 @@ namespace OrleansPbft.Weaver;
 /// <summary>Finds the source of the project's compiled code.</summary>
 internal sealed class SourceMap(ModuleDefinition module, IReadOnlyList<string> files)
 {
-    /// <summary>The place for an error that has no better one.</summary>
+    /// <summary>The assembly's file, as the location of diagnostics that have no source line.</summary>
     public SourceLocation Assembly { get; } = new(module.FileName);
 
-    /// <summary>The statement with an instruction; null in another assembly, and in code without a source.</summary>
+    /// <summary>
+    /// Finds the statement that contains an instruction; null in another assembly, and in code without a source.
+    /// </summary>
     public SourceLocation? Find(MethodDefinition method, Instruction? instruction = null)
     {
         if (method.Module != module)

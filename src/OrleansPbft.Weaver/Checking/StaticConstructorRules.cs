@@ -2,7 +2,10 @@ using Mono.Cecil;
 
 namespace OrleansPbft.Weaver;
 
-/// <summary>Finds static constructors whose result depends on when they run.</summary>
+/// <summary>
+/// Finds static constructors that read the time or random values. A static constructor runs once in each process, so
+/// each replica would keep another value.
+/// </summary>
 internal sealed class StaticConstructorRules
 {
     private readonly Dictionary<MethodDefinition, MethodReference> _environmentReads = [];
@@ -10,7 +13,7 @@ internal sealed class StaticConstructorRules
     public void AddEnvironmentRead(MethodDefinition reader, MethodReference read) =>
         _environmentReads.TryAdd(reader, read);
 
-    /// <summary>Call this when the call graph is complete.</summary>
+    /// <summary>Checks a method if it is a static constructor. The call graph must be complete.</summary>
     public Violation? Check(MethodDefinition method, CallGraph calls)
     {
         if (

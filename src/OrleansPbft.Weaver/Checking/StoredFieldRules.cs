@@ -3,7 +3,10 @@ using Mono.Cecil.Cil;
 
 namespace OrleansPbft.Weaver;
 
-/// <summary>Finds the stored values of grains that would silently mean something else than in Orleans.</summary>
+/// <summary>
+/// Finds fields that would silently behave differently than in an ordinary Orleans grain. A replicated grain's fields
+/// are serialized after each call, and the next call gets deserialized copies.
+/// </summary>
 internal sealed class StoredFieldRules
 {
     private static readonly string[] Infrastructure = ["IGrainFactory", "IGrainContext", "TimeProvider", "ILogger"];
@@ -23,12 +26,12 @@ internal sealed class StoredFieldRules
             .. grains.SelectMany(StoredFieldsOf),
             .. _stored
                 .SelectMany(types.ClassesOf)
-                .SelectMany(static one => one.InstanceFields())
-                .Where(static one => !one.IsNotSerialized),
+                .SelectMany(static owner => owner.InstanceFields())
+                .Where(static field => !field.IsNotSerialized),
         ];
     }
 
-    /// <summary>True for a state or a durable collection.</summary>
+    /// <summary>True for a facet, as Orleans calls an injected persistent state or durable collection.</summary>
     public static bool IsFacet(TypeReference type) =>
         type.PlainName()
             is "IPersistentState"
@@ -38,7 +41,7 @@ internal sealed class StoredFieldRules
                 or "IDurableQueue"
                 or "IDurableSet";
 
-    /// <summary>Checks a class that is not abstract.</summary>
+    /// <summary>Checks the fields of a grain class that is not abstract.</summary>
     public IEnumerable<(InstructionSite Site, Violation Violation)> Check(TypeDefinition grain)
     {
         var fields = StoredFieldsOf(grain).ToList();
@@ -72,12 +75,16 @@ internal sealed class StoredFieldRules
         }
     }
 
-    /// <summary>Refuses a static object that a state could hold, and that its copy would not be equal to.</summary>
+    /// <summary>
+    /// Refuses a static object whose type grains store and compare by reference. After <c>_plan = Plan.Gold</c>, the
+    /// next call would find that <c>_plan != Plan.Gold</c>.
+    /// </summary>
     public Violation? CheckIdentity(FieldDefinition field) =>
         field.IsStatic
         && !field.IsTrusted()
         && !field.DeclaringType.IsUnspeakable()
-        && _types.HeldBy([field.FieldType]).FirstOrDefault(one => _stored.Contains(one) && HasIdentity(one)) is { } type
+        && _types.HeldBy([field.FieldType]).FirstOrDefault(held => _stored.Contains(held) && HasIdentity(held))
+            is { } type
             ? new(
                 Rules.LostValue,
                 $"The static '{Rules.NameOf(field)}' holds a {type.PlainName()}, which is compared by reference, or has a collection that is. Grains store that type, and "
@@ -86,7 +93,10 @@ internal sealed class StoredFieldRules
             )
             : null;
 
-    /// <summary>Refuses a new collection that goes straight into a stored field, and would be read back as another.</summary>
+    /// <summary>
+    /// Refuses a new collection that is assigned to a stored field, if deserializing would change its type or drop its
+    /// comparer.
+    /// </summary>
     public Violation? CheckCollection(Instruction creation, MethodDefinition constructor)
     {
         var type = constructor.DeclaringType;
@@ -94,8 +104,8 @@ internal sealed class StoredFieldRules
             return null;
         var field = OperandStack
             .ConsumersOf(creation)
-            .Where(static one => one is { Index: 1, Instruction.OpCode.Code: Code.Stfld })
-            .Select(static one => ((FieldReference)one.Instruction.Operand).Resolve())
+            .Where(static use => use is { Index: 1, Instruction.OpCode.Code: Code.Stfld })
+            .Select(static use => ((FieldReference)use.Instruction.Operand).Resolve())
             .FirstOrDefault(_storedFields.Contains);
         if (field is null)
             return null;
@@ -122,8 +132,12 @@ internal sealed class StoredFieldRules
     private bool IsRunByConstructor(MethodDefinition method, FieldDefinition field) =>
         _changes.IsConstruction(method, field) && (method.IsConstructor || _types.Uses.Of(method).Any());
 
-    /// <summary>True if a copy of a value is not equal to it. ValueEquality decides the same at run time.</summary>
-    /// <remarks>Members of the application's own types are not followed here, because the caller checks those types too.</remarks>
+    /// <summary>
+    /// True if a copy of a value would not equal the original. The runtime's <c>ValueEquality</c> has the same rule.
+    /// </summary>
+    /// <remarks>
+    /// Members of the application's own types are not followed here, because the caller checks those types too.
+    /// </remarks>
     private bool HasIdentity(TypeDefinition type)
     {
         if (type.IsAbstract)
@@ -150,15 +164,15 @@ internal sealed class StoredFieldRules
     private IEnumerable<TypeReference> StoredTypesOf(TypeDefinition grain) =>
         [
             .. StoredFieldsOf(grain).Select(static field => field.FieldType),
-            .. _types.ClassesOf(grain).SelectMany(static one => one.BaseType.TypeArguments()),
-            .. grain.InjectedParameters().Select(static one => one.ParameterType).Where(IsFacet),
+            .. _types.ClassesOf(grain).SelectMany(static owner => owner.BaseType.TypeArguments()),
+            .. grain.InjectedParameters().Select(static parameter => parameter.ParameterType).Where(IsFacet),
         ];
 
-    /// <summary>The fields that GrainClass stores.</summary>
+    /// <summary>Returns the fields that are stored. This must match the runtime's rule in <c>GrainClass</c>.</summary>
     private IEnumerable<FieldDefinition> StoredFieldsOf(TypeDefinition grain) =>
         _types
             .ClassesOf(grain)
-            .SelectMany(static one => one.InstanceFields())
+            .SelectMany(static owner => owner.InstanceFields())
             .Where(field => !field.IsNotSerialized && !IsInjected(grain, field));
 
     private bool IsInjected(TypeDefinition grain, FieldDefinition field)
@@ -166,7 +180,7 @@ internal sealed class StoredFieldRules
         var type = field.FieldType;
         if (
             type.Resolve() is { } known
-            && _types.AncestorsOf(known).Any(static one => Infrastructure.Contains(one.Name))
+            && _types.AncestorsOf(known).Any(static ancestor => Infrastructure.Contains(ancestor.Name))
         )
             return true;
         var owner = type.ContainsGenericParameter ? field.DeclaringType : grain;
@@ -174,21 +188,26 @@ internal sealed class StoredFieldRules
             && owner
                 .Methods.Where(method => method.IsConstructor && (method.IsPublic || owner != grain))
                 .SelectMany(static constructor => constructor.Parameters)
-                .Any(one => one.ParameterType.FullName == type.FullName);
+                .Any(parameter => parameter.ParameterType.FullName == type.FullName);
     }
 
     private static bool HasId(FieldDefinition field) => AttributesOf(field, "IdAttribute").Any();
 
-    /// <summary>The attributes of a field, and of the property or parameter that the compiler made it for.</summary>
+    /// <summary>
+    /// Returns the attributes of a field, including those of the property or primary constructor parameter that the
+    /// field backs.
+    /// </summary>
     private static IEnumerable<CustomAttribute> AttributesOf(FieldDefinition field, string name)
     {
         ICustomAttributeProvider[] declarations =
         [
             field,
-            .. field.DeclaringType.Properties.Where(one => field.Name == $"<{one.Name}>k__BackingField"),
-            .. field.DeclaringType.InjectedParameters().Where(one => field.Name == $"<{one.Name}>P"),
+            .. field.DeclaringType.Properties.Where(property => field.Name == $"<{property.Name}>k__BackingField"),
+            .. field.DeclaringType.InjectedParameters().Where(parameter => field.Name == $"<{parameter.Name}>P"),
         ];
-        return declarations.SelectMany(static one => one.CustomAttributes).Where(one => one.AttributeType.Name == name);
+        return declarations
+            .SelectMany(static declaration => declaration.CustomAttributes)
+            .Where(attribute => attribute.AttributeType.Name == name);
     }
 
     private static Violation RefuseAmbiguous(FieldDefinition field) =>

@@ -8,10 +8,15 @@ internal sealed class TypeHierarchy(ModuleDefinition project)
     private readonly Dictionary<TypeDefinition, HashSet<TypeDefinition>> _ancestors = [];
     private readonly Dictionary<TypeDefinition, TypeDefinition[]> _descendants = [];
 
-    /// <summary>The project, and the libraries that it uses at any depth.</summary>
+    /// <summary>
+    /// The project, and the libraries that it uses at any depth, except .NET, Orleans and OrleansPbft.
+    /// </summary>
     public IReadOnlyList<ModuleDefinition> Modules => field ??= FindModules();
 
-    /// <summary>Where the code of those modules names a member. Trusted libraries are left out.</summary>
+    /// <summary>
+    /// The uses of fields and methods in <see cref="Modules"/>, except in libraries that <c>[TrustedAssembly]</c>
+    /// exempts from the check.
+    /// </summary>
     public MemberUses Uses => field ??= new(Modules.Where(static module => !module.IsTrusted()));
 
     /// <summary>True for a class that derives from ReplicatedGrain.</summary>
@@ -23,7 +28,7 @@ internal sealed class TypeHierarchy(ModuleDefinition project)
         Inherits(type, $"{RuntimeLibrary.PublicNamespace}.IReplicatedGrain");
 
     public bool Inherits(TypeDefinition type, string ancestor) =>
-        AncestorsOf(type).Any(one => one.FullName == ancestor);
+        AncestorsOf(type).Any(candidate => candidate.FullName == ancestor);
 
     /// <summary>The type, its base classes, and all their interfaces.</summary>
     public IReadOnlySet<TypeDefinition> AncestorsOf(TypeDefinition type)
@@ -36,7 +41,7 @@ internal sealed class TypeHierarchy(ModuleDefinition project)
         return ancestors;
     }
 
-    /// <summary>The type, and all visible types that derive from it or implement it.</summary>
+    /// <summary>The type, and all types in <see cref="Modules"/> that derive from it or implement it.</summary>
     public IReadOnlyList<TypeDefinition> DescendantsOf(TypeDefinition type)
     {
         if (type.IsSealed)
@@ -74,9 +79,9 @@ internal sealed class TypeHierarchy(ModuleDefinition project)
         return held;
     }
 
-    /// <summary>The type and its base classes, except those of the platform.</summary>
+    /// <summary>The type and its base classes, except those of .NET, Orleans and OrleansPbft.</summary>
     public IEnumerable<TypeDefinition> ClassesOf(TypeDefinition type) =>
-        AncestorsOf(type).Where(static one => !one.IsInterface && !one.Module.IsPlatform());
+        AncestorsOf(type).Where(static ancestor => !ancestor.IsInterface && !ancestor.Module.IsPlatform());
 
     /// <summary>True for a grain's class, and for the interface of any grain.</summary>
     public bool IsGrain(TypeDefinition type) =>
@@ -85,7 +90,10 @@ internal sealed class TypeHierarchy(ModuleDefinition project)
 
     public bool IsObserver(TypeDefinition type) => Inherits(type, "Orleans.IGrainObserver");
 
-    /// <summary>The methods that a virtual call may run. Overloads with as many parameters are among them.</summary>
+    /// <summary>
+    /// The methods that a virtual call may run. Parameters are compared only by their number, so the result can include
+    /// other overloads.
+    /// </summary>
     public IEnumerable<MethodDefinition> ImplementationsOf(MethodDefinition method) =>
         DescendantsOf(method.DeclaringType)
             .SelectMany(AncestorsOf)
@@ -106,7 +114,7 @@ internal sealed class TypeHierarchy(ModuleDefinition project)
             var referenced = modules[i]
                 .AssemblyReferences.Select(name => project.AssemblyResolver.Resolve(name)?.MainModule);
             modules.AddRange([
-                .. referenced.OfType<ModuleDefinition>().Where(static one => !one.IsPlatform()).Except(modules),
+                .. referenced.OfType<ModuleDefinition>().Where(static module => !module.IsPlatform()).Except(modules),
             ]);
         }
 

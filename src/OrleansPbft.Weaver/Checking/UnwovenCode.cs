@@ -4,14 +4,14 @@ using Mono.Cecil.Cil;
 namespace OrleansPbft.Weaver;
 
 /// <summary>
-/// Decides whether grains may call a library that was not woven. They may if it is straight-line code, with nothing to
-/// meter or to replace.
+/// Decides whether grains may call a library that is not woven, which means that the build has added no work counters
+/// to it. They may call code without loops, recursion, new arrays, and calls that need a charge or a replacement.
 /// </summary>
 internal sealed class UnwovenCode(ModuleDefinition project, TypeHierarchy types, RuntimeLibrary runtime)
 {
     public bool Contains(ModuleDefinition module) => module != project && !ModuleRewriter.IsRewritten(module);
 
-    /// <summary>Makes one error of all that is wrong in a library.</summary>
+    /// <summary>Combines all violations in one library into one error, because they have the same remedy.</summary>
     public static BuildDiagnostic Summarize(
         ModuleDefinition library,
         IReadOnlyList<(Origin Origin, Violation Violation)> found
@@ -19,12 +19,14 @@ internal sealed class UnwovenCode(ModuleDefinition project, TypeHierarchy types,
     {
         var name = library.Assembly.Name.Name;
         var examples = found
-            .Select(static one => one.Violation)
-            .DistinctBy(static one => one.Rule)
-            .OrderBy(static one => one.Rule, StringComparer.Ordinal)
+            .Select(static problem => problem.Violation)
+            .DistinctBy(static violation => violation.Rule)
+            .OrderBy(static violation => violation.Rule, StringComparer.Ordinal)
             .Take(3)
-            .Select(static one => one.Message.Split(". ")[0].TrimEnd('.'));
-        var first = found.Select(static one => one.Origin).MinBy(static one => (one.Location.File, one.Location.Line))!;
+            .Select(static violation => violation.Message.Split(". ")[0].TrimEnd('.'));
+        var first = found
+            .Select(static problem => problem.Origin)
+            .MinBy(static origin => (origin.Location.File, origin.Location.Line))!;
         return new(
             first.Location,
             Rules.Uncounted,
@@ -67,7 +69,10 @@ internal sealed class UnwovenCode(ModuleDefinition project, TypeHierarchy types,
             _ => null,
         };
 
-    /// <summary>True for Equals, ToString and their like in a record that cannot contain itself.</summary>
+    /// <summary>
+    /// True for a generated member, such as Equals, of a record that cannot contain itself. Such a member cannot
+    /// recurse without end.
+    /// </summary>
     private bool IsBoundedRecordMember(MethodDefinition method)
     {
         if (!method.Has("CompilerGeneratedAttribute") || method.Name.StartsWith('<'))

@@ -4,21 +4,28 @@ namespace OrleansPbft.Weaver;
 
 /// <summary>A value that a call takes from the stack: its receiver, or a parameter.</summary>
 /// <param name="Name">The parameter's name, or "this".</param>
-/// <param name="Type">Its type at this call.</param>
+/// <param name="Type">The value's type, with the call's type arguments substituted.</param>
 internal sealed record Argument(string Name, TypeReference Type)
 {
     /// <summary>True if the stack has the address of the value, as for the receiver of a struct's method.</summary>
     public bool IsAddress { get; init; }
 
-    /// <summary>True if the method declares it as a type parameter, so that it cannot look inside the value.</summary>
+    /// <summary>
+    /// True if the parameter's declared type is a type parameter, so that the method cannot look inside the value.
+    /// </summary>
     public bool IsOpaque { get; init; }
 
-    /// <summary>True if the original call does not pass it. It begins with its default value.</summary>
+    /// <summary>
+    /// True if only the overload that the weaver calls instead has this parameter. The argument starts as its type's
+    /// default value.
+    /// </summary>
     public bool IsAdded { get; init; }
 
     public bool IsInteger => Type.MetadataType is MetadataType.Int32 or MetadataType.Int64;
 
-    /// <summary>True if the work of a method can grow with the value.</summary>
+    /// <summary>
+    /// True for a string, a collection or another value whose size can determine the work of a method.
+    /// </summary>
     public bool HasSize =>
         Type.FullName is "System.String" or "System.Numerics.BigInteger"
         || (
@@ -37,7 +44,7 @@ internal sealed record Argument(string Name, TypeReference Type)
             }
         );
 
-    /// <summary>True if the value can be passed for a parameter of one of our methods.</summary>
+    /// <summary>True if the value can be passed for a parameter of a <see cref="Hook"/>'s method.</summary>
     public bool Fits(TypeReference parameter) =>
         parameter switch
         {
@@ -51,7 +58,7 @@ internal sealed record Argument(string Name, TypeReference Type)
             _ => parameter.FullName == Type.FullName,
         };
 
-    /// <summary>What our method's type parameters stand for, if the value is passed for this parameter.</summary>
+    /// <summary>Infers the type arguments of a hook's method from passing the value for this parameter.</summary>
     public IEnumerable<TypeReference> InferTypeArguments(TypeReference parameter) =>
         parameter is GenericParameter ? [Type]
         : parameter.ContainsGenericParameter ? Type.TypeArguments()

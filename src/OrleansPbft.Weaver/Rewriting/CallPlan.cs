@@ -4,7 +4,10 @@ using Mono.Cecil.Rocks;
 
 namespace OrleansPbft.Weaver;
 
-/// <summary>What the allow-list prescribes for one call: hooks before it, another overload, or a replacement.</summary>
+/// <summary>
+/// How AllowList.txt says to rewrite one call from grain code to .NET: with hooks that first charge for or change the
+/// arguments, with another overload, or with a replacement from OrleansPbft.
+/// </summary>
 internal sealed class CallPlan
 {
     private CallPlan(
@@ -15,7 +18,9 @@ internal sealed class CallPlan
         RuntimeLibrary runtime
     )
     {
-        var wanted = entry.Terms.SelectMany(static term => term.Arguments).FirstOrDefault(static one => one[0] == '+');
+        var wanted = entry
+            .Terms.SelectMany(static term => term.Arguments)
+            .FirstOrDefault(static selector => selector[0] == '+');
         Overload = wanted is null ? null : FindOverload(original, wanted[1..]);
         Arguments = [.. ReceiverOf(call, original, constraint), .. ParametersOf(call, original, Overload ?? original)];
         Hooks =
@@ -35,10 +40,12 @@ internal sealed class CallPlan
 
     public IReadOnlyList<Hook> Hooks { get; }
 
-    /// <summary>The overload that is called instead, because it takes a comparer or a style.</summary>
+    /// <summary>
+    /// The overload to call instead, whose additional comparer or style a hook supplies; null for none.
+    /// </summary>
     public MethodDefinition? Overload { get; }
 
-    /// <summary>Our method that is called instead.</summary>
+    /// <summary>The method of OrleansPbft to call instead; null to call .NET.</summary>
     public MethodDefinition? Replacement { get; }
 
     /// <summary>The plan for an instruction; null if it is no call, or needs no change.</summary>
@@ -107,7 +114,10 @@ internal sealed class CallPlan
             && other.IsPublic
             && other.GenericParameters.Count == method.GenericParameters.Count
             && other.Parameters.Any(IsWanted)
-            && other.Parameters.Where(IsPassed).Select(static one => one.ParameterType.FullName).SequenceEqual(types)
+            && other
+                .Parameters.Where(IsPassed)
+                .Select(static parameter => parameter.ParameterType.FullName)
+                .SequenceEqual(types)
         );
 
         bool IsWanted(ParameterDefinition parameter) => parameter.ParameterType.PlainName() == wanted;
@@ -117,15 +127,17 @@ internal sealed class CallPlan
             || !(IsWanted(parameter) || parameter.ParameterType.Name == nameof(IFormatProvider));
     }
 
-    /// <returns>Null for an overload that a later version of .NET has added.</returns>
+    /// <returns>Null if no replacement fits, as for an overload that a later version of .NET has added.</returns>
     private static MethodDefinition? FindReplacement(MethodDefinition method, string name, RuntimeLibrary runtime)
     {
         var receiver =
             method.IsStatic || method.IsConstructor ? [] : new[] { method.GetOriginalBaseMethod().DeclaringType.Name };
-        var names = receiver.Concat(method.Parameters.Select(static one => one.ParameterType.Name));
+        var names = receiver.Concat(method.Parameters.Select(static parameter => parameter.ParameterType.Name));
         return runtime
             .Overloads(name)
-            .SingleOrDefault(ours => ours.Parameters.Select(static one => one.ParameterType.Name).SequenceEqual(names));
+            .SingleOrDefault(ours =>
+                ours.Parameters.Select(static parameter => parameter.ParameterType.Name).SequenceEqual(names)
+            );
     }
 
     private static IEnumerable<string> TypesOf(MethodDefinition method) =>

@@ -4,12 +4,12 @@ using Mono.Cecil.Cil;
 namespace OrleansPbft.Weaver;
 
 /// <summary>
-/// Applies a <see cref="CallPlan"/> to one call. The arguments go from the stack into new variables, the hooks get
-/// them from there, and then they are loaded again.
+/// Applies a <see cref="CallPlan"/> to one call. The new code moves the arguments from the stack into variables, passes
+/// them to each <see cref="Hook"/>, and loads them again for the call itself.
 /// </summary>
 internal sealed class CallRewriter(MethodBody body, CallPlan plan, RuntimeLibrary runtime)
 {
-    private const long BytesPerChar = 4; // as in Costs
+    private const long BytesPerChar = 4; // must equal the runtime's price of a character, in Costs
 
     private readonly ModuleDefinition _module = body.Method.Module;
     private readonly List<Instruction> _code = [];

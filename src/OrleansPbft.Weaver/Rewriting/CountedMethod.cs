@@ -3,7 +3,10 @@ using Mono.Cecil.Cil;
 
 namespace OrleansPbft.Weaver;
 
-/// <summary>Instruments one method to meter its call, its loops, its allocations and its exceptions.</summary>
+/// <summary>
+/// Inserts calls of the runtime's <c>GrainMeter</c> into one method. They charge the method's entry, loops, allocations
+/// and exceptions to the budget of the current grain call, and track that call's depth.
+/// </summary>
 internal sealed class CountedMethod(MethodDefinition method, RuntimeLibrary runtime)
 {
     private readonly MethodBody _body = method.Body;
@@ -15,9 +18,9 @@ internal sealed class CountedMethod(MethodDefinition method, RuntimeLibrary runt
         var handlers = new HandlerRegions(_body);
         MeterCatchBlocks(handlers, depth);
         var original = _body.Instructions.ToArray();
-        var indexes = original.Index().ToDictionary(static one => one.Item, static one => one.Index);
+        var indexes = original.Index().ToDictionary(static pair => pair.Item, static pair => pair.Index);
         var loops = original
-            .SelectMany(one => one.Targets().Select(target => (From: indexes[target], To: indexes[one])))
+            .SelectMany(jump => jump.Targets().Select(target => (From: indexes[target], To: indexes[jump])))
             .Where(static loop => loop.From <= loop.To)
             .ToArray();
         foreach (var (index, instruction) in original.Index())
@@ -62,13 +65,19 @@ internal sealed class CountedMethod(MethodDefinition method, RuntimeLibrary runt
         Begin(depth, _il.Create(OpCodes.Ldc_I4, handlers.Levels), Call("Enter"));
     }
 
-    /// <summary>Keeps a static constructor from charging the call that happens to trigger it.</summary>
-    /// <param name="isReplicated">True if it must also run as replicated code when the host triggers it.</param>
+    /// <summary>
+    /// Keeps a static constructor from charging the grain call that happens to trigger it, because other replicas may
+    /// have run the constructor earlier.
+    /// </summary>
+    /// <param name="isReplicated">
+    /// True if grains use the static fields. The constructor then gets the culture and string order of a grain call,
+    /// even if other code triggers it.
+    /// </param>
     public void Isolate(bool isReplicated)
     {
         var outer = AddVariable(method.Module.TypeSystem.Object);
         var (first, restore, end) = (_body.Instructions[0], Load(outer), _il.Create(OpCodes.Ret));
-        foreach (var instruction in _body.Instructions.Where(static one => one.OpCode == OpCodes.Ret))
+        foreach (var instruction in _body.Instructions.Where(static candidate => candidate.OpCode == OpCodes.Ret))
             (instruction.OpCode, instruction.Operand) = (OpCodes.Leave, end);
         foreach (var handler in _body.ExceptionHandlers)
             handler.HandlerEnd ??= restore;
@@ -109,7 +118,9 @@ internal sealed class CountedMethod(MethodDefinition method, RuntimeLibrary runt
         }
     }
 
-    /// <summary>Makes a call before the first instruction. A loop that begins there does not repeat it.</summary>
+    /// <summary>
+    /// Inserts a call before the first instruction, and stores its result. Jumps to that instruction skip the call.
+    /// </summary>
     private void Begin(VariableDefinition result, params IEnumerable<Instruction> call)
     {
         var first = _body.Instructions[0];
@@ -118,7 +129,10 @@ internal sealed class CountedMethod(MethodDefinition method, RuntimeLibrary runt
         _il.InsertBefore(first, _il.Create(OpCodes.Stloc, result));
     }
 
-    /// <summary>Charges the product of the lengths on the stack, and leaves them there.</summary>
+    /// <summary>
+    /// Returns code that charges for a multidimensional array. The lengths of its dimensions are on the stack before
+    /// and after that code.
+    /// </summary>
     private List<Instruction> ChargeDimensions(ArrayType array)
     {
         var lengths = array.Dimensions.Select(_ => AddVariable(method.Module.TypeSystem.Int32)).ToArray();
@@ -132,7 +146,10 @@ internal sealed class CountedMethod(MethodDefinition method, RuntimeLibrary runt
         ];
     }
 
-    /// <summary>The type that a call allocates, or may allocate in unwoven code; null for none.</summary>
+    /// <summary>
+    /// Returns the type of the object that a call creates, or that a method without counters may have created as its
+    /// result; null for none.
+    /// </summary>
     private TypeReference? FindNewObject(Instruction call)
     {
         var called = (MethodReference)call.Operand;
@@ -185,7 +202,10 @@ internal sealed class CountedMethod(MethodDefinition method, RuntimeLibrary runt
         box.Next.OpCode.Code is Code.Brtrue or Code.Brfalse or Code.Isinst or Code.Unbox_Any or Code.Ldnull
         && box.Operand is GenericParameter;
 
-    /// <summary>True if the compiler stores a lambda or an array that it makes once in a process.</summary>
+    /// <summary>
+    /// True if an instruction stores a lambda or an array in a cache of the compiler. Such an object is created once in
+    /// a process, so no call is charged for it.
+    /// </summary>
     private static bool StoresInCompilerCache(Instruction store) =>
         store.OpCode == OpCodes.Stsfld && ((FieldReference)store.Operand).DeclaringType.IsUnspeakable();
 

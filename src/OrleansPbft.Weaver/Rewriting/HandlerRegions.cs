@@ -2,7 +2,10 @@ using Mono.Cecil.Cil;
 
 namespace OrleansPbft.Weaver;
 
-/// <summary>How the exception handlers of a method are nested, before any counter is added.</summary>
+/// <summary>
+/// Describes how the exception handlers of a method are nested. .NET runs a handler on top of the frames that have
+/// thrown, so handlers matter for the depth limit that keeps a grain call within its stack.
+/// </summary>
 internal sealed class HandlerRegions
 {
     private readonly Dictionary<Instruction, int> _indexes;
@@ -28,8 +31,8 @@ internal sealed class HandlerRegions
     }
 
     /// <summary>
-    /// What the method adds to a call's depth: the number of exceptions that its handlers can hold on the stack at once,
-    /// and at least 1. An exception takes far more stack than an ordinary frame.
+    /// What the method adds to a call's depth: the number of exceptions that its handlers can hold on the stack at
+    /// once, and at least 1. An exception takes far more stack than an ordinary frame.
     /// </summary>
     public int Levels { get; }
 
@@ -60,6 +63,7 @@ internal sealed class HandlerRegions
         _indexes[start] <= _indexes[instruction] && (end is null || _indexes[instruction] < _indexes[end]);
 }
 
+/// <summary>A catch block, with the places where its exception leaves the stack.</summary>
 /// <param name="IsInHandler">True if the try block is itself inside a catch or finally block.</param>
 /// <param name="Exits">The jumps that leave this catch block, and no catch block around it.</param>
 internal sealed record CatchBlock(ExceptionHandler Handler, bool IsInHandler, IReadOnlyList<Instruction> Exits);

@@ -33,7 +33,7 @@ internal static class MethodGroups
         );
         type.Methods.Add(wrapper);
         var il = wrapper.Body.GetILProcessor();
-        foreach (var argument in plan.Arguments.Where(static one => !one.IsAdded))
+        foreach (var argument in plan.Arguments.Where(static candidate => !candidate.IsAdded))
         {
             wrapper.Parameters.Add(new(argument.Type));
             il.Emit(OpCodes.Ldarg, wrapper.Parameters[^1]);
@@ -43,7 +43,8 @@ internal static class MethodGroups
         il.Emit(isVirtual ? OpCodes.Callvirt : OpCodes.Call, called);
         il.Emit(OpCodes.Ret);
 
-        // The delegate passes its target as the first argument. A virtual method had taken a second copy of it.
+        // A delegate passes its target as the first argument of a static method. Unlike ldftn, the replaced ldvirtftn
+        // took a second copy of the target from the stack, so that copy must be popped.
         var load = Instruction.Create(OpCodes.Ldftn, InOwnType(wrapper));
         user.Body.GetILProcessor().Expand(group, isVirtual ? [Instruction.Create(OpCodes.Pop), load] : [load]);
         return wrapper;

@@ -4,7 +4,9 @@ using Mono.Cecil.Rocks;
 
 namespace OrleansPbft.Weaver;
 
-/// <summary>Weaves all code of an assembly: it counts its steps, and calls .NET as the allow-list prescribes.</summary>
+/// <summary>
+/// Weaves an assembly: rewrites each method to count its work, and to call .NET as AllowList.txt prescribes.
+/// </summary>
 internal sealed class ModuleRewriter(ModuleDefinition module, RuntimeLibrary runtime)
 {
     private const string Marker = "OrleansPbft.Counted";
@@ -32,7 +34,7 @@ internal sealed class ModuleRewriter(ModuleDefinition module, RuntimeLibrary run
         );
     }
 
-    /// <param name="isUsedByGrains">True for a static constructor that must run alike in and outside of calls.</param>
+    /// <param name="isUsedByGrains">Tells whether grains can trigger a static constructor.</param>
     public void Rewrite(Func<MethodDefinition, bool> isUsedByGrains)
     {
         var methods = module.UserTypes().SelectMany(static type => type.Methods);
@@ -47,7 +49,9 @@ internal sealed class ModuleRewriter(ModuleDefinition module, RuntimeLibrary run
         MarkAsRewritten(module);
     }
 
-    /// <summary>Counts the matching code of a <c>[GeneratedRegex]</c>, including each time that it backtracks.</summary>
+    /// <summary>
+    /// Counts the matching code of a <c>[GeneratedRegex]</c>, including each time that it backtracks.
+    /// </summary>
     /// <remarks>
     /// That code passes the whole rest of the input to each search, which mostly ends after a few characters. So the
     /// allow-list's price for reading a span would be far too high.
@@ -107,7 +111,10 @@ internal sealed class ModuleRewriter(ModuleDefinition module, RuntimeLibrary run
             ? runtime.Method(name)
             : null;
 
-    /// <summary>True for generated regular expressions and JSON contracts, whose first use takes more steps.</summary>
+    /// <summary>
+    /// True for generated regular expressions and JSON contracts. They initialize themselves at their first use in a
+    /// process, and that work must not be charged to a grain call.
+    /// </summary>
     private static bool IsGenerated(TypeDefinition type) =>
         type.Outermost()
             is TypeDefinition { Namespace: RegexRules.GeneratedNamespace }
