@@ -22,14 +22,15 @@ internal enum FaultMode : byte
     Stuck,
 
     /// <summary>
-    /// The replica gives clients wrong or invalid results, and gives peers wrong digests of its state. Its votes are
-    /// correct.
+    /// The replica gives clients wrong or invalid results, and gives peers wrong endorsements and wrong digests of its
+    /// state. Its votes are correct.
     /// </summary>
     Wrong,
 
     /// <summary>
-    /// The replica tells different peers and clients different lies: votes and checkpoints for different digests,
-    /// different histories in a view change, and different results. Sometimes it sends both a lie and the truth.
+    /// The replica tells different peers and clients different lies: votes, endorsements and checkpoints for different
+    /// digests, different histories in a view change, and different results. Sometimes it sends both a lie and the
+    /// truth.
     /// </summary>
     Lie,
 

@@ -16,6 +16,17 @@ internal static class ValueCorruptor
         return new(bytes);
     }
 
+    /// <summary>Makes an endorsement of the same draft and state, with another outcome for every request.</summary>
+    /// <param name="variant">Selects the false outcomes, from 0 to 127.</param>
+    public static Endorsement Of(Endorsement truth, int variant = 0) =>
+        new(
+            truth.Sequence,
+            truth.Draft,
+            truth.Base,
+            [.. truth.Chain.DefaultIfEmpty(truth.Base).Select(digest => Of(digest, variant))],
+            truth.Sender
+        );
+
     /// <summary>Makes results that differ from <paramref name="truth"/>. Often they can still be decoded.</summary>
     /// <param name="variant">Selects the false results. Each number from 0 to 254 gives different results.</param>
     public static byte[] Of(ReadOnlyMemory<byte> truth, int variant = 0)

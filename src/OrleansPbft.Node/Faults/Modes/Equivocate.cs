@@ -3,8 +3,8 @@ using OrleansPbft.Core;
 namespace OrleansPbft.Node;
 
 /// <summary>
-/// <see cref="FaultMode.Equivocate"/>: every second peer gets a PRE-PREPARE with a conflicting batch. For about half of
-/// the sequence numbers, the replica also sends those peers votes for the conflicting batch.
+/// <see cref="FaultMode.Equivocate"/>: every second peer gets a conflicting batch in DRAFTs and PRE-PREPAREs. For about
+/// half of the sequence numbers, the replica also sends those peers votes for the conflicting batch.
 /// </summary>
 internal sealed class Equivocate(BehaviourContext context) : Behaviour(context)
 {
@@ -29,6 +29,11 @@ internal sealed class Equivocate(BehaviourContext context) : Behaviour(context)
             var batch = AnotherBatch(proposal.Batch);
             Remember((proposal.View, proposal.Sequence), new(batch.Digest, Context.Random.Chance(500)));
             var conflicting = new PrePrepare(proposal.View, proposal.Sequence, batch, proposal.Sender);
+            Split(to, Context.Signer.Sign(effect), Context.Signer.Sign(conflicting), envelopes);
+        }
+        else if (!effect.IsVote && effect.Message is Draft draft)
+        {
+            var conflicting = draft with { Batch = AnotherBatch(draft.Batch) };
             Split(to, Context.Signer.Sign(effect), Context.Signer.Sign(conflicting), envelopes);
         }
         else

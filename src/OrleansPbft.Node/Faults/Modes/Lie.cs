@@ -58,6 +58,7 @@ internal sealed class Lie(BehaviourContext context) : Behaviour(context)
         return effect.Message switch
         {
             Checkpoint checkpoint => checkpoint.Sequence.Value,
+            Endorsement endorsement => endorsement.Sequence.Value,
             ViewChange viewChange => viewChange.View.Number,
             _ => null,
         };
@@ -67,6 +68,8 @@ internal sealed class Lie(BehaviourContext context) : Behaviour(context)
     {
         if (effect.IsVote)
             return Context.Signer.Sign(effect.Vote with { Digest = ValueCorruptor.Of(effect.Vote.Digest, peer.Index) });
+        if (effect.Message is Endorsement endorsement)
+            return Context.Signer.Sign(ValueCorruptor.Of(endorsement, Context.Self.Index));
         return effect.Message is Checkpoint checkpoint
             ? Context.Signer.Sign(checkpoint with { Digest = ValueCorruptor.Of(checkpoint.Digest, peer.Index) })
             : Context.Signer.Sign(Falsify((ViewChange)effect.Message, peer));

@@ -2,7 +2,7 @@ using OrleansPbft.Core;
 
 namespace OrleansPbft.Node;
 
-/// <summary><see cref="FaultMode.Wrong"/>: wrong or invalid results, and wrong digests of the state.</summary>
+/// <summary><see cref="FaultMode.Wrong"/>: wrong or invalid results, and wrong endorsements and checkpoints.</summary>
 internal sealed class Wrong(BehaviourContext context) : Behaviour(context)
 {
     // An invalid encoding of results: its count is larger than the number of bytes that follow.
@@ -10,14 +10,14 @@ internal sealed class Wrong(BehaviourContext context) : Behaviour(context)
 
     protected override void Distort(ReplicaSet to, in Effect effect, ICollection<PeerEnvelope> envelopes)
     {
-        if (effect.IsVote || effect.Message is not Checkpoint checkpoint)
+        if (effect.IsVote || Falsify(effect.Message) is not { } falsified)
         {
             base.Distort(to, effect, envelopes);
             return;
         }
 
         Act();
-        var wrong = Context.Signer.Sign(checkpoint with { Digest = ValueCorruptor.Of(checkpoint.Digest) });
+        var wrong = Context.Signer.Sign(falsified);
         foreach (var peer in to)
             Post(peer, wrong, envelopes);
     }
@@ -47,4 +47,13 @@ internal sealed class Wrong(BehaviourContext context) : Behaviour(context)
             _ => reply.With(ValueCorruptor.Of(reply.Results)),
         };
     }
+
+    /// <summary>All replicas with this fault tell the same lie, as colluders would.</summary>
+    private static IPeerMessage? Falsify(IPeerMessage message) =>
+        message switch
+        {
+            Checkpoint checkpoint => checkpoint with { Digest = ValueCorruptor.Of(checkpoint.Digest) },
+            Endorsement endorsement => ValueCorruptor.Of(endorsement),
+            _ => null,
+        };
 }

@@ -392,6 +392,44 @@ public sealed class BehaviourTests
         Assert.Equal([1L], replica.ProposalsTo(0).Select(static proposal => proposal.Sequence.Value));
     }
 
+    [Theory]
+    [InlineData(FaultMode.Wrong, 0, 3)]
+    [InlineData(FaultMode.Lie, 2, 2)]
+    internal void Wrong_and_lying_replicas_sign_false_outcomes_for_the_true_draft(FaultMode mode, int truths, int lies)
+    {
+        using var replica = new FaultyReplica(Fault.Of(mode));
+        var (draft, outcome) = (Endorsement.Extend(default, [1]), Endorsement.Extend(default, [2]));
+        for (var sequence = 1; sequence <= 3; sequence++)
+        {
+            var endorsement = new Endorsement(new(sequence), draft, default, [outcome], new(1));
+            replica.Behaviour.Send(ReplicaSet.Empty.With(new(0)), Effect.Send(new(0), endorsement), replica.Sent);
+        }
+
+        var told = OpenAll(replica, InputKind.Endorsement).Select(static input => input.Endorsement).ToArray();
+        Assert.All(told, endorsement => Assert.Equal((draft, default), (endorsement.Draft, endorsement.Base)));
+        Assert.Equal(truths, told.Count(endorsement => endorsement.After(1) == outcome));
+        Assert.Equal(truths + lies, told.Length);
+    }
+
+    [Fact]
+    public void An_equivocating_leader_sends_different_drafts_to_different_peers()
+    {
+        using var replica = new FaultyReplica(Fault.Of(FaultMode.Equivocate), self: 0);
+        var draft = new Draft(
+            View.Initial,
+            new(1),
+            BatchEncoding.Encode(new Instant(1), [replica.Put(1, "a")]),
+            new(0)
+        );
+
+        replica.Behaviour.Send(new ClusterSize(4).All.Without(new ReplicaId(0)), Effect.Broadcast(draft), replica.Sent);
+
+        Assert.Equal(
+            [false, true, false],
+            OpenAll(replica, InputKind.Draft).Select(input => input.Draft.Batch.Digest == draft.Batch.Digest)
+        );
+    }
+
     [Fact]
     public void The_same_seed_causes_the_same_faults()
     {
@@ -407,6 +445,9 @@ public sealed class BehaviourTests
             return [.. replica.Sent.Select(envelope => $"{envelope.To} {replica.Open(envelope.Bytes)!.Value.Kind}")];
         }
     }
+
+    private static IEnumerable<Input> OpenAll(FaultyReplica replica, InputKind kind) =>
+        replica.Sent.Select(envelope => replica.Open(envelope.Bytes)!.Value).Where(input => input.Kind == kind);
 
     private static bool IsSame(Reply meant, Reply told) =>
         meant.View == told.View
