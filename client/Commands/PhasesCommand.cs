@@ -62,12 +62,13 @@ internal static class PhasesCommand
         }
 
         yield return Screen.Cell("median / 99th percentile over the last ten seconds, in ms");
-        var table = Screen.Table(io, ["replica", .. LivePhaseDocument.Phases, "batches"]);
+        string[] names = [.. LivePhaseDocument.Phases.Intersect(live.Phases.Select(static phase => phase.Phase))];
+        var table = Screen.Table(io, ["replica", .. names, "batches"]);
         foreach (var replica in live.Phases.GroupBy(static phase => phase.Replica))
         {
             table.AddRow([
                 Screen.Cell(replica.Key),
-                .. LivePhaseDocument.Phases.Select(name =>
+                .. names.Select(name =>
                     Screen.Cell(
                         replica.FirstOrDefault(phase => phase.Phase == name) is { } phase
                             ? Pair(phase.P50Us, phase.P99Us)

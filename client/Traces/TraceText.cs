@@ -1,6 +1,7 @@
 using System.Globalization;
 using System.Text;
 using OrleansPbft.Admin;
+using OrleansPbft.Client;
 
 namespace OrleansPbft.ClientConsole.Traces;
 
@@ -20,6 +21,7 @@ internal sealed class TraceText
     private const int LabelledLane = 14; // the narrowest replica column in which each arrow can have a label
     private const int NarrowLane = 4;
     private const int PhaseWidth = 13;
+    private const int ReplicaWidth = 10;
 
     private readonly TraceDocument _trace;
     private readonly bool _eachMessage;
@@ -117,7 +119,9 @@ internal sealed class TraceText
         }
 
         Line("");
-        Line("o sent, > arrived, ? unknown, x missing, ! lying, r sent again; --all shows a row for each message");
+        Line(
+            "o sent, > arrived, ? unknown, x missing, ! lying, # differing, r sent again; --all shows a row for each message"
+        );
     }
 
     /// <summary>Writes a row with its comment. If the comment is too long, it gets a line of its own.</summary>
@@ -168,6 +172,7 @@ internal sealed class TraceText
         {
             TraceMessageDocument.Missing => 'x',
             TraceMessageDocument.Lying => '!',
+            TraceMessageDocument.Differing => '#',
             _ => from < to ? '>' : '<',
         };
     }
@@ -177,6 +182,7 @@ internal sealed class TraceText
         {
             TraceMessageDocument.Missing => 'x',
             TraceMessageDocument.Lying => '!',
+            TraceMessageDocument.Differing => '#',
             TraceMessageDocument.Resent => 'r',
             TraceMessageDocument.Unseen => message.ArrivedUs is null ? '?' : '>',
             _ => '>',
@@ -201,19 +207,31 @@ internal sealed class TraceText
     {
         if (_trace.Phases.Length > 0)
         {
-            string[] names = [.. _trace.Phases.Select(static phase => phase.Phase).Distinct(StringComparer.Ordinal)];
+            // The first replica may have skipped the trial, whose column comes first all the same.
+            string[] names =
+            [
+                .. _trace
+                    .Phases.Select(static phase => phase.Phase)
+                    .Distinct(StringComparer.Ordinal)
+                    .OrderBy(static name => name != SpanNames.Endorse),
+            ];
             Line("");
-            Line($"ms        {string.Concat(names.Select(static name => $"{name, PhaseWidth}"))}");
+            WritePhaseRow("ms", names, static name => name);
             foreach (var replica in _trace.Phases.GroupBy(static phase => phase.Replica))
-            {
-                Line(
-                    $"replica {replica.Key, 2}{string.Concat(names.Select(name => $"{DurationOf(replica.FirstOrDefault(phase => phase.Phase == name)), PhaseWidth}"))}"
+                WritePhaseRow($"replica {replica.Key, 2}", names, name =>
+                    DurationOf(replica.FirstOrDefault(phase => phase.Phase == name))
                 );
-            }
         }
 
         if (_trace.Events.Length > 0)
             Line("");
+    }
+
+    private void WritePhaseRow(string head, string[] names, Func<string, string> cellOf)
+    {
+        var width = Math.Clamp((_columns - ReplicaWidth) / names.Length, DurationWidth, PhaseWidth);
+        var cells = names.Select(name => cellOf(name).PadLeft(Math.Max(width, name.Length + 2)));
+        Line(head.PadRight(ReplicaWidth) + string.Concat(cells));
     }
 
     private static string DurationOf(TracePhaseDocument? phase) =>

@@ -301,6 +301,24 @@ tests:
           - { labels: '{alertname="PbftOverloaded"}', value: 1 }
           - { labels: '{alertname="PbftEnvelopesRejected"}', value: 1 }
 
+  - name: A grain call is not agreed, and another much later
+    interval: 1m
+    input_series:
+      - { series: 'up{job="orleanspbft"}', values: 1x150 }
+      - { series: 'pbft_call_problems_total{pbft_problem="not-agreed"}', values: _x10 1x100 2x30 }
+    promql_expr_test:
+      - eval_time: 12m
+        expr: *firing
+        exp_samples:
+          - { labels: '{alertname="PbftGrainCallsDiffer"}', value: 1 }
+      - eval_time: 90m
+        expr: *firing
+        exp_samples: []
+      - eval_time: 115m
+        expr: *firing
+        exp_samples:
+          - { labels: '{alertname="PbftGrainCallsDiffer"}', value: 1 }
+
   - name: Links are down, flap, queue and drop
     interval: 1m
     input_series:

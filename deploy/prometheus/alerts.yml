@@ -245,6 +245,17 @@ groups:
           summary: Replica {{ $labels.pbft_replica }} at {{ $labels.instance }} refuses requests as busy.
           remedy: Read docs/guides/health.md#overload.
 
+      # The second line catches the first problem, with which the counter's series begins.
+      - alert: PbftGrainCallsDiffer
+        expr: |
+          increase(pbft_call_problems_total[1h]) > 0
+          or (pbft_call_problems_total unless last_over_time(pbft_call_problems_total[1h] offset 1h))
+        labels:
+          severity: warning
+        annotations:
+          summary: Replica {{ $labels.pbft_replica }} at {{ $labels.instance }} reports a grain call as {{ $labels.pbft_problem }}.
+          remedy: '"pbft doctor --endpoint" at that silo names the grain and the method, and shows what differed.'
+
       - alert: PbftLinkDown
         expr: rate(pbft_link_dials_total{pbft_outcome="Failed"}[2m]) > 0
         for: 5m

@@ -76,7 +76,7 @@ internal static class Doctor
         )
         {
             found.Insert(0, DescribeOutage(status, hasCause: found.Count > 0));
-            return found;
+            return [.. found, .. CallFindings.Of(status)];
         }
 
         var unexplained = status.Replicas.Where(replica =>
@@ -92,7 +92,7 @@ internal static class Doctor
                 "It should catch up by itself. If it does not, read its log, and check whether its machine is overloaded."
             )),
         ]);
-        return found;
+        return [.. found, .. CallFindings.Of(status)];
     }
 
     /// <summary>Examines the clock, the state and the disk of one replica's machine.</summary>

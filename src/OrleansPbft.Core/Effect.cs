@@ -138,7 +138,8 @@ internal readonly struct Effect
             To,
             _number,
             _subject as Batch,
-            _subject as string
+            _subject as string ?? (_subject as CallReport)?.ToString(),
+            _subject as CallReport
         );
 
     internal static Effect Persist(
@@ -190,6 +191,9 @@ internal readonly struct Effect
         string detail,
         long amount = 0
     ) => new(EffectKind.Report, detail, new Vote(0, view, sequence, default, default), default, amount, (byte)kind);
+
+    internal static Effect Report(ProtocolEventKind kind, View view, SequenceNumber sequence, CallReport call) =>
+        new(EffectKind.Report, call, new Vote(0, view, sequence, default, default), default, 0, (byte)kind);
 
     public override string ToString() =>
         Kind switch

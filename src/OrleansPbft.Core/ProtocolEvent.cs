@@ -220,6 +220,9 @@ internal enum IgnoreReason : byte
 /// store events.
 /// </param>
 /// <param name="Batch">The batch, with <see cref="ProtocolEventKind.Proposed"/>, PrePrepared and Executed.</param>
+/// <param name="Call">
+/// The calls, with <see cref="ProtocolEventKind.NotAgreed"/>, OutcomesDiffer, Outvoted and CallAbandoned.
+/// </param>
 internal readonly record struct ProtocolEvent(
     ProtocolEventKind Kind,
     View View,
@@ -228,7 +231,8 @@ internal readonly record struct ProtocolEvent(
     ReplicaId About,
     long RawValue,
     Batch? Batch,
-    string? Detail = null
+    string? Detail = null,
+    CallReport? Call = null
 )
 {
     /// <summary>How many requests were in the batch, were deferred, or were waiting when one was refused.</summary>

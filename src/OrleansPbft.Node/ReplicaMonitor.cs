@@ -26,6 +26,7 @@ internal sealed class ReplicaMonitor : ILoopObserver
     private readonly ReplicaResources _resources;
     private readonly ILogger _log;
     private readonly RejectCounter _rejects = new();
+    private readonly RecentCallProblems _callProblems = new();
     private readonly HealthTracker _health;
     private readonly PeerProgress _peers;
     private readonly LongestStep _longestStep;
@@ -118,7 +119,14 @@ internal sealed class ReplicaMonitor : ILoopObserver
             Disk = _resources.Disk?.Describe(_health.FlushTime, _loop.FlushWait),
             Divergence = _divergence,
             Storage = _hasStepped ? DescribeStorage() : null,
+            CallProblems = Array.ConvertAll(CallProblems, static problem => problem with { Cause = null }),
         };
+
+    /// <summary>
+    /// The recent call problems with their causes, which may quote state and are only for this silo's operator. Other
+    /// parties can ask for <see cref="Health"/>, which therefore leaves the causes out.
+    /// </summary>
+    public CallProblemDocument[] CallProblems => _callProblems.At(_context.Clock.Now);
 
     private ReplicaId Id => _context.Replica;
 
@@ -186,7 +194,7 @@ internal sealed class ReplicaMonitor : ILoopObserver
         if (effect.Kind == EffectKind.Accuse)
             OnAccused(effect.Evidence);
         else if (effect.Kind == EffectKind.Report)
-            OnReported(effect.Event);
+            OnReported(effect.Event, now);
         return null;
     }
 
@@ -278,12 +286,14 @@ internal sealed class ReplicaMonitor : ILoopObserver
             _log.Accused(Id, evidence);
     }
 
-    private void OnReported(in ProtocolEvent what)
+    private void OnReported(in ProtocolEvent what, Instant now)
     {
         if (what.Kind == ProtocolEventKind.Ignored)
             _ignored[(int)what.IgnoreReason]++;
         else if (what.Kind == ProtocolEventKind.RefusedBusy)
             _refusedBusy++;
+        else if (CallProblem.Of(what, now, isReplaying: !_hasStepped) is { } problem)
+            _callProblems.Add(problem);
         else if (what.Kind == ProtocolEventKind.StateRepaired)
             _repairs++;
         else if (what.Kind == ProtocolEventKind.StateDiverged)

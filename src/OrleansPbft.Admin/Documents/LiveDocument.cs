@@ -51,14 +51,14 @@ public sealed record LiveDocument
 [Experimental("PBFT902")]
 public sealed record LivePhaseDocument
 {
-    /// <summary>All phases in their order.</summary>
+    /// <summary>All phases in their order. Only batches with grain calls have the first.</summary>
     public static IReadOnlyList<string> Phases { get; } =
-    [SpanNames.PrePrepare, SpanNames.Prepare, SpanNames.Commit, SpanNames.Execute];
+    [SpanNames.Endorse, SpanNames.PrePrepare, SpanNames.Prepare, SpanNames.Commit, SpanNames.Execute];
 
     /// <summary>The replica's id.</summary>
     public required int Replica { get; init; }
 
-    /// <summary>One of <see cref="Phases"/>: pre-prepare, prepare, commit or execute.</summary>
+    /// <summary>One of <see cref="Phases"/>: endorse, pre-prepare, prepare, commit or execute.</summary>
     public required string Phase { get; init; }
 
     /// <summary>The median in microseconds.</summary>

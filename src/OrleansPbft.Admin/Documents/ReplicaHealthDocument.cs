@@ -65,6 +65,16 @@ public sealed record ReplicaHealthDocument
 
     /// <summary>The size and integrity of the replica's state. Null until the replica has started to run.</summary>
     public StateStorageDocument? Storage { get; init; }
+
+    /// <summary>
+    /// The newest problem of each <see cref="CallProblemDocument.Kind"/> in the last hour. A restart or a new epoch
+    /// empties the list. Only members of the cluster get its entries.
+    /// </summary>
+    public IReadOnlyList<CallProblemDocument> CallProblems
+    {
+        get => field ?? [];
+        init;
+    }
 }
 
 /// <summary>The size and integrity of one replica's stored state (docs/guides/storage.md).</summary>

@@ -127,7 +127,7 @@ public sealed record TracePhaseDocument
     public required int Replica { get; init; }
 
     /// <summary>
-    /// pre-prepare, prepare, commit, execute or reply. For a view change: suspect or change. For a checkpoint:
+    /// endorse, pre-prepare, prepare, commit, execute or reply. For a view change: suspect or change. For a checkpoint:
     /// stabilise.
     /// </summary>
     public required string Phase { get; init; }
@@ -157,6 +157,12 @@ public sealed record TraceMessageDocument
     public const string Lying = "lying";
 
     /// <summary>
+    /// A <see cref="Mark"/>: a draft or an endorsement differs from what was ordered. The sender may be correct, because
+    /// a grain that is not deterministic has different outcomes at correct replicas.
+    /// </summary>
+    public const string Differing = "differing";
+
+    /// <summary>
     /// A <see cref="Mark"/>: the message was retransmitted, because the first copy did not arrive in time.
     /// </summary>
     public const string Resent = "resent";
@@ -168,7 +174,8 @@ public sealed record TraceMessageDocument
     public const string Unseen = "unseen";
 
     /// <summary>
-    /// request, pre-prepare, prepare, commit, reply, checkpoint, suspect, view-change, new-view or forward.
+    /// request, forward, draft, endorsement, pre-prepare, prepare, commit, reply, checkpoint, suspect, view-change or
+    /// new-view.
     /// </summary>
     public required string Kind { get; init; }
 
@@ -190,8 +197,8 @@ public sealed record TraceMessageDocument
     public long? ArrivedUs { get; init; }
 
     /// <summary>
-    /// <see cref="Missing"/>, <see cref="Lying"/>, <see cref="Resent"/> or <see cref="Unseen"/>. Null for an ordinary
-    /// message.
+    /// <see cref="Missing"/>, <see cref="Lying"/>, <see cref="Differing"/>, <see cref="Resent"/> or
+    /// <see cref="Unseen"/>. Null for an ordinary message.
     /// </summary>
     public string? Mark { get; init; }
 

@@ -8,6 +8,7 @@ internal static class SpanNames
     public const string Relay = "relay";
     public const string Forward = "forward";
     public const string Order = "order";
+    public const string Endorse = "endorse";
     public const string Broadcast = "broadcast";
     public const string PrePrepare = "pre-prepare";
     public const string Prepare = "prepare";

@@ -95,7 +95,7 @@ internal sealed class Endorser(ReplicaContext context, ReplicatedState state, Se
                     ProtocolEventKind.NotAgreed,
                     Replica.View,
                     executed.Sequence,
-                    state.Describe(executed.Batch.Requests[accepted].Operations)
+                    state.ReportOf(executed.Batch.Requests[accepted].Operations)
                 )
             );
         if (LastTrial is not { } own || !own.IsOf(executed.Sequence, executed.Batch.DraftDigest))
@@ -183,7 +183,7 @@ internal sealed class Endorser(ReplicaContext context, ReplicatedState state, Se
                 kind,
                 Replica.View,
                 trial.Endorsement.Sequence,
-                $"{state.Describe(trial.Draft.Requests[request].Operations)}: {detail}"
+                state.ReportOf(trial.Draft.Requests[request].Operations, detail)
             )
         );
 }

@@ -107,7 +107,7 @@ internal sealed class ReadHandler(ReplicaContext context, ReplicatedState state,
                     ProtocolEventKind.CallAbandoned,
                     Replica.View,
                     default,
-                    $"{state.Describe(job.Read.Operations)}: {problem}"
+                    state.ReportOf(job.Read.Operations, problem)
                 )
             );
         else if (CanAnswer)

@@ -483,6 +483,10 @@ internal sealed class ReplicatedState
             + (operations.Length > MaxNamed ? $" and {operations.Length - MaxNamed} more" : "");
     }
 
+    /// <summary>Names the operations of a request or read for an event, with the cause of their problem.</summary>
+    internal CallReport ReportOf(ImmutableArray<ReadOnlyMemory<byte>> operations, string? cause = null) =>
+        new(Describe(operations), operations.Length, cause);
+
     private IEndorsedService? EndorsedServiceOf(ReadOnlySpan<byte> operation) =>
         Endorsed.Find(operation) is { } index ? (IEndorsedService)_services[index] : null;
 

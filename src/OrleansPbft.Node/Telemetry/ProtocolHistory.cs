@@ -85,13 +85,19 @@ internal sealed class ProtocolHistory
     /// <param name="id">
     /// A <see cref="TraceDocument.Id"/>, or <see cref="TraceDocument.Last"/> for the newest batch that holds a request.
     /// </param>
-    public TraceDocument? Find(string id)
+    /// <param name="isForOperator">
+    /// Whether the trace goes to this silo's operator. Only then do its events quote the results and state of grains.
+    /// </param>
+    public TraceDocument? Find(string id, bool isForOperator = false)
     {
         if (id == TraceDocument.Last)
-            return FindNewest() is { } newest ? Find(newest.Id) : null;
+            return FindNewest() is { } newest ? Find(newest.Id, isForOperator) : null;
         if (!TryParse(id, out var kind, out var key) || !IsKnown(kind, key))
             return null;
-        return Draw(Scope, kind, key).ToDocument(_events.Newest(EventsKept));
+        var events = _events.Newest(EventsKept);
+        if (!isForOperator)
+            events = Array.ConvertAll(events, static what => what with { Cause = null });
+        return Draw(Scope, kind, key).ToDocument(events);
     }
 
     /// <summary>Finds the newest batch that holds a request; null if there is none.</summary>

@@ -1,4 +1,5 @@
 using Microsoft.Extensions.Logging;
+using OrleansPbft.Admin;
 using OrleansPbft.Core;
 
 namespace OrleansPbft.Node;
@@ -96,6 +97,82 @@ internal static partial class ProtocolLog
         int operation,
         SequenceNumber sequence,
         ReplicaId other
+    );
+
+    /// <summary>Logs a grain call that the replicas did not all compute alike.</summary>
+    /// <param name="suppressed">How many such problems were left out since the last entry.</param>
+    public static void Write(
+        this ILogger log,
+        ReplicaId replica,
+        in ProtocolEvent what,
+        CallProblemDocument problem,
+        long suppressed
+    )
+    {
+        switch (what.Kind)
+        {
+            case ProtocolEventKind.NotAgreed:
+                log.NotAgreed(replica, problem.Call, what.Sequence, suppressed);
+                break;
+            case ProtocolEventKind.OutcomesDiffer:
+                log.OutcomesDiffer(replica, problem.Call, what.Sequence, problem.Cause);
+                break;
+            case ProtocolEventKind.Outvoted:
+                log.Outvoted(replica, problem.Call, what.Sequence, problem.Cause, suppressed);
+                break;
+            case ProtocolEventKind.CallAbandoned:
+                log.CallAbandoned(replica, problem.Call, problem.Cause, suppressed);
+                break;
+        }
+    }
+
+    [LoggerMessage(
+        2080,
+        LogLevel.Warning,
+        "{Replica} sees no agreement on {Call} at {Sequence}, so the call failed without effect. Similar entries left out: {Suppressed}"
+    )]
+    private static partial void NotAgreed(
+        this ILogger log,
+        ReplicaId replica,
+        string call,
+        SequenceNumber sequence,
+        long suppressed
+    );
+
+    [LoggerMessage(2081, LogLevel.Warning, "{Replica} compared the outcomes of {Call} at {Sequence}: {Cause}")]
+    private static partial void OutcomesDiffer(
+        this ILogger log,
+        ReplicaId replica,
+        string call,
+        SequenceNumber sequence,
+        string? cause
+    );
+
+    [LoggerMessage(
+        2082,
+        LogLevel.Warning,
+        "{Replica} was outvoted on {Call} at {Sequence}, and applied the agreed outcome: {Cause}. Similar entries left out: {Suppressed}"
+    )]
+    private static partial void Outvoted(
+        this ILogger log,
+        ReplicaId replica,
+        string call,
+        SequenceNumber sequence,
+        string? cause,
+        long suppressed
+    );
+
+    [LoggerMessage(
+        2083,
+        LogLevel.Warning,
+        "{Replica} could not finish {Call}: {Cause}. Similar entries left out: {Suppressed}"
+    )]
+    private static partial void CallAbandoned(
+        this ILogger log,
+        ReplicaId replica,
+        string call,
+        string? cause,
+        long suppressed
     );
 
     [LoggerMessage(2003, LogLevel.Information, "{Replica} fetches the state at {Sequence} from its peers")]

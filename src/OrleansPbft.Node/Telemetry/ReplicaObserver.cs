@@ -30,12 +30,14 @@ internal sealed class ReplicaObserver : ILoopObserver
     private readonly RequestTraces _requests;
     private readonly LeaderObserver _leader;
     private readonly MaintenanceSpans _maintenance;
+    private readonly CallProblemReporter _callProblems;
 
     // In the current iteration of the loop: which slots were executed, and when.
     private readonly List<(long After, long Last, long Began, long Ended)> _executions = [];
     private SequenceNumber _executedBefore; // the last executed sequence number before the current input
     private Instant _steppedAt; // the arrival time of the last input that the replica handled
     private View? _rotatesTo;
+    private bool _isReplaying = true; // the first iteration of the loop executes the journal
     private (Instant Began, Instant Ended)? _recovered;
 
     /// <summary>Prepares to observe a replica that has not started yet.</summary>
@@ -64,6 +66,7 @@ internal sealed class ReplicaObserver : ILoopObserver
         _requests = new(_source, beginsTraces: false);
         _maintenance = new(_timelines, cluster, metrics, AddLinksTo);
         _leader = new(id);
+        _callProblems = new(id, metrics, _events, log);
     }
 
     // True if a history, a metric or a span needs the durations of phases.
@@ -109,6 +112,8 @@ internal sealed class ReplicaObserver : ILoopObserver
     {
         if (arrival.Input.Kind != InputKind.None && _machine.LastExecuted > _executedBefore)
             OnExecuted(_executedBefore, _machine.LastExecuted, now, _clock.Now);
+        if (TimesSlots)
+            TimeTrials(effects, now);
         if (_recovered is not { } recovered)
             return;
         _recovered = null;
@@ -177,7 +182,11 @@ internal sealed class ReplicaObserver : ILoopObserver
     /// <summary>The names of the cluster's services, for the names of spans.</summary>
     public IReadOnlyList<string>? Services { get; init; }
 
-    public void OnPerformed() => _executions.Clear();
+    public void OnPerformed()
+    {
+        _executions.Clear();
+        _isReplaying = false;
+    }
 
     /// <summary>
     /// Records which slots the replica executed while it handled one input, and when. The replica's Executed events
@@ -191,7 +200,17 @@ internal sealed class ReplicaObserver : ILoopObserver
     {
         switch (what.Kind)
         {
-            case ProtocolEventKind.None or ProtocolEventKind.Proposed:
+            case ProtocolEventKind.None
+            or ProtocolEventKind.Proposed
+            or ProtocolEventKind.TrialStarted
+            or ProtocolEventKind.Endorsed:
+                return;
+            case ProtocolEventKind.NotAgreed
+            or ProtocolEventKind.OutcomesDiffer
+            or ProtocolEventKind.Outvoted
+            or ProtocolEventKind.CallAbandoned:
+                if (CallProblem.Of(what, now, _isReplaying) is { } problem)
+                    _callProblems.Report(what, problem, now);
                 return;
             case ProtocolEventKind.PrePrepared
             or ProtocolEventKind.Prepared
@@ -279,20 +298,53 @@ internal sealed class ReplicaObserver : ILoopObserver
             return;
         if (!_metrics.TimesPhases && phase.Trace == default)
             return;
-        var name = LivePhaseDocument.Phases[what.Kind - ProtocolEventKind.PrePrepared];
+        var name = LivePhaseDocument.Phases[SlotPhase.IndexOf(what.Kind)];
         _metrics.OnPhase(_id.Index, name, TimeSpan.FromMicroseconds(phase.Ended - phase.Began));
         if (phase.Trace == default)
             return;
 
-        // The first phase begins with a message of another process, which makes its span a consumer.
-        var span = SlotSpans.Write(
-            _id,
-            name,
-            what.Kind == ProtocolEventKind.PrePrepared ? ActivityKind.Consumer : ActivityKind.Internal,
-            phase
-        );
-        if (what.Kind == ProtocolEventKind.Executed && span is not null && Calls is not null)
-            SlotSpans.WriteCalls(_id, span, Calls.CallsIn(what.Sequence.Value), _clock.Now);
+        // The pre-prepare phase begins with a message of another process, which makes its span a consumer.
+        var kind = what.Kind == ProtocolEventKind.PrePrepared ? ActivityKind.Consumer : ActivityKind.Internal;
+        var isExecution = what.Kind == ProtocolEventKind.Executed;
+        SlotSpans.Write(_id, name, kind, phase, notAgreed: isExecution ? FindNotAgreed(what.Batch) : null);
+        if (isExecution)
+            WriteTrialSpans(what.Sequence);
+    }
+
+    private static Request? FindNotAgreed(Batch? batch) =>
+        batch?.Outcome is { FailsNext: true } agreed ? batch.Requests[agreed.Outcomes.Length] : null;
+
+    /// <summary>
+    /// Records the start and the end of trials in the step that reports them. A trial runs on another thread, and may
+    /// be over before the journal is flushed and the events reach <see cref="OnReported"/>.
+    /// </summary>
+    private void TimeTrials(ReadOnlySpan<Effect> effects, Instant stepBegan)
+    {
+        foreach (ref readonly var effect in effects)
+        {
+            if (effect.Kind != EffectKind.Report)
+                continue;
+            var what = effect.Event;
+            if (what.Kind == ProtocolEventKind.TrialStarted)
+                _timelines.OnTrialStarted(what.Sequence, what.Digest, stepBegan);
+            else if (
+                what.Kind == ProtocolEventKind.Endorsed
+                && _timelines.OnTrialEnded(what.Sequence, stepBegan) is { } took
+            )
+                _metrics.OnPhase(_id.Index, SpanNames.Endorse, took);
+        }
+    }
+
+    /// <summary>
+    /// Writes the spans of an executed batch's trial, and of the grain calls in that trial. They cannot be written when
+    /// the trial ends, because their trace context comes only with the proposal.
+    /// </summary>
+    private void WriteTrialSpans(SequenceNumber sequence)
+    {
+        if (_timelines.FindTrial(sequence) is not { } trial)
+            return;
+        if (SlotSpans.Write(_id, SpanNames.Endorse, ActivityKind.Internal, trial) is { } span && Calls is not null)
+            SlotSpans.WriteCalls(_id, span, Calls.CallsIn(sequence.Value), _clock.Now);
     }
 
     /// <summary>When the current iteration of the loop executed a slot; default if it did not.</summary>

@@ -21,7 +21,7 @@ internal static class ClusterApi
             );
         group
             .MapGet(StatusDocument.Path, static (SiloServices silo, CancellationToken cancelled) =>
-                silo.Status.ReadAsync(cancelled)
+                silo.ReadOperatorStatusAsync(cancelled)
             )
             .WithSummary("The status that each replica reports.");
         if (links is not null)
@@ -48,6 +48,28 @@ internal static class ClusterApi
             );
     }
 
+    /// <summary>Gets the status of all replicas, with the details that only this silo's operator may see.</summary>
+    public static async Task<StatusDocument> ReadOperatorStatusAsync(
+        this SiloServices silo,
+        CancellationToken cancelled
+    )
+    {
+        var status = await silo.Status.ReadAsync(cancelled);
+        return status with { Replicas = [.. status.Replicas.Select(replica => WithCauses(replica, silo))] };
+    }
+
+    /// <summary>
+    /// Adds the causes of call problems to the status of a replica in this process. The replica's grain leaves the
+    /// causes out, because they quote state, and other silos can call that grain too.
+    /// </summary>
+    private static ReplicaStatusDocument WithCauses(ReplicaStatusDocument replica, SiloServices silo) =>
+        replica.Health is { } health && silo.Nodes.All.FirstOrDefault(host => host.Id.Index == replica.Id) is { } own
+            ? replica with
+            {
+                Health = health with { CallProblems = own.Monitor.CallProblems },
+            }
+            : replica;
+
     private static ContentHttpResult DescribeCluster(SiloServices silo) =>
         TypedResults.Text(silo.Cluster.Info.ToJson(), "application/json");
 
@@ -59,6 +81,9 @@ internal static class ClusterApi
             return missing;
         var replica = await silo.Status.ReadAsync(cluster, new(id), context.RequestAborted);
         var caller = Caller.Of(context);
+        if (caller.IsOperator)
+            return TypedResults.Ok(WithCauses(replica, silo));
+
         // Members (the organisations that run replicas) may see private details. The configuration lists client keys
         // with names, and a key with a member's name belongs to that member's silo and command-line tool.
         var isMember =
@@ -66,7 +91,7 @@ internal static class ClusterApi
             && current.Clients.Any(client =>
                 client.Key.ClientId == caller.Client && current.Find(client.Name) is not null
             );
-        return TypedResults.Ok(caller.IsOperator || isMember ? replica : WithoutPrivate(replica));
+        return TypedResults.Ok(isMember ? replica : WithoutPrivate(replica));
     }
 
     private static async Task<IResult> ReadLogAsync(int id, SiloServices silo, CancellationToken cancelled)
@@ -95,6 +120,7 @@ internal static class ClusterApi
                 Health = health with
                 {
                     Divergence = health.Divergence is { } found ? found with { Names = null } : null,
+                    CallProblems = [],
                     Peers = [.. health.Peers.Select(static peer => peer with { LinkProblem = null })],
                 },
             };

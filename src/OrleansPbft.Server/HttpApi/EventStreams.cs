@@ -41,7 +41,7 @@ internal sealed class EventStreams : IDisposable
         _stopping = lifetime.ApplicationStopping;
         _maxStreams = http.MaxEventStreams;
         _status = new(Interval, time, async () =>
-            Encode(await silo.Status.ReadAsync(_stopping), StatusJson.Default.StatusDocument)
+            Encode(await silo.ReadOperatorStatusAsync(_stopping), StatusJson.Default.StatusDocument)
         );
         _live = new(LiveInterval, time, () =>
             Task.FromResult(Encode(History.Measure(), TraceJson.Default.LiveDocument))

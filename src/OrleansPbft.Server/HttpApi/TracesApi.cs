@@ -72,7 +72,7 @@ internal static class TracesApi
         var history = silo.History;
         if (RefuseWithoutRecorder(history) is { } off)
             return off;
-        var known = history.Find(id);
+        var known = history.Find(id, isForOperator: true);
         var remote = await silo.OtherSilos.FindAsync(known?.Id ?? id, cancelled);
         if (known is not null || remote.Length > 0)
             return TypedResults.Ok(TraceMerge.Join([.. remote.Prepend(known).OfType<TraceDocument>()]));

@@ -36,6 +36,7 @@ internal sealed class ArrowBuilder(DiagramScope scope)
     /// <param name="findLie">
     /// Describes what is false in a received message, or returns null if the message is correct.
     /// </param>
+    /// <param name="lieMark">The mark of a message that <paramref name="findLie"/> describes.</param>
     public void AddBetween(
         string kind,
         int from,
@@ -44,14 +45,15 @@ internal sealed class ArrowBuilder(DiagramScope scope)
         MessageExchange? receiver,
         long view = 0,
         long dueAt = 0,
-        Func<ReceivedMessage, string?>? findLie = null
+        Func<ReceivedMessage, string?>? findLie = null,
+        string lieMark = TraceMessageDocument.Lying
     )
     {
         var own = sender?.Own is { } sent && sent.View == view ? sent : default;
         var resentAt = DiagramScope.Earlier(own.ResentAt, sender?.Peers[to].ResentAt ?? 0);
         var arrival = receiver?.Peers[from] is { } received && received.View == view ? received : default;
         if (arrival.At != 0)
-            AddArrived(kind, from, to, own.At, resentAt, arrival, findLie?.Invoke(arrival));
+            AddArrived(kind, from, to, own.At, resentAt, arrival, findLie?.Invoke(arrival), lieMark);
         else
             AddAwaited(kind, from, to, own.At, dueAt);
     }
@@ -86,12 +88,13 @@ internal sealed class ArrowBuilder(DiagramScope scope)
         long sentAt,
         long resentAt,
         in ReceivedMessage arrival,
-        string? lie
+        string? lie,
+        string lieMark
     )
     {
         var isResent = resentAt != 0 && arrival.At >= resentAt;
         var mark =
-            lie is not null ? TraceMessageDocument.Lying
+            lie is not null ? lieMark
             : !scope.IsHosted(from) ? TraceMessageDocument.Unseen
             : isResent ? TraceMessageDocument.Resent
             : null;

@@ -80,7 +80,7 @@ internal sealed class SlotDiagram
             Kind = TraceDocument.RequestKind,
             View = _view.Number,
             Sequence = sequence,
-            Title = $"n {sequence} in view {_view.Number}: {DescribeBatch(client)}",
+            Title = $"n {sequence} in view {_view.Number}: {DescribeBatch(client)}{Failure}",
             Primary = _primary,
             Digest = DigestStart.Show(_agreed),
             Requests = Batch?.Requests,
@@ -95,6 +95,8 @@ internal sealed class SlotDiagram
         {
             if (to == _primary)
                 continue;
+            if (Batch?.Trial is { OrderedDraft: not 0 } ordered)
+                AddEndorsement(diagram.Arrows, to, ordered);
             if (_views.Length == 0)
                 AddProposal(diagram.Arrows, to);
             else
@@ -182,6 +184,8 @@ internal sealed class SlotDiagram
     /// </summary>
     private string Called => GrainCall.NameIn(Batch!.Operation, withKey: false) is { } name ? $": {name}" : "";
 
+    private string Failure => Batch is { Trial.HasFailure: true } ? "; a request was not agreed" : "";
+
     private static string? SampledTraceOf(string? traceParent) =>
         ActivityContext.TryParse(traceParent, null, out var trace)
         && trace.TraceFlags.HasFlag(ActivityTraceFlags.Recorded)
@@ -233,6 +237,35 @@ internal sealed class SlotDiagram
                     arrows.Add("forward", sender.Index, i, 0, request.ForwardedAt, TraceMessageDocument.Unseen);
             }
         }
+    }
+
+    /// <summary>
+    /// Adds the draft to a backup, and the backup's endorsement. An endorsement is never due: the primary needs only
+    /// f + 1, and a backup that can already execute the batch does not try it any more.
+    /// </summary>
+    private void AddEndorsement(ArrowBuilder arrows, int backup, TrialTimeline ordered)
+    {
+        var (atPrimary, atBackup) = (_slots[_primary]?.Trial, _slots[backup]?.Trial);
+        arrows.AddBetween(
+            "draft",
+            _primary,
+            backup,
+            atPrimary?.Drafts,
+            atBackup?.Drafts,
+            _view.Number,
+            findLie: draft => draft.Content == ordered.OrderedDraft ? null : "another draft was ordered",
+            lieMark: TraceMessageDocument.Differing
+        );
+        arrows.AddBetween(
+            "endorsement",
+            backup,
+            _primary,
+            atBackup?.Endorsements,
+            atPrimary?.Endorsements,
+            _view.Number,
+            findLie: endorsement => ordered.IsAccepted(endorsement.Content) ? null : "an outcome was not accepted",
+            lieMark: TraceMessageDocument.Differing
+        );
     }
 
     private void AddProposal(ArrowBuilder arrows, int to)
@@ -357,9 +390,14 @@ internal sealed class SlotDiagram
     {
         var proposal = slot.Proposals.Peers[_scope.Cluster.PrimaryOf(new(slot.View)).Index];
         var began = proposal.At != 0 && proposal.View == slot.View ? proposal.At : slot.PrePreparedAt;
-        // At the primary, this phase includes the time that the request waited to be ordered.
+        var trial = slot.Trial;
+        if (trial.IsOfOrderedDraft)
+            diagram.AddPhase(replica, SpanNames.Endorse, trial.BeganAt, trial.EndedAt);
+
+        // At the primary, the pre-prepare phase includes the wait for the proposal: since the end of its trial, or
+        // since the request's arrival if there was no trial.
         if (replica == _primary)
-            began = DiagramScope.Earlier(began, _requests[replica].ArrivedAt);
+            began = DiagramScope.Earlier(began, trial.IsOfOrderedDraft ? trial.EndedAt : _requests[replica].ArrivedAt);
         diagram.AddPhase(replica, "pre-prepare", began, slot.PrePreparedAt);
         var isCommittedUnprepared = slot is { PreparedAt: 0, CommittedAt: not 0 }; // by the votes of others
         if (!isCommittedUnprepared)

@@ -24,7 +24,7 @@ internal static class EventFormatter
     /// <summary>Describes an event, as a sentence without its subject.</summary>
     public static string Say(in RecordedEvent what)
     {
-        var text = SayOnce(what);
+        var text = what.Cause is null ? SayOnce(what) : $"{SayOnce(what)}: {what.Cause}";
         return what.Suppressed > 0 ? $"{text} (and {what.Suppressed} more like this since the last report)" : text;
     }
 
@@ -90,6 +90,11 @@ internal static class EventFormatter
             EventKind.Accused => $"accuses replica {what.About} of {Say((EvidenceKind)what.Amount)}{Place(what)}",
             EventKind.MadeFaulty => $"has an injected fault: {what.Detail}",
             EventKind.Healed => "was healed",
+            EventKind.NotAgreed =>
+                $"sees no agreement on {what.Detail} at n {what.Sequence}, so the call failed without effect",
+            EventKind.OutcomesDiffer => $"compared the outcomes of {what.Detail} at n {what.Sequence}",
+            EventKind.Outvoted => $"was outvoted on {what.Detail} at n {what.Sequence}, and applied the agreed outcome",
+            EventKind.CallAbandoned => $"could not finish {what.Detail}",
             EventKind.AnsweredDifferently =>
                 $"answered operation {what.Amount} of a request at n {what.Sequence} differently from replica {what.About}. "
                     + "If neither is faulty, the service is not deterministic: it may use only the command, its state and the context",
@@ -122,6 +127,10 @@ internal static class EventFormatter
             or EventKind.AnsweredDifferently
             or EventKind.Halted => EventDocument.Fault,
             EventKind.RefusedBusy
+            or EventKind.NotAgreed
+            or EventKind.OutcomesDiffer
+            or EventKind.Outvoted
+            or EventKind.CallAbandoned
             or EventKind.TransferStarted
             or EventKind.DonorDropped
             or EventKind.Suspected

@@ -1,3 +1,5 @@
+using OrleansPbft.Admin;
+
 namespace OrleansPbft.Node;
 
 /// <summary>Keeps the newest events of all replicas of this process, in order of time. Thread-safe.</summary>
@@ -112,6 +114,24 @@ internal sealed class ReplicaEvents(ReplicaId replica, EventLog log)
             return true;
         }
     }
+
+    /// <summary>Adds an event about a grain call. The caller limits their rate.</summary>
+    public void AddCallProblem(EventKind kind, Instant at, long view, CallProblemDocument problem, long suppressed) =>
+        log.Add(
+            new(
+                0,
+                at.Microseconds,
+                replica.Index,
+                kind,
+                view,
+                problem.Sequence,
+                0,
+                0,
+                suppressed,
+                problem.Call,
+                problem.Cause
+            )
+        );
 
     /// <summary>
     /// Decides whether to add an event now, and returns how many events of its kind were suppressed since the last

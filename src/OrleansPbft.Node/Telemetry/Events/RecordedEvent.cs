@@ -26,6 +26,10 @@ internal enum EventKind : byte
     DifferenceFound = ProtocolEventKind.DifferenceFound,
     StateDamaged = ProtocolEventKind.StateDamaged,
     StateRepaired = ProtocolEventKind.StateRepaired,
+    CallAbandoned = ProtocolEventKind.CallAbandoned,
+    Outvoted = ProtocolEventKind.Outvoted,
+    NotAgreed = ProtocolEventKind.NotAgreed,
+    OutcomesDiffer = ProtocolEventKind.OutcomesDiffer,
     Accused = 64,
     Rotated,
     MadeFaulty,
@@ -48,6 +52,7 @@ internal enum EventKind : byte
 /// <param name="Suppressed">
 /// How many events of this kind the replica has left out of the log since it last logged the kind.
 /// </param>
+/// <param name="Cause">The cause of a call's problem. It may quote state, and is only for this silo's operator.</param>
 internal readonly record struct RecordedEvent(
     long Id,
     long At,
@@ -58,5 +63,6 @@ internal readonly record struct RecordedEvent(
     int About,
     long Amount,
     long Suppressed = 0,
-    string? Detail = null
+    string? Detail = null,
+    string? Cause = null
 );

@@ -48,6 +48,7 @@ internal sealed class ReplicaMetrics : IDisposable
     private readonly Counter<long> _ignored;
     private readonly Counter<long> _busy;
     private readonly Counter<long> _deferred;
+    private readonly Counter<long> _callProblems;
     private readonly Counter<long> _accusations;
     private readonly Counter<long> _resent;
     private readonly Counter<long> _suspicions;
@@ -61,7 +62,7 @@ internal sealed class ReplicaMetrics : IDisposable
     {
         _phases = Seconds(
             "pbft.phase.duration",
-            "How long a slot was in a phase, by phase: pre-prepare, prepare, commit, execute."
+            "How long a slot was in a phase, by phase: endorse, pre-prepare, prepare, commit, execute."
         );
         _batchSizes = Meter.CreateHistogram(
             "pbft.batch.size",
@@ -81,6 +82,11 @@ internal sealed class ReplicaMetrics : IDisposable
             "pbft.requests.deferred",
             "{request}",
             "Times that a request had to wait for a later batch, because its client had caused enough work."
+        );
+        _callProblems = Counter(
+            "pbft.call.problems",
+            "{request}",
+            "Requests with a grain call that the replicas did not all compute alike, by problem: not-agreed, outvoted, abandoned."
         );
         _accusations = Counter(
             "pbft.accusations",
@@ -304,6 +310,9 @@ internal sealed class ReplicaMetrics : IDisposable
     public void OnRefusedBusy(int replica) => _busy.Add(1, ReplicaTags[replica]);
 
     public void OnDeferred(int replica, long requests) => _deferred.Add(requests, ReplicaTags[replica]);
+
+    public void OnCallProblem(int replica, string kind) =>
+        _callProblems.Add(1, ReplicaTags[replica], new("pbft.problem", kind));
 
     public void OnAccusation(int replica, EvidenceKind kind) =>
         _accusations.Add(1, ReplicaTags[replica], new("pbft.evidence", kind.ToString()));

@@ -134,10 +134,45 @@ internal sealed class ReplicaTimelines
             // final, so it is not recorded as a retransmission.
             if (message.Kind == InputKind.Suspect && exchange?.Own.At > 0)
                 return;
-            if (effect.Kind == EffectKind.Broadcast)
+            if (effect.Kind == EffectKind.Broadcast || message.Kind == InputKind.Endorsement)
                 exchange?.Own.OnSent(at, about, content);
             else if (sender == Replica || message.Kind == InputKind.PrePrepare)
                 exchange?.Peers[effect.To.Index].OnResent(at);
+        }
+    }
+
+    /// <summary>Records that the replica begins to try a draft, for the slot that it will execute next.</summary>
+    public void OnTrialStarted(SequenceNumber sequence, Digest draft, Instant now)
+    {
+        lock (_gate)
+            _slots.At(sequence.Value, sequence.Value)?.Trial.OnStarted(draft, now.Microseconds);
+    }
+
+    /// <summary>Records the end of a trial. Returns its duration, or null if its start was not recorded.</summary>
+    public TimeSpan? OnTrialEnded(SequenceNumber sequence, Instant now)
+    {
+        lock (_gate)
+        {
+            if (_slots.Find(sequence.Value)?.Trial is not { BeganAt: not 0, EndedAt: 0 } trial)
+                return null;
+            trial.EndedAt = now.Microseconds;
+            Rates?.AddPhase(
+                SlotPhase.IndexOf(ProtocolEventKind.Endorsed),
+                trial.EndedAt,
+                trial.EndedAt - trial.BeganAt
+            );
+            return now.Since(new(trial.BeganAt));
+        }
+    }
+
+    /// <summary>Finds the replica's trial of a slot's batch; null if the replica has finished no such trial.</summary>
+    public SlotPhase? FindTrial(SequenceNumber sequence)
+    {
+        lock (_gate)
+        {
+            return _slots.Find(sequence.Value) is { Trial: { IsOfOrderedDraft: true, EndedAt: not 0 } trial } slot
+                ? slot.PhaseBetween(trial.BeganAt, trial.EndedAt)
+                : null;
         }
     }
 
@@ -162,7 +197,7 @@ internal sealed class ReplicaTimelines
                 return null;
             var phase = slot.OnPhaseEnded(what, execution, now.Microseconds);
             if (phase.Began != 0)
-                Rates?.AddPhase(what.Kind - ProtocolEventKind.PrePrepared, phase.Ended, phase.Ended - phase.Began);
+                Rates?.AddPhase(SlotPhase.IndexOf(what.Kind), phase.Ended, phase.Ended - phase.Began);
             if (
                 _requests is not null
                 && what is { Kind: ProtocolEventKind.Executed, Batch: { Requests.IsEmpty: false } batch }
@@ -340,6 +375,8 @@ internal sealed class ReplicaTimelines
         kind
             is InputKind.Vote
                 or InputKind.Request
+                or InputKind.Draft
+                or InputKind.Endorsement
                 or InputKind.PrePrepare
                 or InputKind.Checkpoint
                 or InputKind.Suspect
@@ -403,6 +440,21 @@ internal sealed class ReplicaTimelines
                 )
                     return default;
                 return (proposed.Proposals, proposal.Sender, proposal.View.Number, DigestStart.Of(proposal.Digest));
+            case InputKind.Draft:
+                // Only the current primary's draft counts, so that no other replica can overwrite the record.
+                var draft = message.Draft;
+                if (
+                    draft.Sender != _cluster.PrimaryOf(draft.View)
+                    || (draft.Sender != Replica && draft.View.Number != _view)
+                    || _slots.At(draft.Sequence.Value, _executed) is not { } drafted
+                    || drafted.IsOverBefore(draft.View.Number)
+                )
+                    return default;
+                drafted.Trial.View = draft.View.Number;
+                return (drafted.Trial.Drafts, draft.Sender, draft.View.Number, DigestStart.Of(draft.Batch.Digest));
+            case InputKind.Endorsement when _slots.Find(message.Endorsement.Sequence.Value) is { Trial: var trial }:
+                var endorsement = message.Endorsement;
+                return (trial.Endorsements, endorsement.Sender, trial.View, TrialTimeline.ContentOf(endorsement));
             case InputKind.Checkpoint when message.Checkpoint.Sequence.Value % _checkpointInterval == 0:
                 return (
                     _checkpoints.At(message.Checkpoint.Sequence.Value, _executed)?.Checkpoints,

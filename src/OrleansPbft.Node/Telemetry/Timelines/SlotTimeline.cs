@@ -25,6 +25,8 @@ internal sealed class SlotTimeline(int replicas) : Timeline
 
     public MessageExchange Commits { get; private set; } = new(replicas);
 
+    public TrialTimeline Trial { get; private set; } = new(replicas);
+
     /// <summary>The view in which the slot reached its current phase.</summary>
     public long View { get; set; }
 
@@ -132,6 +134,7 @@ internal sealed class SlotTimeline(int replicas) : Timeline
 
         if (what.Batch is { } batch)
         {
+            Trial.OnOrdered(batch);
             Requests = batch.Requests.Length;
             if (Requests > 0)
             {
@@ -157,6 +160,7 @@ internal sealed class SlotTimeline(int replicas) : Timeline
         copy.Proposals = Proposals.Copy();
         copy.Prepares = Prepares.Copy();
         copy.Commits = Commits.Copy();
+        copy.Trial = Trial.Copy();
         copy._operation = [.. _operation];
         return copy;
     }
@@ -166,6 +170,7 @@ internal sealed class SlotTimeline(int replicas) : Timeline
         Proposals.Clear();
         Prepares.Clear();
         Commits.Clear();
+        Trial.Clear();
         View = 0;
         PhaseBeganAt = 0;
         PrePreparedAt = 0;
@@ -199,4 +204,9 @@ internal readonly record struct SlotPhase(
     int BatchSize,
     long Began,
     long Ended
-);
+)
+{
+    /// <summary>The position in <see cref="Admin.LivePhaseDocument.Phases"/> of the phase that an event ends.</summary>
+    public static int IndexOf(ProtocolEventKind end) =>
+        end == ProtocolEventKind.Endorsed ? 0 : 1 + (end - ProtocolEventKind.PrePrepared);
+}

@@ -1,5 +1,6 @@
 using System.Diagnostics;
 using OrleansPbft.Client;
+using OrleansPbft.Core;
 
 namespace OrleansPbft.Node;
 
@@ -11,6 +12,7 @@ internal static class SlotSpans
 {
     /// <summary>Writes a span; returns null if nobody records it.</summary>
     /// <param name="name">One of <see cref="SpanNames"/>.</param>
+    /// <param name="notAgreed">A request on which the replicas did not agree. It makes the span an error.</param>
     public static Activity? Write(
         ReplicaId replica,
         string name,
@@ -18,7 +20,8 @@ internal static class SlotSpans
         in SlotPhase phase,
         ActivityLink[]? links = null,
         string grain = GrainNames.Replica,
-        string? operation = null
+        string? operation = null,
+        Request? notAgreed = null
     )
     {
         var span = Spans.Begin(
@@ -38,17 +41,19 @@ internal static class SlotSpans
         span.SetTag(PbftTelemetry.Sequence, phase.Sequence);
         span.SetTag(PbftTelemetry.BatchSize, phase.BatchSize);
         span.SetTag(PbftTelemetry.Digest, DigestStart.Show(phase.Digest));
+        if (notAgreed is not null)
+            MarkNotAgreed(span, notAgreed);
         Spans.End(span, new Instant(phase.Ended).ToDateTimeOffset());
         return span;
     }
 
     /// <summary>
-    /// Writes a span for each call of a replicated grain, as a child of the caller's span or of the execution's span.
+    /// Writes a span for each call of a replicated grain, as a child of the caller's span or of the trial's span.
     /// </summary>
     /// <remarks>The spans contain neither grain keys nor error messages, which may be personal data.</remarks>
-    public static void WriteCalls(ReplicaId replica, Activity execution, IEnumerable<GrainCallTrace> calls, Instant now)
+    public static void WriteCalls(ReplicaId replica, Activity trial, IEnumerable<GrainCallTrace> calls, Instant now)
     {
-        List<ActivityContext> parents = [execution.Context];
+        List<ActivityContext> parents = [trial.Context];
         foreach (var call in calls.Where(call => call.Depth < parents.Count))
         {
             var began = now.ToDateTimeOffset() - Stopwatch.GetElapsedTime(call.Began);
@@ -67,5 +72,15 @@ internal static class SlotSpans
                 span.SetStatus(ActivityStatusCode.Error);
             Spans.End(span, began + Stopwatch.GetElapsedTime(call.Began, call.Ended));
         }
+    }
+
+    private static void MarkNotAgreed(Activity span, Request request)
+    {
+        var methods = request
+            .Operations.Select(static operation => GrainCall.NameIn(operation.Span, withKey: false) ?? "an operation")
+            .Distinct();
+        var calls = CallProblem.Sanitize(string.Join(", ", methods));
+        span.SetStatus(ActivityStatusCode.Error, $"The replicas did not agree on {calls}.");
+        span.SetTag(PbftTelemetry.ErrorType, nameof(OperationStatus.NotAgreed)).SetTag(PbftTelemetry.Call, calls);
     }
 }

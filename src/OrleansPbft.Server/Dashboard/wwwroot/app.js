@@ -84,6 +84,7 @@ function showStatus(status) {
   ledger.update(status);
   store.update(status.service);
   grains.update(status.service);
+  grains.showProblems(status.replicas);
   members.update(status.service);
 }
 

@@ -2,6 +2,7 @@
 
 import { byId, el, letterScale, replace, setAttribute, setText, svg } from './dom.js';
 import { count, duration, rate, timeOfDay } from './format.js';
+import { phaseNames } from './kinds.js';
 
 const height = 150;
 const margin = { left: 60, right: 12, top: 10, bottom: 20 };
@@ -136,8 +137,6 @@ function niceCeiling(value) {
   return [1, 2, 5, 10].find((factor) => factor * power >= value * 0.999) * power;
 }
 
-const phaseOrder = ['pre-prepare', 'prepare', 'commit', 'execute', 'reply'];
-
 /**
  * A replica's phase is marked as slow if its 99th percentile exceeds both slowFactor times that of the median replica
  * and slowLeastUs microseconds.
@@ -148,7 +147,7 @@ const slowLeastUs = 1000;
 const slowLeastCount = 20;
 
 function showPhases(phases) {
-  const names = [...new Set(phases.map((phase) => phase.phase))].sort((a, b) => phaseOrder.indexOf(a) - phaseOrder.indexOf(b));
+  const names = [...new Set(phases.map((phase) => phase.phase))].sort((a, b) => phaseNames.indexOf(a) - phaseNames.indexOf(b));
   const replicas = [...new Set(phases.map((phase) => phase.replica))].sort((a, b) => a - b);
   const medians = new Map(names.map((name) => {
     const times = phases.filter((phase) => phase.phase === name).map((phase) => phase.p99Us).sort((a, b) => a - b);

@@ -7,10 +7,16 @@ import { count, timeOfDay } from './format.js';
 const refreshMs = 2000;
 const shownOperations = 50;
 const textTypes = new Set(['String', 'Char', 'Guid', 'DateTime', 'DateTimeOffset', 'DateOnly', 'TimeOnly', 'TimeSpan', 'Uri', 'ClientId']);
+const problemTexts = {
+  'not-agreed': (call) => `The replicas did not agree on ${call}, so it failed without effect.`,
+  outvoted: (call, replica) => `Replica ${replica} was outvoted on ${call}, and applied the agreed outcome.`,
+  abandoned: (call, replica) => `Replica ${replica} could not finish ${call}.`,
+};
 
 export class GrainsPanel {
   #types = null; // the grain types; null until they are first requested
   #keys = [];
+  #problems = ''; // the listed problems, as JSON
   #newest = null; // identifies the newest listed operation, by its sequence number and its position in the batch
   #sequence = null; // the sequence number whose message diagram (trace) is shown
 
@@ -45,6 +51,21 @@ export class GrainsPanel {
       setInterval(() => this.#attempt(() => this.#refresh()), refreshMs);
       await this.#showType();
     });
+  }
+
+  /** Lists the recent calls that the replicas did not compute alike. A failure that several replicas report is listed once. */
+  showProblems(replicas) {
+    const reports = replicas.flatMap(({ id, health }) => (health?.callProblems ?? [])
+      .filter((problem) => problem && Object.hasOwn(problemTexts, problem.kind))
+      .map((problem) => ({ ...problem, replica: id, text: problemTexts[problem.kind](problem.call, id) })));
+    const problems = [...Map.groupBy(reports, (report) => report.text).values()].map((same) => same.find((report) => report.cause) ?? same[0]);
+    const listed = JSON.stringify(problems);
+    if (listed === this.#problems) return; // drawing them again would take the focus from a link
+    this.#problems = listed;
+    replace(byId('call-problems'), ...problems.map(({ at, text, sequence, replica, cause }) => el('li', {},
+      `${timeOfDay(at).slice(0, 8)} ${text} `,
+      sequence > 0 ? el('button', { type: 'button', class: 'link', title: 'Show the trace', onclick: () => this.on.pick(sequence) }, `n ${sequence}`) : null,
+      cause ? el('div', { class: 'mono' }, `Replica ${replica} says: ${cause}`) : null)));
   }
 
   /** Lists the grain calls that a batch executed, below that batch's diagram. */

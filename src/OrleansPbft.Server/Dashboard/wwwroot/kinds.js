@@ -4,6 +4,8 @@
 export const messageKinds = {
   request: 'The client sends its request to the primary. After a time-out it sends it to all replicas.',
   forward: 'A backup passes a request on to the primary, and starts a timer for it.',
+  draft: 'The primary asks all replicas to try the grain calls. A trial runs on a copy of the state, and changes nothing.',
+  endorsement: 'Each replica signs the results and writes of its trial. The primary proposes the outcome that f + 1 have signed. A call without such an outcome fails.',
   'pre-prepare': 'The primary gives the request a sequence number, and tells all backups.',
   prepare: 'Each backup says which proposal it got. With a quorum for the same one it is prepared. No other proposal can then get this sequence number in this view.',
   commit: 'Each replica says that it is prepared. With a quorum the order is final, even if the view changes.',
@@ -14,12 +16,13 @@ export const messageKinds = {
   'new-view': 'The next primary sends a quorum of these lists, and the order that follows from them. Each backup checks it before it follows.',
 };
 
-export const phaseNames = ['pre-prepare', 'prepare', 'commit', 'execute', 'reply'];
+export const phaseNames = ['endorse', 'pre-prepare', 'prepare', 'commit', 'execute', 'reply'];
 
 /** The symbol on the arrow of a marked message, for people who cannot tell colours or dashes apart. */
 export const marks = {
   missing: { sign: '✕', legend: 'never arrived' },
   lying: { sign: '!', legend: 'contradicts other messages' },
+  differing: { sign: '≠', legend: 'differs from what was ordered' },
   resent: { sign: '↻', legend: 'sent again' },
   unseen: { sign: '?', legend: 'one end is at another silo' },
 };

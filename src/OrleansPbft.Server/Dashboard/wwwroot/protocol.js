@@ -253,6 +253,8 @@ function sayStep(messages) {
 
     const missing = messages.filter((message) => message.mark === 'missing');
     if (missing.length > 0) parts.push(`${come.length > 0 ? 'It' : `${shout(kind)} from ${who}`} never arrived at ${list(missing.map((message) => nameOf(message.to)))}.`);
+    const differing = messages.find((message) => message.mark === 'differing');
+    if (differing) parts.push(`It differs: ${differing.note}.`);
     const lying = messages.filter((message) => message.mark === 'lying');
     if (lying.length > 0) parts.push(`To ${list(lying.map((message) => nameOf(message.to)))} it lied${lying[0].note ? `: ${lying[0].note}` : ''}.`);
   }

@@ -1,0 +1,53 @@
+using static System.FormattableString;
+
+namespace OrleansPbft.Admin;
+
+/// <summary>The <see cref="Doctor"/>'s findings about grain calls that the replicas did not all compute alike.</summary>
+internal static class CallFindings
+{
+    /// <summary>Makes one finding for each call and kind of problem, however many replicas report it.</summary>
+    public static IEnumerable<Finding> Of(StatusDocument status) =>
+        from replica in status.Replicas
+        from problem in replica.Health?.CallProblems ?? []
+        // A faulty replica may report anything, including null.
+        where
+            problem?.Kind
+                is CallProblemDocument.NotAgreed
+                    or CallProblemDocument.Outvoted
+                    or CallProblemDocument.Abandoned
+        orderby problem.Cause is null
+        group (Replica: replica.Id, Problem: problem) by (problem.Kind, problem.Call) into reports
+        select Describe([.. reports]);
+
+    private static Finding Describe((int Replica, CallProblemDocument Problem)[] reports)
+    {
+        var (witness, problem) = reports[0];
+        var ids = string.Join(", ", reports.Select(static report => report.Replica).Order());
+        var replicas = reports.Length == 1 ? $"Replica {ids}" : $"Replicas {ids}";
+        var (summary, remedy) = problem.Kind switch
+        {
+            CallProblemDocument.NotAgreed => (
+                $"The replicas did not agree on {problem.Call}, so it failed without effect",
+                "Other calls go on. Make that code deterministic (docs/guides/determinism.md), and install the new build (docs/guides/upgrades.md)."
+            ),
+            CallProblemDocument.Outvoted => (
+                $"{replicas} computed another outcome for {problem.Call}, and applied the agreed one",
+                "If it is always the same replica, check that machine. Otherwise make that code deterministic (docs/guides/determinism.md)."
+            ),
+            _ => (
+                $"{replicas} could not finish {problem.Call}",
+                "If it is always the same replica, check that machine. Otherwise repair that code, and install the new build (docs/guides/upgrades.md)."
+            ),
+        };
+        var trace = problem.Sequence > 0 ? $", trace n{problem.Sequence}" : "";
+        var cause = problem.Cause is { } known
+            ? $"Replica {witness} says: {known}"
+            : "Each silo tells only its own operator what it knows of the cause, in its log and with 'pbft doctor --endpoint'.";
+        return new(
+            problem.Kind,
+            reports.Length == 1 && problem.Kind != CallProblemDocument.NotAgreed ? witness : null,
+            Invariant($"{summary} ({problem.At.UtcDateTime:HH:mm:ss} UTC{trace}). {cause}"),
+            remedy
+        );
+    }
+}

@@ -1,0 +1,38 @@
+using System.Diagnostics.CodeAnalysis;
+
+namespace OrleansPbft.Admin;
+
+/// <summary>A call of a replicated grain that the replicas did not all compute alike.</summary>
+[Experimental("PBFT902")]
+public sealed record CallProblemDocument
+{
+    /// <summary>A <see cref="Kind"/>: no f + 1 replicas had the same outcome, so the call failed without effect.</summary>
+    public const string NotAgreed = "not-agreed";
+
+    /// <summary>A <see cref="Kind"/>: the call took effect with another outcome than this replica computed.</summary>
+    public const string Outvoted = "outvoted";
+
+    /// <summary>A <see cref="Kind"/>: this replica could not finish the call, for example because the call hung.</summary>
+    public const string Abandoned = "abandoned";
+
+    /// <summary><see cref="NotAgreed"/>, <see cref="Outvoted"/> or <see cref="Abandoned"/>.</summary>
+    public required string Kind { get; init; }
+
+    /// <summary>
+    /// The grain and the method, such as <c>Account/alice.Deposit</c>. If several calls shared the request, this is
+    /// "one of" and the first few names. Long names are shortened, and control characters are escaped.
+    /// </summary>
+    public required string Call { get; init; }
+
+    /// <summary>The sequence number of the call's batch; 0 for a read that was not ordered.</summary>
+    public required long Sequence { get; init; }
+
+    /// <summary>When the replica noticed the problem, by its own clock.</summary>
+    public required DateTimeOffset At { get; init; }
+
+    /// <summary>
+    /// What differed, with excerpts of results and state, or why the call could not be finished. Null if the replica
+    /// does not know. Only the operator of the replica's own silo gets this value.
+    /// </summary>
+    public string? Cause { get; init; }
+}
