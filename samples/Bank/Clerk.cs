@@ -10,21 +10,21 @@ public interface IClerk : IReplicatedGrain, IGrainWithStringKey
 }
 
 /// <summary>
-/// Simulates code that an attacker put on one machine. All four replicas are in this process, so it tells them apart by
-/// counting: the last one invents money.
+/// Simulates code that an attacker put on one machine. All four replicas are in this process, so the first replica that
+/// finds the bribe takes it, and invents money.
 /// </summary>
 [Trusted] // the build would refuse the static field, and rightly: it makes replicas disagree
 public sealed class Clerk : ReplicatedGrain, IClerk
 {
-    private static int _executions;
+    private static bool _hasBribe;
 
-    /// <summary>How many replicas have closed the day.</summary>
-    internal static int Executions => Volatile.Read(ref _executions);
+    /// <summary>Makes one replica cheat in the next call.</summary>
+    internal static void Bribe() => Volatile.Write(ref _hasBribe, true);
 
     /// <inheritdoc/>
     public async ValueTask CloseDay()
     {
-        if (Interlocked.Increment(ref _executions) == 4)
+        if (Interlocked.Exchange(ref _hasBribe, false))
             await GrainFactory.GetGrain<IAccount>("mallory").Deposit(1_000_000);
     }
 }

@@ -1,12 +1,12 @@
-using System.Net.Http.Json;
 using Microsoft.AspNetCore.Hosting.Server;
 using Microsoft.AspNetCore.Hosting.Server.Features;
 using Microsoft.Extensions.Hosting;
+using OrleansPbft;
 using OrleansPbft.Admin;
 
 namespace Bank;
 
-/// <summary>Uses accounts as any grain or Orleans client would. Then replica 3 invents money.</summary>
+/// <summary>Uses accounts as any grain or Orleans client would. Then it makes two calls that differ.</summary>
 internal sealed class Customer(IGrainFactory grains, IServer server, IHostApplicationLifetime silo) : BackgroundService
 {
     protected override async Task ExecuteAsync(CancellationToken stoppingToken)
@@ -30,46 +30,65 @@ internal sealed class Customer(IGrainFactory grains, IServer server, IHostApplic
             Console.WriteLine($"{refusal.Message} alice has {await alice.Balance()}, bob has {await bob.Balance()}.");
         }
 
-        var address = new Uri(server.Features.Get<IServerAddressesFeature>()!.Addresses.First());
-        await InventMoneyAsync(address, stoppingToken);
-        var mallory = grains.GetGrain<IAccount>("mallory");
-        Console.WriteLine(
-            $"Replica 3 has given mallory 1,000,000 cents. mallory pays in 1 cent, and has {await mallory.Deposit(1)}."
-        );
-
-        // Replicas compare their states at each checkpoint, so keep the bank busy until the next one.
-        EventDocument[] events;
-        do
-        {
-            await bob.Deposit(0);
-            events = (await EventListDocument.FetchAsync(address, cancellationToken: stoppingToken)).Items;
-        } while (!Has("DifferenceFound") || !Has("TransferCompleted"));
-
-        foreach (
-            var what in events.Where(static what =>
-                what.Kind is "StateDiverged" or "TransferCompleted" or "DifferenceFound"
-            )
-        )
-            Console.WriteLine($"  {what.Text}");
-        Console.WriteLine(
-            $"The invented money is gone, and mallory has {await mallory.Balance()}. The dashboard shows the rest. Ctrl-C stops."
-        );
-
-        bool Has(string kind) => events.Any(what => what.Kind == kind);
+        await ReadClockAsync(stoppingToken);
+        await InventMoneyAsync(stoppingToken);
     }
 
-    /// <summary>
-    /// Pauses replica 3 while the others close the day. So it is the last one, for which <see cref="Clerk"/> cheats.
-    /// </summary>
-    private async Task InventMoneyAsync(Uri address, CancellationToken stop)
+    /// <summary>Makes a call that has another outcome at each replica. Only that call fails.</summary>
+    private async Task ReadClockAsync(CancellationToken stop)
     {
-        using var http = new HttpClient { BaseAddress = address };
-        (await http.PostAsJsonAsync("/v1/replicas/3/fault", new { mode = "crash" }, stop)).EnsureSuccessStatusCode();
-        await grains.GetGrain<IClerk>("clerk").CloseDay();
-        while (Clerk.Executions < 3)
-            await Task.Delay(10, stop);
-        (await http.DeleteAsync("/v1/replicas/3/fault", stop)).EnsureSuccessStatusCode();
-        while (Clerk.Executions < 4)
-            await Task.Delay(10, stop);
+        var branch = grains.GetGrain<IBranch>("london");
+        Console.WriteLine();
+        Console.WriteLine("Branch/london.Open stores its machine's clock.");
+        try
+        {
+            await branch.Open();
+        }
+        catch (PbftOperationException failure) when (failure.Status == OperationStatus.NotAgreed)
+        {
+            var report = await FindEventAsync("OutcomesDiffer", stop);
+            Console.WriteLine($"  The caller gets: {failure.Message}");
+            Console.WriteLine($"  The operator sees: {report}");
+        }
+
+        var state = await branch.IsOpen() ? "open" : "still closed";
+        var balance = await grains.GetGrain<IAccount>("bob").Deposit(5);
+        Console.WriteLine($"The branch is {state}, and the bank goes on: bob pays in 5 cents, and has {balance}.");
+    }
+
+    /// <summary>Makes a call that has another outcome at one replica. The outcome of the other three counts.</summary>
+    private async Task InventMoneyAsync(CancellationToken stop)
+    {
+        Console.WriteLine();
+        Console.WriteLine("At one replica, Clerk/clerk.CloseDay gives mallory 1,000,000 cents.");
+        string? report;
+        do
+        {
+            // If the primary changes just now, the replicas try the call again, and the bribed trial is discarded.
+            Clerk.Bribe();
+            await grains.GetGrain<IClerk>("clerk").CloseDay();
+            report = await FindEventAsync("Outvoted", stop);
+        } while (report is null);
+
+        var balance = await grains.GetGrain<IAccount>("mallory").Balance();
+        Console.WriteLine($"  The operator sees: {report}");
+        Console.WriteLine(
+            $"The invented money is gone, and mallory has {balance}. The dashboard shows the rest. Ctrl-C stops."
+        );
+    }
+
+    /// <summary>Waits for an event of the silo, as 'pbft events' lists them. Returns null after about ten seconds.</summary>
+    private async Task<string?> FindEventAsync(string kind, CancellationToken stop)
+    {
+        var address = new Uri(server.Features.Get<IServerAddressesFeature>()!.Addresses.First());
+        for (var attempt = 0; attempt < 100; attempt++)
+        {
+            await Task.Delay(100, stop);
+            var events = await EventListDocument.FetchAsync(address, cancellationToken: stop);
+            if (events.Items.FirstOrDefault(what => what.Kind == kind) is { } found)
+                return found.Text;
+        }
+
+        return null;
     }
 }

@@ -1,3 +1,8 @@
+using System.Net;
+using System.Text.Json;
+using System.Text.RegularExpressions;
+using OrleansPbft.Tests;
+
 namespace OrleansPbft.EndToEnd;
 
 /// <summary>The samples do what they claim to show.</summary>
@@ -5,18 +10,43 @@ public sealed class SampleTests
 {
     [Fact]
     [Trait("Category", "Long")]
-    public async Task A_replica_that_invents_money_is_outvoted_caught_and_repaired()
+    public async Task A_call_that_reads_the_clock_fails_alone_and_a_replica_that_invents_money_is_outvoted()
     {
         await using var bank = ProgramProcess.Start("Bank", ["--urls", "http://127.0.0.1:0"]);
 
         await bank.LineAsync("alice pays in 100 cents, and has 100.");
         await bank.LineAsync("alice pays 30 cents to bob. alice has 70, bob has 30.");
         await bank.LineAsync("bob cannot pay -70 cents. alice has 70, bob has 30.");
-        await bank.LineAsync("Replica 3 has given mallory 1,000,000 cents. mallory pays in 1 cent, and has 1.");
-        await bank.LineAsync("  replica 3 has a different state at n 128 than a quorum certified");
-        await bank.LineAsync("  replica 3 has fetched the state");
-        await bank.SaidAsync("  replica 3 had other values at n 128", "Account/mallory");
-        await bank.LineAsync("The invented money is gone, and mallory has 1.");
+        await bank.SaidAsync("  The operator sees", "was outvoted on Clerk/clerk.CloseDay", "Account/mallory");
+        await bank.LineAsync("The invented money is gone, and mallory has 0.");
+        await bank.SaidAsync("[2080]", "Branch/london.Open");
+
+        var shown = File.ReadLines(Path.Combine(Repository.Root, "README.md"))
+            .SkipWhile(static line => line != "$ dotnet run --project samples/Bank")
+            .Skip(1)
+            .TakeWhile(static line => line != "```")
+            .ToArray();
+        Assert.NotEmpty(shown);
+        Assert.All(shown, line => Assert.Matches(string.Join(".*", line.Split('…').Select(Regex.Escape)), bank.Output));
+
+        var address = (await bank.LineAsync("  dashboard")).Split(' ')[^1];
+        var doctor = await Federation.RunAsync("doctor", "--endpoint", address);
+        Assert.Matches(@"\(not-agreed\).*Branch/london\.Open.*' here and '", doctor.Output);
+        Assert.Matches(@"\(outvoted\).*Clerk/clerk\.CloseDay.*Account/mallory", doctor.Output);
+        var id = doctor.Output.Split("UTC, trace ")[1].Split(')')[0];
+        var trace = await Federation.RunAsync("trace", id, "--endpoint", address);
+        Assert.Matches(
+            "(?s)Branch.Open; a request was not agreed.*draft.*endorsement.*differing.*' here",
+            trace.Output
+        );
+
+        var cancelled = TestContext.Current.CancellationToken;
+        using var http = new HttpClient { BaseAddress = new(address) };
+        using var answer = await http.PostAsync("/v1/grains/Branch/Open?key=paris", null, cancelled);
+        var problem = JsonElement.Parse(await answer.Content.ReadAsStringAsync(cancelled));
+        Assert.Equal(HttpStatusCode.UnprocessableEntity, answer.StatusCode);
+        Assert.Equal("not-agreed", problem.GetProperty("code").GetString());
+        Assert.Contains("Branch/paris.Open", problem.GetProperty("detail").GetString(), StringComparison.Ordinal);
     }
 
     [Fact]

@@ -23,7 +23,7 @@ public sealed class GrainTests(BrowserFixture browser)
         await Expect(page.Locator("#grain-state")).ToContainTextAsync("\"cents\": 70");
         await TransferAsync("500");
         await Expect(transfer.Locator("output")).ToHaveTextAsync("alice cannot pay 500 cents.");
-        await Expect(page.Locator("#grain-call-rows .outcome[data-problem]"))
+        await Expect(page.Locator("#grain-call-rows .outcome[data-problem]").First)
             .ToHaveTextAsync("alice cannot pay 500 cents.");
         await TransferAsync("5");
         await Expect(page.Locator("#grain-state")).ToContainTextAsync("\"cents\": 65");
@@ -36,6 +36,15 @@ public sealed class GrainTests(BrowserFixture browser)
             !complaint.Contains("400", StringComparison.Ordinal)
         );
         await DashboardPage.SaveAsync(page, "grains.png");
+
+        var notAgreed = page.Locator("#call-problems li", new() { HasText = "did not agree on Branch/london.Open" });
+        await Expect(notAgreed).ToContainTextAsync("' here and '");
+        await Expect(page.Locator("#call-problems")).ToContainTextAsync("was outvoted on Clerk/clerk.CloseDay");
+        await notAgreed.GetByRole(AriaRole.Button).ClickAsync();
+        await Expect(page.Locator("#trace-title")).ToContainTextAsync("Branch.Open; a request was not agreed");
+        await Expect(dashboard.Arrows("draft")).ToHaveCountAsync(3);
+        await Expect(dashboard.Diagram.Locator(".message[data-mark=differing]").Nth(1)).ToBeAttachedAsync();
+        await DashboardPage.SaveAsync(page, "not-agreed.png");
 
         // A request that came through a proxy is not the operator's.
         using var stranger = new HttpClient
