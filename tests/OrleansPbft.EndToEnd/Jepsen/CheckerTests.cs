@@ -123,6 +123,24 @@ public sealed class CheckerTests
         Assert.Equal(isValid, !checker.Check().Any());
     }
 
+    [Theory]
+    [InlineData(1L, 9, true)]
+    [InlineData(null, 9, false)]
+    [InlineData(null, 2, true)]
+    public void A_call_may_lack_agreement_only_if_it_reads_a_clock_or_was_interrupted(
+        long? ticksPerCent,
+        int killedAt,
+        bool isValid
+    )
+    {
+        var transfer = new TransferLoad.Transfer("0", "1", 1, "counter", ticksPerCent);
+        var failed = Call(2, Function.Transfer, transfer, 0L, nameof(Outcome.Fail)) with { Output = "not-agreed" };
+
+        var problems = TransferLoad.CheckAgreement([failed], [(TimeSpan.FromSeconds(killedAt), TimeSpan.MaxValue)]);
+
+        Assert.Equal(isValid, !problems.Any());
+    }
+
     private static Operation Call(
         int second,
         Function function,

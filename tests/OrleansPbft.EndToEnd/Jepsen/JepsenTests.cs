@@ -36,7 +36,7 @@ public sealed class JepsenTests(ITestOutputHelper output)
         await using var testbed = new Testbed(_history, _options.Artifacts);
         await testbed.StartAsync(_options.Mutant);
         await using var registers = new RegisterLoad(testbed.Federation, _history, CallTimeout, _options.Seed);
-        await using var bank = new TransferLoad(testbed.Federation, _history, CallTimeout);
+        await using var bank = new TransferLoad(testbed.Federation, _history, CallTimeout) { ReadsClocks = true };
         await using var followers = new Followers(testbed.Federation, _options.Artifacts);
         var nemesis = new Nemesis(testbed, _history, [registers, bank], Report);
 
@@ -47,10 +47,21 @@ public sealed class JepsenTests(ITestOutputHelper output)
         var (operations, probes, faults) = (_history.Operations, testbed.Probes, nemesis.Spans);
         await SaveAsync(operations, probes, faults);
         var probeChecker = new ProbeChecker(probes, faults, operations);
+        var interruptions = faults
+            .Where(static span =>
+                span.Fault.Kind
+                    is FaultKind.Kill
+                        or FaultKind.PowerFailure
+                        or FaultKind.Pause
+                        or FaultKind.FailingDisk
+                        or FaultKind.DamagedState
+            )
+            .Select(static span => (span.Began, span.Ended));
         List<string> problems =
         [
             .. RegisterLoad.Check(operations),
             .. TransferLoad.Check(operations),
+            .. TransferLoad.CheckAgreement(operations, interruptions),
             .. probeChecker.Check(),
         ];
         Dictionary<string, long> occurred = new(
@@ -58,6 +69,7 @@ public sealed class JepsenTests(ITestOutputHelper output)
         )
         {
             ["ByzantineActs"] = nemesis.ByzantineActs,
+            ["NotAgreedCalls"] = operations.Count(static operation => operation.IsNotAgreed()),
             ["SupervisorRestarts"] = testbed.Restarts,
             ["IndeterminateCalls"] = operations.Count(static one => one.Outcome == Outcome.Info),
         };

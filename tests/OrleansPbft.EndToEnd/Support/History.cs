@@ -37,6 +37,8 @@ internal sealed record Operation(
 )
 {
     public bool IsAcknowledgedWrite() => Outcome == Outcome.Ok && (Function is Function.Write or Function.Transfer);
+
+    public bool IsNotAgreed() => Output is "not-agreed";
 }
 
 internal enum Function

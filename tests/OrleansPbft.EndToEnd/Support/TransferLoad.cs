@@ -22,6 +22,7 @@ internal sealed class TransferLoad(Federation cluster, History history, TimeSpan
         public interface IAccount : IReplicatedGrain, IGrainWithStringKey
         {
             Task<long> Pay(string to, long cents, string counter);
+            Task<long> PayByClock(string to, long ticksPerCent, string counter);
             Task<long> Add(long cents);
             Task<long> Sum(int accounts);
             Task<int> Version();
@@ -49,6 +50,12 @@ internal sealed class TransferLoad(Federation cluster, History history, TimeSpan
                 return count;
             }
 
+            public Task<long> PayByClock(string to, long ticksPerCent, string counter) =>
+                Pay(to, MachineTicks() / ticksPerCent % 1_000_000, counter);
+
+            [Trusted]
+            private static long MachineTicks() => DateTimeOffset.Now.Ticks;
+
             public async Task<long> Sum(int accounts)
             {
                 long sum = 0;
@@ -60,6 +67,7 @@ internal sealed class TransferLoad(Federation cluster, History history, TimeSpan
         """;
 
     private const int SumEvery = 10;
+    private const int ByClockEvery = 7;
 
     private readonly int[] _calls = new int[Processes];
     private readonly int[] _indeterminate = new int[Processes];
@@ -79,6 +87,14 @@ internal sealed class TransferLoad(Federation cluster, History history, TimeSpan
                 "Task.FromResult((long)((State.Euros = (State.Euros ?? State.Cents / 100m) + cents / 100m) * 100));",
                 StringComparison.Ordinal
             );
+
+    /// <summary>
+    /// Whether some transfers take their amount from each machine's own clock. Such a transfer fails, or is executed
+    /// with an amount on which f + 1 replicas agree by chance. The same checks hold either way.
+    /// </summary>
+    public bool ReadsClocks { get; init; }
+
+    protected override bool ExpectsNotAgreed => ReadsClocks;
 
     protected override TimeSpan Pause { get; } = TimeSpan.FromMilliseconds(200);
 
@@ -106,6 +122,20 @@ internal sealed class TransferLoad(Federation cluster, History history, TimeSpan
             }
         }
     }
+
+    /// <summary>
+    /// Finds deterministic calls on which the replicas did not agree. That may happen only if a correct replica could
+    /// not finish the call.
+    /// </summary>
+    /// <param name="interruptions">The periods in which silos were killed or paused.</param>
+    public static IEnumerable<string> CheckAgreement(
+        Operation[] history,
+        IEnumerable<(TimeSpan Began, TimeSpan Ended)> interruptions
+    ) =>
+        from operation in history
+        where operation.IsNotAgreed() && operation.Input is not Transfer { TicksPerCent: not null }
+        where !interruptions.Any(period => period.Began <= operation.Completed && operation.Invoked <= period.Ended)
+        select $"Agreement: a deterministic call has failed: {operation}";
 
     /// <summary>Finds the counters of which a copy lacks a transfer that a client has seen.</summary>
     public static IEnumerable<string> FindMissing(
@@ -139,9 +169,21 @@ internal sealed class TransferLoad(Federation cluster, History history, TimeSpan
             own + 1,
             $"counter-{own}-{_indeterminate[own]}"
         );
+
+        // With a fine clock all replicas differ. With a coarse clock some agree, and outvote the others.
+        if (ReadsClocks && _calls[own] % ByClockEvery == 0)
+            transfer = transfer with { Cents = 0, TicksPerCent = own % 2 == 0 ? 1 : TimeSpan.TicksPerMillisecond };
+        var method = transfer.TicksPerCent is null ? "Pay" : "PayByClock";
         _counters[transfer.Counter] = true;
         var operation = await caller.InvokeAsync(Function.Transfer, transfer, client =>
-            CallAsync(client, transfer.From, "Pay", transfer.To, transfer.Cents, transfer.Counter)
+            CallAsync(
+                client,
+                transfer.From,
+                method,
+                transfer.To,
+                transfer.TicksPerCent ?? transfer.Cents,
+                transfer.Counter
+            )
         );
         if (operation.Outcome == Outcome.Info)
             _indeterminate[own]++;
@@ -167,5 +209,6 @@ internal sealed class TransferLoad(Federation cluster, History history, TimeSpan
         return answer.Value.GetInt64();
     }
 
-    internal sealed record Transfer(string From, string To, long Cents, string Counter);
+    /// <param name="TicksPerCent">If not null, the amount comes from the machine's clock, at this resolution.</param>
+    internal sealed record Transfer(string From, string To, long Cents, string Counter, long? TicksPerCent = null);
 }

@@ -35,6 +35,9 @@ internal abstract class Workload : IAsyncDisposable
     /// <summary>How long a client waits between two calls. Many silos share the machine.</summary>
     protected abstract TimeSpan Pause { get; }
 
+    /// <summary>Whether a call on which the replicas do not agree is recorded as failed. Otherwise it ends the test.</summary>
+    protected virtual bool ExpectsNotAgreed => false;
+
     public void Start() => _processes = [.. Enumerable.Range(0, Processes).Select(i => Task.Run(() => RunAsync(i)))];
 
     /// <summary>Waits for more writes. Returns how long the slowest call took since the last time.</summary>
@@ -124,6 +127,11 @@ internal abstract class Workload : IAsyncDisposable
             try
             {
                 end = (Outcome.Ok, await call(client));
+            }
+            catch (PbftOperationException failure)
+                when (failure.Status == OperationStatus.NotAgreed && workload.ExpectsNotAgreed)
+            {
+                end = (Outcome.Fail, failure.Code);
             }
             catch (PbftException failure) when (failure is not (PbftFaultyClusterException or PbftOperationException))
             {
