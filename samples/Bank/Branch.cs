@@ -35,7 +35,9 @@ internal static class MachineClock
 {
     private static readonly Lock Gate = new();
 
-    /// <summary>This sample's replicas share a machine. They take turns, so that no two read the same time by chance.</summary>
+    /// <summary>
+    /// This sample's replicas share a machine. They take turns, so that no two read the same time by chance.
+    /// </summary>
     public static DateTimeOffset Read()
     {
         lock (Gate)

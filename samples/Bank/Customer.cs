@@ -77,7 +77,9 @@ internal sealed class Customer(IGrainFactory grains, IServer server, IHostApplic
         );
     }
 
-    /// <summary>Waits for an event of the silo, as 'pbft events' lists them. Returns null after about ten seconds.</summary>
+    /// <summary>
+    /// Waits for an event of the silo, as 'pbft events' lists them. Returns null after about ten seconds.
+    /// </summary>
     private async Task<string?> FindEventAsync(string kind, CancellationToken stop)
     {
         var address = new Uri(server.Features.Get<IServerAddressesFeature>()!.Addresses.First());

@@ -2,7 +2,9 @@ using static System.FormattableString;
 
 namespace OrleansPbft.Admin;
 
-/// <summary>The <see cref="Doctor"/>'s findings about grain calls that the replicas did not all compute alike.</summary>
+/// <summary>
+/// The <see cref="Doctor"/>'s findings about grain calls that the replicas did not all compute alike.
+/// </summary>
 internal static class CallFindings
 {
     /// <summary>Makes one finding for each call and kind of problem, however many replicas report it.</summary>

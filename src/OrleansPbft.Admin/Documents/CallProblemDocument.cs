@@ -6,13 +6,17 @@ namespace OrleansPbft.Admin;
 [Experimental("PBFT902")]
 public sealed record CallProblemDocument
 {
-    /// <summary>A <see cref="Kind"/>: no f + 1 replicas had the same outcome, so the call failed without effect.</summary>
+    /// <summary>
+    /// A <see cref="Kind"/>: no f + 1 replicas had the same outcome, so the call failed without effect.
+    /// </summary>
     public const string NotAgreed = "not-agreed";
 
     /// <summary>A <see cref="Kind"/>: the call took effect with another outcome than this replica computed.</summary>
     public const string Outvoted = "outvoted";
 
-    /// <summary>A <see cref="Kind"/>: this replica could not finish the call, for example because the call hung.</summary>
+    /// <summary>
+    /// A <see cref="Kind"/>: this replica could not finish the call, for example because the call hung.
+    /// </summary>
     public const string Abandoned = "abandoned";
 
     /// <summary><see cref="NotAgreed"/>, <see cref="Outvoted"/> or <see cref="Abandoned"/>.</summary>

@@ -157,8 +157,8 @@ public sealed record TraceMessageDocument
     public const string Lying = "lying";
 
     /// <summary>
-    /// A <see cref="Mark"/>: a draft or an endorsement differs from what was ordered. The sender may be correct, because
-    /// a grain that is not deterministic has different outcomes at correct replicas.
+    /// A <see cref="Mark"/>: a draft or an endorsement differs from what was ordered. The sender may be correct,
+    /// because a grain that is not deterministic has different outcomes at correct replicas.
     /// </summary>
     public const string Differing = "differing";
 

@@ -35,7 +35,9 @@ internal abstract class Workload : IAsyncDisposable
     /// <summary>How long a client waits between two calls. Many silos share the machine.</summary>
     protected abstract TimeSpan Pause { get; }
 
-    /// <summary>Whether a call on which the replicas do not agree is recorded as failed. Otherwise it ends the test.</summary>
+    /// <summary>
+    /// Whether a call on which the replicas do not agree is recorded as failed. Otherwise it ends the test.
+    /// </summary>
     protected virtual bool ExpectsNotAgreed => false;
 
     public void Start() => _processes = [.. Enumerable.Range(0, Processes).Select(i => Task.Run(() => RunAsync(i)))];

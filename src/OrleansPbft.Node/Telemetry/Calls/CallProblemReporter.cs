@@ -5,7 +5,9 @@ using OrleansPbft.Security;
 
 namespace OrleansPbft.Node;
 
-/// <summary>Writes one replica's call problems to the metrics, the log and the list of events. Not thread-safe.</summary>
+/// <summary>
+/// Writes one replica's call problems to the metrics, the log and the list of events. Not thread-safe.
+/// </summary>
 /// <remarks>
 /// Any client can repeat a call that differs. So the metric counts every problem, but log and events get a limited
 /// number. Requests with a single call have a limit of their own: a client halves a failed request until the call to

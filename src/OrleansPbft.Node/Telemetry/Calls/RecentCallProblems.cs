@@ -2,10 +2,14 @@ using OrleansPbft.Admin;
 
 namespace OrleansPbft.Node;
 
-/// <summary>Keeps one replica's newest call problem of each kind, for its status. One thread adds, and any may read.</summary>
+/// <summary>
+/// Keeps one replica's newest call problem of each kind, for its status. One thread adds, and any may read.
+/// </summary>
 internal sealed class RecentCallProblems
 {
-    /// <summary>How long a problem is reported. It leaves no damage behind, so nobody should have to restart a silo.</summary>
+    /// <summary>
+    /// How long a problem is reported. It leaves no damage behind, so nobody should have to restart a silo.
+    /// </summary>
     public static readonly TimeSpan Retention = TimeSpan.FromHours(1);
 
     private volatile CallProblemDocument[] _newest = [];
