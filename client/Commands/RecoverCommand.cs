@@ -22,7 +22,11 @@ internal static class RecoverCommand
     public static Command Create(CommandContext context)
     {
         var command = new Command("recover", "Found a new cluster from a backup or journals. It changes neither.");
-        var build = SiloProgram.AddArgument(command, "the cluster's build, if it had grains", ArgumentArity.ZeroOrMore);
+        var build = SiloProgram.AddArgument(
+            command,
+            "any build of the silo, if the cluster had grains",
+            ArgumentArity.ZeroOrMore
+        );
         var journals = command.AddOption<DirectoryInfo[]>(
             "--journal",
             "folder",
@@ -114,7 +118,7 @@ internal static class RecoverCommand
             || configuration.DescribeDifference(ClusterConfiguration.BuiltInProgram) is not null
         )
             throw new UsageException(
-                "The journals have calls that only the cluster's own program can execute. Add -- and the command that starts it."
+                "The console lacks this cluster's services. Add -- and the command that starts its silo. A repaired build will do."
             );
         var clients = configuration.Access == AccessMode.Listed ? RegisterOf(configuration.Clients) : null;
         IStateMachine[] own =

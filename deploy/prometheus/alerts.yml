@@ -93,12 +93,12 @@ groups:
 
       # The replica repairs its state by itself, but the cause remains.
       - alert: PbftReplicaDiverged
-        expr: max_over_time(pbft_replica_state{pbft_state="Diverged"}[1h]) == 1
+        expr: max_over_time(pbft_replica_state{pbft_state=~"Diverged|Split"}[1h]) == 1
         labels:
           severity: critical
         annotations:
           summary: Replica {{ $labels.pbft_replica }} at {{ $labels.instance }} computed another state than the quorum, within the last hour.
-          remedy: '"pbft doctor" names the grains that differ. Look there for code that is not deterministic. Otherwise test the memory of that machine.'
+          remedy: '"pbft doctor" says how to continue. Test the memory of that machine.'
 
       # A counter's series begins with its first event, which increase() does not see.
       - alert: PbftAccusation

@@ -30,6 +30,10 @@ internal static class Doctor
         "Other members may have lost acknowledged writes, as by starting from old copies of their journals. Stop this replica's silo and keep its journal, "
         + "or the next checkpoint replaces its state. If it has writes that the cluster lacks, recover from it (docs/guides/backups.md).";
 
+    private const string SplitRemedy =
+        "Answers since that checkpoint may be wrong, so tell the clients' owners. Then stop all silos that report this, copy their journals, delete the file "
+        + "'states-differ' in each journal, and start them: they execute those calls again. If they split again, see docs/guides/health.md#a-split.";
+
     /// <summary>
     /// The fraction of the tolerated clock skew above which a clock is reported: 5 s if 30 s are tolerated.
     /// </summary>
@@ -61,13 +65,13 @@ internal static class Doctor
                 (finding.Code, finding.Replica, finding.Code == "link" ? finding.Cause : null)
             ),
         ];
-        if (status.FindContradiction() is { } contradiction)
+        if (status.FindContradiction() is { } contradiction && !found.Exists(static finding => finding.Code == "split"))
             found.Add(
                 new(
                     "diverged",
                     null,
                     contradiction,
-                    "At the next checkpoint the minority fetches the state of the others. Run this again then, to see which grains differed."
+                    "Restart no silo before the next checkpoint, which further writes or 'pbft backup' bring about. If a quorum agrees there, the others fetch its state. Otherwise the replicas stop serving. Run this again then."
                 )
             );
         if (
@@ -276,7 +280,7 @@ internal static class Doctor
                 "diverged",
                 id,
                 $"Replica {id} had another state than its peers at sequence number {divergence.Sequence}{where}",
-                "It repairs itself, but the cluster halts if that happens to more than f at once. Make that code deterministic (docs/guides/determinism.md), or check that machine's memory and disk."
+                "It repairs itself, but the cluster halts if that happens to more than f at once. Grains cannot cause this. Check that machine's memory and disk, and otherwise report a bug of OrleansPbft."
             );
         }
     }
@@ -291,6 +295,12 @@ internal static class Doctor
                 id,
                 $"Replica {id} has halted: {why}",
                 "Read its log, and restart its silo."
+            ),
+            nameof(ReplicaCondition.Split) => new(
+                "split",
+                id,
+                $"Replica {id} has stopped serving, because no quorum could agree on a checkpoint. Its last stable checkpoint is {replica.StableCheckpoint}.",
+                SplitRemedy
             ),
             ReplicaStatusDocument.OutOfSpace => new(
                 "disk-space",

@@ -5,6 +5,7 @@ namespace OrleansPbft.Core;
 /// Replicas with different builds must behave alike. So a change to a message, a journal record, a result, a digest, or
 /// the execution cost that replicas count for a grain call needs a new version. The change must apply only while
 /// <see cref="ProtocolOptions.FormatVersion"/> is at least that version.
+/// Execution takes the version of a batch from <c>ReplicatedState.OptionsAt</c>, if that is set.
 /// </remarks>
 internal static class FormatVersions
 {

@@ -55,6 +55,13 @@ internal interface IReplicaState
     bool IsDiverged { get; }
 
     /// <summary>
+    /// True once this replica has seen that no quorum can agree on a checkpoint. It then admits no request, answers no
+    /// client, votes for no batch and signs no further checkpoint, also after a restart. It repeats the CHECKPOINTs
+    /// that it has signed, so that its peers notice the split too.
+    /// </summary>
+    bool IsSplit { get; }
+
+    /// <summary>
     /// True while the state at the stable checkpoint must be fetched, because our own state is older, wrong or lost.
     /// </summary>
     bool NeedsState { get; }

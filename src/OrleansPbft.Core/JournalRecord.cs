@@ -65,6 +65,12 @@ internal enum JournalRecordKind : byte
     /// it writes this record.
     /// </summary>
     StateDiverged,
+
+    /// <summary>
+    /// No quorum can agree on the checkpoint at the record's sequence number. The journal returns such a record after
+    /// every restart, until an operator ends the split.
+    /// </summary>
+    StatesDiffer,
 }
 
 /// <summary>One record of a replica's journal.</summary>

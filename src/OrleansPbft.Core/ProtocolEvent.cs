@@ -80,7 +80,7 @@ internal enum ProtocolEventKind : byte
 
     /// <summary>
     /// The replicas have so many different states at a checkpoint that no quorum can agree. More than f replicas are
-    /// faulty, or the service is not deterministic.
+    /// faulty, for example because of a bug in a built-in service.
     /// </summary>
     StatesDiffer,
 

@@ -124,7 +124,8 @@ internal sealed class Replica : IReplicaState
     public Instant AgreedTime => _executor.AgreedTime;
 
     public ReplicaCondition Condition =>
-        _checkpointer.IsDiverged ? ReplicaCondition.Diverged
+        _checkpointer.IsSplit ? ReplicaCondition.Split
+        : _checkpointer.IsDiverged ? ReplicaCondition.Diverged
         : !IsActive ? ReplicaCondition.ViewChanging
         : _checkpointer.NeedsState || !_checkpointer.IsStateDurable ? ReplicaCondition.Behind
         : ReplicaCondition.Normal;
@@ -140,6 +141,8 @@ internal sealed class Replica : IReplicaState
     bool IReplicaState.IsViewOver => _pacemaker.IsViewOver;
 
     bool IReplicaState.IsDiverged => _checkpointer.IsDiverged;
+
+    bool IReplicaState.IsSplit => _checkpointer.IsSplit;
 
     bool IReplicaState.NeedsState => _checkpointer.NeedsState;
 
@@ -205,6 +208,9 @@ internal sealed class Replica : IReplicaState
                     break;
                 case JournalRecordKind.ViewsGivenUp:
                     _pacemaker.Recover(record);
+                    break;
+                case JournalRecordKind.StatesDiffer:
+                    _checkpointer.RecoverSplit();
                     break;
                 case JournalRecordKind.Certificate
                 or JournalRecordKind.StableState

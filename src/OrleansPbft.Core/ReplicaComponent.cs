@@ -91,9 +91,10 @@ internal abstract class ReplicaComponent(ReplicaContext context)
 
     /// <summary>
     /// True if this replica may reply to clients. It may not while its state differs from a checkpoint that a quorum
-    /// signed, or while a state that it has fetched from peers is not yet safely on disk.
+    /// signed, after no quorum could agree on a checkpoint, or while a state that it has fetched from peers is not yet
+    /// safely on disk.
     /// </summary>
-    protected bool CanReply => !Replica.IsDiverged && Replica.IsStateDurable;
+    protected bool CanReply => !Replica.IsSplit && !Replica.IsDiverged && Replica.IsStateDurable;
 
     /// <summary>
     /// Does what is due in the current state. It is called after each input, and again after each event.

@@ -23,6 +23,12 @@ internal enum ReplicaCondition
 
     /// <summary>The replica has left its last view, and waits for the NEW-VIEW of the view that it reports.</summary>
     ViewChanging,
+
+    /// <summary>
+    /// The replica has seen that no quorum can agree on a checkpoint. It neither votes nor replies until an operator
+    /// ends the split.
+    /// </summary>
+    Split,
 }
 
 /// <summary>One replica's view, progress and load, for status pages. Nothing in the protocol depends on it.</summary>

@@ -36,7 +36,10 @@ internal sealed class ReplicaHost : IDisposable
         _services = services;
         _epochId = epoch.EpochId;
         _log = resources.Log;
-        State = new(epoch.Options, epoch.Id, storage.Rows, resources.StateCacheBytes, services);
+        State = new(epoch.Options, epoch.Id, storage.Rows, resources.StateCacheBytes, services)
+        {
+            OptionsAt = storage.OptionsAt,
+        };
         _machine = new(id, epoch.Options, State);
         storage.Recover(id, _machine, _log);
         State.OnOperationFailed = resources.OnOperationFailed;

@@ -13,6 +13,9 @@ internal sealed class ReplicaStorage(IReplicaJournal journal, IStateStorage rows
 
     public IStateStorage Rows => rows;
 
+    /// <inheritdoc cref="ReplicatedState.OptionsAt"/>
+    public Func<SequenceNumber, ProtocolOptions>? OptionsAt => _recovered?.OptionsAt;
+
     /// <param name="recovered">A journal that was just opened; null to keep everything in memory.</param>
     public static ReplicaStorage Of(RecoveredJournal? recovered) =>
         recovered is null

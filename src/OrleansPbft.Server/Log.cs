@@ -55,31 +55,8 @@ internal static partial class Log
     )]
     public static partial void JournalMissing(this ILogger log, ReplicaId replica, string directory);
 
-    [LoggerMessage(
-        1007,
-        LogLevel.Information,
-        "{Replica} continues from the state at {Sequence} with new code: {Difference}"
-    )]
-    public static partial void ProgramChanged(
-        this ILogger log,
-        ReplicaId replica,
-        SequenceNumber sequence,
-        string difference
-    );
-
-    [LoggerMessage(
-        1008,
-        LogLevel.Information,
-        "All replicas saved the state at {Sequence}. The next start may have other code"
-    )]
-    public static partial void StateSaved(this ILogger log, SequenceNumber sequence);
-
-    [LoggerMessage(
-        1009,
-        LogLevel.Warning,
-        "The state was not saved, so the next start needs the same code. Nothing is lost. {Reason}"
-    )]
-    public static partial void StateNotSaved(this ILogger log, string reason);
+    [LoggerMessage(1007, LogLevel.Information, "The cluster continues with new code: {Difference}")]
+    public static partial void ProgramChanged(this ILogger log, string difference);
 
     [LoggerMessage(
         1006,

@@ -36,7 +36,7 @@ public sealed class FrozenLocalClusterTests : IDisposable
         FrozenFiles.Unpack(path, _data);
         WriteKeys();
 
-        Assert.Equal("3"u8.ToArray(), await StartAndIncrementAsync(stopsCleanly: false));
+        Assert.Equal("3"u8.ToArray(), await StartAndIncrementAsync(savesState: false));
     }
 
     [Fact]
@@ -58,8 +58,8 @@ public sealed class FrozenLocalClusterTests : IDisposable
         WriteKeys();
         for (var replica = 0; replica < Replicas; replica++)
             new BootstrapMarker(ConfigFolder.JournalOf(_data, replica)).Create();
-        await StartAndIncrementAsync(stopsCleanly: true); // a clean stop saves the state
-        await StartAndIncrementAsync(stopsCleanly: false);
+        await StartAndIncrementAsync(savesState: true);
+        await StartAndIncrementAsync(savesState: false);
         Directory.Delete(Keys, recursive: true);
         string[] unneeded = ["LOG*", "OPTIONS*", "owner", "*.new"];
         foreach (var file in unneeded.SelectMany(name => Directory.GetFiles(_data, name, SearchOption.AllDirectories)))
@@ -78,7 +78,7 @@ public sealed class FrozenLocalClusterTests : IDisposable
         }
     }
 
-    private async Task<byte[]> StartAndIncrementAsync(bool stopsCleanly)
+    private async Task<byte[]> StartAndIncrementAsync(bool savesState)
     {
         await using var silo = await SiloProcess.StartAsync($"--Pbft:JournalDirectory={_data}");
         await using var client = await PbftClient.ConnectAsync(
@@ -86,8 +86,11 @@ public sealed class FrozenLocalClusterTests : IDisposable
             new() { RequestTimeout = SafetyNet.Limit }
         );
         var answer = await new KeyValueClient(client).IncrementAsync("starts");
-        if (stopsCleanly)
+        if (savesState)
         {
+            // A state is saved at the first checkpoint after 4 MiB of records.
+            for (var i = 0; i < 160; i++)
+                await new KeyValueClient(client).PutAsync("filler", new byte[40 << 10]);
             silo.Process.Signal(ProgramProcess.Terminate);
             await silo.Process.ExitAsync();
         }

@@ -2,7 +2,7 @@ using System.Security.Cryptography;
 
 namespace OrleansPbft.EndToEnd;
 
-/// <summary>Old calls never run under new code. Each version is a real build of an application.</summary>
+/// <summary>New code keeps the results of old calls. Each version is a real build of an application.</summary>
 [Trait("Category", "Nightly")]
 public sealed class NewVersionTests(NewVersionTests.Builds builds) : IClassFixture<NewVersionTests.Builds>, IDisposable
 {
@@ -13,29 +13,17 @@ public sealed class NewVersionTests(NewVersionTests.Builds builds) : IClassFixtu
     public void Dispose() => _data.Delete(recursive: true);
 
     [Fact]
-    public async Task A_local_cluster_takes_new_code_after_a_clean_stop_and_only_then()
+    public async Task A_killed_local_cluster_takes_new_code_that_loses_nothing()
     {
         await using (var killed = await StartAsync(builds.First))
             Assert.Equal(100, await PutAsync(killed, 100));
 
-        Assert.Contains(
-            "Purses has changed. Nothing was changed, and all data is still there. That code did not stop cleanly",
-            await RefusalAsync(builds.Second),
-            StringComparison.Ordinal
-        );
-
-        await using (var previous = await StartAsync(builds.FirstAgain)) // as the message advises
-        {
-            Assert.Equal(200, await PutAsync(previous, 100));
-            await StopAsync(previous);
-        }
-
         Assert.Matches("Purse/alice: its state cannot be read.*'cents'", await RefusalAsync(builds.Renamed));
 
         await using (var next = await StartAsync(builds.Second))
-            Assert.Equal(299, await PutAsync(next, 100));
+            Assert.Equal(199, await PutAsync(next, 100));
         await using var again = await StartAsync(builds.Second);
-        Assert.Equal(398, await PutAsync(again, 100));
+        Assert.Equal(298, await PutAsync(again, 100));
     }
 
     [Fact]
@@ -44,22 +32,18 @@ public sealed class NewVersionTests(NewVersionTests.Builds builds) : IClassFixtu
         await using (var killed = await StartAsync(builds.First))
             Assert.Equal(100, await PutAsync(killed, 100));
 
-        Assert.Contains(
-            "the registration of Purses.IFees has changed. Nothing was changed",
-            await RefusalAsync(builds.First, ("FEES", "one cent")),
-            StringComparison.Ordinal
-        );
+        await using var next = await SiloProcess.StartAsync(Settings, [("FEES", "one cent")], builds.First);
+
+        Assert.Equal(199, await PutAsync(next, 100));
+        await next.Process.SaidAsync("continues with new code", "the registration of Purses.IFees has changed");
     }
 
     [Fact]
-    public async Task A_clean_stop_saves_the_state_although_the_primary_lost_its_journal()
+    public async Task New_code_starts_although_the_primary_lost_its_journal()
     {
         await using (var killed = await StartAsync(builds.First))
             Assert.Equal(100, await PutAsync(killed, 100));
         Directory.Delete(Path.Combine(_data.FullName, "replica-0"), recursive: true);
-
-        await using (var previous = await StartAsync(builds.First))
-            await StopAsync(previous);
 
         await using var next = await StartAsync(builds.Second);
         Assert.Equal(199, await PutAsync(next, 100));
@@ -104,25 +88,15 @@ public sealed class NewVersionTests(NewVersionTests.Builds builds) : IClassFixtu
         return body.GetProperty("answer").GetInt64();
     }
 
-    private static async Task StopAsync(SiloProcess silo)
-    {
-        silo.Process.Signal(ProgramProcess.Terminate);
-        Assert.Equal(0, await silo.Process.ExitAsync());
-        Assert.True(
-            silo.Process.Output.Contains("All replicas saved the state at n", StringComparison.Ordinal),
-            silo.Process.Output
-        );
-    }
-
     private Task<SiloProcess> StartAsync(string program) => SiloProcess.StartAsync(Settings, [], program);
 
     /// <summary>
     /// Starts a program that must end at once and leave every byte of the data as it was. Returns its message.
     /// </summary>
-    private async Task<string> RefusalAsync(string program, params (string, string)[] environment)
+    private async Task<string> RefusalAsync(string program)
     {
         var before = DigestData();
-        await using var silo = ProgramProcess.Start(program, ["--Urls=http://127.0.0.1:0", .. Settings], environment);
+        await using var silo = ProgramProcess.Start(program, ["--Urls=http://127.0.0.1:0", .. Settings]);
         Assert.Equal(1, await silo.ExitAsync());
         Assert.Equal(before, DigestData());
         return silo.Errors;

@@ -176,6 +176,7 @@ public sealed record PeerHealthDocument
     /// <summary>
     /// Available, Silent, OneWay, ClockSkew or OutOfSync, as this replica observes. The peer itself may report that it
     /// is fetching the state, because it lags (Behind) or because its state differs from a quorum's (Diverged).
+    /// It reports Split if it has stopped because no quorum could agree on a checkpoint.
     /// </summary>
     public required string State { get; init; }
 

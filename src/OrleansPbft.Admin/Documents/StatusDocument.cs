@@ -192,7 +192,7 @@ public sealed record ReplicaStatusDocument
     public long Epoch { get; init; }
 
     /// <summary>
-    /// Normal, ViewChanging, Behind, Diverged, OutOfSpace, Inactive or Halted. Silent or Unreachable means that the
+    /// Normal, ViewChanging, Behind, Diverged, Split, OutOfSpace, Inactive or Halted. Silent or Unreachable means the
     /// replica did not answer, so that its progress is unknown.
     /// </summary>
     public required string State { get; init; }

@@ -138,7 +138,7 @@ public sealed class LedgerClient
         while (entries.Count < indexes.Length)
         {
             var asked = indexes.Skip(entries.Count).Take(EntriesInRead);
-            var outcome = await _client.QueryAsync(
+            var outcome = await QueryAsync(
                 [.. asked.Select(static index => new ReadOnlyMemory<byte>(new ReadEntry(index, 0).Encode()))],
                 cancellationToken
             );
@@ -193,7 +193,21 @@ public sealed class LedgerClient
     }
 
     private async Task<ReadOnlyMemory<byte>> AskAsync(LedgerCommand command, CancellationToken cancellationToken) =>
-        PbftOperationException.ThrowUnlessDone(
-            (await _client.QueryAsync([command.Encode()], cancellationToken)).Results[0]
-        );
+        PbftOperationException.ThrowUnlessDone((await QueryAsync([command.Encode()], cancellationToken)).Results[0]);
+
+    /// <summary>
+    /// Sends a read, and repeats it once if its replies were lost. With grains, the replicas keep no results of entries
+    /// and histories that had to be ordered.
+    /// </summary>
+    private async Task<BundleOutcome> QueryAsync(ReadOnlyMemory<byte>[] operations, CancellationToken cancellationToken)
+    {
+        try
+        {
+            return await _client.QueryAsync(operations, cancellationToken);
+        }
+        catch (PbftResultDroppedException)
+        {
+            return await _client.QueryAsync(operations, cancellationToken);
+        }
+    }
 }

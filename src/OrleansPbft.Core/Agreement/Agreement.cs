@@ -466,7 +466,7 @@ internal sealed class Agreement(ReplicaContext context) : ReplicaComponent(conte
     /// <summary>Sends a PREPARE or a COMMIT, at most once for each slot, phase and view.</summary>
     private void Cast(Slot slot, VotePhase phase, Digest digest)
     {
-        if (slot.Votes(phase).Voters.Contains(Self) || Replica.IsDiverged)
+        if (slot.Votes(phase).Voters.Contains(Self) || Replica.IsDiverged || Replica.IsSplit)
             return;
         Invariant.Require(IsActive && slot.Proposal?.Digest == digest, "a vote is for the accepted proposal");
         Invariant.RequireAtMost(slot.Sequence, Log.HighWatermark, "a vote is within the window");

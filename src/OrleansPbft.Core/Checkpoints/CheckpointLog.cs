@@ -51,6 +51,10 @@ internal sealed class CheckpointLog(ProtocolOptions options)
     /// <summary>
     /// Returns true when so many replicas disagree at <paramref name="sequence"/> that there can be no certificate.
     /// </summary>
+    /// <remarks>
+    /// That takes more than n - q senders outside the largest group, and n - q is at least f. If the correct replicas
+    /// agree, at most f senders are outside their group, and so outside the largest. So f liars cannot feign a split.
+    /// </remarks>
     public bool IsSplit(SequenceNumber sequence)
     {
         var dissenting = ByDigest(sequence).Select(static equal => equal.Count()).OrderDescending().Skip(1).Sum();

@@ -26,13 +26,15 @@ internal sealed class Checkpointer(ReplicaContext context, StateStore store) : R
     private CheckpointCertificate? _awaitingOwn; // becomes stable once our own digest can be compared with it
     private SequenceNumber? _lastFetched;
     private Instant _dropEarlierAt = Instant.Never;
-    private SequenceNumber _lastSplit;
 
     /// <inheritdoc cref="IReplicaState.Stable"/>
     public CheckpointCertificate Stable { get; private set; } = CheckpointCertificate.OfStart(context.Options.Start);
 
     /// <inheritdoc cref="IReplicaState.IsDiverged"/>
     public bool IsDiverged => _wrongState is not null;
+
+    /// <inheritdoc cref="IReplicaState.IsSplit"/>
+    public bool IsSplit { get; private set; }
 
     /// <inheritdoc cref="IReplicaState.NeedsState"/>
     public bool NeedsState => IsDiverged || Replica.IsStateLost || Replica.LastExecuted < Stable.Sequence;
@@ -69,6 +71,9 @@ internal sealed class Checkpointer(ReplicaContext context, StateStore store) : R
         _snapshots.AddRange(snapshots);
         HasSavedState = snapshots.Count > 0;
     }
+
+    /// <summary>Restores <see cref="IsSplit"/> after a restart.</summary>
+    public void RecoverSplit() => IsSplit = true;
 
     /// <summary>Keeps the state at a checkpoint for peers that fall behind, and signs its digest.</summary>
     public void OnCheckpointReached(StateSnapshot snapshot)
@@ -282,7 +287,7 @@ internal sealed class Checkpointer(ReplicaContext context, StateStore store) : R
     private void Sign(StateSnapshot snapshot)
     {
         Invariant.Require(IsStateDurable, "a CHECKPOINT is signed only for a state that survives a crash");
-        if (IsDiverged || snapshot.Sequence <= Stable.Sequence)
+        if (IsSplit || IsDiverged || snapshot.Sequence <= Stable.Sequence)
             return;
         var own = new Checkpoint(snapshot.Sequence, snapshot.Digest, Self);
         Emit(Effect.Broadcast(own));
@@ -296,9 +301,12 @@ internal sealed class Checkpointer(ReplicaContext context, StateStore store) : R
         {
             OnCertificate(certificate);
         }
-        else if (checkpoint.Sequence > _lastSplit && _log.IsSplit(checkpoint.Sequence))
+        else if (!IsSplit && _log.IsSplit(checkpoint.Sequence))
         {
-            _lastSplit = checkpoint.Sequence;
+            // Clients may have accepted answers from several of these states. After a restart the replicas might agree,
+            // and certify other results than those answers. So only an operator ends the split.
+            IsSplit = true;
+            Emit(Effect.Persist(JournalRecordKind.StatesDiffer, Replica.View, checkpoint.Sequence, Digest.Zero));
             Report(ProtocolEventKind.StatesDiffer, checkpoint.Sequence);
         }
     }

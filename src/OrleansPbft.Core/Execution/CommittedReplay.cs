@@ -123,8 +123,8 @@ internal sealed class CommittedReplay
                 return;
             throw new ArgumentException(
                 $"Executing the journal again gives d:{_state.ComputeDigest()} at {sequence}, but the cluster certified d:{certified}. "
-                    + "Use the program, runtime, time zone and options that the journal was written with. "
-                    + $"If you already do, the service is not deterministic. {ErrorHints.FetchFromOthers}"
+                    + "Use the services and options that the journal was written with. "
+                    + $"If you already do, check this machine's memory. {ErrorHints.FetchFromOthers}"
             );
         }
 

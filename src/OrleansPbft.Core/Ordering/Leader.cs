@@ -52,12 +52,6 @@ internal sealed class Leader(ReplicaId self, ProtocolOptions options)
     /// <summary>How many proposals this replica has not executed yet.</summary>
     public int Outstanding => _outstanding.Count;
 
-    /// <summary>
-    /// True once the cluster is shutting down. The leader then proposes up to the next checkpoint, and nothing beyond
-    /// it.
-    /// </summary>
-    public bool IsClosed { get; private set; }
-
     /// <summary>Takes one input, and adds what must be done to <paramref name="output"/>, in order.</summary>
     public void Step(Instant now, in LeaderInput input, EffectBuffer output)
     {
@@ -89,9 +83,6 @@ internal sealed class Leader(ReplicaId self, ProtocolOptions options)
                 break;
             case LeaderInputKind.Throttle:
                 _queue.Pause(input.Throttled.Client, input.Throttled.Until);
-                break;
-            case LeaderInputKind.Close:
-                IsClosed = true;
                 break;
         }
     }
@@ -254,8 +245,6 @@ internal sealed class Leader(ReplicaId self, ProtocolOptions options)
             return false;
         if (_next > _stableCheckpoint.Plus(_options.LogWindow))
             return false;
-        if (IsClosed)
-            return (_next.Value - 1) % _options.CheckpointInterval != 0; // empty batches, if no requests wait
         if (Queued == 0)
             return _next <= _requestedCheckpoint && IsDue(_mayPadAt, output); // pad up to the checkpoint
 

@@ -22,9 +22,6 @@ internal enum LeaderInputKind : byte
     /// </summary>
     WallClock,
 
-    /// <summary>The whole cluster is about to stop: propose up to the next checkpoint, and nothing after it.</summary>
-    Close,
-
     /// <summary>
     /// A client has used more than its fair share of the replica's processing time, so the leader proposes the requests
     /// of other clients first.
@@ -49,8 +46,6 @@ internal readonly struct LeaderInput
     public LeaderInputKind Kind { get; }
 
     public static LeaderInput Tick => new(LeaderInputKind.Tick, null);
-
-    public static LeaderInput Close => new(LeaderInputKind.Close, null);
 
     /// <summary>What the wall clock shows; only of kind <see cref="LeaderInputKind.WallClock"/>.</summary>
     public Instant WallTime { get; }

@@ -37,7 +37,7 @@ internal sealed class RequestPool(ReplicaContext context) : ReplicaComponent(con
     /// </remarks>
     public void OnRequest(Request request, ReplicaId? forwardedBy)
     {
-        if (Replica.IsDiverged)
+        if (Replica.IsDiverged || Replica.IsSplit)
             return;
         if (
             request.Id.Number < 1

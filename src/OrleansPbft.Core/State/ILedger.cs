@@ -18,6 +18,14 @@ internal interface ILedger
     static string AddTo(string services, ProtocolOptions options) =>
         options.LedgerMiB > 0 ? $"{services},{ServiceName}" : services;
 
+    /// <summary>The size limit of the ledger, in bytes. It may change only between two batches.</summary>
+    long Retention { get; set; }
+
+    /// <summary>
+    /// Returns true if a request has only reads of the ledger to which the access rules of grain classes can apply.
+    /// </summary>
+    bool DependsOnProgram(Request request);
+
     /// <summary>
     /// Begins to record the operations of <paramref name="request"/>. Returns the index of the next ledger entry.
     /// </summary>

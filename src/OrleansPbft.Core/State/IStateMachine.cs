@@ -5,11 +5,12 @@ using OrleansPbft.Core;
 namespace OrleansPbft;
 
 /// <summary>
-/// The service to replicate. One thread at a time calls it, in the order that all correct replicas share.
+/// A service to replicate, below the level of grains. One thread at a time calls an instance.
 /// </summary>
 /// <remarks>
-/// Prefer replicated grains. Nothing checks that an implementation of this interface is deterministic, and nothing
-/// limits its work.
+/// Prefer replicated grains: no build checks an implementation of this interface, and nothing counts its work. As with
+/// grains, the replicas try each operation first, and order the outcome on which they agree. A trial may be discarded,
+/// so keep all data in <see cref="State"/>.
 /// </remarks>
 /// <example>
 /// A service that stores each operation, and returns the last operation to a query:
@@ -54,9 +55,8 @@ public interface IStateMachine
     /// applied so far.
     /// </summary>
     /// <remarks>
-    /// The replica reads the property after each batch. A service that keeps its data in the table that
-    /// <see cref="Restore"/> gave it need not hold the data in memory. A service may also fill a new table each time,
-    /// but then the cost of each batch grows with the whole state.
+    /// Return the table that <see cref="Restore"/> has passed, or a fork of it. A new instance must have no entries.
+    /// Its header takes the place of an empty header.
     /// </remarks>
     StateTable State { get; }
 
@@ -89,24 +89,22 @@ public interface IStateMachine
     internal void EndBatch() { }
 
     /// <summary>
-    /// Applies one ordered operation and writes its result. It must be deterministic: only state, operation and context
-    /// may influence it.
+    /// Applies one operation and writes its result. Only state, operation and context should influence it. If the
+    /// replicas compute different outcomes, the operation fails as <see cref="OperationStatus.NotAgreed"/>.
     /// </summary>
     /// <param name="operation">The bytes that the client sent. The client may be faulty, so validate them.</param>
     /// <param name="context">The client, the agreed time and a random seed, which are equal at all replicas.</param>
     /// <param name="result">Receives the result for the client.</param>
     /// <exception cref="OperationRejectedException">
-    /// The operation is malformed or not allowed. The state must be unchanged.
+    /// The operation is malformed or not allowed.
     /// </exception>
     /// <remarks>
-    /// <para>If this method throws, the state must not have changed. Every replica then returns the same error. Only
-    /// running out of memory or stack stops the replica, because that might not happen at the other replicas. So limit
-    /// what an operation can make the service allocate.</para>
+    /// <para>If this method throws, the client gets an error, and the changes of an application's service are
+    /// discarded. The built-in services run after ordering, and must undo their changes themselves.</para>
     /// <para>The results of one request share <see cref="ProtocolOptions.MaxResultBytes"/>. <paramref name="result"/>
     /// throws if the service writes more than the remaining bytes, and may throw if it asks for a buffer of more than
-    /// four times that option. The operation is then answered with <see cref="OperationStatus.ResultTooLarge"/>. So
-    /// write the result before changing the state, or undo the change: a client sends such an operation again if it
-    /// shared its request with other calls.</para>
+    /// four times that option. The operation is then answered with <see cref="OperationStatus.ResultTooLarge"/>. A
+    /// client sends such an operation again if it shared its request with other calls.</para>
     /// </remarks>
     void Apply(ReadOnlySpan<byte> operation, in OperationContext context, IBufferWriter<byte> result);
 
@@ -135,8 +133,7 @@ public interface IStateMachine
     /// then be unchanged.
     /// </returns>
     /// <remarks>
-    /// The replica calls this method at each start, after a state transfer, and to roll back an operation that exceeds
-    /// <see cref="ProtocolOptions.MaxStateMiB"/>. So the method should not read all entries.
+    /// An application's service gets this call before every operation, so the method should not read all entries.
     /// </remarks>
     bool Restore(StateTable state);
 }

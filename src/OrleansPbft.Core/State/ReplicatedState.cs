@@ -155,6 +155,12 @@ internal sealed class ReplicatedState
     /// <summary>Called with each exception that ends an operation, for logging. The handler must not throw.</summary>
     public OperationFailureHandler? OnOperationFailed { get; set; }
 
+    /// <summary>
+    /// Gives the size limits and the format version that apply to a batch. A local cluster has no epochs, and changes
+    /// them at a sequence number instead. Null if they are the same for all batches.
+    /// </summary>
+    public Func<SequenceNumber, ProtocolOptions>? OptionsAt { get; init; }
+
     public int Sessions => _sessions.Count;
 
     public EndorsedServices Endorsed { get; }
@@ -369,6 +375,8 @@ internal sealed class ReplicatedState
         LastExecuted = sequence;
         _workInBatch.Clear();
         _deferred.Clear();
+        if (OptionsAt is not null)
+            _ledger?.Retention = OptionsAt(sequence).LedgerBytes;
         (_weightBeforeBatch, _uncommittedWork) = (_buffer.ChangedWeight, 0);
         try
         {
@@ -402,19 +410,22 @@ internal sealed class ReplicatedState
     /// Returns the results of a read's operations, all from the state after <see cref="LastExecuted"/>. Null if the
     /// state is lost.
     /// </summary>
-    internal byte[]? Query(Read read, out long work)
+    internal byte[]? Query(Read read, out long work) => Query(read.Client, read.Operations, out work);
+
+    /// <inheritdoc cref="Query(Read, out long)"/>
+    private byte[]? Query(ClientId client, ImmutableArray<ReadOnlyMemory<byte>> operations, out long work)
     {
         using var culture = CommonCulture.Enter();
-        _reads.Begin(read.Operations.Length);
-        foreach (var operation in read.Operations)
+        _reads.Begin(operations.Length);
+        foreach (var operation in operations)
             _reads.Run(
                 operation.Span,
                 default(OperationContext) with
                 {
-                    Client = read.Client,
+                    Client = client,
                 },
                 isRead: true,
-                EndorsedServiceOf(read.Operations[0].Span)
+                EndorsedServiceOf(operations[0].Span)
             );
         var results = _reads.End(out work);
         return IsLost ? null : results;
@@ -498,7 +509,8 @@ internal sealed class ReplicatedState
     {
         // The primary's clock may stand still or go back. The agreed time never does.
         var time = Instant.Max(batch.Timestamp, new(LastTimestamp.Microseconds + 1));
-        return new(default, time, sequence, position: 0, seed: 0) { IsStateFull = Size >= _options.MaxStateBytes };
+        var quota = (OptionsAt?.Invoke(sequence) ?? _options).MaxStateBytes;
+        return new(default, time, sequence, position: 0, seed: 0) { IsStateFull = Size >= quota };
     }
 
     /// <summary>Finds the requests of a draft that its batch will execute, whichever of the earlier ones are skipped.</summary>
@@ -733,6 +745,8 @@ internal sealed class ReplicatedState
     {
         var sessionWork = _sessions.WorkDone;
         var session = _sessions.Find(request.Id) ?? _sessions.TryOpen(request.Id, _clients)!;
+        if (_ledger?.DependsOnProgram(request) == true)
+            return ExecuteAsRead(request, session);
         _writes.Begin(request.Operations.Length);
         var firstIndex = _ledger?.Begin(request);
         if (!Endorsed.Includes(request))
@@ -756,6 +770,20 @@ internal sealed class ReplicatedState
         }
 
         return reply;
+    }
+
+    /// <summary>
+    /// Answers an ordered read whose results depend on the application's build. A replay may use another build, so
+    /// neither the results nor their cost enter the state: the session keeps no results, the ledger gets no entry, and
+    /// the request uses up its client's work in this batch.
+    /// </summary>
+    private CachedReply ExecuteAsRead(Request request, Session session)
+    {
+        var results = Query(request.Id.Client, request.Operations, out _) ?? throw new DamagedStateException();
+        var reply = new CachedReply(request.Id.Number, LastExecuted, request.ComputeDigest(), Results: null);
+        _sessions.Record(session, reply);
+        _workInBatch[request.Id.Client] = _options.MaxClientWork;
+        return reply with { Results = results };
     }
 
     private void Run(Batch batch, Request request, OperationContext context)

@@ -82,6 +82,9 @@ public sealed class StateTable
     /// <summary>How many scans were begun, and how many rows they gave. It is equal at every replica.</summary>
     internal long RowsScanned { get; set; }
 
+    /// <summary>Collects every write to this table and to its later forks; null for none.</summary>
+    internal List<Row>? Written { get; set; }
+
     /// <summary>Is told of each change; null for none. A fork has none.</summary>
     internal ChangeRecorder? Recorder { get; set; }
 
@@ -141,6 +144,7 @@ public sealed class StateTable
             _header = _header,
             LongCount = LongCount,
             Size = Size,
+            Written = Written,
         };
 
     /// <summary>The entry at a key, without a copy.</summary>
@@ -165,6 +169,7 @@ public sealed class StateTable
             _insertions++;
         }
 
+        Written?.Add(change);
         LongCount += change.Count - (before?.Count ?? 0);
         Size += change.Size - (before?.Size ?? 0);
         Recorder?.Add(before, change);

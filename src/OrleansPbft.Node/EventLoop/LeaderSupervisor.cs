@@ -7,7 +7,7 @@ namespace OrleansPbft.Node;
 /// a separate grain. The supervisor gathers the inputs of each call (a round), has the replica check each answer, and
 /// appoints a new leader if the current leader has failed or lost its state (ADR 0058).
 /// </summary>
-/// <remarks>Only the loop calls its methods, except <see cref="Close"/>. Any thread may read <see cref="IsDrained"/>.</remarks>
+/// <remarks>Only the loop calls its methods.</remarks>
 internal sealed class LeaderSupervisor(Replica replica, LoopContext context)
 {
     /// <summary>The shortest time between two replacements, so that a leader that always fails keeps no core busy.</summary>
@@ -20,9 +20,6 @@ internal sealed class LeaderSupervisor(Replica replica, LoopContext context)
     private Instant _tickAt = Instant.Never;
     private bool _isPrimary;
     private bool _wasPrimary; // in the last round
-    private bool _isClosed; // the value of _isClosing when the last round was gathered
-    private volatile bool _isClosing;
-    private volatile bool _isDrained;
 
     /// <summary>When the leader has a time-out, or when a lost leader is replaced.</summary>
     public Instant WakeAt => _appointment is null ? _mayReplaceAt : _tickAt;
@@ -32,12 +29,6 @@ internal sealed class LeaderSupervisor(Replica replica, LoopContext context)
 
     /// <summary>How many of the leader's proposals were not executed after the last round.</summary>
     public int Outstanding { get; private set; }
-
-    /// <summary>True if <see cref="Close"/> has taken effect, and all proposals of the leader are executed.</summary>
-    public bool IsDrained => _isDrained;
-
-    /// <summary>From the next round on, has the leader propose up to the next checkpoint and nothing after it.</summary>
-    public void Close() => _isClosing = true;
 
     /// <summary>
     /// Appoints a new leader if the previous leader was lost and <see cref="ReplacementInterval"/> allows it.
@@ -69,24 +60,17 @@ internal sealed class LeaderSupervisor(Replica replica, LoopContext context)
     {
         // The leader answers a tick with the time of its next time-out, so _tickAt can be cleared here. A replica that
         // has just become the primary sends a tick too, because ticks were dropped while it was a backup.
-        if (now >= _tickAt || _isClosing != _isClosed || _isPrimary != _wasPrimary)
+        if (now >= _tickAt || _isPrimary != _wasPrimary)
         {
-            (_tickAt, _isClosed) = (Instant.Never, _isClosing);
+            _tickAt = Instant.Never;
             _inputs.Add(LeaderInput.Tick);
         }
 
         LeaderRound? round = null;
-        if (!_isPrimary && !_wasPrimary)
+        if ((_isPrimary || _wasPrimary) && _appointment is not null && _inputs.Count > 0)
         {
-            _isDrained = _isClosed;
-        }
-        else if (_appointment is not null && _inputs.Count > 0)
-        {
-            // Every round repeats the wall time and the order to close, because a leader that has lost its state would
-            // otherwise propose without them.
+            // Every round repeats the wall time, because a leader that has lost its state would propose without it.
             _inputs.Add(LeaderInput.WallClock(wallTime));
-            if (_isClosed)
-                _inputs.Add(LeaderInput.Close);
             round = new(_appointment, now, [.. _inputs]);
             _wasPrimary = _isPrimary;
         }
@@ -108,7 +92,6 @@ internal sealed class LeaderSupervisor(Replica replica, LoopContext context)
         }
 
         (Queued, Outstanding) = (answer.Queued, answer.Outstanding);
-        _isDrained = _isClosed && Outstanding == 0;
         foreach (ref readonly var effect in answer.Effects.AsSpan())
         {
             if (effect.Kind == EffectKind.WakeAt)
@@ -127,6 +110,5 @@ internal sealed class LeaderSupervisor(Replica replica, LoopContext context)
         _appointment = null;
         _rounds = Queued = Outstanding = 0;
         _tickAt = Instant.Never;
-        _isDrained = false;
     }
 }

@@ -144,13 +144,6 @@ internal sealed class ReplicaLoop
         _context.Wake();
     }
 
-    /// <summary>Has the leader propose up to the next checkpoint, and nothing after it.</summary>
-    public void CloseLeader()
-    {
-        Leader.Close();
-        Post(Input.Tick);
-    }
-
     /// <summary>Begins an iteration: steps the replica with what has arrived, and with the time-outs that are due.</summary>
     /// <returns>A round for the leader, whose answer goes to <see cref="Accept"/>; null if the leader has no work.</returns>
     public LeaderRound? StepReplica()

@@ -70,7 +70,7 @@ internal static partial class ProtocolLog
     [LoggerMessage(
         2018,
         LogLevel.Critical,
-        "{Replica} sees that more than f replicas have different states at {Sequence}. Is the service deterministic?"
+        "{Replica} sees that more than f replicas have different states at {Sequence}, and stops serving. Run 'pbft doctor'"
     )]
     private static partial void StatesDiffer(this ILogger log, ReplicaId replica, SequenceNumber sequence);
 

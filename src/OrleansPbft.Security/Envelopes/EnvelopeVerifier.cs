@@ -398,6 +398,10 @@ internal sealed class EnvelopeVerifier(
         return RejectReason.None;
     }
 
+    /// <summary>Returns true if a batch has no outcome, or its endorsements prove that outcome for this slot.</summary>
+    public bool IsProven(Batch batch, SequenceNumber sequence) =>
+        BatchOutcome.IsProven(batch, sequence, Limits, IsSignedByReplica);
+
     private RejectReason TryVerifyFetchedBatch(in EnvelopeFrame frame, out Input input)
     {
         input = default;

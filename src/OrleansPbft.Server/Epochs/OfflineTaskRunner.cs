@@ -34,13 +34,8 @@ internal sealed class OfflineTaskRunner(AddedServices services, IServiceProvider
             var file = RequireServices(recovery.Cluster);
             var program = services.ProgramOf(services.CreateApplication(ClusterOf(file)));
             var settings = program.Identify().ToSettings();
-            var state = recovery.Run(configuration =>
-                configuration.DescribeDifference(settings) is { } difference
-                    ? throw new InvalidDataException(
-                        $"The calls of epoch {configuration.Epoch} ran under another program than this one: {difference}. Use that build."
-                    )
-                    : services.Create(ClusterOf(file.UpTo(configuration.Epoch)))
-            );
+            // The journals have the outcomes of all calls, so this need not be the build that the cluster ran.
+            var state = recovery.Run(configuration => services.Create(ClusterOf(file.UpTo(configuration.Epoch))));
             if (!task.IsRecovery)
                 return new(settings, [], [.. program.FindLosses(state), .. FindRefusals(file, state)]);
             BackupFile.Save(Path.Combine(directory, OfflineTask.StateFile), file, state);
@@ -101,7 +96,7 @@ internal sealed class OfflineTaskRunner(AddedServices services, IServiceProvider
             services.Create(ClusterOf(file))
         ).Restore(state)
             ? []
-            : ["Its services cannot restore the state. A service must keep its Name, and read what it has stored."];
+            : [ApplicationProgram.CannotRestore];
 
     private static EpochContext ClusterOf(ClusterFile file) =>
         EpochContext.CreateMember(file, member: "", file.Current.Options, votingKey: null, "It works offline.");

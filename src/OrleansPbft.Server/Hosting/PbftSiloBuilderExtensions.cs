@@ -61,7 +61,7 @@ public static class PbftSiloBuilderExtensions
             );
         });
         builder.Services.TryAddSingleton<LocalJournals>();
-        builder.Services.AddSingleton<FinalCheckpoint>().AddSingleton<INodeProvider, LocalNodeProvider>();
+        builder.Services.AddSingleton<INodeProvider, LocalNodeProvider>();
         builder.Services.AddGrainTransport();
         builder.Services.AddSingleton<ILifecycleParticipant<ISiloLifecycle>, SingleSiloCheck>();
         builder.Services.AddReplicas(configure);
@@ -488,8 +488,8 @@ public static class PbftSiloBuilderExtensions
     /// <param name="builder">The builder of a silo that has replicas.</param>
     /// <param name="name">The service's name in the cluster.</param>
     /// <param name="create">
-    /// Creates the service in its initial state. It must return a new instance each time, because replicas must not
-    /// share a service.
+    /// Creates the service in its initial state. It must return a new instance each time, on any thread, because each
+    /// replica needs several.
     /// </param>
     /// <returns>The same builder, for chaining.</returns>
     /// <exception cref="ArgumentNullException">An argument is null.</exception>
@@ -512,7 +512,7 @@ public static class PbftSiloBuilderExtensions
                 $"A service cannot have the name {name}, because the cluster's list of clients has it.",
                 nameof(name)
             );
-        builder.Services.AddSingleton(new ServiceRegistration(name, create));
+        builder.Services.AddSingleton(new ServiceRegistration(name, create, IsOfApplication: true));
         return builder;
     }
 }

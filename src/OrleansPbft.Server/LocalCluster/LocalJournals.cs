@@ -11,10 +11,12 @@ namespace OrleansPbft.Server;
 /// replicas are created. Closes the journals after the replicas have stopped.
 /// </summary>
 /// <param name="options">The silo's options, which name the journal directory, if any.</param>
+/// <param name="services">Makes the services with which the stored data is checked.</param>
 /// <param name="log">Receives messages about missing journals and changed programs.</param>
 /// <param name="media">Opens the storage at a path. The file system by default.</param>
 internal sealed class LocalJournals(
     IOptions<PbftOptions> options,
+    AddedServices services,
     ILogger<LocalJournals> log,
     Func<string, IJournalStorage>? media = null
 ) : IDisposable
@@ -24,20 +26,28 @@ internal sealed class LocalJournals(
 
     /// <summary>Opens the journals of a local cluster, if it has a journal directory.</summary>
     /// <exception cref="JournalException">
-    /// A journal is in use, damaged, lost, unreadable, another replica's or another program's.
+    /// A journal is in use, damaged, lost, unreadable or another replica's, or has data that this build would lose.
     /// </exception>
     public Dictionary<ReplicaId, RecoveredJournal> Open(EpochContext cluster, ApplicationProgram program)
     {
         if (!options.Value.HasJournals)
             return [];
-        var (present, identity) = (
-            cluster.Hosted.Where(Exists).ToArray(),
-            program.Identify().WithLimits(cluster.Options)
-        );
+        var present = cluster.Hosted.Where(Exists).ToArray();
         foreach (var replica in present)
             Acquire(cluster.Id, replica);
-        foreach (var replica in present)
-            Access(replica, () => RequireCompatible(replica, program, identity));
+        var (root, identity) = (options.Value.JournalDirectory, program.Identify());
+        var limits = JournalAccessException.Guard(root, () =>
+            new LimitHistory(new DirectoryStorage(root), cluster.Options)
+        );
+        var previous = present
+            .Select(replica => Access(replica, () => _directories[replica].Program))
+            .FirstOrDefault(recorded => recorded != identity.ToString());
+        var batches = new JournaledBatches();
+        foreach (var replica in previous is null && limits.IsCurrent ? [] : present)
+            Access(replica, () => batches.Add(_directories[replica].ReadRecords()));
+        if (previous is not null)
+            RequireNoLosses(identity.DescribeChangeFrom(previous), FindLosses(cluster, program, limits, batches));
+
         var recovered = present.ToDictionary(static replica => replica, Open);
         var lost = cluster.Hosted.Except(present).Where(replica => !IsNew(replica)).ToArray();
         RequireEnough(cluster, lost);
@@ -53,6 +63,10 @@ internal sealed class LocalJournals(
             Access(replica, new BootstrapMarker(PathOf(replica)).Delete);
         foreach (var (replica, directory) in _directories)
             Access(replica, () => Record(directory, identity));
+        if (!limits.IsCurrent)
+            JournalAccessException.Guard(root, () => limits.Append(batches.Highest.Next));
+        foreach (var journal in recovered.Values)
+            journal.OptionsAt = limits.At;
         return recovered;
     }
 
@@ -70,51 +84,78 @@ internal sealed class LocalJournals(
             directory.Program = identity.ToString();
     }
 
-    /// <summary>
-    /// Throws if a different program (build of the application) wrote the journal, unless this program would replay no
-    /// request and can read all stored data. Replaying requests with different code could change results that clients
-    /// have already received.
-    /// </summary>
-    private void RequireCompatible(ReplicaId replica, ApplicationProgram program, ProgramIdentity identity)
+    /// <param name="difference">How this build differs from the previous build.</param>
+    private void RequireNoLosses(string difference, IReadOnlyList<string> losses)
     {
-        var directory = _directories[replica];
-        if (directory.Program == identity.ToString())
-            return;
-        if (ProgramIdentity.Parse(directory.Program).FormatVersion is var stored && stored > identity.FormatVersion)
-        {
-            var advice = FormatVersions.FindUnsupported(options.Value.Protocol with { FormatVersion = stored })
-                ?? $"It cannot be lowered. Set Pbft:FormatVersion to {stored}.";
-            throw new JournalMismatchException(
-                $"The journal in {PathOf(replica)} has FormatVersion {stored}. Nothing was changed. {advice}"
-            );
-        }
-
-        var difference = identity.DescribeChangeFrom(directory.Program);
-        var refusal =
-            $"The journal in {PathOf(replica)} was written by other code: {difference}. Nothing was changed, and all data is still there.";
-        // Open the storage engine read-only, because merely opening it for writing would change its files.
-        using var storage = new BufferedStateStorage(MediumOf(replica).CreateEngine(isReadOnly: true));
-        var isFinal = directory.TryLoadFinalState(storage, out var state);
-        if (isFinal && state is null)
-            return; // the replica has executed nothing
-        if (state is null)
+        if (losses.Count > 0)
         {
             throw new JournalMismatchException(
-                $"{refusal} That code did not stop cleanly, so this build would execute its last calls again, perhaps with other results. "
-                    + "Start the previous build, stop it with Ctrl-C or SIGTERM, and then start this one. The same goes for another MaxStateMiB, LedgerMiB or FormatVersion."
-            );
-        }
-
-        if (program.FindLosses(state) is [_, ..] losses)
-        {
-            throw new JournalMismatchException(
-                $"{refusal} This build would lose some of it:{string.Concat(losses.Select(static loss => $"\n  * {loss}"))}\n"
+                $"The data in {options.Value.JournalDirectory} was written by other code: {difference}. Nothing was changed, and all data is still there. "
+                    + $"This build would lose some of it:{string.Concat(losses.Select(static loss => $"\n  * {loss}"))}\n"
                     + "Change the code as it says, or start the previous build."
             );
         }
 
-        log.ProgramChanged(replica, state.Sequence, difference);
+        log.ProgramChanged(difference);
     }
+
+    /// <summary>
+    /// Replays the journals in memory, from the newest stored state that is intact, and has this build read the result.
+    /// </summary>
+    private IReadOnlyList<string> FindLosses(
+        EpochContext cluster,
+        ApplicationProgram program,
+        LimitHistory limits,
+        JournaledBatches batches
+    )
+    {
+        foreach (
+            var replica in _directories.Keys.OrderByDescending(replica =>
+                ReadStored(replica, static stored => stored?.Sequence.Value)
+            )
+        )
+        {
+            if (ReadStored(replica, Check) is { } losses)
+                return losses;
+        }
+
+        return ["No replica has an undamaged state to check. The previous build can repair them from each other."];
+
+        IReadOnlyList<string>? Check(StateSnapshot? stored)
+        {
+            var state = new ReplicatedState(
+                cluster.Options,
+                cluster.Id,
+                stored?.Storage ?? new MemoryStateStorage(),
+                ReplicatedState.DefaultCacheBytes,
+                services.Create(cluster)
+            )
+            {
+                OptionsAt = limits.At,
+            };
+            try
+            {
+                if (stored is not null && !state.Restore(stored))
+                    return [ApplicationProgram.CannotRestore];
+                var last = batches.ApplyTo(state);
+                return last.Sequence >= batches.Stable ? program.FindLosses(last) : null;
+            }
+            catch (DamagedStateException)
+            {
+                return null; // the replica repairs that after the start
+            }
+        }
+    }
+
+    /// <summary>
+    /// Passes a replica's stored checkpoint to a function, or null if there is no verified checkpoint.
+    /// </summary>
+    private T ReadStored<T>(ReplicaId replica, Func<StateSnapshot?, T> read) => Access(replica, () =>
+        {
+            // Open the storage engine read-only, because merely opening it for writing would change its files.
+            using var storage = new BufferedStateStorage(MediumOf(replica).CreateEngine(isReadOnly: true));
+            return read(new StateStore(storage).State);
+        });
 
     /// <summary>
     /// Throws if a local cluster has lost more than f journals, because confirmed requests may have been lost with

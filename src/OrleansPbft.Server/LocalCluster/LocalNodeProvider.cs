@@ -8,7 +8,6 @@ namespace OrleansPbft.Server;
 internal sealed class LocalNodeProvider : INodeProvider, IDisposable
 {
     private readonly List<HostedNode> _nodes = [];
-    private readonly FinalCheckpoint _finalCheckpoint;
 
     /// <summary>Opens the journals and makes the nodes, so that a problem with a journal stops the start.</summary>
     public LocalNodeProvider(
@@ -16,11 +15,9 @@ internal sealed class LocalNodeProvider : INodeProvider, IDisposable
         SiloNodes nodes,
         AddedServices services,
         LocalJournals journals,
-        ReplicaFactory replicas,
-        FinalCheckpoint finalCheckpoint
+        ReplicaFactory replicas
     )
     {
-        _finalCheckpoint = finalCheckpoint;
         var cluster = epochs.Cluster;
         var servicesOf = cluster.Hosted.Select(_ => services.Create(cluster)).ToArray();
         var recovered = journals.Open(cluster, services.ProgramOf(servicesOf[0]));
@@ -43,7 +40,7 @@ internal sealed class LocalNodeProvider : INodeProvider, IDisposable
         ThreadPool.SetMinThreads(Math.Max(workers, Environment.ProcessorCount + recovered.Count), completionPorts);
     }
 
-    public Task DrainAsync(CancellationToken cancellationToken) => _finalCheckpoint.SaveAsync(cancellationToken);
+    public Task DrainAsync(CancellationToken cancellationToken) => Task.CompletedTask;
 
     public void Dispose() => _nodes.ForEach(static node => node.Dispose());
 }

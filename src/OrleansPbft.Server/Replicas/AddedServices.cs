@@ -13,7 +13,22 @@ namespace OrleansPbft.Server;
 /// </summary>
 /// <param name="Name">The service's name in the cluster.</param>
 /// <param name="Create">Creates the service in its initial state. Each replica gets its own instance.</param>
-internal sealed record ServiceRegistration(string Name, Func<IServiceProvider, IStateMachine> Create);
+/// <param name="IsOfApplication">True if the application has added the service.</param>
+internal sealed record ServiceRegistration(
+    string Name,
+    Func<IServiceProvider, IStateMachine> Create,
+    bool IsOfApplication = false
+)
+{
+    /// <summary>Creates a replica's instance. Only this library's services are trusted to be deterministic.</summary>
+    public IStateMachine CreateForReplica(IServiceProvider provider)
+    {
+        var service = Create(provider);
+        return IsOfApplication && service is not KeyValueStore
+            ? new EndorsedStateMachine(service, () => Create(provider))
+            : service;
+    }
+}
 
 /// <summary>
 /// The services that this silo's replicas can run: the application's replicated grains, and all services that the
@@ -71,7 +86,7 @@ internal sealed class AddedServices(IServiceProvider services, IEnumerable<Servi
             .. (cluster.Configuration?.Service ?? cluster.Service)
                 .Split(',')
                 .Where(static name => name != ILedger.ServiceName)
-                .Select(name => _all.Last(service => service.Name == name).Create(services)),
+                .Select(name => _all.Last(service => service.Name == name).CreateForReplica(services)),
         ];
         foreach (var grains in own.OfType<ReplicatedGrainService>())
             (grains.RoleAuthority, grains.Members) = (

@@ -29,9 +29,6 @@ internal sealed class SiloNodes(IGrainFactory grains, HostClock clock, ILogger<S
     /// </summary>
     public ReplicaHost? Own => _nodes is [var only] ? only.Replica : null;
 
-    /// <summary>True from the end of <see cref="StartAsync"/> on.</summary>
-    public bool HaveStarted { get; private set; }
-
     /// <summary>Is cancelled when the event loops of all nodes have ended.</summary>
     public CancellationToken Stopped => _stopped.Token;
 
@@ -49,7 +46,6 @@ internal sealed class SiloNodes(IGrainFactory grains, HostClock clock, ILogger<S
 
         while (All.Any(static replica => replica is { Monitor.HasStepped: false, Halted: null, DiskFullReason: null }))
             await Task.Delay(TimeSpan.FromMilliseconds(1), cancellationToken);
-        HaveStarted = true;
     }
 
     /// <summary>Stops all nodes for good. Their status can still be read.</summary>

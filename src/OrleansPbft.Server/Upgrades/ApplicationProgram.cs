@@ -17,6 +17,9 @@ internal sealed record ServiceDescriptors(IServiceCollection All);
 /// <param name="services">The replicated services of one replica.</param>
 internal sealed class ApplicationProgram(IServiceProvider provider, IStateMachine[] services)
 {
+    public const string CannotRestore =
+        "Its services cannot restore the state. A service must keep its Name, and read what it has stored.";
+
     private ReplicatedGrainService? Grains => services.OfType<ReplicatedGrainService>().SingleOrDefault();
 
     /// <summary>
@@ -28,7 +31,7 @@ internal sealed class ApplicationProgram(IServiceProvider provider, IStateMachin
     {
         Type[] classes =
         [
-            .. services.Select(static service => service.GetType()),
+            .. services.Select(static service => ((service as EndorsedStateMachine)?.Service ?? service).GetType()),
             .. Grains is null ? [] : GrainsService.TypesIn(provider),
         ];
         var factories = provider
@@ -61,12 +64,20 @@ internal sealed class ApplicationProgram(IServiceProvider provider, IStateMachin
         );
     }
 
-    /// <summary>Reads every grain in a saved state with this code.</summary>
+    /// <summary>Reads every grain in a saved state with this code, and has the other services restore it.</summary>
     /// <returns>A sentence for each kind of stored data that this code cannot read, and would therefore lose.</returns>
     public IReadOnlyList<string> FindLosses(StateSnapshot state)
     {
-        var table = state.OpenTables().Where((_, i) => state.Header.Tables[i].Name == Grains?.Name).SingleOrDefault();
-        return table is null ? [] : StoredStateCheck.FindLosses(provider.GetRequiredService<GrainClasses>(), table);
+        List<string> losses = [];
+        foreach (var (service, table) in services.Zip(state.OpenTables().Skip(1))) // table 0 has the sessions
+        {
+            if (service is ReplicatedGrainService)
+                losses.AddRange(StoredStateCheck.FindLosses(provider.GetRequiredService<GrainClasses>(), table));
+            else if (service is EndorsedStateMachine own && !own.CanRestore(table))
+                losses.Add($"{own.Name}: its method Restore refuses the stored state.");
+        }
+
+        return losses;
     }
 
     /// <summary>

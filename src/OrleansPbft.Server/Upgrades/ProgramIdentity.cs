@@ -33,26 +33,7 @@ internal sealed class ProgramIdentity
                 ),
             ];
 
-    /// <summary>
-    /// Returns this identity extended by the .NET runtime, the size limits of the state and the ledger (the log of
-    /// executed operations), and the version of the data formats. Replaying a journal (write-ahead log) with other
-    /// values could give other results, just as with other code. Only a local cluster (all replicas in one process)
-    /// needs this, because other clusters agree on when these values change.
-    /// </summary>
-    public ProgramIdentity WithLimits(ProtocolOptions options) =>
-        new([
-            .. _digests.Select(static entry => (entry.Key, entry.Value)),
-            .. Runtime.Select(static part => (part.Name, part.Value.Replace(' ', '-'))), // a space would end a digest
-            (nameof(options.MaxStateMiB), $"{options.MaxStateMiB}"),
-            (nameof(options.FormatVersion), $"{options.FormatVersion}"),
-            .. options.LedgerMiB == 0 ? [] : new[] { (nameof(options.LedgerMiB), $"{options.LedgerMiB}") },
-        ]);
 
-    /// <summary>The format version that <see cref="WithLimits"/> has added; 0 if there is none.</summary>
-    public int FormatVersion =>
-        int.TryParse(_digests.GetValueOrDefault(nameof(FormatVersion)), CultureInfo.InvariantCulture, out var version)
-            ? version
-            : 0;
 
     /// <summary>Reads what <see cref="ToString"/> has written, and skips other lines.</summary>
     public static ProgramIdentity Parse(string text) =>

@@ -52,6 +52,9 @@ internal sealed class LedgerService(
     private const int StepsOfEntry = 64;
 
     private readonly byte[][] _names = [.. names.Select(Encoding.UTF8.GetBytes)];
+    private readonly bool _hasGrains = application.Any(static service =>
+        service is IEndorsedService and IHistorySource
+    );
     private LedgerStore _store = LedgerStore.Open(new())!;
     private byte[] _body = [];
     private ReadOnlyMemory<byte> _salts; // the salts for the remaining operations of the request
@@ -67,11 +70,8 @@ internal sealed class LedgerService(
     /// </summary>
     public (ClusterId Cluster, KeyPair Key)? Signer { get; set; }
 
-    /// <summary>
-    /// The size limit of the ledger, in bytes. Only the simulator overrides the limit, so that its short runs drop
-    /// entries.
-    /// </summary>
-    public long Retention { get; init; } = options.LedgerBytes;
+    /// <inheritdoc/>
+    public long Retention { get; set; } = options.LedgerBytes;
 
     public LedgerRange Range => new(_store.First, _store.Count);
 
@@ -95,6 +95,22 @@ internal sealed class LedgerService(
         var store = LedgerStore.Open(state);
         _store = store ?? _store;
         return store is not null;
+    }
+
+    public bool DependsOnProgram(Request request)
+    {
+        try
+        {
+            return _hasGrains
+                && request.Operations.All(operation =>
+                    ServiceAddress.IsFor(operation.Span, application.Length)
+                    && DependsOnProgram(LedgerCommand.Decode(operation.Span[1..]))
+                );
+        }
+        catch (OperationRejectedException)
+        {
+            return false; // executing the request reports the malformed operation
+        }
     }
 
     /// <remarks>
@@ -156,6 +172,10 @@ internal sealed class LedgerService(
     public void Apply(ReadOnlySpan<byte> operation, in OperationContext context, IBufferWriter<byte> result)
     {
         var command = Decode(operation);
+        // This read shares its request with other operations, so its result would be kept in the state. The status
+        // makes the client send the read again, and finally alone.
+        if (DependsOnProgram(command))
+            throw new ResultTooLargeException();
         WasLastPrivileged = command is EraseBody;
         if (command is not EraseBody erase)
         {
@@ -241,6 +261,8 @@ internal sealed class LedgerService(
             : _store.UsedAllowance + bytes;
         return true;
     }
+
+    private bool DependsOnProgram(LedgerCommand command) => _hasGrains && command is ReadEntry or ReadHistory;
 
     private bool IsNamed(ClientId client) => application.OfType<IHistorySource>().Any(source => source.IsNamed(client));
 

@@ -145,8 +145,7 @@ internal sealed class JournalDirectory : IDisposable
     }
 
     /// <summary>
-    /// Identifies the application code that executed the journal's requests, or is empty. The setter writes the value
-    /// durably.
+    /// Identifies the application code that last ran with this journal, or is empty. The setter writes durably.
     /// </summary>
     public string Program
     {
@@ -154,28 +153,10 @@ internal sealed class JournalDirectory : IDisposable
         set => _storage.WriteText(FileNames.Program, value);
     }
 
-    /// <summary>
-    /// Loads the saved state, provided that the journal has no later batches to replay. This changes no file, and must
-    /// be called before <see cref="Open"/>.
-    /// </summary>
-    /// <param name="storage">The state database that belongs to this journal.</param>
-    /// <param name="state">
-    /// The state after all committed batches. Null if nothing has committed, or if the result is false.
-    /// </param>
-    /// <returns>
-    /// False if the saved state may be outdated. Even a batch that is only prepared here may have committed, and been
-    /// acknowledged to a client.
-    /// </returns>
+    /// <summary>Reads the records without changing a file. Call it before <see cref="Open"/>.</summary>
     /// <exception cref="JournalException">The journal is damaged, or not that of this replica.</exception>
-    public bool TryLoadFinalState(IStateStorage storage, out StateSnapshot? state)
-    {
-        var (layout, summary) = Read();
-        var stored = new StateStore(storage).State;
-        var saved = stored?.Sequence ?? SequenceNumber.Zero;
-        var isFinal = summary.HighestPrepared <= saved && !(layout.Snapshot?.Sequence > saved);
-        state = isFinal ? stored : null;
-        return isFinal;
-    }
+    public IEnumerable<JournalRecord> ReadRecords() =>
+        new RecoveredRecords(_storage, Read().Layout, new(new MemoryStateStorage()), _cluster);
 
     /// <summary>Creates the durable journal of a new epoch, which has the initial state and no votes.</summary>
     /// <param name="storage">An empty directory.</param>

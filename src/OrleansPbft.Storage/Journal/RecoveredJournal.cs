@@ -28,6 +28,9 @@ internal sealed class RecoveredJournal(
 
     /// <summary>The incomplete write that was truncated when the journal was opened, or null.</summary>
     public TornTail? Torn { get; } = torn;
+
+    /// <inheritdoc cref="ReplicatedState.OptionsAt"/>
+    public Func<SequenceNumber, ProtocolOptions>? OptionsAt { get; set; }
 }
 
 /// <summary>

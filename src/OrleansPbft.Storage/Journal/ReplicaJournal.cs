@@ -14,6 +14,7 @@ namespace OrleansPbft.Storage;
 /// </remarks>
 internal sealed class ReplicaJournal : IReplicaJournal, IDisposable
 {
+    private readonly IJournalStorage _storage;
     private readonly JournalOptions _options;
     private readonly JournalMetrics _metrics;
     private readonly RecordCodec _codec;
@@ -41,7 +42,7 @@ internal sealed class ReplicaJournal : IReplicaJournal, IDisposable
         JournalOptions options
     )
     {
-        Directory = storage.Name;
+        _storage = storage;
         _options = options;
         _metrics = new(replica);
         _codec = new(cluster);
@@ -51,7 +52,7 @@ internal sealed class ReplicaJournal : IReplicaJournal, IDisposable
     }
 
     /// <summary>The journal's path, for error messages.</summary>
-    public string Directory { get; }
+    public string Directory => _storage.Name;
 
     /// <summary>
     /// Identifies this instance. The token starts at 1, and increases each time the journal is opened.
@@ -108,6 +109,8 @@ internal sealed class ReplicaJournal : IReplicaJournal, IDisposable
                 _codec.Write(body, record, message);
             _appending.ComputeChecksum();
             _appending.NeedsDivergedCopy |= record.Kind == JournalRecordKind.StateDiverged;
+            if (record.Kind == JournalRecordKind.StatesDiffer)
+                _appending.SplitAt = record.Sequence.Value;
             _hasFetchedState |= record.Kind == JournalRecordKind.StateFetched;
             _recordsAppended++;
             _bytesAppended += RecordHead.FrameBytesOf(bodyBytes);
@@ -120,20 +123,6 @@ internal sealed class ReplicaJournal : IReplicaJournal, IDisposable
     {
         if (TryFlush(writesRows: true) is { } refusal)
             throw refusal;
-    }
-
-    /// <summary>
-    /// Saves the state of the last stable checkpoint now, so that a restart need not replay the batches before it.
-    /// </summary>
-    /// <exception cref="JournalException">The journal failed, or has no room for the state.</exception>
-    public async Task SaveAsync(StateSnapshot state, CancellationToken cancellationToken)
-    {
-        await _snapshots.SaveAsync(state, _log.UsedBytes).WaitAsync(cancellationToken).ConfigureAwait(false);
-        Flush(); // throws if the save has made the journal fail
-        if (!_snapshots.Has(state.Sequence))
-            throw _rows.IsDamaged
-                ? new JournalFailedException(Directory, new DamagedStateException())
-                : new JournalOutOfSpaceException(Directory, new StorageFullException());
     }
 
     /// <summary>
@@ -283,6 +272,15 @@ internal sealed class ReplicaJournal : IReplicaJournal, IDisposable
         {
             _log.WriteDivergedCopy(_rows);
             _flushing.NeedsDivergedCopy = false;
+        }
+
+        if (_flushing.SplitAt is { } checkpoint)
+        {
+            _storage.WriteText(
+                FileNames.StatesDiffer,
+                $"No quorum could agree on the state at sequence number {checkpoint}. Run 'pbft doctor' before you delete this file.\n"
+            );
+            _flushing.SplitAt = null;
         }
 
         var (began, before) = (JournalMetrics.Begin(), _log.WrittenBytes);

@@ -37,6 +37,16 @@ internal sealed class EpochLog(ClusterConfiguration configuration)
     /// <summary>The checkpoints that are proven to have been stable.</summary>
     public IReadOnlySet<CheckpointId> Certified => _certified;
 
+    /// <summary>
+    /// The journals that <see cref="Find"/> has caught with an outcome that its endorsements do not prove.
+    /// </summary>
+    public SortedSet<string> Forgers { get; } = new(StringComparer.Ordinal);
+
+    /// <summary>
+    /// The journals whose replicas had stopped serving, because no quorum could agree on a checkpoint.
+    /// </summary>
+    public List<string> Split { get; } = [];
+
     /// <summary>The last sequence number that any source says has committed.</summary>
     public SequenceNumber Highest =>
         _claims
@@ -76,6 +86,8 @@ internal sealed class EpochLog(ClusterConfiguration configuration)
                     break;
             }
 
+            if (record.Kind == JournalRecordKind.StatesDiffer)
+                Split.Add(source);
             var isCommitted = record.Kind == JournalRecordKind.Committed;
             if (isCommitted || record.Kind == JournalRecordKind.Prepared)
             {
@@ -108,6 +120,10 @@ internal sealed class EpochLog(ClusterConfiguration configuration)
     public ChosenBatch? Find(SequenceNumber sequence)
     {
         var claims = _claims.GetValueOrDefault(sequence, []).FindAll(claim => _batches.ContainsKey(claim.Digest));
+        // No correct replica accepts an unproven outcome. Applying it would let one journal write any rows.
+        var forged = claims.FindAll(claim => !_verifier.IsProven(_batches[claim.Digest], sequence));
+        Forgers.UnionWith(forged.Select(static claim => claim.Source));
+        claims.RemoveAll(forged.Contains);
         var ranked = claims
             .GroupBy(static claim => claim.Digest)
             .Select(same =>
@@ -140,9 +156,12 @@ internal sealed class EpochLog(ClusterConfiguration configuration)
     /// <remarks>
     /// If f + 1 journals have the batch, a correct replica has accepted it, so its requests are authentic. That is the
     /// only evidence for a request that a faulty primary ordered with valid MACs but an invalid signature (ADR 0013).
+    /// Endorsements are such evidence too, because a correct replica tries only requests that it has authenticated.
     /// </remarks>
     public ImmutableArray<Request> FindUnproven(ChosenBatch chosen) =>
-        chosen.IsConfirmed ? [] : [.. chosen.Batch.Requests.Where(request => !IsSigned(request.Envelope, out _))];
+        chosen.Batch.Outcome is not null || chosen.IsConfirmed
+            ? []
+            : [.. chosen.Batch.Requests.Where(request => !IsSigned(request.Envelope, out _))];
 
     private static CheckpointId IdOf(StateSnapshot state) => new(state.Sequence, state.Digest);
 

@@ -17,7 +17,8 @@ internal sealed record RecoverySources(string? Backup, string[] Journals, long[]
 /// </summary>
 /// <remarks>
 /// If at most f journals lie, the result is a certified state plus calls that their clients really sent. The report
-/// lists everything that was left out, and every batch that only f or fewer journals support.
+/// lists everything that was left out, and every batch that only f or fewer journals support. No code of the
+/// application runs: its results and writes are in the batches, and count only with their endorsements.
 /// </remarks>
 internal sealed class StateRecovery
 {
@@ -26,6 +27,7 @@ internal sealed class StateRecovery
     private readonly Dictionary<long, EpochLog> _logs = [];
     private readonly List<string> _report = [];
     private readonly Dictionary<(long Epoch, ReplicaId Replica), string> _journals = [];
+    private readonly SortedDictionary<SequenceNumber, int> _unapplied = []; // how many outcomes a batch has lost
     private bool _mayHaveLostCalls;
 
     /// <summary>Reads all sources.</summary>
@@ -132,6 +134,24 @@ internal sealed class StateRecovery
         );
 
     private static string NamesOf(IEnumerable<string> sources) => string.Join(" and ", sources.Distinct());
+
+    /// <summary>
+    /// Counts the requests that have an outcome, but were not executed. An outcome applies only to the state on which
+    /// it was computed, so leaving out an outcome voids all later ones.
+    /// </summary>
+    private static int CountUnapplied(Batch batch, SequenceNumber sequence, EffectBuffer replies)
+    {
+        var outcomes = batch.Outcome?.Outcomes ?? [];
+        var executed = replies
+            .Effects.ToArray()
+            .Select(static effect => effect.ReplyMessage)
+            .Where(reply => reply.Sequence == sequence);
+        return batch
+            .Requests.Where((_, i) => i < outcomes.Length && !outcomes[i].IsEmpty)
+            .Select(static request => request.Id)
+            .Except(executed.Select(static reply => reply.Request))
+            .Count();
+    }
 
     private ClusterFile ReadBackup(string path)
     {
@@ -274,6 +294,7 @@ internal sealed class StateRecovery
                         )
                 );
 
+            ReportFindings(log);
             var next = FindConfigurationAfter(state.Header, Cluster);
             hasEnded = next?.Epoch != epoch;
             if (
@@ -387,10 +408,12 @@ internal sealed class StateRecovery
         );
         // The batch keeps its original digest. The digest seeds the deterministic random numbers that the application
         // gets, and those must be the same as in the first execution.
+        // The batch must not keep its encoding, or the bytes beyond the remaining requests would be read as an outcome
+        // that nobody has verified.
         return new(
             batch.Timestamp,
             [.. batch.Requests.Where(request => !unproven.Contains(request))],
-            batch.Encoding,
+            ReadOnlyMemory<byte>.Empty,
             batch.Digest
         );
     }
@@ -411,7 +434,7 @@ internal sealed class StateRecovery
         return snapshot is null || state.Restore(snapshot)
             ? state
             : throw new InvalidDataException(
-                $"This program cannot read the state at {snapshot.Sequence}. Use the build that the cluster ran."
+                $"This program cannot read the state at {snapshot.Sequence}. Use a build with the same services."
             );
     }
 
@@ -419,15 +442,18 @@ internal sealed class StateRecovery
     /// <returns>True if the resulting state is a certified checkpoint.</returns>
     private bool Execute(EpochLog log, ReplicatedState state, Batch batch)
     {
-        if (!state.Execute(state.LastExecuted.Next, batch, View.Initial, default, new()))
+        var (sequence, output) = (state.LastExecuted.Next, new EffectBuffer());
+        if (!state.Execute(sequence, batch, View.Initial, default, output))
             throw new DamagedStateException();
+        if (CountUnapplied(batch, sequence, output) is > 0 and var count)
+            _unapplied[sequence] = count;
         var reached = state.LastExecuted;
         if (HasSkipped(reached) || !log.Certified.Any(checkpoint => checkpoint.Sequence == reached))
             return false;
         return log.Certified.Contains(new(reached, state.ComputeDigest()))
             ? true
             : throw new InvalidDataException(
-                $"Executing the journals gives another state at {reached} than the cluster certified. Either a journal lies, or this is not the build that the cluster ran. "
+                $"Executing the journals gives another state at {reached} than the cluster certified. Either a journal lies, or this build has other services. "
                     + "Give more journals, or a backup from there on."
             );
     }
@@ -435,8 +461,28 @@ internal sealed class StateRecovery
     private ChosenBatch? FindBatch(EpochLog log, SequenceNumber sequence) =>
         sequence.Value > _sources.Until ? null : log.Find(sequence);
 
+    private void ReportFindings(EpochLog log)
+    {
+        if (log.Forgers.Count > 0)
+            _report.Add(
+                $"Not executed: batches of {NamesOf(log.Forgers)} with outcomes that their endorsements do not prove. They are forged."
+            );
+        if (log.Split.Count > 0)
+            _report.Add(
+                $"Split: {NamesOf(log.Split)} saw that no quorum could agree on a checkpoint. Calls after the last certified one may have other results than their callers got."
+            );
+    }
+
     private void ReportRisk(SequenceNumber last, bool hasLastEpochEnded)
     {
+        if (_unapplied.Count > 0)
+        {
+            _mayHaveLostCalls = true;
+            _report.Add(
+                $"Lost: the requests for grains from {_unapplied.Keys.First()} on ({_unapplied.Values.Sum()} in all). Their outcomes rely on calls that are left out."
+            );
+        }
+
         var known = _logs.Values.Max(static log => log.Highest);
         if (known > last)
             _report.Add($"Lost: everything after {last}. The cluster got at least as far as {known}.");

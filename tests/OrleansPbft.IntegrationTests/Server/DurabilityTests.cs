@@ -36,7 +36,6 @@ public sealed class DurabilityTests : IDisposable
             Assert.True(start == 0 || cluster == silo.Cluster.Id);
 
             var client = silo.Connect();
-            // Stop exactly at a checkpoint, so that the shutdown adds no batches.
             for (var i = 0; i < 24; i++)
                 Assert.Equal(ReplyStatus.Executed, (await client.SubmitAsync([(byte)i])).Reply.Status);
             var after = await silo.Converge(silo.Cluster.Options.Cluster.All);
@@ -75,18 +74,17 @@ public sealed class DurabilityTests : IDisposable
 
     [Fact]
     [Trait("Category", "Long")]
-    public async Task Journals_of_a_newer_format_version_are_refused_also_after_a_clean_stop()
+    public async Task Journals_of_a_newer_format_version_are_refused()
     {
         await (await StartAsync()).DisposeAsync();
-        var program = Path.Combine(_directory.FullName, "replica-2", "program");
-        var newer = File.ReadAllText(program)
-            .Replace($"{FormatVersions.Newest} FormatVersion", "99 FormatVersion", StringComparison.Ordinal);
-        File.WriteAllText(program, newer);
+        var limits = Path.Combine(_directory.FullName, LimitHistory.FileName);
+        var newer = File.ReadAllText(limits) + "1 8192 0 99\n";
+        File.WriteAllText(limits, newer);
 
         var refusal = await Assert.ThrowsAsync<JournalMismatchException>(StartAsync);
 
         Assert.Contains("FormatVersion 99 is newer than this build", refusal.Message, StringComparison.Ordinal);
-        Assert.Equal(newer, File.ReadAllText(program));
+        Assert.Equal(newer, File.ReadAllText(limits));
     }
 
     [Fact]

@@ -82,11 +82,11 @@ public sealed class HealthTests
                 "--Urls=http://127.0.0.1:0",
                 "--Logging:LogLevel:Default=None",
             ],
-            silo => silo.AddService("Fragile", provider =>
-                {
-                    services = provider;
-                    return new FragileService(breaks: true);
-                }),
+            silo => silo.Services.AddSingleton(new ServiceRegistration("Fragile", provider =>
+                    {
+                        services = provider;
+                        return new FragileService(breaks: true);
+                    })),
             output,
             output
         );

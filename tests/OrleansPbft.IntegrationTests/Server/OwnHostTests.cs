@@ -278,7 +278,7 @@ public sealed class OwnHostTests : IAsyncDisposable
 
     /// <summary>
     /// Writes the folders of four replicas of <see cref="Dice"/>, and starts an application with each folder and its
-    /// port.
+    /// port. The service runs after ordering, like a built-in service that has a bug.
     /// </summary>
     private async Task<WebApplication[]> StartFourAsync(Func<ISiloBuilder, string, int, ISiloBuilder> configure)
     {
@@ -303,7 +303,10 @@ public sealed class OwnHostTests : IAsyncDisposable
                             $$"""{ "Urls": "http://{{addresses[4 + i]}}" }"""
                         );
                         return StartAsync(silo =>
-                            configure(silo, folder, address.Port).AddService<Dice>(nameof(KeyValueStore))
+                            configure(silo, folder, address.Port)
+                                .Services.AddSingleton(
+                                    new ServiceRegistration(nameof(KeyValueStore), static _ => new Dice())
+                                )
                         );
                     }
                 )

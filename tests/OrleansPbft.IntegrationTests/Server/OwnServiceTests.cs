@@ -2,7 +2,6 @@ using System.Net.Http.Json;
 using System.Text.Json;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Hosting;
-using OrleansPbft.Admin;
 using OrleansPbft.Server.Tests.Support;
 using OrleansPbft.Tests;
 
@@ -93,30 +92,19 @@ public sealed class OwnServiceTests : IAsyncLifetime
 
     [Fact]
     [Trait("Category", "Long")]
-    public async Task A_service_that_is_not_deterministic_is_named_to_its_callers_and_in_the_events()
+    public async Task A_request_that_is_not_deterministic_fails_without_effect()
     {
-        await using var client = await PbftClient.ConnectAsync(
-            _address,
-            cancellationToken: TestContext.Current.CancellationToken
-        );
+        var cancelled = TestContext.Current.CancellationToken;
+        await using var client = await PbftClient.ConnectAsync(_address, cancellationToken: cancelled);
+        var dice = client.For(nameof(Dice));
+        ReadOnlyMemory<byte>[] get = [KeyValueOperation.Get("dice")];
+        var before = (await dice.SubmitAsync(get, cancelled)).Results[0];
 
-        var failure = await Assert.ThrowsAsync<PbftFaultyClusterException>(() =>
-            client.For(nameof(Dice)).SubmitAsync(Dice.OneThenRoll, TestContext.Current.CancellationToken)
-        );
-        var events = await EventListDocument.FetchAsync(
-            new(_address),
-            EventListDocument.LimitDefault,
-            TestContext.Current.CancellationToken
-        );
+        var failed = await dice.SubmitAsync(Dice.OneThenRoll, cancelled);
 
-        Assert.StartsWith(
-            "The replicas give different answers to operation 2 of this request",
-            failure.Message,
-            StringComparison.Ordinal
-        );
-        // Search by kind, because on a slow machine retransmission events may come first.
-        var told = events.Items.First(static what => what.Kind == "AnsweredDifferently");
-        Assert.Contains("answered operation 2 of a request at n 1", told.Text, StringComparison.Ordinal);
+        Assert.All(failed.Results, static result => Assert.Equal(OperationStatus.NotAgreed, result.Status));
+        Assert.Equal(OperationStatus.Done, before.Status);
+        Assert.Equal(before.Data.ToArray(), (await dice.SubmitAsync(get, cancelled)).Results[0].Data.ToArray());
     }
 
     public async ValueTask DisposeAsync()

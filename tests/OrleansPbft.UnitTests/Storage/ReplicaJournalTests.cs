@@ -18,24 +18,6 @@ public sealed class ReplicaJournalTests
         Assert.Equal((1, JournalState.Healthy), (recovered.Journal.FencingToken, recovered.Journal.State));
     }
 
-    /// <summary>
-    /// A batch's reply may have been sent before its commit record was flushed, so a different version of the program
-    /// must not execute that batch.
-    /// </summary>
-    [Theory]
-    [InlineData(false)]
-    [InlineData(true)]
-    public void A_journal_with_a_prepared_batch_has_no_final_state(bool isPrepared)
-    {
-        var storage = new SimulatedStorage();
-        var proposed = Make.PrePrepared(Make.PrePrepare(1, Make.Ping()));
-        Disk.Open(storage).Journal.Save(isPrepared ? [proposed, Make.Prepared(1)] : [proposed]);
-
-        var directory = JournalDirectory.Acquire(storage.AfterKill(), Make.Cluster, new(0), Disk.Options());
-
-        Assert.Equal(!isPrepared, directory.TryLoadFinalState(new MemoryStateStorage(), out _));
-    }
-
     [Fact]
     public void A_journal_in_which_the_replica_never_wrote_is_still_new()
     {
@@ -64,7 +46,13 @@ public sealed class ReplicaJournalTests
         foreach (var kind in Enum.GetValues<JournalRecordKind>())
         {
             // This run need not produce these rare kinds of records.
-            if (kind is JournalRecordKind.None or JournalRecordKind.StateFetched or JournalRecordKind.StateDiverged)
+            if (
+                kind
+                is JournalRecordKind.None
+                    or JournalRecordKind.StateFetched
+                    or JournalRecordKind.StateDiverged
+                    or JournalRecordKind.StatesDiffer
+            )
                 continue;
             Assert.Contains(cluster.Records.SelectMany(static one => one), one => one.Kind == kind);
         }

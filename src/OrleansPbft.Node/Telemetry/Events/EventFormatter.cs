@@ -82,8 +82,8 @@ internal static class EventFormatter
             EventKind.Rotated => $"entered view {what.View}, led by replica {what.About}, in the planned rotation",
             EventKind.BatchFetched => $"asks replica {what.About} for the batch at n {what.Sequence}",
             EventKind.StatesDiffer =>
-                $"sees that more than f replicas have different states at n {what.Sequence}, so the window cannot move. "
-                    + "Probably an operation since the last stable checkpoint is not deterministic: it may use only the command, its state and the context",
+                $"sees that more than f replicas have different states at n {what.Sequence}, and stops serving. "
+                    + "'pbft doctor' says how to continue",
             EventKind.DifferenceFound =>
                 $"had other values at n {what.Sequence} than the others, probably in {what.Detail}. "
                     + "If the machine is sound, the code that writes them is not deterministic: it may use only its arguments, its state and the context",

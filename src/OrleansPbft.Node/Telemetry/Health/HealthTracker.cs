@@ -209,6 +209,7 @@ internal sealed class HealthTracker(ReplicaId self, ProtocolOptions options, Hos
             var isAhead = PeersWhere(peer => StaysBehind(peer, now)).Count >= _cluster.Quorum;
             obstacle ??= _own.Condition switch
             {
+                ReplicaCondition.Split => "has stopped serving, because no quorum could agree on a checkpoint",
                 ReplicaCondition.Diverged => "had another state than its peers, and is fetching theirs",
                 ReplicaCondition.Behind => "is far behind, and is fetching the state",
                 _ when isAhead => $"has executed up to {_own.LastExecuted.Value}, but a quorum stays behind that",
@@ -290,7 +291,10 @@ internal sealed class HealthTracker(ReplicaId self, ProtocolOptions options, Hos
 
     private bool IsInSync(ReplicaId peer, Instant now) =>
         Recent(peer, now)
-            is { InSyncAt: { } at, Health.Condition: not (ReplicaCondition.Behind or ReplicaCondition.Diverged) }
+            is {
+                InSyncAt: { } at,
+                Health.Condition: not (ReplicaCondition.Behind or ReplicaCondition.Diverged or ReplicaCondition.Split)
+            }
         && now.Since(at) <= Timeout;
 
     /// <summary>
@@ -315,8 +319,9 @@ internal sealed class HealthTracker(ReplicaId self, ProtocolOptions options, Hos
         {
             null => PeerHealthDocument.Silent,
             { } heard when !heard.Health.Hears.Contains(self) => PeerHealthDocument.OneWay,
-            { Health.Condition: ReplicaCondition.Behind or ReplicaCondition.Diverged } heard =>
-                heard.Health.Condition.ToString(),
+            {
+                Health.Condition: ReplicaCondition.Behind or ReplicaCondition.Diverged or ReplicaCondition.Split
+            } heard => heard.Health.Condition.ToString(),
             { } heard when Math.Abs(heard.ClockAhead) > options.MaxTimestampSkew.TotalSeconds =>
                 PeerHealthDocument.ClockSkew,
             _ => IsInSync(peer, now) ? PeerHealthDocument.Available : PeerHealthDocument.OutOfSync,

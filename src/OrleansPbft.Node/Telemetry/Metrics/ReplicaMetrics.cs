@@ -163,7 +163,7 @@ internal sealed class ReplicaMetrics : IDisposable
                         new(1, new KeyValuePair<string, object?>("pbft.state", ReplicaStatusDocument.Inactive))
                     ),
             "{replica}",
-            "1 for the state that a replica is in: Normal, Behind, ViewChanging, Diverged, OutOfSpace, Halted. Inactive if the silo runs none."
+            "1 for the state that a replica is in: Normal, Behind, ViewChanging, Diverged, Split, OutOfSpace, Halted. Inactive if the silo runs none."
         );
         Meter.CreateObservableGauge(
             "pbft.peer.lag",

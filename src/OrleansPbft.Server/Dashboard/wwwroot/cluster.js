@@ -9,6 +9,7 @@ const signs = {
   ViewChanging: '◐',
   Behind: '◔',
   Diverged: '≠',
+  Split: '≠',
   OutOfSpace: '▣',
   Inactive: '◌',
   Halted: '✕',

@@ -11,8 +11,11 @@ internal static class FileNames
     /// <summary>This file describes the process that owns the journal, for error messages.</summary>
     public const string Owner = "owner";
 
-    /// <summary>This file names the application code that executed the journal's requests.</summary>
+    /// <summary>This file names the application code that last ran with the journal.</summary>
     public const string Program = "program";
+
+    /// <summary>While this file exists, the replica starts as split. An operator deletes it to end the split.</summary>
+    public const string StatesDiffer = "states-differ";
 
     private const string SegmentSuffix = ".segment";
     private const string UnfinishedSuffix = ".new";

@@ -30,9 +30,6 @@ internal sealed class JournalSummary
     /// <summary>How many records were appended by the replica.</summary>
     public long Records { get; private set; }
 
-    /// <summary>The highest sequence number that was prepared or committed; zero if none was.</summary>
-    public SequenceNumber HighestPrepared { get; private set; }
-
     /// <summary>True if the last record says that everything before it is durable.</summary>
     public bool EndsWithMark { get; private set; }
 
@@ -62,11 +59,6 @@ internal sealed class JournalSummary
                     continue;
                 highest = Math.Max(highest, record.Sequence.Value);
                 summary.Coverage.Note(record.Kind, record.Sequence.Value, record.Digest, RecordCodec.HasBatch(body));
-                if (
-                    record.Kind is JournalRecordKind.Prepared or JournalRecordKind.Committed
-                    && record.Sequence > summary.HighestPrepared
-                )
-                    summary.HighestPrepared = record.Sequence;
                 if (record.Kind == JournalRecordKind.StableState && record.Sequence == layout.Snapshot?.Sequence)
                     summary.SnapshotAt = used + offset;
             }

@@ -30,6 +30,8 @@ internal sealed class RecoveredRecords(
         Dictionary<(SequenceNumber, Digest), Batch> batches = [];
         if (layout.Snapshot is { } snapshot)
             yield return new(JournalRecordKind.StableState, View.Initial, snapshot.Sequence, snapshot.Digest, _state);
+        if (storage.List().Contains(FileNames.StatesDiffer, StringComparer.Ordinal))
+            yield return new(JournalRecordKind.StatesDiffer, View.Initial, default, default, null);
         for (var i = 0; i < layout.Segments.Count; i++)
         {
             var file = SegmentFile.Read(storage, layout.Segments[i].Segment);
@@ -38,7 +40,12 @@ internal sealed class RecoveredRecords(
                 var kind = i == 0 ? (byte)(head.Kind & ~RecordKinds.Repeated) : head.Kind;
                 // A StateFetched record, which notes a state transfer from peers, is skipped too. Either the snapshot
                 // above covers the fetched state, or that state was never saved.
-                if (RecordKinds.IsOfJournal(kind) || kind == (byte)JournalRecordKind.StateFetched)
+// For StatesDiffer only the file of that name counts, because an operator can delete a file.
+                if (
+                    RecordKinds.IsOfJournal(kind)
+                    || kind == (byte)JournalRecordKind.StateFetched
+                    || kind == (byte)JournalRecordKind.StatesDiffer
+                )
                     continue;
                 if (
                     !RecordKinds.IsOfReplica(kind)

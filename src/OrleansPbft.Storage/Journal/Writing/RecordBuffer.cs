@@ -26,6 +26,12 @@ internal sealed class RecordBuffer
     /// </summary>
     public bool NeedsDivergedCopy { get; set; }
 
+    /// <summary>
+    /// The checkpoint on which no quorum can agree, if a record says so. The file <see cref="FileNames.StatesDiffer"/>
+    /// must then be saved before these records are written.
+    /// </summary>
+    public long? SplitAt { get; set; }
+
     /// <summary>True when all records are written.</summary>
     public bool IsDone => Written == _records.Count;
 

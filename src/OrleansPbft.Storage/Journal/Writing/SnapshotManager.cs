@@ -88,32 +88,6 @@ internal sealed class SnapshotManager(BufferedStateStorage storage, JournalOptio
             return _coverage.HasBatch(record.Sequence.Value, record.Digest);
     }
 
-    /// <summary>True if the state at <paramref name="sequence"/>, or a later one, is durable.</summary>
-    public bool Has(SequenceNumber sequence)
-    {
-        lock (_gate)
-            return _coverage.Snapshot >= sequence.Value;
-    }
-
-    /// <summary>
-    /// Saves a state even if no snapshot is due. Nothing may be appended in the meantime. Not supported with
-    /// <see cref="JournalOptions.Inline"/>.
-    /// </summary>
-    /// <returns>Completes when the state is durable, or could not be written.</returns>
-    public async Task SaveAsync(StateSnapshot snapshot, long usedBytes)
-    {
-        await IdleAsync().ConfigureAwait(false);
-        lock (_gate)
-        {
-            if (_coverage.Snapshot >= snapshot.Sequence.Value)
-                return;
-            _next = new(snapshot.Id, IsFetched: false, usedBytes, storage.Queued);
-            BeginNext();
-        }
-
-        await IdleAsync().ConfigureAwait(false);
-    }
-
     /// <summary>
     /// Saves the due snapshot on the calling thread. Called after a flush if <see cref="JournalOptions.Inline"/> is
     /// set.
@@ -174,22 +148,6 @@ internal sealed class SnapshotManager(BufferedStateStorage storage, JournalOptio
         {
             lock (_gate)
                 return _isWritten ? null : _current;
-        }
-    }
-
-    /// <summary>
-    /// Completes when no snapshot is being saved. The loop is needed because a finishing task may start the next task.
-    /// </summary>
-    private async Task IdleAsync()
-    {
-        while (true)
-        {
-            Task task;
-            lock (_gate)
-                task = _task;
-            if (task.IsCompleted)
-                return;
-            await task.ConfigureAwait(false);
         }
     }
 

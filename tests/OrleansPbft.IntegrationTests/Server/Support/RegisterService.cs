@@ -10,8 +10,8 @@ internal sealed class RegisterService : IStateMachine
 {
     public const string ServiceName = "Register";
 
-    private readonly StateTable _tree = new();
     private readonly byte[] _link = new byte[Digest.Bytes];
+    private StateTable _tree = new();
     private long _count;
 
     public string Name => "register/1";
@@ -41,6 +41,7 @@ internal sealed class RegisterService : IStateMachine
             return false;
         state.Header[..Digest.Bytes].CopyTo(_link);
         _count = BitConverter.ToInt64(state.Header[Digest.Bytes..]);
+        _tree = state;
         return true;
     }
 

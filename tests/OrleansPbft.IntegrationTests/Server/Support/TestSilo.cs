@@ -43,7 +43,9 @@ internal sealed class TestSilo : IAsyncDisposable
 
     public int Replicas => Cluster.Options.Cluster.Replicas;
 
-    /// <summary>Starts a local cluster of <see cref="RegisterService"/>, without endpoints.</summary>
+    /// <summary>
+    /// Starts a local cluster with <see cref="RegisterService"/> as a built-in service, without endpoints.
+    /// </summary>
     public static Task<TestSilo> StartAsync(
         int replicas = 4,
         Action<PbftOptions>? configure = null,
@@ -54,7 +56,9 @@ internal sealed class TestSilo : IAsyncDisposable
             silo =>
             {
                 silo.Services.AddSingleton<IPeers, SilencedPeers>();
-                silo.AddService(RegisterService.ServiceName, static _ => new RegisterService());
+                silo.Services.AddSingleton(
+                    new ServiceRegistration(RegisterService.ServiceName, static _ => new RegisterService())
+                );
                 silo.AddPbftLocalCluster(options =>
                 {
                     options.Replicas = replicas;

@@ -393,23 +393,4 @@ public sealed class LeaderTests : LeaderTestBase
         Order(Make.Request(2, client: 2));
         Assert.DoesNotContain(Output.Effects.ToArray(), static e => e.Kind == EffectKind.WakeAt);
     }
-
-    [Fact]
-    public void A_closed_leader_fills_up_to_the_next_checkpoint_and_proposes_nothing_after_it()
-    {
-        Lead();
-        Order(Make.Request(1));
-
-        Step(LeaderInput.Close);
-        Assert.Equal([(2, 0)], Proposed());
-        Lead(executed: 2);
-        Assert.Equal([(3, 0), (4, 0)], Proposed());
-        Lead(executed: 4, stable: 4);
-        Assert.Empty(Proposals);
-        Order(Make.Request(2));
-        Assert.Empty(Proposals);
-
-        (long, int)[] Proposed() =>
-            [.. Proposals.Select(static one => (one.Sequence.Value, one.Batch.Requests.Length))];
-    }
 }
