@@ -33,7 +33,7 @@ internal sealed class ReplicatedState
     private long _uncommittedWork;
     private readonly Dictionary<ClientId, long> _workInBatch = [];
     private readonly HashSet<RequestId> _deferred = []; // in the last batch
-    private readonly OperationRunner _writes;
+    private readonly OperationExecutor _executor;
 
     // Reads have their own builder. They differ between replicas, so they must not influence ordered execution.
     private readonly OperationRunner _reads;
@@ -69,7 +69,7 @@ internal sealed class ReplicatedState
         _options = options;
         _services = services;
         Endorsed = EndorsedServices.Of(services);
-        _writes = new(options, services, [.. services.OfType<ICountedService>()], ReportFailure);
+        _executor = new(options, services, ReportFailure, RequireState);
         _reads = new(options, services, [.. services.OfType<ICountedService>()], ReportFailure);
         _clients = services.OfType<IClientList>().SingleOrDefault();
         _configuration = services[^1] as IConfigurationService;
@@ -272,34 +272,10 @@ internal sealed class ReplicatedState
 
     private bool IsAtCheckpoint => Checkpoint.Sequence == LastExecuted && !_buffer.IsChanged;
 
-    /// <summary>
-    /// Returns the reply to a request that was executed or never will be. Null if it may still be executed.
-    /// </summary>
-    /// <remarks>
-    /// These replies need no ordering, even at a replica that lags behind. An executed request stays executed, and
-    /// session windows and the agreed time only move forward.
-    /// </remarks>
-    /// <exception cref="DamagedStateException">The row of the reply is damaged.</exception>
-    internal Reply? Answer(Request request, View view, ReplicaId self)
-    {
-        var session = _sessions.Find(request.Id);
-        switch (session?.StateOf(request.Id.Number))
-        {
-            case RequestState.Executed:
-                return ReplyOf(request, session.ReplyOf(request.Id.Number), view, self);
-            case RequestState.BelowWindow:
-                return Reply.Refuse(request, view, ReplyStatus.BelowWindow, default, self);
-        }
+    private RequestAdmission Admission => new(this, _sessions, _clients);
 
-        var expiry = request.Id.Session.Expiry;
-        if (expiry > LastTimestamp)
-            return null;
-        var status =
-            session is null && expiry <= _sessions.RemovedUpTo
-                ? ReplyStatus.SessionUnknown
-                : ReplyStatus.SessionExpired;
-        return Reply.Refuse(request, view, status, AgreedTimeEncoding.Encode(LastTimestamp, _options), self);
-    }
+    /// <inheritdoc cref="RequestAdmission.Answer"/>
+    internal Reply? Answer(Request request, View view, ReplicaId self) => Admission.Answer(request, view, self);
 
     /// <summary>True if the client may use the cluster now.</summary>
     internal bool Allows(ClientId client) => _clients?.Allows(client) != false;
@@ -437,16 +413,40 @@ internal sealed class ReplicatedState
         using var culture = CommonCulture.Enter();
         var service = EndorsedServiceOf(operation);
         if (service is not null && !isRead)
-            return TryAndApplyAlone(
-                new(new(context.Client, default, 1), [operation.ToArray()], default),
-                context,
-                out work
-            );
-        _writes.Begin(operations: 1);
-        _writes.Run(operation, context, isRead, service);
-        var results = _writes.End(out work);
+        {
+            var tried = TryAlone(operation, context);
+            work = tried?.Work ?? 0;
+            return ApplyAlone(operation, context, tried?.Outcome ?? default);
+        }
+
+        _reads.Begin(operations: 1);
+        _reads.Run(operation, context, isRead, service);
+        var results = _reads.End(out work);
         Commit();
         return results;
+    }
+
+    /// <summary>Tries one operation of an endorsed service; null if it cannot be finished. For tests.</summary>
+    internal TriedRequest? TryAlone(ReadOnlySpan<byte> operation, OperationContext context)
+    {
+        Commit();
+        var draft = BatchEncoding.Encode(context.Timestamp, [RequestOf(operation, context.Client)]);
+        var trial = new Trial(OpenSandbox(), _options, draft, [true], context, default) { SeedAt = _ => context.Seed };
+        trial.Run(monitor: null);
+        return trial.Finished.SingleOrDefault();
+    }
+
+    /// <summary>Applies an outcome of <see cref="TryAlone"/> as a batch of its own, and returns the results.</summary>
+    /// <param name="outcome">Empty to fail the operation as <see cref="OperationStatus.NotAgreed"/>.</param>
+    internal byte[] ApplyAlone(ReadOnlySpan<byte> operation, in OperationContext context, ReadOnlyMemory<byte> outcome)
+    {
+        using var culture = CommonCulture.Enter();
+        var request = RequestOf(operation, context.Client);
+        _executor.Begin(request, ledger: null);
+        _executor.Apply(request, context, outcome, traces: null, _buffer);
+        EndorsedServiceOf(operation)!.EndBatch();
+        Commit();
+        return _executor.End(out _);
     }
 
     /// <summary>Returns the sandbox for the next job, in which nothing is written yet.</summary>
@@ -466,14 +466,11 @@ internal sealed class ReplicatedState
         try
         {
             var context = ContextOf(draft, LastExecuted.Next);
-            return new(
-                OpenSandbox(),
-                _options,
-                draft,
-                PredictAdmission(draft, context.Timestamp),
-                context,
-                OutcomeChain
-            );
+            var admitted =
+                _buffer.ChangedWeight < _options.MaxChangedWeight
+                    ? Admission.Predict(draft, context.Timestamp)
+                    : new bool[Endorsed.CountTried(draft)];
+            return new(OpenSandbox(), _options, draft, admitted, context, OutcomeChain);
         }
         catch (DamagedStateException)
         {
@@ -501,6 +498,9 @@ internal sealed class ReplicatedState
     private IEndorsedService? EndorsedServiceOf(ReadOnlySpan<byte> operation) =>
         Endorsed.Find(operation) is { } index ? (IEndorsedService)_services[index] : null;
 
+    private static Request RequestOf(ReadOnlySpan<byte> operation, ClientId client) =>
+        new(new(client, default, 1), [operation.ToArray()], default);
+
     private void ReportFailure(ReadOnlySpan<byte> operation, Exception failure) =>
         OnOperationFailed?.Invoke(operation, failure);
 
@@ -511,59 +511,6 @@ internal sealed class ReplicatedState
         var time = Instant.Max(batch.Timestamp, new(LastTimestamp.Microseconds + 1));
         var quota = (OptionsAt?.Invoke(sequence) ?? _options).MaxStateBytes;
         return new(default, time, sequence, position: 0, seed: 0) { IsStateFull = Size >= quota };
-    }
-
-    /// <summary>Finds the requests of a draft that its batch will execute, whichever of the earlier ones are skipped.</summary>
-    /// <remarks>A request that is left out by mistake is only deferred. The sessions do not change here.</remarks>
-    private bool[] PredictAdmission(Batch draft, Instant time)
-    {
-        var admitted = new bool[Endorsed.CountTried(draft)];
-        HashSet<RequestId> seen = [];
-        Dictionary<(ClientId, SessionId), long> highest = [];
-        var opened = 0;
-        for (var i = 0; i < admitted.Length && _buffer.ChangedWeight < _options.MaxChangedWeight; i++)
-        {
-            var id = draft.Requests[i].Id;
-            var isNew =
-                !highest.TryGetValue((id.Client, id.Session), out var highestSoFar) && _sessions.Find(id) is null;
-            admitted[i] =
-                seen.Add(id)
-                && id.Session.Expiry > time
-                && id.Number > highestSoFar - _options.SessionWindow
-                && FindAnswer(draft.Requests[i], time, default, default, isNew ? opened : 0) is null;
-            if (!admitted[i])
-                continue;
-            highest[(id.Client, id.Session)] = Math.Max(highestSoFar, id.Number);
-            opened += isNew ? 1 : 0;
-        }
-
-        return admitted;
-    }
-
-    private byte[] TryAndApplyAlone(Request request, OperationContext context, out long work)
-    {
-        Commit();
-        var trial = new Trial(
-            OpenSandbox(),
-            _options,
-            BatchEncoding.Encode(context.Timestamp, [request]),
-            [true],
-            context,
-            default
-        )
-        {
-            SeedAt = _ => context.Seed,
-        };
-        trial.Run(monitor: null);
-        var tried = trial.Finished.SingleOrDefault();
-        _writes.Begin(operations: 1);
-        if (tried is null)
-            FailAsNotAgreed(request, context, ledger: null);
-        else
-            Apply(request, context, tried.Outcome, tried.Traces, ledger: null);
-        Commit();
-        work = tried?.Work ?? 0;
-        return _writes.End(out _);
     }
 
     private void ExecuteRequests(
@@ -593,7 +540,7 @@ internal sealed class ReplicatedState
             using var measured = new WorkloadScope(scheduler, WorkloadKind.Request, isOwnProposal ? request : null);
             context = context with { Client = request.Id.Client };
             var outcome = i < agreed?.Outcomes.Length ? agreed.Outcomes[i] : default;
-            var reply = FindAnswer(request, LastTimestamp, view, self);
+            var reply = Admission.FindAnswer(request, LastTimestamp, view, self);
             if (reply is not null && !outcome.IsEmpty)
             {
                 // The sessions differ from those of the trial, which only a recovery can cause. Later outcomes rely on this one.
@@ -612,7 +559,12 @@ internal sealed class ReplicatedState
                     request
                 );
                 var traces = i < own.Length && own[i].Outcome.Span.SequenceEqual(outcome.Span) ? own[i].Traces : null;
-                reply = ReplyOf(request, Execute(batch, request, context, outcome, traces), view, self);
+                reply = RequestAdmission.ReplyOf(
+                    request,
+                    Execute(batch, request, context, outcome, traces),
+                    view,
+                    self
+                );
             }
 
             if (reply is not null)
@@ -696,32 +648,6 @@ internal sealed class ReplicatedState
             throw new DamagedStateException();
     }
 
-    /// <summary>Returns the reply to a request that a batch with this agreed time does not execute; else null.</summary>
-    /// <param name="opening">How many other sessions may be opened before the request.</param>
-    private Reply? FindAnswer(Request request, Instant time, View view, ReplicaId self, int opening = 0)
-    {
-        // A request can be ordered twice: after a retransmission, after a view change, or by a faulty primary. The
-        // sessions are replicated state, so all correct replicas skip the same duplicates.
-        if (Answer(request, view, self) is { } known)
-            return known;
-        if (!Allows(request.Id.Client))
-            return Reply.Refuse(request, view, ReplyStatus.NotListed, default, self);
-        if (request.Id.Session.Expiry > time.Plus(_options.MaxSessionLifetime))
-        {
-            var agreedTime = AgreedTimeEncoding.Encode(LastTimestamp, _options);
-            return Reply.Refuse(request, view, ReplyStatus.ExpiryTooFar, agreedTime, self);
-        }
-
-        var session = _sessions.Find(request.Id);
-        if (request.Id.Number - (session?.Highest ?? 0) > _options.SessionWindow)
-            return Reply.Refuse(request, view, ReplyStatus.AboveWindow, default, self);
-
-        var mayRun = IsProgramAgreed || request.Operations.All(IsForConfiguration);
-        return mayRun && (session is not null || _sessions.HasRoom(request.Id, _clients, opening))
-            ? null
-            : Reply.Refuse(request, view, ReplyStatus.Busy, RetryHint.Encode(_options.RequestTimeout / 2), self);
-    }
-
     /// <summary>Returns false if a request of a built-in service must be deferred.</summary>
     /// <remarks>
     /// The work limit is for each client separately. With a shared limit, a faulty primary could censor a request by
@@ -747,18 +673,12 @@ internal sealed class ReplicatedState
         var session = _sessions.Find(request.Id) ?? _sessions.TryOpen(request.Id, _clients)!;
         if (_ledger?.DependsOnProgram(request) == true)
             return ExecuteAsRead(request, session);
-        _writes.Begin(request.Operations.Length);
-        var firstIndex = _ledger?.Begin(request);
-        if (!Endorsed.Includes(request))
-            Run(batch, request, context);
-        else if (outcome.IsEmpty)
-            FailAsNotAgreed(request, context, _ledger);
+        _executor.Begin(request, _ledger);
+        if (Endorsed.Includes(request))
+            _executor.Apply(request, context, outcome, traces, _buffer);
         else
-            Apply(request, context, outcome, traces, _ledger);
-
-        if (firstIndex is { } index)
-            _writes.Results.WriteLedgerIndex(index);
-        var results = _writes.End(out var work);
+            _executor.Run(batch, request, context);
+        var results = _executor.End(out var work);
         var reply = new CachedReply(request.Id.Number, context.Sequence, request.ComputeDigest(), results);
         _sessions.Record(session, reply);
         work += _sessions.WorkDone - sessionWork;
@@ -786,84 +706,12 @@ internal sealed class ReplicatedState
         return reply with { Results = results };
     }
 
-    private void Run(Batch batch, Request request, OperationContext context)
-    {
-        foreach (var operation in request.Operations)
-        {
-            _writes.Run(
-                operation.Span,
-                context with
-                {
-                    Seed = OperationRunner.SeedOf(batch.Digest, context.Position),
-                },
-                isRead: false,
-                endorsed: null
-            );
-            EndOperation(operation.Span, ref context, _ledger);
-        }
-    }
-
-    /// <summary>Takes a request's results and writes from its outcome. No code of the application runs.</summary>
-    private void Apply(
-        Request request,
-        OperationContext context,
-        ReadOnlyMemory<byte> encoded,
-        object?[]? traces,
-        ILedger? ledger
-    )
-    {
-        var index = Endorsed.Find(request.Operations[0].Span)!.Value;
-        var service = (IEndorsedService)_services[index];
-        var outcome = RequestOutcome.Read(encoded);
-        Invariant.Require(
-            OperationResults.TryRead(outcome.Results, out var results),
-            "a correct replica has computed the outcome"
-        );
-        var table = service.State;
-        table.CommitTo(_buffer.Tables[index + 1]);
-        outcome.ApplyTo(_buffer.Tables[index + 1]);
-        table.Rebase(_buffer.Tables[index + 1]);
-        service.OnWritten(outcome.Writes);
-        for (var i = 0; i < request.Operations.Length; i++)
-        {
-            _writes.Results.Add(results[i].Status, results[i].Data.Span);
-            service.OnApplied(context, outcome.Notes[i], traces?[i]);
-            EndOperation(request.Operations[i].Span, ref context, ledger);
-        }
-    }
-
-    private void FailAsNotAgreed(Request request, OperationContext context, ILedger? ledger)
-    {
-        if (request.Operations is [var only])
-            EndorsedServiceOf(only.Span)!.OnDiscarded(ServiceAddress.Remove(only, _services.Length).Span, context);
-        foreach (var operation in request.Operations)
-        {
-            _writes.Results.Add(OperationStatus.NotAgreed, []);
-            EndOperation(operation.Span, ref context, ledger);
-        }
-    }
-
-    /// <summary>Gives the ledger the operation whose result was just added, and moves on to the next position.</summary>
-    private void EndOperation(ReadOnlySpan<byte> operation, ref OperationContext context, ILedger? ledger)
-    {
-        RequireState();
-        if (ledger?.TryAppend(context, operation, _writes.Results.Last, WasPrivileged(operation)) == false)
-            _writes.Results.MarkLastUnrecorded();
-        context = context with { Position = context.Position + 1 };
-    }
-
-    private bool WasPrivileged(ReadOnlySpan<byte> lastOperation) =>
-        _writes.Results.Last.Status == OperationStatus.Done
-        && _services[ServiceAddress.Take(ref lastOperation, _services.Length)].WasLastPrivileged;
 
     private bool IsPoll(ReadOnlySpan<byte> operation) =>
         _services is [var only]
             ? only.IsPoll(operation)
             : ServiceAddress.Find(operation, _services.Length) is { } service
                 && _services[service].IsPoll(operation[1..]);
-
-    private bool IsForConfiguration(ReadOnlyMemory<byte> operation) =>
-        ServiceAddress.IsFor(operation.Span, _services.Length - 1);
 
     /// <summary>
     /// Gives each service its table. Table 0 holds the sessions, and is skipped. Returns false if a service refuses its
@@ -896,20 +744,6 @@ internal sealed class ReplicatedState
 
         return false;
     }
-
-    private static Reply ReplyOf(Request request, CachedReply cached, View view, ReplicaId self) =>
-        new(
-            view,
-            request.Id,
-            cached.Sequence,
-            cached.Results is null ? ReplyStatus.ResultDropped : ReplyStatus.Executed,
-            cached.Results.GetValueOrDefault(),
-            self
-        )
-        {
-            RequestDigest = cached.Request,
-            KeyGeneration = request.KeyGeneration,
-        };
 
     private static Digest DigestOf(ProtocolOptions options, ClusterId cluster)
     {
