@@ -9,9 +9,12 @@ internal readonly record struct RowWrite(ReadOnlyMemory<byte> Key, long Version,
 
 /// <summary>Everything that a replica needs to execute a request without running its service's code.</summary>
 /// <remarks>
-/// Encoded with <see cref="Varint"/>: results ‖ table's header ‖ count ‖ notes* ‖ (key ‖ version ‖ delta)*, with the keys
-/// in ascending order. A request that the trial has skipped has an empty encoding. The steps are left out: replicas
-/// that agree on results and rows need not agree on more.
+/// <para>Encoded with <see cref="Varint"/>: results ‖ table's header ‖ count ‖ notes* ‖ row*. A row is: how many bytes
+/// its key shares with the previous key ‖ the rest of the key ‖ version ‖ delta. The keys are in ascending order. A
+/// request that the trial has skipped has an empty encoding.</para>
+/// <para>The source of all deltas is the old values of the written rows, one after the other. So bytes that move from
+/// one row to another, as between the parts of a large value, are not sent again.</para>
+/// <para>The work is left out, because replicas that agree on results and rows need not agree on more.</para>
 /// </remarks>
 /// <param name="Results">The encoded <see cref="OperationResults"/>.</param>
 /// <param name="Notes">For each operation, what <see cref="IEndorsedService.TakeNotes"/> has written.</param>
@@ -25,6 +28,13 @@ internal sealed record RequestOutcome(
     private const int MaxNamed = 3;
     private const int ExcerptBytes = 32;
 
+    /// <summary>Limits the memory that the keys of a faulty replica's outcome can expand to.</summary>
+    private const int MaxSharedKeyBytes = 127;
+
+    /// <summary>Old values that do not fit into this size are left out of the deltas' source.</summary>
+    private const int MaxSourceBytes = 16 << 20;
+
+    /// <summary>Writes all parts of an outcome that precede its rows.</summary>
     /// <param name="notes">The notes of all operations, each with its length.</param>
     public static void Write(
         ArrayBufferWriter<byte> outcome,
@@ -43,15 +53,23 @@ internal sealed record RequestOutcome(
     /// <summary>Writes the rows, which end an outcome.</summary>
     public static void WriteRows(ArrayBufferWriter<byte> outcome, IEnumerable<RowChange> changes)
     {
+        RowChange[] rows = [.. changes];
+        var (source, places) = Concatenate(Array.ConvertAll(rows, static row => row.Before.Value));
+        var encoder = new ValueDelta(source);
         var delta = new ArrayBufferWriter<byte>();
-        foreach (var (before, after) in changes)
+        ReadOnlySpan<byte> previousKey = [];
+        for (var i = 0; i < rows.Length; i++)
         {
+            var row = rows[i].After;
             delta.ResetWrittenCount();
-            if (!after.IsRemoval)
-                ValueDelta.Write(delta, before.Value.Span, after.Value.Span);
-            outcome.WritePrefixed(after.KeySpan);
-            outcome.WriteVarint(after.Version);
+            if (!row.IsRemoval)
+                encoder.Write(delta, row.Value.Span, places[i]);
+            var shared = Math.Min(MaxSharedKeyBytes, previousKey.CommonPrefixLength(row.KeySpan));
+            outcome.WriteVarint(shared);
+            outcome.WritePrefixed(row.KeySpan[shared..]);
+            outcome.WriteVarint(row.Version);
             outcome.WritePrefixed(delta.WrittenSpan);
+            previousKey = row.KeySpan;
         }
     }
 
@@ -62,12 +80,22 @@ internal sealed record RequestOutcome(
         var outcome = new RequestOutcome(reader.ReadPrefixed(), reader.ReadPrefixed(), [], []);
         for (var left = reader.ReadVarint(); left > 0; left--)
             outcome.Notes.Add(reader.ReadPrefixed());
+        byte[] key = [];
         while (reader.Remaining > 0)
-            outcome.Writes.Add(new(reader.ReadPrefixed(), reader.ReadVarint(), reader.ReadPrefixed()));
+        {
+            var shared = reader.ReadVarint();
+            if (shared < 0 || shared > Math.Min(MaxSharedKeyBytes, key.Length))
+                throw new FormatException("An outcome has a malformed key.");
+            key = [.. key.AsSpan(0, (int)shared), .. reader.ReadPrefixed().Span];
+            outcome.Writes.Add(new(key, reader.ReadVarint(), reader.ReadPrefixed()));
+        }
+
         return outcome;
     }
 
-    /// <summary>Says for an operator how another replica's outcome differs from ours. Theirs may be any bytes.</summary>
+    /// <summary>
+    /// Says for an operator how another replica's outcome differs from ours. Theirs may be any bytes.
+    /// </summary>
     public static string DescribeDifference(ReadOnlyMemory<byte> ours, ReadOnlyMemory<byte> theirs)
     {
         try
@@ -85,19 +113,42 @@ internal sealed record RequestOutcome(
         }
     }
 
-    /// <summary>Makes the writes in the table from whose state they were computed.</summary>
+    /// <summary>Writes the rows and the header. The table must be as it was when the request was tried.</summary>
     public void ApplyTo(TableBuffer table)
     {
+        var (source, _) = Concatenate([.. Writes.Select(write => table.Get(write.Key.Span)?.Value ?? default)]);
         var value = new ArrayBufferWriter<byte>();
         foreach (var (key, version, delta) in Writes)
         {
             value.ResetWrittenCount();
             if (!delta.IsEmpty)
-                ValueDelta.Apply(delta, table.Get(key.Span) is { } old ? old.Value.Span : [], value);
+                ValueDelta.Apply(delta, source, value);
             table.Apply(delta.IsEmpty ? Row.Removal(key.Span) : new(key.Span, version, value.WrittenSpan));
         }
 
         table.Header = [.. Header.Span];
+    }
+
+    /// <summary>Builds the source of the deltas, and says where each old value is in it.</summary>
+    private static (byte[] Source, Range[] Places) Concatenate(ReadOnlyMemory<byte>[] values)
+    {
+        var places = new Range[values.Length];
+        var length = 0;
+        for (var i = 0; i < values.Length; i++)
+        {
+            var start = length;
+            length += length + values[i].Length <= MaxSourceBytes ? values[i].Length : 0;
+            places[i] = start..length;
+        }
+
+        var source = new byte[length];
+        for (var i = 0; i < values.Length; i++)
+        {
+            var place = source.AsSpan(places[i]);
+            values[i].Span[..place.Length].CopyTo(place);
+        }
+
+        return (source, places);
     }
 
     private static IEnumerable<string> Differences(RequestOutcome ours, RequestOutcome theirs)
@@ -116,11 +167,19 @@ internal sealed record RequestOutcome(
             if (!own.Contains(key) || !other.Contains(key))
                 yield return $"{key} is written only {(own.Contains(key) ? "here" : "there")}";
             else if (!own[key].First().Delta.Span.SequenceEqual(other[key].First().Delta.Span))
-                yield return $"{key} {Contrast(own[key].First().Delta.Span, other[key].First().Delta.Span)}";
+                yield return $"{key} {Contrast(own[key].First(), other[key].First())}";
         }
 
         static string NameOf(RowWrite write) =>
             Printable(write.Key.Span[..Math.Min(8 * ExcerptBytes, write.Key.Length)]);
+    }
+
+    private static string Contrast(RowWrite here, RowWrite there)
+    {
+        if (here.Delta.IsEmpty || there.Delta.IsEmpty)
+            return $"is removed only {(here.Delta.IsEmpty ? "here" : "there")}";
+        var (ours, theirs) = (ValueDelta.Outline(here.Delta), ValueDelta.Outline(there.Delta));
+        return ours.AsSpan().SequenceEqual(theirs) ? "is changed in different places" : Contrast(ours, theirs);
     }
 
     private static string Contrast(ReadOnlySpan<byte> here, ReadOnlySpan<byte> there)

@@ -1,75 +1,141 @@
 using System.Buffers;
+using System.Buffers.Binary;
+using System.Numerics;
 
 namespace OrleansPbft.Core;
 
-/// <summary>Encodes a row's new value as its difference from the old one, so that a small change takes few bytes.</summary>
+/// <summary>
+/// Encodes new values as their differences from a source that every replica has, so that a small change takes few
+/// bytes. As in rsync, the source is indexed in blocks, so bytes are also found after they have moved.
+/// </summary>
 /// <remarks>
-/// A delta is one or more times: literal bytes with their length ‖ a length ‖ the offset from which so many bytes of the
-/// old value are copied. The last literal has no copy after it. Replicas compare digests of deltas, so the encoder's
-/// choices are part of the protocol.
+/// A delta is literal ‖ (length ‖ offset ‖ literal)*. A literal is new bytes with their length. A length and an offset
+/// select bytes of the source. All numbers are <see cref="Varint"/>s. Replicas compare digests of deltas, so the
+/// encoder's choices are part of the protocol. Its time is linear in the sizes of the source and the values.
 /// </remarks>
-internal static class ValueDelta
+internal sealed class ValueDelta(ReadOnlyMemory<byte> source)
 {
     /// <summary>A shorter match is not copied.</summary>
     private const int MinMatch = 16;
 
-    /// <summary>How many bytes must match in a search. Records repeat their member names, so a few would mislead.</summary>
-    private const int SearchedBytes = 64;
+    private const int BlockBytes = 32;
 
-    /// <summary>How often the old value is searched. That keeps the encoder's time linear in the size of the value.</summary>
-    private const int MaxSearches = 24;
+    /// <summary>A shorter value is compared only with the value that it replaces, which needs no index.</summary>
+    private const int MinSearchedBytes = 256;
 
-    public static void Write(ArrayBufferWriter<byte> delta, ReadOnlySpan<byte> old, ReadOnlySpan<byte> value)
+    /// <summary>After so many bytes without a match, the encoder no longer tries every position.</summary>
+    private const int LongLiteral = 1024;
+
+    /// <summary>A hash table with the offsets of the source's blocks. Among colliding blocks, the first wins.</summary>
+    private int[] Blocks => field ??= IndexBlocks(source.Span);
+
+    /// <summary>Writes the value that a delta encodes.</summary>
+    /// <exception cref="ArgumentOutOfRangeException">The delta was not made for this source.</exception>
+    /// <exception cref="FormatException">The bytes are no delta.</exception>
+    public static void Apply(ReadOnlyMemory<byte> delta, ReadOnlySpan<byte> source, ArrayBufferWriter<byte> value)
     {
-        var (written, shift) = (0, 0);
-        var searches = MaxSearches;
-
-        // The steps grow with the distance from the last match, and a match is extended backwards.
-        for (
-            var at = 0;
-            at + MinMatch <= value.Length && old.Length >= MinMatch;
-            at += Math.Max(MinMatch, at - written)
-        )
+        var reader = new WireReader(delta);
+        value.Write(reader.ReadPrefixed().Span);
+        while (reader.Remaining > 0)
         {
-            var from = Find(old, value, at, shift, ref searches);
-            if (from < 0)
+            var length = (int)reader.ReadVarint();
+            value.Write(source.Slice((int)reader.ReadVarint(), length));
+            value.Write(reader.ReadPrefixed().Span);
+        }
+    }
+
+    /// <summary>Returns the new bytes of a delta for people to read, with three dots in place of each copy.</summary>
+    /// <exception cref="FormatException">The bytes are no delta.</exception>
+    public static byte[] Outline(ReadOnlyMemory<byte> delta)
+    {
+        var reader = new WireReader(delta);
+        List<byte> outline = [.. reader.ReadPrefixed().Span];
+        while (reader.Remaining > 0)
+        {
+            reader.ReadVarint(); // the length
+            reader.ReadVarint(); // the offset
+            outline.AddRange("..."u8);
+            outline.AddRange(reader.ReadPrefixed().Span);
+        }
+
+        return [.. outline];
+    }
+
+    /// <summary>Writes the delta of a value. A delta is never empty.</summary>
+    /// <param name="replaced">Where the source has the previous version of the value. The range may be empty.</param>
+    public void Write(ArrayBufferWriter<byte> delta, ReadOnlySpan<byte> value, Range replaced)
+    {
+        var old = source.Span;
+        var shift = replaced.Start.GetOffset(old.Length); // from the value to the source, as of the last match
+        var shiftAtEnd = replaced.End.GetOffset(old.Length) - value.Length;
+        var written = 0;
+        for (var at = 0; at + MinMatch <= value.Length && old.Length >= MinMatch; )
+        {
+            var match = default(Match)
+                .OrLonger(old, at + shift, value[at..])
+                .OrLonger(old, at + shiftAtEnd, value[at..]);
+            if (value.Length >= MinSearchedBytes && at + match.Length < value.Length)
+                match = Search(value, at, match, followsMatch: at == written);
+            if (match.Length < MinMatch)
+            {
+                // The long step still meets the start of a block, because it has no common factor with BlockBytes.
+                at += at - written < LongLiteral ? 1 : BlockBytes + 1;
                 continue;
-            while (at > written && from > 0 && old[from - 1] == value[at - 1])
-                (at, from) = (at - 1, from - 1);
-            var length = old[from..].CommonPrefixLength(value[at..]);
+            }
+
+            var end = at + match.Length;
+            shift = match.Offset - at;
+            while (at > written && at + shift > 0 && old[at + shift - 1] == value[at - 1])
+                at--;
             delta.WritePrefixed(value[written..at]);
-            delta.WriteVarint(length);
-            delta.WriteVarint(from);
-            shift = from - at;
-            written = at += length;
+            delta.WriteVarint(end - at);
+            delta.WriteVarint(at + shift);
+            written = at = end;
         }
 
         delta.WritePrefixed(value[written..]);
     }
 
-    /// <summary>Writes the new value.</summary>
-    /// <exception cref="ArgumentOutOfRangeException">The delta was not made for this old value.</exception>
-    public static void Apply(ReadOnlyMemory<byte> delta, ReadOnlySpan<byte> old, ArrayBufferWriter<byte> value)
+    private static int[] IndexBlocks(ReadOnlySpan<byte> source)
     {
-        var reader = new WireReader(delta);
-        for (value.Write(reader.ReadPrefixed().Span); reader.Remaining > 0; value.Write(reader.ReadPrefixed().Span))
-        {
-            var length = (int)reader.ReadVarint();
-            value.Write(old.Slice((int)reader.ReadVarint(), length));
-        }
+        var count = source.Length / BlockBytes;
+        var blocks = new int[BitOperations.RoundUpToPowerOf2((uint)(2 * count) + 1)];
+        for (var offset = (count - 1) * BlockBytes; offset >= 0; offset -= BlockBytes)
+            blocks[SlotOf(source[offset..], blocks.Length)] = offset;
+        return blocks;
     }
 
-    /// <summary>Finds where the old value has the bytes at <paramref name="at"/>; -1 if that is not found.</summary>
-    /// <param name="shift">How much further on the last match was in the old value.</param>
-    private static int Find(ReadOnlySpan<byte> old, ReadOnlySpan<byte> value, int at, int shift, ref int searches)
+    private static int SlotOf(ReadOnlySpan<byte> block, int slots)
     {
-        // Most changes keep the length of what they replace, or are the only ones that do not.
-        foreach (var from in (ReadOnlySpan<int>)[at + shift, at + old.Length - value.Length])
+        var hash = 0UL;
+        for (var i = 0; i < BlockBytes; i += sizeof(ulong))
         {
-            if (from >= 0 && from <= old.Length && old[from..].StartsWith(value.Slice(at, MinMatch)))
-                return from;
+            hash = (hash ^ BinaryPrimitives.ReadUInt64LittleEndian(block[i..])) * 0x9E3779B97F4A7C15;
+            hash ^= hash >> 32;
         }
 
-        return at + SearchedBytes <= value.Length && searches-- > 0 ? old.IndexOf(value.Slice(at, SearchedBytes)) : -1;
+        return (int)((hash * 0x9E3779B97F4A7C15) >> 33) & (slots - 1);
+    }
+
+    /// <summary>Looks in the index for a longer match of the bytes at a position.</summary>
+    /// <param name="followsMatch">
+    /// True if a match has just ended. In a list of similar records, that match may have been with the wrong record.
+    /// The bytes at its end tell the records apart, so every block that contains them is looked up.
+    /// </param>
+    private Match Search(ReadOnlySpan<byte> value, int at, Match best, bool followsMatch)
+    {
+        var first = followsMatch ? Math.Max(0, at - BlockBytes + 1) : at;
+        for (var start = first; start <= at && start + BlockBytes <= value.Length; start++)
+            best = best.OrLonger(source.Span, Blocks[SlotOf(value[start..], Blocks.Length)] + at - start, value[at..]);
+        return best;
+    }
+
+    private readonly record struct Match(int Offset, int Length)
+    {
+        public Match OrLonger(ReadOnlySpan<byte> source, int offset, ReadOnlySpan<byte> wanted)
+        {
+            var length = offset >= 0 && offset < source.Length ? source[offset..].CommonPrefixLength(wanted) : 0;
+            return length > Length ? new(offset, length) : this;
+        }
     }
 }

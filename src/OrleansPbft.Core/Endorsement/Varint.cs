@@ -2,7 +2,9 @@ using System.Buffers;
 
 namespace OrleansPbft.Core;
 
-/// <summary>Unsigned LEB128 numbers, and byte strings that such a length precedes. Outcomes have many short ones.</summary>
+/// <summary>
+/// Unsigned LEB128 numbers, and byte strings that such a length precedes. Outcomes have many short ones.
+/// </summary>
 /// <remarks>The readers are for bytes that a correct replica has written, and throw on others.</remarks>
 internal static class Varint
 {
