@@ -201,7 +201,9 @@ public sealed class PbftClient : IPbftClient, IAsyncDisposable
     /// other operation in between.
     /// </summary>
     /// <remarks>
-    /// <para>A bundle is not a transaction. If the service refuses one operation, the others still take effect.</para>
+    /// <para>A bundle is not a transaction. If the service refuses one operation, the others still take effect. But
+    /// if the replicas do not agree on an operation's outcome, the whole bundle is
+    /// <see cref="OperationStatus.NotAgreed"/>, and changes nothing.</para>
     /// <para>Calling this method again creates a new request, which the cluster executes again. So after a failure with
     /// <see cref="PbftException.MayHaveExecuted"/>, read the state before you repeat an operation that is not
     /// idempotent.</para>

@@ -124,7 +124,8 @@ public sealed class PbftOperationException(OperationStatus status, string messag
     )
 {
     /// <summary>
-    /// Says whether the service rejected the operation, failed, or produced a result that was too large.
+    /// Says whether the service rejected the operation, failed, or produced a result that was too large, or whether
+    /// the replicas did not agree on the outcome.
     /// </summary>
     public OperationStatus Status { get; } = status;
 

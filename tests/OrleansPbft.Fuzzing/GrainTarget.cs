@@ -107,7 +107,9 @@ internal sealed class GrainTarget : ITarget
 
         bool IsDone(int at)
         {
-            var result = replica.Run(new(call, TestReplica.Authority.Value, Microseconds: at, Sequence: at)).Read();
+            var operation = new TestOperation(call, TestReplica.Authority.Value, Microseconds: at, Sequence: at);
+            var first = replica.Run(operation);
+            var result = (at == 0 ? first : replica.Run(operation with { Agreed = first.Bytes })).Read();
             if (
                 replica.Failure is { } failure
                 && (

@@ -44,8 +44,8 @@ public sealed class EventTests
     {
         await Bell("a").Ring(1, 0);
         var seen = (await TakeAsync(1))[0].Position;
-        for (var i = 0; i < 3; i++)
-            await Bell("a").Ring(EventLog.MaxBytes / 16_000 * 2 / 5, 16_000);
+        for (var bytes = 0; bytes <= EventLog.MaxBytes; bytes += 40 * 16_000)
+            await Bell("a").Ring(40, 16_000);
 
         var expired = await Assert.ThrowsAsync<PbftEventsExpiredException>(() => TakeAsync(1, after: seen));
 

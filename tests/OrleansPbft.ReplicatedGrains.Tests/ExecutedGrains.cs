@@ -7,32 +7,40 @@ using OrleansPbft.Services;
 
 namespace OrleansPbft.ReplicatedGrains.Tests;
 
-/// <summary>The state of one replica with grains and a small ledger. Unlike a tester, it executes whole requests.</summary>
+/// <summary>
+/// The states of replicas with grains and a small ledger. Unlike a tester, it executes whole batches.
+/// </summary>
 internal sealed class ExecutedGrains
 {
     public static readonly ClientId Authority = new(1);
 
     private readonly Dictionary<ClientId, long> _numbers = [];
-    private readonly ReplicatedState _state;
+    private readonly ReplicatedState[] _states;
 
     public ExecutedGrains(params Type[] grains)
+        : this(replicas: 1, new ServiceCollection(), grains) { }
+
+    /// <param name="replicas">3, or 1 if the grains are deterministic.</param>
+    public ExecutedGrains(int replicas, IServiceCollection services, params Type[] grains)
     {
-        var options = new ProtocolOptions { Cluster = new(4), LedgerMiB = 16 };
-        Service = new(new(grains, new ServiceCollection().BuildServiceProvider()))
-        {
-            RoleAuthority = [Authority],
-            Members = new(["member"], []),
-        };
-        Ledger = new(options, [GrainCall.Service, ILedger.ServiceName], [Service], [Authority])
-        {
-            Retention = 128 << 10,
-        };
-        _state = new(options, default, Service, Ledger);
+        var classes = new GrainClasses(grains, services.BuildServiceProvider());
+        _states = [.. Enumerable.Range(0, replicas).Select(_ => CreateState(classes))];
     }
 
-    public ReplicatedGrainService Service { get; }
+    public ReplicatedGrainService Service => (ReplicatedGrainService)_states[0].Services[0];
 
-    public LedgerService Ledger { get; }
+    public LedgerService Ledger => (LedgerService)_states[0].Services[1];
+
+    public ReminderClock Clock { get; } = new();
+
+    /// <summary>The timestamp of the next batch. Sessions last until five minutes after its first value.</summary>
+    public Instant Now { get; set; } = new(1);
+
+    /// <summary>The steps of the last request that was tried.</summary>
+    public int Steps => ((ICountedService)_states[0].OpenSandbox().Open(ServiceAddress.Add(default, 0, 2).Span)).Steps;
+
+    /// <summary>The size of the outcomes in the last batch.</summary>
+    public int OutcomeBytes { get; private set; }
 
     /// <summary>Makes a call of the grain with the key "a".</summary>
     public static GrainCall CallOf<TGrain>(string method, params object[] arguments) =>
@@ -52,25 +60,86 @@ internal sealed class ExecutedGrains
     }
 
     /// <summary>Executes one request for the grains, as a batch of its own.</summary>
-    public ImmutableArray<OperationResult> Submit(ClientId client, params IEnumerable<byte[]> operations)
+    public ImmutableArray<OperationResult> Submit(ClientId client, params IEnumerable<byte[]> operations) =>
+        Execute(RequestOf(client, operations))[0];
+
+    public Core.Request RequestOf(ClientId client, params IEnumerable<byte[]> operations)
     {
         var number = _numbers[client] = _numbers.GetValueOrDefault(client) + 1;
-        var request = new Core.Request(
+        return new(
             new(client, SessionId.Create(new Instant(0).Plus(TimeSpan.FromMinutes(5)), 1), number),
             [.. operations.Select(static operation => ServiceAddress.Add(operation, 0, 2))],
             new byte[1]
         );
-        var output = new EffectBuffer();
-        Assert.True(
-            _state.Execute(
-                _state.LastExecuted.Next,
-                BatchEncoding.Encode(new(1), [request]),
-                View.Initial,
-                new(0),
-                output
-            )
-        );
-        Assert.True(OperationResults.TryRead(output.Effects[0].ReplyMessage.Results, out var results));
+    }
+
+    /// <summary>Tries and executes one batch, and checks that the replicas stay equal.</summary>
+    /// <returns>The results of each request. A request that was deferred has none.</returns>
+    public ImmutableArray<OperationResult>[] Execute(params ImmutableArray<Core.Request> requests)
+    {
+        var draft = BatchEncoding.Encode(Now, requests);
+        EndorsedTrial[] trials = [.. _states.Select((state, index) => Drafts.Try(state, draft, new(index)))];
+        var batch = Drafts.Decide(trials);
+        OutcomeBytes = batch.Outcome!.Outcomes.Sum(static outcome => outcome.Length);
+        Assert.InRange(OutcomeBytes, 0, _states[0].Options.MaxOutcomeBytes);
+        foreach (var (state, trial) in _states.Zip(trials))
+        {
+            Assert.True(
+                state.Execute(
+                    state.LastExecuted.Next,
+                    batch,
+                    View.Initial,
+                    new(0),
+                    new(),
+                    InlineScheduler.Instance,
+                    trial,
+                    isOwnProposal: false
+                )
+            );
+            if (state.IsCheckpointDue)
+                Assert.True(state.TryCompleteCheckpoint(state.SealCheckpoint().TryBuild(state.Checkpoint.Rows)));
+        }
+
+        Assert.Single(_states.Select(static state => state.ComputeDigest()).Distinct());
+        return [.. requests.Select(ResultsOf)];
+    }
+
+    /// <summary>Polls while the clock says that work is due, as a silo does. Returns the number of polls.</summary>
+    public int RunScheduled()
+    {
+        var polls = 0;
+        for (; Clock.Next.Due <= Instant.Max(Now, _states[0].LastTimestamp); polls++)
+        {
+            Assert.InRange(polls, 0, 500);
+            Submit(Authority, GrainCall.Remind.Encode());
+        }
+
+        return polls;
+    }
+
+    /// <summary>Makes the first replica forget all that is not in its state.</summary>
+    public void RestartFirst() => Assert.True(Service.Restore(Service.State));
+
+    private ImmutableArray<OperationResult> ResultsOf(Core.Request request)
+    {
+        if (_states[0].Answer(request, View.Initial, default) is not { } reply)
+            return [];
+        Assert.True(OperationResults.TryRead(reply.Results, out var results));
         return results;
+    }
+
+    private ReplicatedState CreateState(GrainClasses classes)
+    {
+        var options = new ProtocolOptions { Cluster = new(4), LedgerMiB = 16 };
+        var service = new ReplicatedGrainService(classes, Clock)
+        {
+            RoleAuthority = [Authority],
+            Members = new(["member"], []),
+        };
+        var ledger = new LedgerService(options, [GrainCall.Service, ILedger.ServiceName], [service], [Authority])
+        {
+            Retention = 128 << 10,
+        };
+        return new(options, default, service, ledger);
     }
 }

@@ -78,8 +78,8 @@ public sealed class HostTests
     }
 
     /// <summary>
-    /// One of four replicas computes something else, because its code is not deterministic. The next checkpoint finds
-    /// it, and the event names the grain.
+    /// One of four replicas computes another state for Odd/b. It is outvoted, and stores the agreed state. One replica
+    /// also has a wrong row for Odd/a, as after a fault of its memory. The next checkpoint finds and names only that.
     /// </summary>
     [Fact]
     public async Task A_grain_that_differs_at_one_replica_is_named()
@@ -90,11 +90,18 @@ public sealed class HostTests
         var client = silo.Services.GetRequiredService<GrainClient>();
         var history = silo.Services.GetRequiredService<Server.CurrentEpoch>().Value.History;
 
+        silo.Services.GetRequiredService<SiloNodes>()
+            .TryInspect<ReplicatedGrainService, object>(static grains =>
+            {
+                grains.State.Set("Odd/a"u8, """{"state":{"isOdd":true}}"""u8);
+                return grains;
+            });
+
         var sequence = 0L;
         while (sequence < 8)
             sequence = (
                 await client.AskAsync(
-                    new("Odd", "a", "Count", []),
+                    new("Odd", "b", "Count", []),
                     isReadOnly: false,
                     TestContext.Current.CancellationToken
                 )
@@ -105,6 +112,7 @@ public sealed class HostTests
         await EventuallyAsync(() => Task.FromResult(Events("DifferenceFound").Any()));
         Assert.Equal(8, Assert.Single(Events("StateDiverged")).Sequence);
         Assert.Contains("Odd/a", Assert.Single(Events("DifferenceFound")).Text, StringComparison.Ordinal);
+        Assert.DoesNotContain("Odd/b", Assert.Single(Events("DifferenceFound")).Text, StringComparison.Ordinal);
         var odd = silo
             .Services.GetRequiredService<IGrainFactory>()
             .GetGrain<IReplicaGrain>(Events("DifferenceFound").Single().Replica);

@@ -75,27 +75,40 @@ public sealed class LargeCollectionTests
     [Fact]
     public void A_cleared_collection_is_filled_again_at_once_and_its_old_entries_go_in_steps()
     {
-        Apply("a", nameof(IDepot.Fill), 0, 1000);
-        Apply("a", nameof(IDepot.Clear), isFull: true);
-        Apply("a", nameof(IDepot.Fill), 5000, 3);
+        var grains = new ExecutedGrains(replicas: 3, new ServiceCollection(), typeof(Depot));
+        grains.Call(ExecutedGrains.CallOf<Depot>(nameof(IDepot.Fill), 0, 1000));
+        grains.Call(ExecutedGrains.CallOf<Depot>(nameof(IDepot.Clear)));
+        grains.Call(ExecutedGrains.CallOf<Depot>(nameof(IDepot.Fill), 5000, 3));
 
-        Assert.StartsWith("[5002,5001,5002,", Apply("a", nameof(IDepot.Tails)).Result);
+        Assert.StartsWith("[5002,5001,5002,", $"{grains.Call(ExecutedGrains.CallOf<Depot>(nameof(IDepot.Tails)))}");
+        Assert.InRange(grains.Service.State.Count, 4000, 4100); // a batch without a poll purges nothing
         var batches = 0;
-        for (; _service.State.Count > 1 + (4 * 3); batches++)
+        for (; grains.Clock.Next.Due != Instant.Never; batches++)
         {
             Assert.InRange(batches, 0, 10);
-            for (var poll = 0; poll < 5; poll++) // only the first poll in a batch purges entries
-                _service.Apply(GrainCall.Remind.Encode(), default, new ArrayBufferWriter<byte>());
-            ((IStateMachine)_service).EndBatch();
+            grains.RestartFirst();
+            grains.Submit(new(2), Enumerable.Repeat(GrainCall.Remind.Encode(), 5)); // a batch purges only once
+            Assert.InRange(grains.OutcomeBytes, 0, 200); // the purged keys are not sent
         }
 
+        Assert.Equal(1 + (4 * 3), grains.Service.State.Count);
         Assert.InRange(batches, 3, 10);
         Assert.Empty(
             StoredStateCheck.FindLosses(
                 new([typeof(Depot)], new ServiceCollection().BuildServiceProvider()),
-                _service.State
+                grains.Service.State
             )
         );
+    }
+
+    [Fact]
+    public void A_collection_can_be_cleared_while_the_state_is_full()
+    {
+        Apply("a", nameof(IDepot.Fill), 0, 1000);
+
+        Apply("a", nameof(IDepot.Clear), isFull: true);
+
+        Assert.Empty(_service.Values.Keys(CollectionHeader.Entries));
     }
 
     private (string Result, int Steps) Apply(string key, string method, params int[] arguments) =>

@@ -95,6 +95,13 @@ public sealed class LedgerAllowanceTests
             _grains.Submit(Stranger, [(byte[])[.. GrainCall.Remind.Encode(), .. " "u8]])[0].Status
         );
 
+    [Fact]
+    public void A_poll_has_only_one_encoding() =>
+        Assert.Equal(
+            OperationStatus.Rejected,
+            _grains.Submit(Stranger, """{"key":"","grain":"","call":"Remind","args":[]}"""u8.ToArray())[0].Status
+        );
+
     private static GrainCall Assign(string owner) => ExecutedGrains.CallOf<Deed>(nameof(IDeed.Assign), owner);
 
     private void Flood() =>

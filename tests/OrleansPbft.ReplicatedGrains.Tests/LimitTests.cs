@@ -66,7 +66,7 @@ public sealed class LimitTests
     public async Task A_state_can_have_several_megabytes_but_not_more()
     {
         var wild = _grains.GetGrain<IWild>("a");
-        await wild.Grow(5_000_000);
+        await GrowToFiveMillionAsync(wild);
         Assert.Equal(5_000_000, await wild.Size());
 
         var refusal = await Assert.ThrowsAsync<PbftOperationException>(() => wild.Grow(4_000_000));
@@ -78,8 +78,8 @@ public sealed class LimitTests
     [Trait("Category", "Long")]
     public async Task Two_large_states_cannot_change_in_one_transaction()
     {
-        await _grains.GetGrain<IWild>("a").Grow(5_000_000);
-        await _grains.GetGrain<IWild>("b").Grow(5_000_000);
+        await GrowToFiveMillionAsync(_grains.GetGrain<IWild>("a"));
+        await GrowToFiveMillionAsync(_grains.GetGrain<IWild>("b"));
 
         var refusal = await Assert.ThrowsAsync<PbftOperationException>(() =>
             _grains.GetGrain<IWild>("a").GrowWith("b")
@@ -88,6 +88,13 @@ public sealed class LimitTests
             @"^The call took more than 5000000 steps, so it was stopped\. 4\d{6} of them went into reading and writing states",
             refusal.Message
         );
+    }
+
+    /// <summary>Grows a state in steps, because one call may not write that much.</summary>
+    private static async Task GrowToFiveMillionAsync(IWild wild)
+    {
+        for (var i = 0; i < 8; i++)
+            await wild.Grow(625_000);
     }
 }
 

@@ -17,7 +17,7 @@ public sealed class OverheadTests
 
         _grains.Call(GrainCall.IsWaiting(request, "member"));
 
-        Assert.InRange(_grains.Service.Steps, 4000, 6000);
+        Assert.InRange(_grains.Steps, 4000, 6000);
     }
 
     [Fact]
@@ -28,7 +28,7 @@ public sealed class OverheadTests
         var scheduled = new Reminders(_grains.Service.Values);
 
         Assert.Equal(OperationStatus.ResultTooLarge, _grains.Submit(new(2), polls)[^1].Status);
-        Assert.InRange(_grains.Service.Steps, GrainMeter.MaxSteps, GrainMeter.MaxSteps + (2 * Work.OfFailure));
+        Assert.InRange(_grains.Steps, GrainMeter.MaxSteps, GrainMeter.MaxSteps + (2 * Work.OfFailure));
         Assert.InRange(scheduled.All.Count(), 100, 200);
 
         _grains.Submit(new(2), polls);
@@ -80,9 +80,9 @@ public sealed class OverheadTests
         {
             _grains.Service.Inspect(GrainCall.Exists(nameof(Granary), "a"));
             if (i % 2 == 0)
-                Assert.True(_grains.Service.Restore(_grains.Service.State));
+                _grains.RestartFirst();
             Call(nameof(IGranary.Touch), "test");
-            charges.Add(_grains.Service.Steps);
+            charges.Add(_grains.Steps);
         }
 
         Assert.Single(charges);

@@ -112,8 +112,8 @@ public sealed class ProjectionTests : IAsyncLifetime
 
         await Larder("gone").Delete();
         var name = new string('k', 1000);
-        for (var bytes = 0; bytes <= EventLog.MaxBytes; bytes += 500 * name.Length)
-            await Larder(name).Fill(500, count: bytes + 1);
+        for (var bytes = 0; bytes <= EventLog.MaxBytes; bytes += 200 * name.Length)
+            await Larder(name).Fill(200, count: bytes + 1);
         using var second = await StartAsync();
 
         await AssertCurrentAsync(second, name);

@@ -116,7 +116,20 @@ public sealed class SharedRequestTests
         var results = new OperationResultsBuilder();
         results.Start(1, room);
         results.StartResult();
-        _service.Apply(call.Encode(), new(new(1), new(at), new(1), 0, 0), results);
+        var context = new OperationContext(new(1), new(at), new(1), 0, 0);
+        try
+        {
+            _service.Apply(call.Encode(), context, results);
+        }
+        finally
+        {
+            // The one instance is both the runner and the replica's own.
+            var notes = new System.Buffers.ArrayBufferWriter<byte>();
+            _service.TakeNotes(notes);
+            _service.OnApplied(context, notes.WrittenMemory, trace: null);
+            _service.TakeNotes(new());
+        }
+
         return System.Text.Encoding.UTF8.GetString(results.ToArray().AsSpan(OperationResults.MinBytes(1)));
     }
 }

@@ -36,7 +36,7 @@ public sealed class StorageTests : IDisposable
     public void A_full_state_refuses_calls_that_grow_it_until_something_is_deleted()
     {
         Execute(Call("a", "Stock", 100));
-        Execute(Call("large", "Stock", MiB));
+        Fill();
         var size = _state.Size;
 
         Assert.Equal([Refused], Execute(Call("new", "Stock", 1)));
@@ -56,7 +56,8 @@ public sealed class StorageTests : IDisposable
     public void A_refused_call_does_not_use_up_its_id_and_an_earlier_one_keeps_its_answer()
     {
         var (earlier, later) = (Call("a", "Stock", 1) with { Id = "1" }, Call("a", "Stock", 2) with { Id = "2" });
-        Execute(earlier, Call("large", "Stock", MiB));
+        Execute(earlier);
+        Fill();
 
         Assert.Equal(["1", Refused], Execute(earlier, later));
 
@@ -68,7 +69,7 @@ public sealed class StorageTests : IDisposable
     public void A_reminder_that_grows_a_full_state_fails_alone_and_comes_again()
     {
         Execute(Call("grows", "StockLater", 500), Call("shrinks", "Stock", 9), Call("shrinks", "StockLater", 5));
-        Execute(Call("large", "Stock", MiB));
+        Fill();
 
         Execute(GrainCall.Remind);
         Assert.Equal(["0", "5"], Query(Call("grows", "Length"), Call("shrinks", "Length")));
@@ -81,7 +82,8 @@ public sealed class StorageTests : IDisposable
     [Fact]
     public void A_one_way_call_that_was_accepted_runs_although_the_state_is_full()
     {
-        Execute(Call("a", "Order", "b", 500), Call("large", "Stock", MiB));
+        Execute(Call("a", "Order", "b", 500));
+        Fill();
 
         Assert.Equal([Refused], Execute(Call("a", "Order", "c", 500)));
         Execute(GrainCall.Remind);
@@ -117,6 +119,7 @@ public sealed class StorageTests : IDisposable
     {
         await RunAsync(quota: 1, static async pantry =>
         {
+            await pantry.Stock(MiB / 2);
             await pantry.Stock(MiB);
             var refusal = await Assert.ThrowsAsync<PbftOperationException>(() => pantry.Stock(MiB + 1));
             Assert.Equal(StateQuota.Refusal, refusal.Message);
@@ -157,12 +160,20 @@ public sealed class StorageTests : IDisposable
         return [.. results.Select(static result => result.ToString())];
     }
 
+    /// <summary>Uses up the quota, which is more than one call may write.</summary>
+    private void Fill()
+    {
+        Execute(Call("large", "Stock", MiB / 2));
+        Assert.Equal([$"{MiB}"], Execute(Call("large", "Stock", MiB)));
+    }
+
     /// <summary>Executes calls as one batch, a second after the last. Without a reply there are no results.</summary>
     private string[] Execute(params GrainCall[] calls)
     {
         var (now, output) = (new Instant(_now += Second), new EffectBuffer());
         var id = new RequestId(new(1), SessionId.Create(now.Plus(TimeSpan.FromMinutes(1)), 0), 1);
-        var batch = BatchEncoding.Encode(now, [new(id, Encode(calls), default)]);
+        var draft = BatchEncoding.Encode(now, [new(id, Encode(calls), default)]);
+        var batch = Drafts.Decide(Drafts.Try(_state, draft, default));
         var isExecuted = _state.Execute(_state.LastExecuted.Next, batch, View.Initial, default, output);
         Assert.Equal(isExecuted ? 1 : 0, output.Count);
         return isExecuted ? Decode(_state.Answer(batch.Requests[0], View.Initial, default)!.Results) : [];

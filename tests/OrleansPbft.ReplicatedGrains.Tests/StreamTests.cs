@@ -47,6 +47,26 @@ public sealed class StreamTests
     }
 
     [Fact]
+    public async Task A_waiting_item_goes_to_the_grains_that_subscribed_before_it_and_still_do()
+    {
+        var listeners = "abcde".Select(key => _grains.GetGrain<IListener>($"{key}")).ToArray();
+        foreach (var listener in listeners.Where(static (_, index) => index != 2))
+            await listener.TuneIn("jazz");
+        await Jazz.Play("early");
+
+        await listeners[0].TuneOut();
+        await listeners[2].TuneIn("jazz");
+        await listeners[3].TuneIn("jazz"); // again
+        await Jazz.Play("late");
+        _grains.RunReminders();
+
+        Assert.Equal(
+            ["", "early late", "late", "early late", "early late"],
+            await Task.WhenAll(listeners.Select(static listener => listener.Heard()))
+        );
+    }
+
+    [Fact]
     public async Task A_subscriber_that_fails_on_an_item_is_told_so_before_the_next_one()
     {
         await Ada.TuneIn("jazz");
@@ -176,6 +196,9 @@ public sealed class StreamTests
 
         await Assert.ThrowsAsync<PbftOperationException>(() => Ada.TuneIn("jazz"));
         await Jazz.Play(new string('a', 16_000));
+        _grains.RunReminders();
+        for (var i = 0; i < Subscriptions.MaxSubscribers; i++)
+            Assert.Equal(16_000, (await _grains.GetGrain<IListener>($"{i}".PadLeft(1000)).Heard()).Length);
     }
 
     [Fact]
@@ -195,8 +218,8 @@ public sealed class StreamTests
         await Jazz.Play("a");
         await slow.NextAsync();
 
-        for (var bytes = 0; bytes <= EventLog.MaxBytes; bytes += 50 * 15_000)
-            await _grains.GetGrain<IRadio>("rock").Repeat(new('x', 15_000), 50);
+        for (var bytes = 0; bytes <= EventLog.MaxBytes; bytes += 15 * 15_000)
+            await _grains.GetGrain<IRadio>("rock").Repeat(new('x', 15_000), 15);
         released.SetResult();
 
         await Assert.ThrowsAsync<PbftEventsExpiredException>(slow.NextAsync);

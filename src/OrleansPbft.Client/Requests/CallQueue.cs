@@ -79,7 +79,7 @@ internal sealed class CallQueue<TCall>(Func<ClientContext> context, Lock gate, A
 
     /// <summary>
     /// Gives each call of a request its own result. A call whose result did not fit in the shared reply has changed
-    /// nothing, and is requeued.
+    /// nothing, and is requeued. So are all calls of a shared request on whose outcome the replicas did not agree.
     /// </summary>
     public void Complete(TCall[] calls, BundleOutcome outcome, Action<TCall, BundleOutcome> accept)
     {
@@ -153,7 +153,10 @@ internal sealed class CallQueue<TCall>(Func<ClientContext> context, Lock gate, A
     /// </summary>
     private bool MayShare(QueuedCall call) => context().Options.SharesRequests && call.Operations.Length == 1;
 
-    /// <summary>Replicas try the calls of grains before they order them, so a request has the calls of only one service.</summary>
+    /// <summary>
+    /// A request has the calls of only one service, because replicas try the calls of some services before ordering.
+    /// Calls that are being sent again in halves do not share with new calls, which they might fail too.
+    /// </summary>
     private bool MayJoin(QueuedCall call, QueuedCall first) =>
         MayShare(call)
         && call.MaxShared == first.MaxShared

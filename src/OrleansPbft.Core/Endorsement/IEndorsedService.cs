@@ -24,10 +24,17 @@ internal interface IEndorsedService : IStateMachine
     void OnApplied(in OperationContext context, ReadOnlyMemory<byte> notes, object? trace);
 
     /// <summary>
-    /// Handles an operation that was alone in its request and got no outcome: the replicas did not agree, or it wrote too
-    /// much. This may change the table, deterministically, so that scheduled work does not fail in the same way for ever.
+    /// Tells the replica's instance that the replicas did not agree on an operation that was alone in its request. The
+    /// service may change its table, deterministically, so that scheduled work does not fail in the same way for ever.
     /// </summary>
     void OnDiscarded(ReadOnlySpan<byte> operation, in OperationContext context);
+
+    /// <summary>
+    /// Tells the runner that an operation, alone in its request, was undone because its changes do not fit into a
+    /// batch. The service may make small changes instead, which become part of the outcome.
+    /// </summary>
+    /// <param name="reason">The sizes and the remedy, as sentences for people.</param>
+    void OnTooLarge(ReadOnlySpan<byte> operation, in OperationContext context, string reason) { }
 
     /// <summary>Names an operation for people, such as <c>Account/alice.Deposit</c>. It never throws.</summary>
     string Describe(ReadOnlySpan<byte> operation);

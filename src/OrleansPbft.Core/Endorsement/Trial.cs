@@ -13,8 +13,9 @@ internal sealed record TriedRequest(ReadOnlyMemory<byte> Outcome, Digest Chain, 
 
 /// <summary>Runs the requests of a draft on a fork of the state, and computes their outcomes.</summary>
 /// <remarks>
-/// A request is skipped if it will not be executed, if its client has caused enough work, or if the batch has no room
-/// for its outcome. Correct replicas decide that alike. A skipped request is answered or deferred when the batch executes.
+/// A request is skipped if the batch will not admit it, if its client has reached the limit on work, or if the batch
+/// has no room for its outcome. Correct replicas decide that alike. When the batch executes, a skipped request is
+/// refused, answered from its session, or deferred to a later batch.
 /// </remarks>
 /// <param name="admitted">For each request that is tried, whether the batch will execute it.</param>
 /// <param name="start">The context of the batch's first operation, without client and seed.</param>
@@ -77,7 +78,11 @@ internal sealed class Trial(
         }
     }
 
-    /// <summary>Computes an outcome that fits into a batch by itself; null if an operation could not be finished.</summary>
+    /// <summary>Computes an outcome that fits into a batch; null if an operation could not be finished.</summary>
+    /// <remarks>
+    /// If the outcome is too large, the request is run again with fewer operations. Those that are left out get
+    /// <see cref="OperationStatus.ResultTooLarge"/>, and the client sends them again.
+    /// </remarks>
     private TriedRequest? Try(Request request, OperationContext context, ICallMonitor? monitor)
     {
         var service = Sandbox.Open(request.Operations[0].Span);
@@ -102,7 +107,7 @@ internal sealed class Trial(
                 return new(_outcome.WrittenSpan.ToArray(), default, traces, work);
             }
 
-            // The last operation has written too much. Without it the client gets the others' results, and sends it alone.
+            // Usually the last operation is to blame. If it was not, halving keeps the number of attempts small.
             var isRestored = service.Restore(before.Fork());
             Invariant.Require(isRestored, "a runner can restore the state that it has just had");
             limit = limit == request.Operations.Length ? count - 1 : count / 2;
@@ -122,14 +127,15 @@ internal sealed class Trial(
         var measureAt = options.MaxOutcomeBytes * 3L / 4;
         foreach (var (index, operation) in operations.Index())
         {
-            // Deltas are much smaller than whole rows, and are computed only when the rows would not fit.
+            // Deltas are usually much smaller than whole rows, but cost time. So they are computed only once the whole
+            // rows might not fit, and then at growing intervals.
             if (recorder.BytesWritten + _notes.WrittenCount > measureAt)
             {
                 _outcome.ResetWrittenCount();
                 RequestOutcome.WriteRows(_outcome, recorder.Changes);
                 if (_outcome.WrittenCount + _notes.WrittenCount > options.MaxOutcomeBytes / 2)
                     return index;
-                measureAt = recorder.BytesWritten + (options.MaxOutcomeBytes * 3L / 4) - _outcome.WrittenCount;
+                measureAt = 3 * (recorder.BytesWritten + _notes.WrittenCount) / 2;
             }
 
             var position = context.Position + index;
@@ -153,14 +159,24 @@ internal sealed class Trial(
         return operations.Length;
     }
 
-    /// <summary>Rejects the first operation of a request, whose outcome was just found too large. Returns 1.</summary>
+    /// <summary>Fails the first operation of a request, whose outcome was just found too large. Returns 1.</summary>
     private int Refuse(IEndorsedService service, Request request, in OperationContext context)
     {
-        var reason =
-            $"The changes of this call take {_outcome.WrittenCount} bytes, and may take {options.MaxOutcomeBytes}. Nothing changed. Spread the work over several calls, or have MaxBatchBytes raised.";
-        Sandbox.Runner.Results.Add(OperationStatus.Rejected, Encoding.UTF8.GetBytes(reason));
-        if (request.Operations is [var only])
-            service.OnDiscarded(Sandbox.WithoutAddress(only).Span, context);
+        var operation = Sandbox.WithoutAddress(request.Operations[0]).Span;
+        var sizes = $"Its changes take {_outcome.WrittenCount} bytes, and may take {options.MaxOutcomeBytes}.";
+        if (request.Operations.Length == 1)
+        {
+            var reason = $"{sizes} Nothing changed. Spread the work over several calls, or have MaxBatchBytes raised.";
+            var message = $"{service.Describe(operation)} writes too much. {reason}";
+            Sandbox.Runner.Results.Add(OperationStatus.Rejected, Encoding.UTF8.GetBytes(message));
+            service.OnTooLarge(operation, context, reason);
+        }
+        else
+        {
+            // The client sends the operation again in a request of its own, and only that attempt is final.
+            Sandbox.Runner.Results.Add(OperationStatus.ResultTooLarge, Encoding.UTF8.GetBytes(sizes));
+        }
+
         TakeNotes(service);
         return 1;
     }
@@ -173,7 +189,10 @@ internal sealed class Trial(
         return trace;
     }
 
-    /// <summary>Encodes the outcome, in which the operations that have not run have no room. Returns the request's work.</summary>
+    /// <summary>
+    /// Encodes the outcome, with <see cref="OperationStatus.ResultTooLarge"/> for each operation that has not run.
+    /// Returns the request's work.
+    /// </summary>
     private long Encode(StateTable table, int operations, int haveRun)
     {
         for (var i = haveRun; i < operations; i++)

@@ -10,15 +10,15 @@ internal enum OperationEffects : byte
 {
     None = 0,
 
-    /// <summary>It has changed more than the stored results of calls with ids.</summary>
+    /// <summary>The operation has changed more than the stored results of calls with ids.</summary>
     Privileged = 1,
 
     ChangedOutbox = 2,
 
-    /// <summary>It has changed a reminder, or queued work.</summary>
+    /// <summary>The operation has changed a reminder, or queued work.</summary>
     Scheduled = 4,
 
-    /// <summary>It was a poll for scheduled work.</summary>
+    /// <summary>The operation was a poll for scheduled work.</summary>
     Polled = 8,
 
     /// <summary>That poll has found work that was due.</summary>
@@ -27,7 +27,7 @@ internal enum OperationEffects : byte
 
 /// <summary>What a replica must know of an operation that it applies without running it.</summary>
 /// <remarks>Encoded: effects (u8) ‖ count ‖ topic* ‖ grain*. An operation that has failed has no bytes.</remarks>
-/// <param name="Topics">Those of the logs that it has appended to, for subscribers that wait.</param>
+/// <param name="Topics">The <see cref="GrainOperation.Topics"/>, which wake subscribers.</param>
 /// <param name="Grains">The paths of the grains that it has changed, in UTF-8, if the cluster keeps a ledger.</param>
 internal readonly record struct OperationNotes(
     OperationEffects Effects,
@@ -36,6 +36,10 @@ internal readonly record struct OperationNotes(
 )
 {
     public static OperationNotes None => new(OperationEffects.None, [], []);
+
+    /// <summary>The notes of a poll that has failed as a whole, and may have dequeued the work to blame.</summary>
+    public static OperationNotes OfFailedPoll =>
+        new(OperationEffects.Polled | OperationEffects.RanScheduled | OperationEffects.ChangedOutbox, [], []);
 
     public static OperationNotes Read(ReadOnlyMemory<byte> bytes)
     {

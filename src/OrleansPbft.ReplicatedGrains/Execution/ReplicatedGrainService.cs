@@ -28,6 +28,10 @@ internal interface IGrainServiceObserver
 /// reminders and one-way calls, runs only in a poll: an ordered <see cref="GrainCall.Remind"/> operation that a silo
 /// sends when work is due.
 /// </summary>
+/// <remarks>
+/// A replica has two instances (ADR 0063). The runner tries calls and answers reads, on a fork of the state. The
+/// replica's own instance runs no grain: it follows the outcomes that the replicas have agreed on.
+/// </remarks>
 /// <param name="clock">Is told when scheduled work is due; null if nobody polls for reminders.</param>
 internal sealed class ReplicatedGrainService(GrainClasses classes, ReminderClock? clock = null)
     : IEndorsedService,
@@ -77,6 +81,9 @@ internal sealed class ReplicatedGrainService(GrainClasses classes, ReminderClock
     /// </summary>
     public MemberKeys Members { get; set; } = MemberKeys.None;
 
+    /// <summary>The cluster's options, for checking stored data against its limits; null for the defaults.</summary>
+    public ProtocolOptions? Options { get; set; }
+
     public IReadOnlyDictionary<string, int> Waiting => _waiting;
 
     public IGrainServiceObserver? Observer { get; init; }
@@ -86,6 +93,9 @@ internal sealed class ReplicatedGrainService(GrainClasses classes, ReminderClock
     /// scheduled. A poll is due at once if outbox requests wait for a former member, because the poll ends that wait.
     /// </summary>
     private long? NextDue => _waiting.Keys.Except(Members.Names).Any() ? 0 : new Reminders(Values).FirstDue;
+
+    /// <summary>True if outbox requests wait for a former member.</summary>
+    private bool HasOrphans => new OutboxStore(Values).FindOrphan(Members) is not null;
 
     private RequestMeter Meter => field ??= new(Values);
 
@@ -173,9 +183,10 @@ internal sealed class ReplicatedGrainService(GrainClasses classes, ReminderClock
         Meter.BeginOperation(operation.Length);
         var call = GrainCall.Decode(operation);
         // Any client may poll for scheduled work, and the ledger keeps every poll that runs something. So a padded poll
-        // is refused, because it would let that client fill the ledger.
-        if (call is { Grain: "", Call: nameof(GrainCall.Remind) } && operation.Length > EncodedRemind.Length)
-            throw new OperationRejectedException("Send Remind without a key, arguments, an id, a user or white space.");
+        // is refused, because it would let that client fill the ledger. With only one encoding, IsPoll also
+        // recognizes every poll.
+        if (call is { Grain: "", Call: nameof(GrainCall.Remind) } && !IsPoll(operation))
+            throw new OperationRejectedException($"Send Remind exactly as {Encoding.UTF8.GetString(EncodedRemind)}.");
         var ordered = new GrainOperation(context);
         _store.Begin();
         try
@@ -231,39 +242,31 @@ internal sealed class ReplicatedGrainService(GrainClasses classes, ReminderClock
             Record(context, calls);
     }
 
-    /// <summary>After a poll without an outcome, makes the next polls smaller, and at last postpones the work that is to blame.</summary>
+    /// <summary>Postpones the scheduled work on which the replicas did not agree.</summary>
     public void OnDiscarded(ReadOnlySpan<byte> operation, in OperationContext context)
     {
         if (!IsPoll(operation))
             return;
-        var scheduled = new Reminders(Values);
-        if (
-            scheduled.FirstDue <= context.Timestamp.Microseconds
-            && scheduled.All.First() is var work
-            && (scheduled.PollLimit == 1 || work.Postponements > 0)
-        )
+        if (TakeBlamedWork(context.Timestamp) is { } work)
         {
-            StopTakingAnswers(work);
-            scheduled.Remove(work);
-            scheduled.Add(work.Postponed(context.Timestamp));
-            Observer?.OnFailed(
-                $"The {work.Describe()} {work.Path}.{work.Name}",
-                new OperationRejectedException(
-                    "The replicas did not agree on its outcome, or it writes too much. It changed nothing, and is tried again later."
-                )
+            new Reminders(Values).Add(work.Postponed(context.Timestamp));
+            ReportFailed(
+                work,
+                new("The replicas did not agree on its outcome. It changed nothing, and is tried again later.")
             );
         }
-        else
-        {
-            scheduled.PollLimit = 1;
-        }
 
-        _notes = OperationNotes.None with
-        {
-            Effects = OperationEffects.Polled | OperationEffects.RanScheduled | OperationEffects.ChangedOutbox,
-        };
-        if (_owner is null)
-            Follow(_notes.Value);
+        Follow(OperationNotes.OfFailedPoll);
+    }
+
+    /// <summary>Fails scheduled work that writes too much, like work that exceeds any other limit.</summary>
+    public void OnTooLarge(ReadOnlySpan<byte> operation, in OperationContext context, string reason)
+    {
+        if (!IsPoll(operation))
+            return;
+        if (TakeBlamedWork(context.Timestamp) is { } work)
+            Fail(work, context.Timestamp, new($"{work.Path}.{work.Name} writes too much. {reason}"));
+        _notes = OperationNotes.OfFailedPoll;
     }
 
     public string Describe(ReadOnlySpan<byte> operation) => GrainCall.NameIn(operation) ?? "a malformed call";
@@ -353,7 +356,7 @@ internal sealed class ReplicatedGrainService(GrainClasses classes, ReminderClock
         Observer?.OnOutboxChanged();
     }
 
-    /// <summary>Wakes those in this process who wait for what an executed operation has done.</summary>
+    /// <summary>Tells subscribers, the outbox worker and the reminder clock what an operation has done.</summary>
     private void Follow(OperationNotes notes)
     {
         _notes = notes;
@@ -382,15 +385,6 @@ internal sealed class ReplicatedGrainService(GrainClasses classes, ReminderClock
         Observer?.OnEnded(
             new(sequence, context.Position, context.Timestamp.ToDateTimeOffset(), $"{context.Client}", calls)
         );
-    }
-
-    /// <summary>Ends the outbox's request of a callback. Returns false if the work is no callback, or the request has ended.</summary>
-    private bool StopTakingAnswers(ScheduledWork work)
-    {
-        if (work is not OutboxCallback callback || new OutboxStore(Values).Find(callback.Id) is not { } expired)
-            return false;
-        new OutboxStore(Values).Remove(expired);
-        return true;
     }
 
     /// <summary>Completes the trace of an operation that was committed or rolled back.</summary>
@@ -524,22 +518,34 @@ internal sealed class ReplicatedGrainService(GrainClasses classes, ReminderClock
     /// <summary>Runs the reminders and one-way calls that are due, each as a transaction of its own.</summary>
     private ReminderAnswer RunScheduled(GrainOperation operation)
     {
-        var (scheduled, now) = (new Reminders(Values), operation.Context.Timestamp);
+        var scheduled = new Reminders(Values);
+        var poll = scheduled.Poll;
+        var suspect = scheduled.FindSuspect(operation.Context.Timestamp, HasOrphans);
+        if (suspect is not null)
+            RunScheduled(operation, scheduled, suspect);
+        operation.ScheduledRuns = suspect is null ? RunRegularWork(operation, scheduled, poll.Limit) : 1;
+        if (suspect?.Postponements > 0)
+            scheduled.Poll = poll with { HasRetried = true };
+        else if (operation.ScheduledRuns > 0)
+            scheduled.Poll = new(Math.Min(2 * poll.Limit, PollState.MaxLimit), HasRetried: false);
+        var next = HasOrphans ? 0 : scheduled.FirstDue;
+        Meter.ChargeAccesses();
+        return new(next);
+    }
+
+    /// <summary>Runs up to <paramref name="limit"/> items that were not postponed, and returns their number.</summary>
+    private int RunRegularWork(GrainOperation operation, Reminders scheduled, int limit)
+    {
+        var now = operation.Context.Timestamp;
         var (outbox, done) = (new OutboxStore(Values), 0);
-        for (; HasRoom(Reminders.MaxPollLimit / 2) && outbox.FindOrphan(Members) is var (orphan, member); done++)
+        for (; HasRoom(limit / 2) && outbox.FindOrphan(Members) is var (orphan, member); done++)
         {
             outbox.StopWaiting(orphan, member, now);
             operation.HasChangedOutbox = true;
         }
 
-        var pollLimit = scheduled.PollLimit;
-        for (var limit = pollLimit; HasRoom(limit) && scheduled.FirstDue <= now.Microseconds; done++)
+        for (; HasRoom(limit) && scheduled.FindDue(now) is { } work; done++)
         {
-            // Work that was postponed will probably fail its poll again, so it has a poll of its own.
-            var work = scheduled.All.First();
-            if (work.Postponements > 0 && done > 0)
-                break;
-            limit = work.Postponements > 0 ? 1 : limit;
             var savepoint = Values.Save();
             try
             {
@@ -554,17 +560,12 @@ internal sealed class ReplicatedGrainService(GrainClasses classes, ReminderClock
             }
         }
 
-        if (done > 0 && pollLimit < Reminders.MaxPollLimit)
-            scheduled.PollLimit = 2 * pollLimit;
-        operation.ScheduledRuns = done;
-        var next = outbox.FindOrphan(Members) is null ? scheduled.FirstDue : 0;
-        Meter.ChargeAccesses();
-        return new(next);
+        return done;
 
-        bool HasRoom(int limit)
+        bool HasRoom(int items)
         {
             Meter.ChargeAccesses();
-            return done == 0 || (done < limit && !Meter.IsSpent);
+            return done == 0 || (done < items && !Meter.IsSpent);
         }
     }
 
@@ -574,13 +575,9 @@ internal sealed class ReplicatedGrainService(GrainClasses classes, ReminderClock
     /// </summary>
     private void RunScheduled(GrainOperation operation, Reminders scheduled, ScheduledWork work)
     {
-        // Answered outbox requests are removed at once. So if this callback's request still exists, the callback is due
-        // because the request has timed out. Remove the request before the savepoint, so that no late answer is
-        // accepted even if the callback fails and is rolled back.
-        operation.HasChangedOutbox |= StopTakingAnswers(work);
-
+        work = Dequeue(work);
+        operation.HasChangedOutbox |= work is OutboxCallback { Status: OutboxStatus.Expired };
         var (savepoint, now) = (Values.Save(), operation.Context.Timestamp);
-        scheduled.Remove(work);
         if ((work as Reminder)?.AfterSuccess(now) is { } next)
             scheduled.Set(next);
         var size = Values.Size;
@@ -594,21 +591,59 @@ internal sealed class ReplicatedGrainService(GrainClasses classes, ReminderClock
         {
             Meter.ChargeFailure();
             Values.RollbackTo(savepoint);
-            scheduled.Remove(work);
-            if (
-                work.AfterFailure(
-                    now,
-                    GrainFailure.Shorten(
-                        GrainClient.SplitDetails(failure.Message).Message,
-                        GrainOperation.MaxTracedErrorChars
-                    )
-                ) is
-                { } retry
-            )
-                scheduled.Add(retry);
-            ExecutionScope.RunOutside(() =>
-                Observer?.OnFailed($"The {work.Describe()} {work.Path}.{work.Name}", failure)
-            );
+            Fail(work, now, failure);
         }
     }
+
+    /// <summary>
+    /// After a poll has failed as a whole, dequeues the work that the poll ran alone. If the poll may have run several
+    /// items, returns null, and makes the next poll run only one.
+    /// </summary>
+    private ScheduledWork? TakeBlamedWork(Instant now)
+    {
+        var scheduled = new Reminders(Values);
+        if (scheduled.FindSuspect(now, HasOrphans) is not { } work)
+        {
+            scheduled.Poll = scheduled.Poll with { Limit = 1 };
+            return null;
+        }
+
+        scheduled.Poll = scheduled.Poll with { HasRetried = work.Postponements > 0 };
+        return Dequeue(work);
+    }
+
+    /// <summary>Removes work from its queue, with the effects that last whether or not the work succeeds.</summary>
+    /// <returns>The work in the form in which it may be scheduled again.</returns>
+    private ScheduledWork Dequeue(ScheduledWork work)
+    {
+        var (scheduled, outbox) = (new Reminders(Values), new OutboxStore(Values));
+        scheduled.Remove(work);
+
+        // Answered outbox requests are removed at once. So if this callback's request still exists, the callback is due
+        // because the request has timed out. No late answer may be accepted, even if the callback fails.
+        if (work is OutboxCallback callback && outbox.Find(callback.Id) is { } expired)
+            outbox.Remove(expired);
+        if (work is not StreamItem item)
+            return work;
+        if (new Subscriptions(Values).NextDelivery(item) is { } next)
+            scheduled.Add(next);
+        return item with { SubscribersAsOf = null };
+    }
+
+    /// <summary>
+    /// Schedules what follows a failure on which the replicas agree, such as a retry, and reports it.
+    /// </summary>
+    private void Fail(ScheduledWork work, Instant now, OperationRejectedException failure)
+    {
+        var error = GrainFailure.Shorten(
+            GrainClient.SplitDetails(failure.Message).Message,
+            GrainOperation.MaxTracedErrorChars
+        );
+        if (work.AfterFailure(now, error) is { } retry)
+            new Reminders(Values).Add(retry with { Postponements = 0 });
+        ReportFailed(work, failure);
+    }
+
+    private void ReportFailed(ScheduledWork work, OperationRejectedException failure) =>
+        ExecutionScope.RunOutside(() => Observer?.OnFailed($"The {work.Describe()} {work.Path}.{work.Name}", failure));
 }

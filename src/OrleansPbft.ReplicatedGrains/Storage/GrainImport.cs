@@ -14,7 +14,7 @@ namespace OrleansPbft.ReplicatedGrains;
 /// The import checks that the grain classes can read everything that it accepts. Indexes are rebuilt. Events and the
 /// stored results of idempotent calls are left out.
 /// </remarks>
-internal sealed class GrainImport(GrainClasses classes, OrderedStore store)
+internal sealed class GrainImport(GrainClasses classes, OrderedStore store, ProtocolOptions options)
 {
     private static readonly string[] Derived =
     [
@@ -28,7 +28,7 @@ internal sealed class GrainImport(GrainClasses classes, OrderedStore store)
         "~room/",
         "~old/",
         "~feed",
-        Reminders.PollLimitKey,
+        Reminders.PollKey,
     ];
     private static readonly string[] History = ["~event/", "~call/"];
 
@@ -79,7 +79,7 @@ internal sealed class GrainImport(GrainClasses classes, OrderedStore store)
             return;
         var key = KeyOf(entry);
         using var transaction = new GrainTransaction(classes, _state, operation: null, caller: null, budget: null);
-        var check = new StoredStateCheck(transaction, remedy: "");
+        var check = new StoredStateCheck(transaction, options, remedy: "");
         var problem =
             key.StartsWith(Reminders.ByTime, StringComparison.Ordinal)
                 ? check.FindLoss(ServiceJson.Decode<ScheduledWork>(entry.Value.Span))

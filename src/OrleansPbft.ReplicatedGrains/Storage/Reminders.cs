@@ -21,11 +21,14 @@ internal abstract record ScheduledWork(string Grain, string Key, string Name, lo
     [JsonIgnore]
     public GrainPath Path => new(Grain, Key);
 
-    /// <summary>How often in a row the work got no outcome, because the replicas did not agree or it wrote too much.</summary>
-    [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)]
+    /// <summary>How often in a row the replicas did not agree on the outcome of this work.</summary>
     public int Postponements { get; init; }
 
-    /// <summary>Returns the same work, due later. It is never dropped: one liar and one restart can fail good work.</summary>
+    /// <summary>Returns the work to schedule after the replicas did not agree on its outcome.</summary>
+    /// <remarks>
+    /// The work is never dropped, because it may be innocent: a faulty replica and a correct one that could not finish
+    /// the work are enough to fail it.
+    /// </remarks>
     public ScheduledWork Postponed(Instant now) =>
         this with
         {
@@ -69,6 +72,7 @@ internal sealed record Reminder(
     public bool IsValid =>
         Name.Length is > 0 and <= MaxNameChars
         && Failures >= 0
+        && Postponements >= 0
         && First >= 0
         && Due >= First
         && Due < (DateTimeOffset.MaxValue - DateTimeOffset.UnixEpoch).TotalMicroseconds / 2
@@ -175,6 +179,14 @@ internal sealed record StreamItem(
     string? Error = null
 ) : QueuedWork(Grain, Key, Name, Due, Position, Sender)
 {
+    /// <summary>
+    /// If not null, this delivery also stands for the deliveries to the later explicit subscribers that the stream had
+    /// at this revision of the state. Each is scheduled when its predecessor leaves the queue, at the next position. So
+    /// the publisher writes the item once, however many grains subscribe.
+    /// </summary>
+    [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingNull)]
+    public long? SubscribersAsOf { get; init; }
+
     public override string Describe() => "delivery of a stream";
 
     public override ScheduledWork? AfterFailure(Instant now, string error) =>
@@ -211,37 +223,67 @@ internal sealed record OutboxCallback(
         };
 }
 
+/// <summary>What earlier polls for scheduled work mean for the next poll.</summary>
+/// <param name="Limit">
+/// How many work items the poll may run. The limit falls to 1 when a poll fails as a whole, in order to find the item
+/// to blame. It doubles with each poll that succeeds.
+/// </param>
+/// <param name="HasRetried">True if the last poll was for postponed work, so that other work has the next turn.</param>
+internal sealed record PollState(int Limit, bool HasRetried)
+{
+    public const int MaxLimit = 100;
+
+    public static PollState Normal { get; } = new(MaxLimit, HasRetried: false);
+}
+
 /// <summary>Stores all <see cref="ScheduledWork"/> of the grains in the replicated state.</summary>
+/// <remarks>
+/// Work on which the replicas did not agree is postponed into a second queue. That queue gets at most every other poll
+/// while regular work is due, so no amount of postponed work holds up the rest.
+/// </remarks>
 internal sealed class Reminders(ServiceState state)
 {
     public const string ByTime = "~due/";
 
-    public const string PollLimitKey = "~poll";
+    public const string PollKey = "~poll";
 
-    public const int MaxPollLimit = 100;
+    private const string PostponedByTime = ByTime + "postponed/";
+    private const string AfterDigits = ":";
 
-    /// <summary>How much work one poll runs. It is 1 after a poll without an outcome, and doubles with each poll that has one.</summary>
-    public int PollLimit
+    public PollState Poll
     {
-        get => state.Get<int?>(PollLimitKey) ?? MaxPollLimit;
+        get => state.Get<PollState>(PollKey) ?? PollState.Normal;
         set
         {
-            if (value < MaxPollLimit)
-                state.Put(PollLimitKey, value);
+            if (value == PollState.Normal)
+                state.Delete(PollKey);
             else
-                state.Delete(PollLimitKey);
+                state.Put(PollKey, value);
         }
     }
 
     /// <summary>When the first work is due, in microseconds; null if there is none.</summary>
-    /// <remarks>Only the key is parsed, because the arguments of a one-way call can take megabytes.</remarks>
-    public long? FirstDue =>
-        state.Keys(ByTime).FirstOrDefault() is { } key
-            ? long.Parse(key.AsSpan(0, key.IndexOf('/')), CultureInfo.InvariantCulture)
-            : null;
+    public long? FirstDue => new[] { FirstDueIn(ByTime), FirstDueIn(PostponedByTime) }.Min();
 
-    /// <summary>All scheduled work, sorted by due time.</summary>
+    /// <summary>The regular work and then the postponed work, each sorted by due time.</summary>
     public IEnumerable<ScheduledWork> All => state.Range<ScheduledWork>(ByTime).Select(static entry => entry.Value);
+
+    /// <summary>Returns the first regular work if it is due; otherwise null.</summary>
+    public ScheduledWork? FindDue(Instant now) => FirstDueIn(ByTime) <= now.Microseconds ? All.First() : null;
+
+    /// <summary>
+    /// Returns the work that a poll at this time must run alone, and that is to blame if the poll fails. Null if the
+    /// poll may run several items.
+    /// </summary>
+    /// <param name="hasOtherWork">True if the poll has something to do that is in neither queue.</param>
+    public ScheduledWork? FindSuspect(Instant now, bool hasOtherWork)
+    {
+        var poll = Poll;
+        var isRegularTurn = poll.HasRetried && (hasOtherWork || FirstDueIn(ByTime) <= now.Microseconds);
+        if (!isRegularTurn && FirstDueIn(PostponedByTime) <= now.Microseconds)
+            return state.Range<ScheduledWork>(PostponedByTime).First().Value;
+        return poll.Limit == 1 ? FindDue(now) : null;
+    }
 
     /// <summary>Stores a reminder, replacing the grain's reminder of the same name.</summary>
     public void Set(Reminder reminder)
@@ -249,13 +291,13 @@ internal sealed class Reminders(ServiceState state)
         var id = IdOf(reminder.Path, reminder.Name);
         Cancel(reminder.Path, reminder.Name);
         state.Put(id, reminder.Due);
-        state.Put<ScheduledWork>(DueKey(reminder.Due, id), reminder);
+        state.Put<ScheduledWork>(DueKey(reminder, id), reminder);
     }
 
     public void Add(ScheduledWork work)
     {
         if (work is QueuedWork queued)
-            state.Put(DueKey(work.Due, queued.Position.ToSortable()), work);
+            state.Put(DueKey(work, queued.Position.ToSortable()), work);
         else
             Set((Reminder)work);
     }
@@ -263,7 +305,7 @@ internal sealed class Reminders(ServiceState state)
     public void Remove(ScheduledWork work)
     {
         if (work is QueuedWork queued)
-            state.Delete(DueKey(work.Due, queued.Position.ToSortable()));
+            state.Delete(DueKey(work, queued.Position.ToSortable()));
         else
             Cancel(work.Path, work.Name);
     }
@@ -273,7 +315,9 @@ internal sealed class Reminders(ServiceState state)
         var id = IdOf(grain, name);
         if (!state.Contains(id))
             return;
-        state.Delete(DueKey(state.Get<long>(id), id));
+        var due = state.Get<long>(id);
+        if (!state.Delete(DueKey(ByTime, due, id)))
+            state.Delete(DueKey(PostponedByTime, due, id));
         state.Delete(id);
     }
 
@@ -291,6 +335,15 @@ internal sealed class Reminders(ServiceState state)
 
     private static string IdOf(GrainPath grain, string name) => $"~reminder/{grain.Prefix}{name}";
 
-    private static string DueKey(long due, string id) =>
-        string.Create(CultureInfo.InvariantCulture, $"{ByTime}{due:D20}/{id}");
+    private static string DueKey(ScheduledWork work, string id) =>
+        DueKey(work.Postponements > 0 ? PostponedByTime : ByTime, work.Due, id);
+
+    private static string DueKey(string queue, long due, string id) =>
+        string.Create(CultureInfo.InvariantCulture, $"{queue}{due:D20}/{id}");
+
+    /// <remarks>Only the key is parsed, because the arguments of a one-way call can be large.</remarks>
+    private long? FirstDueIn(string queue) =>
+        state.Keys(queue, to: AfterDigits).FirstOrDefault() is { } key
+            ? long.Parse(key.AsSpan(0, key.IndexOf('/')), CultureInfo.InvariantCulture)
+            : null;
 }

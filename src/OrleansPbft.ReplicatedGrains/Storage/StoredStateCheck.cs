@@ -1,3 +1,4 @@
+using System.Buffers;
 using System.Reflection;
 using System.Text;
 using OrleansPbft.Core;
@@ -7,28 +8,43 @@ namespace OrleansPbft.ReplicatedGrains;
 /// <summary>
 /// Checks that the current grain classes can read, without loss, the data that another version has stored (ADR 0039).
 /// </summary>
-internal sealed class StoredStateCheck(GrainTransaction transaction, string remedy = StoredStateCheck.Remedy)
+/// <param name="options">The cluster's options; null for the defaults.</param>
+internal sealed class StoredStateCheck(
+    GrainTransaction transaction,
+    ProtocolOptions? options,
+    string remedy = StoredStateCheck.Remedy
+)
 {
     public const string Remedy =
         "Keep each stored member with its type, and each stored enum value. Give a renamed member its old [Id] or [JsonPropertyName], "
         + "a renamed enum value [JsonStringEnumMemberName], and a new constructor parameter a default. "
         + "To drop a member on purpose, name it in [Retired] on its class.";
 
+    /// <summary>A smaller value is not written back by the check, because that would double the check's time.</summary>
+    private const int MinRewrittenBytes = 4 << 10;
+
     private readonly ValueReader _reader = new(transaction, IsExact: true);
+
+    // A quarter of a call's limit is left for the call's own changes and its result.
+    private readonly int _maxRewriteBytes = (options ?? new() { Cluster = new(4) }).MaxOutcomeBytes / 4 * 3;
 
     /// <summary>Reads everything that is stored with these classes, without changing it.</summary>
     /// <returns>One message for each grain type that would lose data, describing the first loss found.</returns>
-    public static IReadOnlyList<string> FindLosses(GrainClasses classes, StateTable saved) =>
-        GrainStack.Run(() => Scan(classes, saved));
+    public static IReadOnlyList<string> FindLosses(
+        GrainClasses classes,
+        StateTable saved,
+        ProtocolOptions? options = null
+    )
+ => GrainStack.Run(() => Scan(classes, saved, options));
 
-    private static IReadOnlyList<string> Scan(GrainClasses classes, StateTable saved)
+private static IReadOnlyList<string> Scan(GrainClasses classes, StateTable saved, ProtocolOptions? options)
     {
         var service = new ReplicatedGrainService(classes);
         if (!service.Restore(saved.Fork()))
             return ["The saved state is not one of replicated grains."];
         using var culture = CommonCulture.Enter();
         using var scan = new GrainTransaction(classes, service.Values, operation: null, caller: null, budget: null);
-        var check = new StoredStateCheck(scan);
+        var check = new StoredStateCheck(scan, options);
         var losses = new SortedDictionary<string, string>(StringComparer.Ordinal);
         // A grain's record holds its fields and states. All other data, such as reminders, has keys that begin with a
         // tilde.
@@ -117,7 +133,7 @@ internal sealed class StoredStateCheck(GrainTransaction transaction, string reme
                 is not { } facet
             )
                 return null; // the check of the grain's record reports a missing collection, unless it is retired
-            var (value, prefix) = (Read(facet.Codec, json, collection), header.PrefixIn(path, collection));
+            var (value, prefix) = (ReadEntry(facet, json), header.PrefixIn(path, collection));
             var (first, last) = (
                 OrderedKey.Encode(facet.IsQueue ? header.Head : 0),
                 OrderedKey.Encode((facet.IsQueue ? header.Head : 0) + header.Count - 1)
@@ -149,6 +165,10 @@ internal sealed class StoredStateCheck(GrainTransaction transaction, string reme
                 ? find(grain)
                 : $"its key would have another form, {grain.Interface.Normalize(path.Key)}.{(remedy is "" ? "" : " Keep the type of the key.")}";
         }
+        catch (RewriteTooLargeException tooLarge)
+        {
+            return tooLarge.Message;
+        }
         // Deserialization runs the application's constructors, which may throw any exception.
         catch (Exception failure) when (!ReplicatedState.IsOfThisMachine(failure))
         {
@@ -177,6 +197,7 @@ internal sealed class StoredStateCheck(GrainTransaction transaction, string reme
 
     private string? FindLoss(GrainClass grain, GrainPath path, GrainRecord record, bool readsEntries)
     {
+        var rewriteBytes = 0;
         foreach (var (member, json) in record.Members)
         {
             var (name, facet) = (
@@ -188,7 +209,7 @@ internal sealed class StoredStateCheck(GrainTransaction transaction, string reme
             if (member != GrainRecord.Fields && facet is null)
                 return $"its class no longer has the {(name == member ? "state" : "collection")} '{name}'. Ask for it under that name, or drop it with [RetiredState(\"{name}\")].";
             if (facet?.IsCollection != true)
-                Read(facet?.Codec ?? grain.Fields, json, name);
+                ReadStored(facet?.Codec ?? grain.Fields, json, name, ref rewriteBytes);
             else if (readsEntries && !FindsAll(facet, path, CollectionHeader.Parse(json.Span)))
                 return $"the entries of '{name}' would not be found. Keep the kind of collection and the type of its keys, and the numbers of an enum in them.";
         }
@@ -202,7 +223,7 @@ internal sealed class StoredStateCheck(GrainTransaction transaction, string reme
         return transaction
             .State.RangeJson(prefix)
             .All(entry =>
-                Read(facet.Codec, entry.Json, facet.Name) is var value
+                ReadEntry(facet, entry.Json) is var value
                 && entry.Key == prefix + (facet.KeyOfEntry?.Invoke(value!) ?? OrderedKey.Encode(index++))
             );
     }
@@ -265,4 +286,40 @@ internal sealed class StoredStateCheck(GrainTransaction transaction, string reme
 
     private object? Read(Codec codec, ReadOnlyMemory<byte> json, string name) =>
         _reader.ReadAll(codec, json.Span, $"its {name.TrimStart('$')}");
+
+    private object? ReadEntry(GrainFacet facet, ReadOnlyMemory<byte> json)
+    {
+        var rewriteBytes = 0;
+        return ReadStored(facet.Codec, json, facet.Name, ref rewriteBytes);
+    }
+
+    /// <summary>Reads a state or a collection entry, and checks that a call could write it back.</summary>
+    /// <remarks>
+    /// A call stores all that it has loaded in the form of the current classes, for example with a new member in each
+    /// element of a list. If those changes alone exceeded the limit of a call, no call could change the grain again.
+    /// </remarks>
+    /// <param name="rewriteBytes">Sums up the changes of the values that a call writes together.</param>
+    private object? ReadStored(Codec codec, ReadOnlyMemory<byte> json, string name, ref int rewriteBytes)
+    {
+        var value = Read(codec, json, name);
+        if (json.Length < MinRewrittenBytes)
+            return value;
+        var (encoder, delta) = (new ValueDelta(json), new ArrayBufferWriter<byte>());
+        var parts =
+            codec is FieldsCodec
+                ? codec.Children.Select(static child => child.Codec).Zip((object?[])value!)
+                : [(codec, value)];
+        foreach (var (partCodec, part) in parts.Where(static pair => pair.Item2 is not Missing))
+            encoder.Write(delta, ValueWriter.ToBytes(partCodec, part, $"its {name.TrimStart('$')}", new()).Span, ..);
+        rewriteBytes += delta.WrittenCount;
+        return rewriteBytes <= _maxRewriteBytes
+            ? value
+            : throw new RewriteTooLargeException(
+                $"storing its {name.TrimStart('$')} in the form of these classes would change {rewriteBytes} bytes in one call, and {_maxRewriteBytes} is the most. "
+                    + "Keep the stored form until the data has moved into a durable collection, or have MaxBatchBytes raised first."
+            );
+    }
 }
+
+/// <summary>A stored value can be read, but no call could write it back in the form of the current classes.</summary>
+internal sealed class RewriteTooLargeException(string message) : Exception(message);

@@ -47,21 +47,30 @@ internal sealed class ReplicatedStream<T>(StreamPath path) : AsyncStream<T>(path
             Path.Log,
             new(default, default, Path.Key, type, json) { Publisher = grain.Path.Name }
         );
-        foreach (var (name, key) in subscribers)
+        foreach (var (index, (name, key)) in subscribers.Explicit.Concat(subscribers.Implicit).Index())
         {
+            // The publisher pays for each delivery, and reserves a position for it. But among the explicit subscribers,
+            // only the first has its delivery stored now.
             var scheduled = transaction.ChangeReminders(key.Length + (JsonMarshal.GetRawUtf8Value(json).Length / 4));
+            var position = transaction.Ordered.NextPosition();
+            var isExplicit = index < subscribers.Explicit.Length;
+            if (isExplicit && index > 0)
+                continue;
             scheduled.Add(
                 new StreamItem(
                     name,
                     key,
                     $"{Path}",
                     transaction.Timestamp.Microseconds,
-                    transaction.Ordered.NextPosition(),
+                    position,
                     $"{grain.Path}",
                     published,
                     type,
                     json
                 )
+                {
+                    SubscribersAsOf = isExplicit ? transaction.State.Revision : null,
+                }
             );
         }
 

@@ -54,25 +54,50 @@ internal sealed class Subscriptions(ServiceState state)
         return state.Get<Subscription>(KeyOf(stream, grain));
     }
 
-    /// <summary>Lists the explicit and the implicit subscribers, each once.</summary>
+    /// <summary>Lists the explicit subscribers in the order of their paths, and the other, implicit ones.</summary>
     /// <exception cref="OperationRejectedException">
     /// The stream's key is not a valid grain key for a class that subscribes implicitly.
     /// </exception>
-    public GrainPath[] SubscribersOf(StreamPath stream, GrainClasses classes) =>
-        [
-            .. ExplicitSubscribersOf(stream)
-                .Union(classes.All.Select(grain => FindImplicit(grain, stream)).OfType<GrainPath>()),
-        ];
+    public (GrainPath[] Explicit, GrainPath[] Implicit) SubscribersOf(StreamPath stream, GrainClasses classes)
+    {
+        GrainPath[] listed = [.. ExplicitSubscribersOf(stream)];
+        return (
+            listed,
+            [.. classes.All.Select(grain => FindImplicit(grain, stream)).OfType<GrainPath>().Except(listed)]
+        );
+    }
+
+    /// <summary>Returns the delivery of the same item to the next explicit subscriber; null if there is none.</summary>
+    public StreamItem? NextDelivery(StreamItem item)
+    {
+        if (item.SubscribersAsOf is not { } revision)
+            return null;
+        var prefix = PrefixOf(StreamPath.Parse(item.Name));
+        var next = state
+            .Keys(prefix, from: $"{item.Path}\0")
+            .FirstOrDefault(path => state.Get<long>(prefix + path) < revision);
+        if (next is null)
+            return null;
+        var (grain, key) = GrainPath.Parse(next)!.Value;
+        return item with
+        {
+            Grain = grain,
+            Key = key,
+            Position = item.Position with { Index = item.Position.Index + 1 },
+        };
+    }
 
     /// <exception cref="OperationRejectedException">The stream has too many subscribers.</exception>
     public void Set(StreamPath stream, GrainPath grain, Subscription subscription)
     {
-        if (Find(stream, grain) is null && ExplicitSubscribersOf(stream).Count() >= MaxSubscribers)
+        var isNew = Find(stream, grain) is null;
+        if (isNew && ExplicitSubscribersOf(stream).Count() >= MaxSubscribers)
             throw new OperationRejectedException(
                 $"The stream {stream} has {MaxSubscribers} subscribers, which is the limit. Let some of them pass its items on to streams of their own."
             );
         state.Put(KeyOf(stream, grain), subscription);
-        state.PutJson(PrefixOf(stream) + grain, "0"u8);
+        if (isNew)
+            state.Put(PrefixOf(stream) + grain, state.Revision); // items that were published earlier are not delivered
     }
 
     public void Remove(StreamPath stream, GrainPath grain)

@@ -2,6 +2,7 @@ using System.Text;
 using System.Text.Json;
 using Microsoft.Extensions.DependencyInjection;
 using OrleansPbft.Client;
+using OrleansPbft.Core;
 using OrleansPbft.ReplicatedGrains;
 
 namespace OrleansPbft.Testing;
@@ -11,8 +12,8 @@ namespace OrleansPbft.Testing;
 /// exceptions of a cluster that has the default options.
 /// </summary>
 /// <remarks>
-/// Two replicas execute each call. If they differ in their result or their state,
-/// the call throws <see cref="ReplicasDisagreeException"/>. The tester is thread-safe.
+/// Two replicas try each call. If they differ in their result or their changes, the call changes nothing, and throws a
+/// <see cref="ReplicasDisagreeException"/> that says what differed. The tester is thread-safe.
 /// </remarks>
 /// <example>
 /// <code>
@@ -104,6 +105,9 @@ public sealed class ReplicatedGrainTester : IPbftClient, IFailureSource
     /// <exception cref="PbftOperationException">
     /// Some of the work failed, in which case the rest has still run. Or work was still due after 1,000 rounds.
     /// </exception>
+    /// <exception cref="ReplicasDisagreeException">
+    /// The replicas differ on some of the work. That work is postponed, as in a cluster, and the rest has run.
+    /// </exception>
     /// <example>
     /// <code>
     /// tester.Time += TimeSpan.FromDays(1);
@@ -114,19 +118,27 @@ public sealed class ReplicatedGrainTester : IPbftClient, IFailureSource
     {
         const int MaxRounds = 1000;
         string? problem = null;
-        for (var round = 0; ; round++)
+        string? difference = null;
+        var isDue = true;
+        for (var round = 0; isDue && round <= MaxRounds; round++)
         {
-            var answer = Run(GrainCall.Remind, isReadOnly: false).Deserialize<ReminderAnswer>(GrainClient.Json)!;
+            // After a poll that fails as a whole, the next polls find the item to blame, and get past it.
+            var result = Run(GrainCall.Remind.Encode(), Client, isOrdered: true, import: null, out var found);
+            difference = found ?? difference;
             if (_first.Failure is OperationRejectedException failure)
                 problem ??= GrainClient.SplitDetails(failure.Message).Message;
-            if (round == MaxRounds)
-                problem ??= "Reminders or one-way calls cause each other without end.";
-            if (answer.Next is null || answer.Next > Microseconds || round == MaxRounds)
-                break;
+            isDue =
+                result.Status != OperationStatus.Done
+                || JsonSerializer.Deserialize<ReminderAnswer>(result.Data.Span, GrainClient.Json)!.Next <= Microseconds;
         }
 
-        if (problem is not null)
-            throw new PbftOperationException(OperationStatus.Rejected, problem);
+        if (difference is not null)
+            throw new ReplicasDisagreeException(difference);
+        if (problem is not null || isDue)
+            throw new PbftOperationException(
+                OperationStatus.Rejected,
+                problem ?? "Reminders or one-way calls cause each other without end."
+            );
     }
 
     /// <summary>
@@ -263,6 +275,16 @@ public sealed class ReplicatedGrainTester : IPbftClient, IFailureSource
     internal JsonElement Run(GrainCall call, bool isReadOnly) =>
         new GrainClient(this).AskAsync(call, isReadOnly, CancellationToken.None).GetAwaiter().GetResult().Value;
 
+    /// <summary>Says how the trials or reads of two replicas differ; null if they are equal.</summary>
+    private static string? Compare(TestOutcome first, TestOutcome second, bool isOrdered)
+    {
+        if (first.Bytes.AsSpan().SequenceEqual(second.Bytes))
+            return null;
+        return isOrdered
+            ? RequestOutcome.DescribeDifference(first.Bytes, second.Bytes)
+            : $"one answers {first.Read()}, and the other {second.Read()}";
+    }
+
     private Task<BundleOutcome> Answer(IReadOnlyList<ReadOnlyMemory<byte>> operations, bool isOrdered)
     {
         OperationResult[] results = [.. operations.Select(operation => Run(operation.ToArray(), Client, isOrdered))];
@@ -279,6 +301,12 @@ public sealed class ReplicatedGrainTester : IPbftClient, IFailureSource
 
     private OperationResult Run(byte[] call, ClientId client, bool isOrdered, string? import = null)
     {
+        var result = Run(call, client, isOrdered, import, out var difference);
+        return difference is null ? result : throw new ReplicasDisagreeException(difference);
+    }
+
+    private OperationResult Run(byte[] call, ClientId client, bool isOrdered, string? import, out string? difference)
+    {
         if (call.Length > _first.Options.MaxRequestBytes)
             throw new ArgumentException(
                 $"The call takes {call.Length} bytes, and a request may have {_first.Options.MaxRequestBytes} (MaxRequestBytes).",
@@ -294,20 +322,16 @@ public sealed class ReplicatedGrainTester : IPbftClient, IFailureSource
                 import,
                 [.. Members]
             );
-            var outcomes = GrainStack.Run(() => _replicas.ConvertAll(replica => replica(operation)));
-            var first = outcomes[0];
-            var difference =
-                outcomes.Find(other => !other.Results.AsSpan().SequenceEqual(first.Results)) is { } second
-                    ? $"One answers {first.Read()}, and the other {second.Read()}."
-                : outcomes.Exists(other => other.State != first.State)
-                    ? "Both answer the same, but their states differ."
+            var outcomes = GrainStack.Run(() => _replicas.ConvertAll(replica => replica(operation))); var first = outcomes[0]; difference = outcomes.Select(other => Compare(first, other, isOrdered)).OfType<string>().FirstOrDefault() is { } detail
+                ? $"Two replicas would disagree on {_first.LastCall ?? GrainCall.NameIn(call)}: {detail}. See docs/guides/determinism.md."
                 : null;
-            if (difference is not null)
-                throw new ReplicasDisagreeException(
-                    $"Two replicas would disagree on {GrainCall.NameIn(call)}. {difference} See docs/guides/determinism.md."
-                );
             if (isOrdered)
+            {
+                operation = operation with { Import = null, Agreed = difference is null ? first.Bytes : [] };
+                first = _replicas.ConvertAll(replica => replica(operation))[0];
                 Interlocked.Exchange(ref _ordered, new(TaskCreationOptions.RunContinuationsAsynchronously)).SetResult();
+            }
+
             if (isOrdered || GrainCall.Decode(call).Grain.Length > 0) // ignores subscribers' background reads
                 LastFailure = _first.Failure?.InnerException ?? _first.Failure;
             return first.Read();

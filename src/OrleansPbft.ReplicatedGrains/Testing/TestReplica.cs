@@ -11,21 +11,26 @@ namespace OrleansPbft.ReplicatedGrains;
 /// <param name="Microseconds">The time that the grains see, in microseconds since the Unix epoch.</param>
 /// <param name="Sequence">Its sequence number; 0 for a read that is not ordered.</param>
 /// <param name="Import">The lines of an export that replace the state first; null for none.</param>
+/// <param name="Agreed">
+/// An ordered operation is sent twice. With null, a replica only tries the operation. Then it gets the outcome to
+/// apply, which is empty if the replicas did not agree.
+/// </param>
 internal sealed record TestOperation(
     byte[] Operation,
     UInt128 Client,
     long Microseconds,
     long Sequence,
     string? Import = null,
-    string[]? Members = null
+    string[]? Members = null,
+    byte[]? Agreed = null
 );
 
 /// <summary>Everything about an operation that replicas must agree on.</summary>
-/// <param name="State">The digest of the state after the operation.</param>
-internal sealed record TestOutcome(byte[] Results, string State)
+/// <param name="Bytes">For a trial, the encoded <see cref="RequestOutcome"/>. Otherwise the encoded results.</param>
+internal sealed record TestOutcome(byte[] Bytes)
 {
     public OperationResult Read() =>
-        OperationResults.TryRead(Results, out var results)
+        OperationResults.TryRead(Bytes, out var results)
             ? results[0]
             : throw new FormatException("A replica's results are malformed.");
 }
@@ -52,6 +57,9 @@ internal sealed class TestReplica : IGrainServiceObserver
     /// The last exception in the latest operation, including its nested and scheduled calls; null if there was none.
     /// </summary>
     public Exception? Failure { get; private set; }
+
+    /// <summary>The last grain call that the latest trial began, not counting nested calls; null for none.</summary>
+    public string? LastCall { get; private set; }
 
     public ProtocolOptions Options => _state.Options;
 
@@ -131,7 +139,8 @@ internal sealed class TestReplica : IGrainServiceObserver
 
     public TestOutcome Run(TestOperation operation)
     {
-        Failure = null;
+        if (operation.Agreed is null)
+            (Failure, LastCall) = (null, null);
         _service.Members = new([.. operation.Members ?? []], []);
         if (operation.Import is { } lines)
             _service.Restore(Parse(lines));
@@ -142,7 +151,13 @@ internal sealed class TestReplica : IGrainServiceObserver
             0,
             (ulong)operation.Sequence
         );
-        var results = _state.RunAlone(operation.Operation, context, isRead: operation.Sequence == 0, out _);
-        return new(results, _state.ComputeDigest().ToString());
+        if (operation.Sequence == 0)
+            return new(_state.RunAlone(operation.Operation, context, isRead: true, out _));
+        if (operation.Agreed is { } outcome)
+            return new(_state.ApplyAlone(operation.Operation, context, outcome));
+        var tried = _state.TryAlone(operation.Operation, context);
+        if (tried?.Traces is [List<GrainCallTrace> calls] && calls.FindLast(static call => call.Depth == 0) is { } last)
+            LastCall = $"{last.Grain}/{last.Key}.{last.Method}";
+        return new(tried?.Outcome.ToArray() ?? []);
     }
 }

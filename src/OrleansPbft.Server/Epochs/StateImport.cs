@@ -44,7 +44,9 @@ internal sealed class StateImport(ReplicatedState empty, IServiceProvider servic
             Invariant.Require(store.Restore(new(_buffer.Tables[index + 1])), "these services keep an ordered store");
             _stores[service.Name] = (index + 1, store);
             _grains =
-                service is ReplicatedGrainService ? new(services.GetRequiredService<GrainClasses>(), store) : _grains;
+                service is ReplicatedGrainService
+                    ? new(services.GetRequiredService<GrainClasses>(), store, empty.Options)
+                    : _grains;
         }
 
         using var culture = CommonCulture.Enter();

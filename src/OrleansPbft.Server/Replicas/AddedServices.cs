@@ -89,17 +89,19 @@ internal sealed class AddedServices(IServiceProvider services, IEnumerable<Servi
                 .Select(name => _all.Last(service => service.Name == name).CreateForReplica(services)),
         ];
         foreach (var grains in own.OfType<ReplicatedGrainService>())
-            (grains.RoleAuthority, grains.Members) = (
-                cluster.RoleAuthority,
-                new(
-                    [
-                        .. Enumerable
-                            .Range(0, cluster.Membership.Replicas.Length)
-                            .Select(i => OutboxWorker.NameOf(cluster, new(i))),
-                    ],
-                    cluster.Membership.Replicas
-                )
+        {
+            grains.Options = cluster.Options;
+            grains.RoleAuthority = cluster.RoleAuthority;
+            grains.Members = new(
+                [
+                    .. Enumerable
+                        .Range(0, cluster.Membership.Replicas.Length)
+                        .Select(i => OutboxWorker.NameOf(cluster, new(i))),
+                ],
+                cluster.Membership.Replicas
             );
+        }
+
         return own;
     }
 

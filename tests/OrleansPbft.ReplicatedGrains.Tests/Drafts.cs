@@ -1,0 +1,27 @@
+using OrleansPbft.Core;
+
+namespace OrleansPbft.ReplicatedGrains.Tests;
+
+/// <summary>Turns drafts into batches as a primary does, but without messages and signatures.</summary>
+internal static class Drafts
+{
+    public static EndorsedTrial Try(ReplicatedState state, Batch draft, ReplicaId replica)
+    {
+        var trial = state.TryCreateTrial(draft)!;
+        trial.Run(monitor: null);
+        return EndorsedTrial.Of(trial, replica);
+    }
+
+    /// <param name="trials">Those of three of the four replicas, or of one replica that stands for all.</param>
+    public static Batch Decide(params EndorsedTrial[] trials)
+    {
+        var draft = trials[0].Draft;
+        Endorsement[] endorsements = [.. Enumerable.Range(0, 3).Select(i => trials[i % trials.Length].Endorsement)];
+        var verdict = Verdict.Decide(new(4), endorsements, draft.Requests.Length)!;
+        var winner = trials[verdict.Proof[0].Sender.Index];
+        return BatchEncoding.Encode(
+            draft,
+            new(winner.Endorsement.Base, winner.Outcomes[..verdict.Accepted], verdict.FailsNext, [])
+        );
+    }
+}

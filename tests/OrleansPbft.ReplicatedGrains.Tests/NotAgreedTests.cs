@@ -1,0 +1,256 @@
+using System.Security.Claims;
+using Microsoft.Extensions.DependencyInjection;
+using OrleansPbft.Client;
+using OrleansPbft.Security;
+using OrleansPbft.Server;
+using OrleansPbft.Testing;
+
+namespace OrleansPbft.ReplicatedGrains.Tests;
+
+/// <summary>A call or scheduled work on which the replicas differ fails alone, and changes nothing.</summary>
+public sealed class NotAgreedTests : LogbookRig
+{
+    private static readonly byte[] Poll = GrainCall.Remind.Encode();
+
+    private static CancellationToken Cancelled => TestContext.Current.CancellationToken;
+
+    [Fact]
+    public void The_other_requests_of_its_batch_are_executed_once()
+    {
+        var before = Grains.RequestOf(new(2), Note("a", "before"));
+        var differing = Grains.RequestOf(new(3), Note("fickle", "lost"));
+        var after = Grains.RequestOf(new(4), Note("a", "after"));
+
+        Assert.Equal(["1", "NotAgreed: ", ""], Execute());
+        Clock.IsStopped = true; // the failure is final, although the replicas would now agree
+        Assert.Equal(["1", "NotAgreed: ", "2"], Execute());
+
+        Assert.Equal(("before after", ""), (Read("a"), Read("fickle")));
+
+        IEnumerable<string> Execute() =>
+            Grains.Execute(before, differing, after).Select(static results => string.Join(' ', results));
+    }
+
+    [Fact]
+    public void A_bundle_fails_whole_and_leaves_no_state_event_work_or_id()
+    {
+        byte[][] bundle =
+        [
+            CallOf("a", nameof(ILogbook.NoteLater), "item", "x").Encode(),
+            CallOf("a", nameof(ILogbook.NoteLater), "callback", "x").Encode(),
+            (CallOf("fickle", nameof(ILogbook.Note), "once") with { Id = "1" }).Encode(),
+            Note("a", "last"),
+        ];
+        var before = Grains.Service.State.Root;
+
+        Assert.Equal(
+            Enumerable.Repeat(OperationStatus.NotAgreed, 4),
+            Grains.Submit(new(2), bundle).Select(static result => result.Status)
+        );
+
+        Assert.Equal((before, Instant.Never), (Grains.Service.State.Root, Grains.Clock.Next.Due));
+        Clock.IsStopped = true;
+        Grains.Submit(new(2), bundle);
+        Grains.Submit(new(2), bundle);
+        Assert.Equal("once", Read("fickle"));
+    }
+
+    [Theory]
+    [InlineData("reminder")]
+    [InlineData("call")]
+    [InlineData("item")]
+    [InlineData("callback")]
+    public void Work_that_differs_is_postponed_alone_and_runs_once_when_the_replicas_agree(string kind)
+    {
+        foreach (var key in new[] { "a", "b", "fickle", "c", "d" })
+            Schedule(key, kind);
+
+        RunScheduledAfter(seconds: 2);
+
+        Assert.All(["a", "b", "c", "d"], key => Assert.Equal(kind, Read(key)));
+        Assert.Equal([("fickle", 1)], Scheduled.Select(static work => (work.Key, work.Postponements)));
+        Assert.Empty(Grains.Service.Waiting);
+        Assert.InRange(Enumerable.Range(0, 40).Sum(_ => RunScheduledAfter(seconds: 1)), 4, 5); // the delay doubles
+        Assert.Equal("", Read("fickle"));
+
+        Clock.IsStopped = true;
+        RunScheduledAfter(seconds: 100);
+        Assert.Equal(kind, Read("fickle"));
+        Assert.Empty(Scheduled);
+    }
+
+    [Fact]
+    public void A_subscriber_that_differs_does_not_keep_or_repeat_the_item_of_later_subscribers()
+    {
+        foreach (var key in new[] { "a", "fickle", "z" })
+            Call(key, nameof(ILogbook.Follow), "source");
+        Call("source", nameof(ILogbook.NoteLater), "item", "news");
+
+        Grains.RunScheduled();
+        Assert.Equal(["news", "", "news"], [Read("a"), Read("fickle"), Read("z")]);
+
+        Clock.IsStopped = true;
+        RunScheduledAfter(seconds: 2);
+        Assert.Equal(["news", "news", "news"], [Read("a"), Read("fickle"), Read("z")]);
+    }
+
+    [Fact]
+    public void Postponed_work_and_regular_work_take_turns()
+    {
+        for (var i = 0; i < 20; i++)
+            Schedule("fickle", "call");
+        Grains.RunScheduled();
+        Grains.Now = Grains.Now.Plus(TimeSpan.FromSeconds(10));
+        for (var i = 0; i < 20; i++)
+            Schedule("a", "call");
+
+        for (var i = 0; i < 6; i++)
+            Grains.Submit(new(2), Poll);
+
+        Assert.Equal(1 + 2 + 4, Read("a").Split(' ').Length);
+        Assert.Equal(3, Scheduled.Count(static work => work.Postponements == 2));
+    }
+
+    [Fact]
+    public void A_client_cannot_get_work_blamed_by_bundling_a_poll_with_a_bad_call()
+    {
+        Schedule("a", "call");
+        var before = Grains.Service.State.Root;
+
+        for (var i = 0; i < 3; i++)
+        {
+            Assert.Equal(OperationStatus.NotAgreed, Grains.Submit(new(2), Poll, Note("fickle", "x"))[0].Status);
+            Assert.Equal(OperationStatus.NotAgreed, Grains.Submit(new(2), Note("fickle", "x"), Poll)[1].Status);
+            Assert.Equal(OperationStatus.NotAgreed, Grains.Submit(new(2), Note("fickle", "x"))[0].Status);
+            Assert.Equal(OperationStatus.ResultTooLarge, Grains.Submit(new(2), Note("huge", "x"), Poll)[1].Status);
+        }
+
+        Assert.Equal(before, Grains.Service.State.Root);
+    }
+
+    [Fact]
+    public void Work_is_no_longer_a_suspect_once_the_replicas_agree_that_it_throws()
+    {
+        Call("fickle", nameof(ILogbook.NoteLater), "reminder", "throw");
+        Grains.RunScheduled();
+        Assert.Equal(1, Assert.Single(Scheduled).Postponements);
+
+        Clock.IsStopped = true;
+        RunScheduledAfter(seconds: 2);
+
+        Assert.True(Assert.Single(Scheduled) is Reminder { Postponements: 0, Failures: 1 });
+    }
+
+    [Fact]
+    public void A_postponed_reminder_can_be_cancelled()
+    {
+        Schedule("fickle", "reminder");
+        Grains.RunScheduled();
+
+        Call("fickle", nameof(ILogbook.CancelReminder), "reminder");
+
+        Assert.Empty(Scheduled);
+    }
+
+    [Fact]
+    public async Task The_tester_says_what_differed_and_goes_on_without_the_call()
+    {
+        var tester = new ReplicatedGrainTester(
+            Clock.AddTo(new ServiceCollection()).BuildServiceProvider(),
+            typeof(Logbook)
+        );
+        var (fickle, steady) = (tester.GetGrain<ILogbook>("fickle"), tester.GetGrain<ILogbook>("a"));
+
+        Assert.Matches(
+            "on Logbook/fickle.Note: Logbook/fickle has '.*clock 1.*' here and '.*clock 2.*' there",
+            (await Assert.ThrowsAsync<ReplicasDisagreeException>(() => fickle.Note("lost"))).Message
+        );
+        Assert.Matches(
+            "on Logbook/a.ReadClock: one answers 3, and the other 4",
+            (await Assert.ThrowsAsync<ReplicasDisagreeException>(steady.ReadClock)).Message
+        );
+        await fickle.NoteLater("call", "postponed");
+        await steady.NoteLater("call", "kept");
+        Assert.Matches(
+            "on Logbook/fickle.NoteOneWay: ",
+            Assert.Throws<ReplicasDisagreeException>(tester.RunReminders).Message
+        );
+
+        Assert.Equal(("", "kept"), (await fickle.Read(), await steady.Read()));
+    }
+
+    [Fact]
+    [Trait("Category", "Long")]
+    public async Task In_a_cluster_it_fails_alone_and_by_name_on_every_path()
+    {
+        using var key = KeyPair.Create();
+        var builder = HostTests.Builder(1);
+        builder.ConfigureSilo(
+            (_, silo) =>
+            {
+                Clock.AddTo(silo.Services);
+                HostTests.AddGrain(
+                    silo.AddPbftLocalCluster(options => options.RoleAuthority = $"{key.PublicKey.ClientId}"),
+                    typeof(Logbook)
+                );
+            }
+        );
+        await using var cluster = builder.Build();
+        await cluster.DeployAsync(Cancelled);
+        await using var client = await cluster.Client.CreatePbftClientAsync(key);
+        await client.SetRolesAsync(client.Id, "web", [], Cancelled);
+        await new GrainClient(client).AskAsync(
+            GrainCall.AllowUsers($"{client.Id}", new("bank", [])),
+            isReadOnly: false,
+            Cancelled
+        );
+        var user = client.ForUser(
+            new(new ClaimsIdentity([new(ClaimTypes.NameIdentifier, "ada"), new(ClaimTypes.Name, "ada")], "test")),
+            "bank"
+        );
+
+        await AssertWritesAsync("client", name => client.GetGrain<ILogbook>(name));
+        await AssertWritesAsync("user with ids", name => user.GetGrain<ILogbook>(name, callId: $"{Guid.NewGuid()}"));
+        await AssertWritesAsync("forwarder", name => cluster.Client.GetGrain<ILogbook>(name));
+        await AssertWritesAsync("client grain", name => cluster.Client.GetPbftClient("Ada").GetGrain<ILogbook>(name));
+
+        var logbook = client.GetGrain<ILogbook>("read");
+        await logbook.Note("line");
+        Task<string>[] reads = [.. Enumerable.Range(0, 8).Select(_ => logbook.Read())];
+        await AssertNotAgreedAsync(logbook.ReadClock(), "Logbook/read.ReadClock");
+        Assert.All(await Task.WhenAll(reads), static text => Assert.Equal("line", text));
+
+        // The silo's own polls get past work that differs.
+        await client.GetGrain<ILogbook>("fickle").NoteLater("call", "postponed");
+        await logbook.NoteLater("call", "later");
+        await HostTests.EventuallyAsync(async () => await logbook.Read() == "line later");
+        Assert.Equal("", await client.GetGrain<ILogbook>("fickle").Read());
+    }
+
+    /// <summary>Makes concurrent calls, which share requests. Each good call must be executed exactly once.</summary>
+    private static async Task AssertWritesAsync(string name, Func<string, ILogbook> getLogbook)
+    {
+        Task<int>[] calls =
+        [
+            .. Enumerable.Range(0, 16).Select(i => getLogbook(i is 5 or 11 ? "fickle" : name).Note("x")),
+        ];
+
+        await AssertNotAgreedAsync(calls[5], "Logbook/fickle.Note");
+        await AssertNotAgreedAsync(calls[11], "Logbook/fickle.Note");
+        Assert.Equal(
+            Enumerable.Range(1, 14),
+            (await Task.WhenAll(calls.Where(static (_, i) => i is not (5 or 11)))).Order()
+        );
+        Assert.Equal(15, await getLogbook(name).Note("x"));
+    }
+
+    private static async Task AssertNotAgreedAsync(Task call, string name)
+    {
+        var failure = await Assert.ThrowsAsync<PbftOperationException>(() => call);
+        Assert.Equal(
+            (OperationStatus.NotAgreed, "not-agreed", false),
+            (failure.Status, failure.Code, failure.MayHaveExecuted)
+        );
+        Assert.Contains(name, failure.Message, StringComparison.Ordinal);
+    }
+}

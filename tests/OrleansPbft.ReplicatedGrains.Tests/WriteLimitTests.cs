@@ -1,0 +1,156 @@
+using System.Text.Json;
+using Microsoft.Extensions.DependencyInjection;
+using OrleansPbft.Client;
+
+namespace OrleansPbft.ReplicatedGrains.Tests;
+
+/// <summary>A call's changes travel in its batch. They take few bytes, and their limit leaves nothing stuck.</summary>
+public sealed class WriteLimitTests : LogbookRig
+{
+    [Fact]
+    public void A_small_change_of_a_large_grain_takes_few_bytes()
+    {
+        for (var i = 0; i < 5; i++)
+            Call("a", nameof(ILogbook.Insert), 0, 2000);
+        Assert.InRange(Grains.Service.State.Size, 1_000_000, 1_100_000);
+
+        Assert.InRange(BytesOf(nameof(ILogbook.Note), "end"), 0, 100);
+
+        // These changes move bytes through all eight rows of the grain.
+        Assert.InRange(BytesOf(nameof(ILogbook.Insert), 0, 1), 100, 400);
+        Assert.InRange(BytesOf(nameof(ILogbook.Remove), 0, 1), 0, 300);
+        Assert.InRange(BytesOf(nameof(ILogbook.Remove), 10, 1500), 0, 300);
+
+        int BytesOf(string method, params object[] arguments)
+        {
+            Call("a", method, arguments);
+            return Grains.OutcomeBytes;
+        }
+    }
+
+    [Fact]
+    public void A_call_that_writes_too_much_is_told_the_sizes_and_changes_nothing()
+    {
+        var before = Grains.Service.State.Root;
+
+        var result = Grains.Submit(new(2), Note("huge", "x"))[0];
+
+        Assert.Matches(
+            @"^Rejected: Logbook/huge\.Note writes too much\. Its changes take 800\d{3} bytes, and may take 786432\. Nothing changed\.",
+            $"{result}"
+        );
+        Assert.Equal(before, Grains.Service.State.Root);
+    }
+
+    [Theory]
+    [InlineData("a,huge,b", 1)]
+    [InlineData("huge,a", 0)]
+    [InlineData("a,large 1,large 2,b", 2)]
+    public void The_calls_of_a_request_that_find_no_room_change_nothing_and_can_be_sent_again(string keys, int done)
+    {
+        var results = Grains.Submit(new(2), keys.Split(',').Select(static key => Note(key, "x")));
+
+        Assert.All(keys.Split(','), (key, index) =>
+            Assert.Equal(
+                index < done ? (OperationStatus.Done, "x") : (OperationStatus.ResultTooLarge, ""),
+                (results[index].Status, Read(key))
+            )
+        );
+    }
+
+    [Fact]
+    public void A_request_that_finds_no_room_in_its_batch_is_deferred_with_those_that_saw_its_changes()
+    {
+        var first = Grains.RequestOf(new(2), Note("large 1", "x"));
+        var second = Grains.RequestOf(new(3), Note("large 2", "y"));
+        var reader = Grains.RequestOf(new(4), CallOf("large 2", nameof(ILogbook.Read)).Encode());
+
+        Assert.Equal([1, 0, 0], Grains.Execute(first, second, reader).Select(static results => results.Length));
+        Assert.Equal(["1", "\"y\""], Grains.Execute(second, reader).Select(static results => $"{results[0]}"));
+    }
+
+    [Theory]
+    [InlineData("call", "^$", 0)]
+    [InlineData("item", "will not get it again.*writes too much", 0)]
+    [InlineData("reminder", "^$", 1)]
+    [InlineData("callback", "^$", 1)]
+    public void Work_that_writes_too_much_fails_as_if_it_had_thrown_and_work_that_fits_alone_runs(
+        string kind,
+        string lines,
+        int retries
+    )
+    {
+        foreach (var key in new[] { "large 1", "large 2", "huge", "a" })
+            Schedule(key, kind);
+
+        RunScheduledAfter(seconds: 2);
+
+        Assert.All(["large 1", "large 2", "a"], key => Assert.Equal(kind, Read(key)));
+        Assert.Matches(lines, Read("huge"));
+        Assert.Equal(
+            Enumerable.Repeat(("huge", 0), retries),
+            Scheduled.Select(static work => (work.Key, work.Postponements))
+        );
+    }
+
+    /// <summary>
+    /// A silo's polls share requests with its other calls, and only a poll that is alone finds the cause.
+    /// </summary>
+    [Fact]
+    public void A_shared_poll_that_writes_too_much_is_sent_again()
+    {
+        Schedule("huge", "call");
+
+        var results = Grains.Submit(new(2), GrainCall.Remind.Encode(), Note("a", "x"));
+
+        Assert.Equal(OperationStatus.ResultTooLarge, results[0].Status);
+    }
+
+    [Fact]
+    public void A_publisher_does_not_write_an_item_for_each_subscriber()
+    {
+        Grains.Submit(
+            new(2),
+            Enumerable.Range(0, 100).Select(static i => CallOf($"{i}", nameof(ILogbook.Follow), "a").Encode())
+        );
+
+        Call("a", nameof(ILogbook.NoteLater), "item", new string('x', 16_000));
+
+        Assert.InRange(Grains.OutcomeBytes, 32_000, 33_000); // for the log, and for all deliveries
+    }
+
+    [Fact]
+    public void An_upgrade_is_refused_if_no_call_could_store_a_grain_in_its_new_form()
+    {
+        var lines = Enumerable.Range(0, 12_000).Select(static number => new { number });
+        Grains.Service.Values.PutJson("Box/a", JsonSerializer.SerializeToUtf8Bytes(new { state = lines }));
+
+        Assert.Empty(FindLosses<OldLine>(maxBatchBytes: 1 << 20));
+        Assert.Matches(
+            "^Box/a: storing its state .* would change .* MaxBatchBytes",
+            Assert.Single(FindLosses<NewLine>(maxBatchBytes: 1 << 20))
+        );
+        Assert.Empty(FindLosses<NewLine>(maxBatchBytes: 4 << 20));
+
+        IReadOnlyList<string> FindLosses<TLine>(int maxBatchBytes) =>
+            StoredStateCheck.FindLosses(
+                new([typeof(ContractTests.Grain<List<TLine>>)], new ServiceCollection().BuildServiceProvider()),
+                Grains.Service.State,
+                new() { Cluster = new(4), MaxBatchBytes = maxBatchBytes }
+            );
+    }
+
+    [Fact]
+    public void The_large_fields_of_an_unchanged_class_pass_the_check_of_an_upgrade()
+    {
+        for (var i = 0; i < 4; i++)
+            Call("a", nameof(ILogbook.Insert), 0, 2000);
+        var classes = new GrainClasses([typeof(Logbook)], Clock.AddTo(new ServiceCollection()).BuildServiceProvider());
+
+        Assert.Empty(StoredStateCheck.FindLosses(classes, Grains.Service.State));
+    }
+
+    public sealed record OldLine(int Number);
+
+    public sealed record NewLine(int Number, string Remark = "Nobody has made a remark about this line so far.");
+}
