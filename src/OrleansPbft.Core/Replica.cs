@@ -417,6 +417,9 @@ internal sealed class Replica : IReplicaState
             case ReplicaEvent.ServiceJobEnded { Job: ReadJob read, IsValid: true }:
                 _reads.OnAnswered(read);
                 break;
+            case ReplicaEvent.TrialStarted:
+                _pacemaker.OnTrialStarted();
+                break;
             case ReplicaEvent.DraftEndorsed endorsed:
                 _leader.OnEndorsed(endorsed.Batch);
                 break;

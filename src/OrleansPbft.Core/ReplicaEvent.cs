@@ -25,6 +25,9 @@ internal abstract record ReplicaEvent
     /// <summary>The view is active now.</summary>
     public sealed record ViewEntered : ReplicaEvent;
 
+    /// <summary>This replica begins to try the calls of the primary's draft for the next sequence number.</summary>
+    public sealed record TrialStarted : ReplicaEvent;
+
     /// <summary>
     /// A batch was executed, except for its <paramref name="Deferred"/> requests, which must be ordered again.
     /// </summary>

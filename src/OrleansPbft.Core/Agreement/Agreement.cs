@@ -345,7 +345,8 @@ internal sealed class Agreement(ReplicaContext context) : ReplicaComponent(conte
 
     /// <summary>
     /// Returns true if the proposal's timestamp is near our wall clock. The check is skipped for our own proposals, and
-    /// for re-proposed or committed batches, which a correct replica has checked before.
+    /// for re-proposed or committed batches, which a correct replica has checked before. A batch with endorsed outcomes
+    /// may be old, because its calls can take long: a correct replica checked the timestamp before it tried them.
     /// </summary>
     /// <remarks>
     /// A view change treats a batch as valid if one correct replica has accepted it. So the timestamp is compared only
@@ -355,6 +356,7 @@ internal sealed class Agreement(ReplicaContext context) : ReplicaComponent(conte
         IsPrimary
         || slot.Reproposed is not null
         || slot.Committed?.Digest == proposal.Digest
+        || (proposal.Batch.Outcome is not null && proposal.Batch.Timestamp <= Context.Clock.WallTime)
         || proposal.Batch.Timestamp.Since(Context.Clock.WallTime).Duration() <= Options.MaxTimestampSkew;
 
     private void AcceptOrAdvance(Slot slot)

@@ -123,7 +123,7 @@ internal static class EnvelopeEncoding
             return false;
         return kind == MessageKind.SessionKey
             ? envelope[role + 1] != receiver?.Index
-            : kind == MessageKind.Checkpoint || IsMaced(kind);
+            : kind is MessageKind.Checkpoint or MessageKind.Endorsement || IsMaced(kind);
     }
 
     /// <summary>

@@ -5,7 +5,7 @@ namespace OrleansPbft.Core;
 
 /// <summary>What a batch carries beside its requests: their outcomes, and the endorsements that prove them.</summary>
 /// <remarks>Encoded: base ‖ fails next (u8) ‖ the list of outcomes ‖ the list of endorsements.</remarks>
-/// <param name="Base">The <see cref="ReplicatedState.OutcomeChain"/> of the state on which the requests were tried.</param>
+/// <param name="Base">The <see cref="ReplicatedState.OutcomeChain"/> before the requests were tried.</param>
 /// <param name="Outcomes">The encoded <see cref="RequestOutcome"/> of the batch's first requests.</param>
 /// <param name="FailsNext">True if the request after those is <see cref="OperationStatus.NotAgreed"/>.</param>
 /// <param name="Endorsements">Signed envelopes, in ascending order of their senders.</param>
@@ -43,7 +43,11 @@ internal sealed record BatchOutcome(
             : null;
     }
 
-    /// <summary>Returns true if a batch has no outcome, or its endorsements prove the outcome. This needs no state.</summary>
+    /// <summary>Returns true if a batch has no outcome, or if its endorsements prove the outcome.</summary>
+    /// <remarks>
+    /// This needs no state, so a replica that lags can still vote. Grain calls without an outcome are not executed, so
+    /// a primary that omits outcomes gains no more than by omitting the requests.
+    /// </remarks>
     /// <param name="verify">Verifies the signature and the epoch of an endorsement.</param>
     public static bool IsProven(Batch batch, SequenceNumber sequence, WireLimits limits, FrameVerifier verify)
     {

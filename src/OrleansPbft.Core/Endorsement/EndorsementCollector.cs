@@ -2,7 +2,10 @@ using System.Collections.Immutable;
 
 namespace OrleansPbft.Core;
 
-/// <summary>At the primary: collects the endorsements of its leader's draft, and makes the batch that the leader proposes.</summary>
+/// <summary>
+/// Runs at the primary. Collects the replicas' signed digests (endorsements) of what they have computed for the next
+/// batch (the draft). Once there is a <see cref="Verdict"/>, adds the outcomes and their proof to the draft (ADR 0063).
+/// </summary>
 internal sealed class EndorsementCollector(ReplicaContext context, EndorsedServices services)
     : ReplicaComponent(context)
 {
@@ -10,7 +13,7 @@ internal sealed class EndorsementCollector(ReplicaContext context, EndorsedServi
     private readonly SequenceNumber[] _lastLate = new SequenceNumber[context.Options.Cluster.Replicas];
     private SequenceNumber _lastDrafted;
     private Draft? _draft;
-    private Verdict? _verdict; // while this replica lacks its outcomes
+    private Verdict? _verdict; // set while this replica lacks the accepted outcomes
 
     public override bool HasOpenWork => _draft is not null;
 
@@ -29,7 +32,8 @@ internal sealed class EndorsementCollector(ReplicaContext context, EndorsedServi
             || endorsement.Draft != draft.Batch.Digest
         )
         {
-            // Most endorsements come after the first f + 1. They were asked for, so each replica's first does not count against it.
+            // Most endorsements arrive after the verdict. An ignored message is charged to its sender's share of our
+            // time, so one late endorsement for each replica and slot is dropped without that report.
             if (endorsement.Sequence > _lastDrafted || endorsement.Sequence <= _lastLate[endorsement.Sender.Index])
                 Ignore(IgnoreReason.NotWanted, endorsement.Sender);
             else
@@ -43,7 +47,7 @@ internal sealed class EndorsementCollector(ReplicaContext context, EndorsedServi
             return;
         }
 
-        // Ours comes first, so that between two accepted outcomes the verdict takes the one that need not be fetched.
+        // The verdict prefers earlier endorsements. Our own goes first, because its outcomes need no fetch.
         _endorsements.Insert(endorsement.Sender == Self ? 0 : _endorsements.Count, endorsement);
         _verdict = Verdict.Decide(Cluster, _endorsements, services.CountTried(draft.Batch));
         if (_verdict is null)
@@ -52,10 +56,11 @@ internal sealed class EndorsementCollector(ReplicaContext context, EndorsedServi
             Complete([]);
         else if (Replica.LastTrial is { } own && own.Endorsement.After(_verdict.Accepted) == _verdict.Chain)
             Complete(own.Outcomes);
-        else if (HasEndorsed(Self))
-            FetchOutcomes(); // otherwise our own trial will probably bring them sooner
+        else if (HasEndorsed(Self) || Replica.NeedsState)
+            FetchOutcomes(); // otherwise our own trial will probably yield the outcomes sooner
     }
 
+    /// <summary>Takes outcomes from any peer, if they have the digest that the verdict has accepted.</summary>
     public void OnOutcomes(FetchedOutcomes fetched)
     {
         if (
@@ -67,7 +72,7 @@ internal sealed class EndorsementCollector(ReplicaContext context, EndorsedServi
             Ignore(IgnoreReason.NotWanted, fetched.Sender);
     }
 
-    /// <summary>Repeats the draft to the replicas that have not answered, or the question for the accepted outcomes.</summary>
+    /// <summary>Resends the draft to replicas that have not endorsed it, and asks again for missing outcomes.</summary>
     public void OnStalled()
     {
         if (_draft is not { } draft)
@@ -91,7 +96,7 @@ internal sealed class EndorsementCollector(ReplicaContext context, EndorsedServi
 
     private bool HasEndorsed(ReplicaId replica) => _endorsements.Exists(endorsement => endorsement.Sender == replica);
 
-    /// <summary>Asks all endorsers of the accepted outcomes. They are at least f + 1, so a correct one answers.</summary>
+    /// <summary>Asks all endorsers of the accepted outcomes. At least one of those replicas is correct.</summary>
     private void FetchOutcomes()
     {
         foreach (var endorsement in _verdict?.Proof.Where(endorsement => endorsement.Sender != Self) ?? [])

@@ -2,10 +2,13 @@ using System.Collections.Immutable;
 
 namespace OrleansPbft.Core;
 
-/// <summary>Tries the primary's drafts, and endorses their outcomes (ADR 0063). Every replica does so, the primary too.</summary>
+/// <summary>
+/// Runs the grain calls of the primary's next batch (its <em>draft</em>) on a fork of the state, and sends the primary
+/// signed digests of their results and writes (an <em>endorsement</em>). The primary does so too (ADR 0063).
+/// </summary>
 /// <remarks>
-/// A trial changes nothing, and an endorsement only says what a correct replica may compute. So nothing is journaled,
-/// and a replica that endorses another outcome after a restart does no harm.
+/// Such a <em>trial</em> changes no state, and an endorsement only says what a correct replica may compute. So nothing
+/// is journaled, and a replica that endorses another outcome after a restart does no harm.
 /// </remarks>
 internal sealed class Endorser(ReplicaContext context, ReplicatedState state, ServiceWorker worker)
     : ReplicaComponent(context)
@@ -17,10 +20,15 @@ internal sealed class Endorser(ReplicaContext context, ReplicatedState state, Se
     /// <inheritdoc cref="IReplicaState.LastTrial"/>
     public EndorsedTrial? LastTrial { get; private set; }
 
-    /// <summary>True while a draft waits, so that a replica which lacks the batch before it asks for that batch.</summary>
+    /// <summary>True while a draft waits, so that this replica asks for earlier batches that it lacks.</summary>
     public override bool HasOpenWork => _drafts.Count > 0;
 
-    /// <summary>Takes at most one draft for each slot of a view, so that a primary cannot keep the replicas trying.</summary>
+    /// <summary>Keeps a draft until this replica has executed the batches before it.</summary>
+    /// <remarks>
+    /// The view's time-outs pause during a trial, so a faulty primary must not be able to cause one trial after
+    /// another. Only the first draft for each slot of a view is kept. A correct primary that forgets its draft in a
+    /// crash is therefore replaced by a view change.
+    /// </remarks>
     public void OnDraft(Draft draft)
     {
         DropOldDrafts();
@@ -31,12 +39,12 @@ internal sealed class Endorser(ReplicaContext context, ReplicatedState state, Se
             : draft.Sequence > LowWatermark.Plus(2L * Options.LogWindow) ? IgnoreReason.AboveWindow
             : _drafts is [.., var last] && draft.Sequence <= last.Sequence ? IgnoreReason.Duplicate
             : state.Endorsed.CountTried(draft.Batch) == 0 ? IgnoreReason.NotWanted
-            : draft.Batch.Timestamp.Since(Context.Clock.WallTime).Duration() > Options.MaxTimestampSkew
+            : !IsPrimary && draft.Batch.Timestamp.Since(Context.Clock.WallTime).Duration() > Options.MaxTimestampSkew
                 ? IgnoreReason.TimestampOutOfBounds
             : IgnoreReason.None;
         if (reason == IgnoreReason.None)
         {
-            // The primary has got the endorsements for older drafts from others.
+            // A correct primary sends a draft only after the previous draft has enough endorsements.
             if (_drafts.Count > Options.Pipeline)
                 _drafts.RemoveAt(0);
             _drafts.Add(draft);
@@ -68,6 +76,7 @@ internal sealed class Endorser(ReplicaContext context, ReplicatedState state, Se
         if (state.TryCreateTrial(draft.Batch) is not { } trial)
             return;
         Report(ProtocolEventKind.TrialStarted, draft.Sequence, draft.Batch.Digest, batch: draft.Batch);
+        Raise(new ReplicaEvent.TrialStarted());
         worker.Start(trial);
     }
 
@@ -89,7 +98,8 @@ internal sealed class Endorser(ReplicaContext context, ReplicatedState state, Se
         if (executed.Batch.Outcome is not { } agreed)
             return;
         var accepted = agreed.Outcomes.Length;
-        if (agreed.FailsNext)
+        // No replica tries a built-in service's request, so a faulty primary can "prove" its failure, to no effect.
+        if (agreed.FailsNext && accepted < state.Endorsed.CountTried(executed.Batch))
             Emit(
                 Effect.Report(
                     ProtocolEventKind.NotAgreed,

@@ -1,12 +1,15 @@
 namespace OrleansPbft.Core;
 
-/// <summary>What the endorsements of one draft decide: how many of its requests are accepted, and whether the next fails.</summary>
+/// <summary>
+/// Says how many requests of a draft are accepted, and whether the next request fails. A draft is a batch that the
+/// replicas have tried before ordering, and an endorsement has one replica's signed digests of the outcomes.
+/// </summary>
 /// <remarks>
-/// <para>An outcome is accepted with f + 1 equal endorsements. One of those is correct, so a correct replica has computed
-/// the outcome from the agreed state.</para>
-/// <para>A request fails with 2f + 1 endorsements that agree on all requests before it, and of which no f + 1 agree on
-/// this one. Among them are f + 1 correct replicas that began the request in the same state. Had they all finished it
-/// alike, they would be such a group. So Byzantine replicas cannot fail a deterministic request.</para>
+/// <para>An outcome is accepted with f + 1 equal endorsements. One of the signers is correct, so a correct replica has
+/// computed the outcome from the agreed state.</para>
+/// <para>A request fails with 2f + 1 endorsements that agree on all earlier requests, and of which no f + 1 agree on
+/// this request. The signers include f + 1 correct replicas that began the request in the same state. Had those all
+/// finished it alike, f + 1 would agree. So Byzantine replicas cannot fail a deterministic request.</para>
 /// <para>Any 2f + 1 endorsements either accept the first request or fail it, so silent replicas cannot stall a draft.
 /// The model spec/spin/endorsement.pml checks these arguments.</para>
 /// </remarks>
@@ -40,11 +43,13 @@ internal sealed record Verdict(int Accepted, bool FailsNext, Endorsement[] Proof
         }
     }
 
-    /// <summary>Returns true if endorsements that agree on the first <paramref name="accepted"/> requests fail the next.</summary>
+    /// <summary>
+    /// Returns true if endorsements that agree on the first <paramref name="accepted"/> requests fail the next request.
+    /// </summary>
     public static bool ProvesFailure(ClusterSize cluster, IReadOnlyCollection<Endorsement> agreeing, int accepted) =>
         agreeing.Count >= NeededToFail(cluster) && FindAgreeing(cluster, agreeing, accepted + 1) is null;
 
-    /// <summary>2f + 1. This is no quorum: it need not intersect another set, but only have f + 1 correct replicas.</summary>
+    /// <summary>2f + 1, which includes f + 1 correct replicas. Unlike quorums, such sets need not intersect.</summary>
     public static int NeededToFail(ClusterSize cluster) => (2 * cluster.MaxFaulty) + 1;
 
     /// <summary>Finds f + 1 or more endorsements that have the same digest after so many requests.</summary>

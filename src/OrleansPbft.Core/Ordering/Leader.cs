@@ -24,7 +24,7 @@ internal sealed class Leader(ReplicaId self, ProtocolOptions options)
     private CongestionWindow _window = new(options);
     private DraftOrder _draftOrder = new();
     private EndorsedServices _services;
-    private Batch? _draft; // for _next. Nothing else is proposed until it has its outcome
+    private Batch? _draft; // the batch for _next while replicas try its calls; nothing else is proposed meanwhile
     private View _view;
     private Instant _viewBeganAt;
     private bool _leads;
@@ -49,8 +49,8 @@ internal sealed class Leader(ReplicaId self, ProtocolOptions options)
     /// <summary>How many requests wait to be proposed.</summary>
     public int Queued => _queue.Count;
 
-    /// <summary>How many proposals this replica has not executed yet.</summary>
-    public int Outstanding => _outstanding.Count;
+    /// <summary>How many proposals this replica has not executed yet. An open draft counts as a proposal.</summary>
+    public int Outstanding => _outstanding.Count + (_draft is null ? 0 : 1);
 
     /// <summary>Takes one input, and adds what must be done to <paramref name="output"/>, in order.</summary>
     public void Step(Instant now, in LeaderInput input, EffectBuffer output)
@@ -122,7 +122,7 @@ internal sealed class Leader(ReplicaId self, ProtocolOptions options)
         }
 
         Invariant.RequireAtMost(_queue.Count, _known.Count, "a request is queued at most once");
-        _load.SetIdle(_outstanding.Count == 0 && _draft is null && (_burst is null || _queue.Count == 0));
+        _load.SetIdle(Outstanding == 0 && (_burst is null || _queue.Count == 0));
     }
 
     private void Advance(Instant now)
@@ -178,12 +178,14 @@ internal sealed class Leader(ReplicaId self, ProtocolOptions options)
         _services = update.Services;
         if (_leads && update.Draft is { } draft && draft.Sequence == _next)
         {
-            // The draft of an earlier leader has requests that the replica sends again, and that must not be queued.
+            // A new leader takes over its predecessor's draft, because backups try only one draft for each slot. The
+            // replica sends the draft's requests again, and they must not enter a second batch.
             if (_draft is null)
             {
                 List<RequestId> drafted = [.. draft.Batch.Requests.Select(static request => request.Id)];
                 _queue.Drop(drafted, _known);
                 _known.UnionWith(drafted);
+                drafted.ForEach(_queue.AddInFlight);
             }
 
             _draft = draft.Batch;
@@ -349,7 +351,10 @@ internal sealed class Leader(ReplicaId self, ProtocolOptions options)
         output.Add(Effect.Broadcast(proposal));
     }
 
-    /// <summary>Has all replicas try a batch, our own included. They do so once they have executed the batches before it.</summary>
+    /// <summary>
+    /// Asks all replicas, our own included, to try the grain calls of the next batch (ADR 0063). The batch is proposed
+    /// once a <see cref="LeaderUpdate"/> brings its endorsed outcome.
+    /// </summary>
     private void SendDraft(ImmutableArray<Request> requests, EffectBuffer output)
     {
         _draft = Encode(_draftOrder.Sort(requests, _services));

@@ -84,8 +84,7 @@ internal sealed class RequestQueue
     /// </summary>
     public void Add(Request request, Instant now, bool goesFirst = false)
     {
-        if (!_byClient.TryGetValue(request.Id.Client, out var lane))
-            _byClient.Add(request.Id.Client, lane = new(request.Id.Client));
+        var lane = LaneOf(request.Id.Client);
         lane.Add(new(request, now), goesFirst);
         Count++;
         if (lane.HasTurn)
@@ -180,6 +179,9 @@ internal sealed class RequestQueue
         return request;
     }
 
+    /// <summary>Counts a request as in flight that an earlier leader has taken from its own queue.</summary>
+    public void AddInFlight(RequestId id) => LaneOf(id.Client).InFlight++;
+
     /// <summary>
     /// Notes that a taken request was executed. Until <paramref name="until"/>, its client counts in the computation of
     /// the shares even if it has no requests, because it will probably send another.
@@ -250,6 +252,13 @@ internal sealed class RequestQueue
     }
 
     private int ShareOf(Lane lane) => lane.PausedUntil is null ? Math.Min(Share, lane.MaxInFlight) : 0;
+
+    private Lane LaneOf(ClientId client)
+    {
+        if (!_byClient.TryGetValue(client, out var lane))
+            _byClient.Add(client, lane = new(client));
+        return lane;
+    }
 
     private void RemoveIdleLanes(Instant now)
     {

@@ -81,6 +81,9 @@ internal sealed class Pacemaker(ReplicaContext context) : ReplicaComponent(conte
 
     public void OnEquivocation() => _primaryEquivocated = true;
 
+    /// <inheritdoc cref="ViewTimers.OnTrialStarted"/>
+    public void OnTrialStarted() => _timers.OnTrialStarted(Now);
+
     /// <summary>
     /// Handles a SUSPECT. A final SUSPECT counts for ever. Any other SUSPECT counts for one lease, and only if its
     /// timestamp is recent.

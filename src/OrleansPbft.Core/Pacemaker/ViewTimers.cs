@@ -21,6 +21,7 @@ internal sealed class ViewTimers(ProtocolOptions options)
     private Instant _progressAt = LongAgo;
     private Instant _termBegan = LongAgo;
     private int _viewsWithoutProgress;
+    private bool _isTermExtended; // until the next batch is executed
 
     /// <summary>
     /// How long a request must have waited before a silent primary is suspected. If a tick is late by more than this
@@ -61,6 +62,7 @@ internal sealed class ViewTimers(ProtocolOptions options)
             _termBegan = now;
         _viewsWithoutProgress = 0;
         _progressAt = now;
+        _isTermExtended = false;
         _waitingSince = Instant.Never;
     }
 
@@ -71,6 +73,20 @@ internal sealed class ViewTimers(ProtocolOptions options)
         if (now >= _busyAt.Plus(options.PrimaryTerm))
             _termBegan = now;
         _busyAt = now;
+    }
+
+    /// <summary>
+    /// Notes that this replica begins to try the grain calls of the next batch. If that happens within the term, the
+    /// term lasts until the batch is executed.
+    /// </summary>
+    /// <remarks>
+    /// A new view discards the trial, so a call that takes longer than a term might otherwise never finish. A faulty
+    /// primary gains the time of one trial, after which the time-out for progress runs again.
+    /// </remarks>
+    public void OnTrialStarted(Instant now)
+    {
+        OnBusy(now);
+        _isTermExtended = now < TermEnds;
     }
 
     /// <summary>
@@ -102,7 +118,7 @@ internal sealed class ViewTimers(ProtocolOptions options)
             return SuspicionCause.PrimarySilent;
         if (now >= ProgressDue)
             return _viewsWithoutProgress == 0 ? SuspicionCause.NoProgress : SuspicionCause.NewViewOverdue;
-        return WasBusySince(TermEnds, now) ? SuspicionCause.TermEnded : SuspicionCause.None;
+        return !_isTermExtended && WasBusySince(TermEnds, now) ? SuspicionCause.TermEnded : SuspicionCause.None;
     }
 
     /// <summary>When the next time-out expires. Nothing expires unless this replica waits.</summary>

@@ -379,23 +379,11 @@ internal sealed class EnvelopeVerifier(
         reason = TryVerifyBatch(frame, digest, Proof.MacOrSignature, out var batch, out var isUnauthenticated);
         if (reason != RejectReason.None)
             return reason;
-        if (frame.Kind == MessageKind.Draft)
+        var decoded = new PrePrepare(view, sequence, batch!, frame.Replica, frame.Envelope)
         {
-            if (isUnauthenticated || batch!.Outcome is not null)
-                return RejectReason.BadRequestInBatch;
-            input = Input.Of(new Draft(view, sequence, batch, frame.Replica));
-            return RejectReason.None;
-        }
-
-        if (!BatchOutcome.IsProven(batch!, sequence, Limits, IsSignedByReplica))
-            return RejectReason.UnprovenOutcome;
-        input = Input.Of(
-            new PrePrepare(view, sequence, batch!, frame.Replica, frame.Envelope)
-            {
-                IsUnauthenticated = isUnauthenticated,
-            }
-        );
-        return RejectReason.None;
+            IsUnauthenticated = isUnauthenticated,
+        };
+        return ProposalValidator.Validate(frame.Kind, decoded, Limits, IsSignedByReplica, out input);
     }
 
     /// <summary>Returns true if a batch has no outcome, or its endorsements prove that outcome for this slot.</summary>
@@ -411,7 +399,8 @@ internal sealed class EnvelopeVerifier(
 
         // The replicas that accepted this batch may have relied on MACs that only they can check. If we required a
         // proof, a faulty client could keep us from ever fetching a committed batch. The digest is enough, because the
-        // state machine takes the batch only if f + 1 replicas have named that digest.
+        // state machine takes the batch only if f + 1 replicas have named that digest. One of them is correct, and has
+        // also verified the endorsements of the batch's outcome for this sequence number.
         reason = TryVerifyBatch(frame, digest, Proof.None, out var batch, out _);
         if (reason == RejectReason.None)
             input = Input.Of(new FetchedBatch(sequence, batch!, frame.Replica));

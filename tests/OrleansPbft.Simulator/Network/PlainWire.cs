@@ -172,18 +172,8 @@ internal sealed class PlainWire(ProtocolOptions options) : SimulatedWire
         reason = TryVerifyBatch(frame, digest, out var batch);
         if (reason != RejectReason.None)
             return reason;
-        if (frame.Kind == MessageKind.Draft)
-        {
-            if (batch!.Outcome is not null)
-                return RejectReason.BadRequestInBatch;
-            input = Input.Of(new Draft(view, sequence, batch, frame.Replica));
-            return RejectReason.None;
-        }
-
-        if (!BatchOutcome.IsProven(batch!, sequence, Limits, static (in _) => true))
-            return RejectReason.UnprovenOutcome;
-        input = Input.Of(new PrePrepare(view, sequence, batch!, frame.Replica, frame.Envelope));
-        return RejectReason.None;
+        var decoded = new PrePrepare(view, sequence, batch!, frame.Replica, frame.Envelope);
+        return ProposalValidator.Validate(frame.Kind, decoded, Limits, static (in _) => true, out input);
     }
 
     private RejectReason TryVerifyFetchedBatch(in EnvelopeFrame frame, out Input input)
