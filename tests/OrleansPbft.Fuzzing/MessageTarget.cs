@@ -98,6 +98,8 @@ internal sealed class MessageTarget : ITarget
         {
             var again = Forge.Body((ref WireWriter writer) => Write(ref writer, only), frame.Body.Length);
             Assert.True(frame.Body.Span.SequenceEqual(again), "The message has another encoding.");
+            if (only.PeerMessage is FetchedOutcomes fetched)
+                CompareOutcomes(fetched, frame.Payload);
         }
 
         return true;
@@ -131,6 +133,14 @@ internal sealed class MessageTarget : ITarget
             return;
         foreach (var result in results)
             _ = KeyValueResult.TryRead(result.Data, out _);
+    }
+
+    /// <summary>A replica parses a faulty peer's outcomes to tell its operator how they differ from its own.</summary>
+    private static void CompareOutcomes(FetchedOutcomes fetched, ReadOnlyMemory<byte> payload)
+    {
+        Assert.True(payload.Span.SequenceEqual(fetched.Payload.Span), "The outcomes have another encoding.");
+        if (fetched.Outcomes is [var first, ..])
+            Assert.NotEmpty(RequestOutcome.DescribeDifference(PeerMessages.RealOutcome, first));
     }
 
     private static void Write(ref WireWriter writer, Input input)
@@ -256,6 +266,12 @@ internal sealed class MessageTarget : ITarget
         IPeerMessage[] messages =
         [
             new PrePrepare(new(1), new(5), batch, R1),
+            new PrePrepare(new(1), new(5), PeerMessages.Endorsed(Keys, batch, "ab", failsNext: false, "ab ab"), R1),
+            new PrePrepare(new(1), new(5), PeerMessages.Endorsed(Keys, batch, "a", failsNext: true, "ab ac a"), R1),
+            new Draft(new(1), new(5), batch, R1),
+            PeerMessages.Endorsement(batch, "ab", sender: 1),
+            new FetchOutcomes(new(5), batch.Digest, R1),
+            new FetchedOutcomes(new(5), [PeerMessages.RealOutcome, default], R1),
             new Checkpoint(new(128), digest, R1),
             MacCluster.StatusOf(1),
             new HealthMessage(new(1), new(5), R1) { FlushMicroseconds = 1500 },

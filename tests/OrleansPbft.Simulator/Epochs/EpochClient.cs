@@ -125,6 +125,10 @@ internal sealed class EpochClient : IEnvelopeSink
             result => _run.Checker.Acknowledged(Configuration.Epoch, amount, ValueOf(result))
         );
 
+    /// <summary>Sends one operation in a request of its own.</summary>
+    public void Call(string service, byte[] operation, Action<OperationResult> done) =>
+        Begin([Address(service, operation)], done);
+
     /// <summary>
     /// Asks each replica once for the receipt of a ledger entry, independently of any pending call. Abandons the
     /// previous request for a receipt.

@@ -87,6 +87,15 @@ internal sealed record EpochPlan(ulong Seed, IReadOnlyList<EpochChange> Changes)
     public bool HasSlips { get; init; }
 
     /// <summary>
+    /// True if the cluster also has a <see cref="Endorsements.ScriptedService"/>, whose calls need endorsements.
+    /// Members then also crash in the middle of an epoch.
+    /// </summary>
+    public bool HasEndorsedCalls { get; init; }
+
+    /// <inheritdoc cref="ProtocolOptions.PrimaryTerm"/>
+    public TimeSpan PrimaryTerm { get; init; } = TimeSpan.FromSeconds(5);
+
+    /// <summary>
     /// The probability, in thousandths, that all members crash after an accepted command. Applies only with
     /// <see cref="HasSlips"/>.
     /// </summary>
@@ -150,8 +159,31 @@ internal sealed record EpochPlan(ulong Seed, IReadOnlyList<EpochChange> Changes)
         };
     }
 
+    /// <summary>Draws a plan with endorsed calls and liars. Consecutive seeds have 4, 5, 6 and 7 founders.</summary>
+    public static EpochPlan DrawEndorsed(ulong seed)
+    {
+        var random = new Prng(seed + 1);
+        var founders = MinMembers + (int)(seed % (MaxMembers - MinMembers + 1));
+        var resize = founders == MaxMembers ? EpochChange.RemoveMember : EpochChange.AddMember;
+        return Draw(seed) with
+        {
+            Founders = founders,
+            Changes =
+            [
+                random.Pick(EpochChange.RaiseOption, EpochChange.RenewKey, EpochChange.LoseDisk),
+                random.Pick(EpochChange.ReplaceMember, resize),
+            ],
+            HasEndorsedCalls = true,
+            HasLedger = seed % 5 == 1,
+            PrimaryTerm = TimeSpan.FromMilliseconds(random.Pick(200, 400, 1500)), // mostly shorter than a slow call
+            HasThief = false,
+            Byzantine = AllModes,
+        };
+    }
+
     public override string ToString() =>
         $"seed {Seed}: {Founders} founders; {string.Join(", ", Changes)}; {Network}{(HasThief ? "; stolen keys" : "")}{(HasLedger ? "; a ledger" : "")}"
         + (Byzantine.Count > 0 ? "; Byzantine members" : "")
+        + (HasEndorsedCalls ? $"; endorsed calls, with terms of {PrimaryTerm.TotalMilliseconds} ms" : "")
         + (HasSlips ? $"; slips, with {CrashOfAllPerMille}‰ crashes of all" : "");
 }

@@ -1,3 +1,5 @@
+using OrleansPbft.Simulator.Endorsements;
+
 namespace OrleansPbft.Simulator.Epochs;
 
 /// <summary>The cases that runs with epochs count, to show that the checks had something to check.</summary>
@@ -111,10 +113,18 @@ internal sealed class EpochReport
 
     public void Count(Slip slip, long times = 1) => Slips[slip] = Slips.GetValueOrDefault(slip) + times;
 
+    /// <summary>How often each case of endorsed calls has occurred. Cases that have not occurred are absent.</summary>
+    public SortedDictionary<EndorsementWitness, long> Endorsements { get; } = [];
+
+    public void Count(EndorsementWitness witness, long times = 1) =>
+        Endorsements[witness] = Endorsements.GetValueOrDefault(witness) + times;
+
     public void Add(EpochReport run)
     {
         foreach (var (slip, times) in run.Slips)
             Count(slip, times);
+        foreach (var (witness, times) in run.Endorsements)
+            Count(witness, times);
         foreach (var witness in Enum.GetValues<EpochWitness>())
             Count(witness, run[witness]);
         TraceHash += run.TraceHash;
@@ -122,5 +132,6 @@ internal sealed class EpochReport
 
     public override string ToString() =>
         $"trace {TraceHash:x16}\n"
-        + string.Join('\n', Enum.GetValues<EpochWitness>().Select(one => $"  {one, -27} {this[one], 8}"));
+        + string.Join('\n', Enum.GetValues<EpochWitness>().Select(one => $"  {one, -27} {this[one], 8}"))
+        + string.Concat(Endorsements.Select(static count => $"\n  {count.Key, -27} {count.Value, 8}"));
 }

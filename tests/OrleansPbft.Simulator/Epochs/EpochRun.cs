@@ -3,6 +3,7 @@ using OrleansPbft.Node;
 using OrleansPbft.Security;
 using OrleansPbft.Services;
 using OrleansPbft.Simulator.Cluster;
+using OrleansPbft.Simulator.Endorsements;
 using OrleansPbft.Simulator.Network;
 using OrleansPbft.Storage;
 
@@ -47,6 +48,7 @@ internal sealed class EpochRun : Observer, IDisposable
         Options = OptionsWith(plan.CheckpointInterval ?? Random.Pick(1, 4, 8, 16), plan.Founders) with
         {
             LedgerMiB = plan.HasLedger ? 1 : 0,
+            PrimaryTerm = plan.PrimaryTerm,
         };
         Checker = new(Found(), Time, Report);
         Ledger = plan.HasLedger ? new(Checker, Report) : null;
@@ -55,6 +57,7 @@ internal sealed class EpochRun : Observer, IDisposable
         (_reader, _admin) = (new(this, "the reader") { UsesMacs = true }, new(this, "the administrators"));
         (Administrators, Faulty) = (new(this, _admin), new(this, censored: _writers[1].Id));
         Careless = plan.HasSlips ? new(this) : null;
+        Callers = plan.HasEndorsedCalls ? new(this) : null;
     }
 
     /// <summary>Gets certificates, from the given epoch on.</summary>
@@ -84,6 +87,9 @@ internal sealed class EpochRun : Observer, IDisposable
     /// <summary>The administrator who makes mistakes; null if the plan has none.</summary>
     public CarelessAdministrator? Careless { get; }
 
+    /// <summary>The clients whose calls need endorsements; null if the plan has none.</summary>
+    public ScriptedCallers? Callers { get; }
+
     public FaultyMembers Faulty { get; }
 
     public EpochReport Report { get; } = new();
@@ -111,7 +117,7 @@ internal sealed class EpochRun : Observer, IDisposable
     private long Epoch => Checker.History.Current.Epoch;
 
     private IEnumerable<EpochClient> Clients =>
-        [.. _writers, _reader, _admin, .. Careless is null ? [] : new[] { Careless.Client }];
+        [.. _writers, _reader, _admin, .. Careless is null ? [] : new[] { Careless.Client }, .. Callers?.Clients ?? []];
 
     /// <exception cref="SimulationFailedException">A property is broken.</exception>
     public static EpochReport Execute(EpochPlan plan)
@@ -134,9 +140,9 @@ internal sealed class EpochRun : Observer, IDisposable
     }
 
     /// <summary>Makes a replica's ledger, in which the first writer may erase. Null if the cluster keeps none.</summary>
-    public LedgerService? CreateLedger(ClusterConfiguration epoch, IStateMachine counter) =>
+    public LedgerService? CreateLedger(ClusterConfiguration epoch, IStateMachine[] services) =>
         Plan.HasLedger
-            ? new(epoch.Options, epoch.AllServices.Split(','), [counter], authority: [_writers[0].Id])
+            ? new(epoch.Options, epoch.AllServices.Split(','), services, authority: [_writers[0].Id])
             {
                 Retention = LedgerBytes,
             }
@@ -272,6 +278,21 @@ internal sealed class EpochRun : Observer, IDisposable
 
     public void CrashAll() => _members.ForEach(static one => one.Crash());
 
+    /// <summary>Runs events until a condition holds. Returns false if that takes too long.</summary>
+    public bool RunUntil(Func<bool> isDone)
+    {
+        for (var end = Time.Now.Plus(Limit); Time.Now < end && !isDone(); )
+        {
+            var next = Time.Now.Plus(TimeSpan.FromMilliseconds(10));
+            while (Time.RunNext(next))
+            {
+                // The condition costs too much to ask after each event.
+            }
+        }
+
+        return isDone();
+    }
+
     public void Dispose() => Keys.Dispose();
 
     private static ProtocolOptions OptionsWith(int interval, int founders) =>
@@ -296,7 +317,7 @@ internal sealed class EpochRun : Observer, IDisposable
         Member[] founders = [.. Enumerable.Range(0, Plan.Founders).Select(_ => AddMember().Entry)];
         var founding = ClusterConfiguration.Found(
             founders,
-            nameof(Counter),
+            Plan.HasEndorsedCalls ? $"{nameof(Counter)},{ScriptedService.ServiceName}" : nameof(Counter),
             Options,
             clients: [],
             ClusterConfiguration.BuiltInProgram
@@ -332,6 +353,8 @@ internal sealed class EpochRun : Observer, IDisposable
         if (Careless is not null)
             Every(TimeSpan.FromMilliseconds(20), Careless.Poll);
         Every(TimeSpan.FromMilliseconds(500), () => _members.ForEach(Faulty.Redraw));
+        if (Callers is not null)
+            Every(TimeSpan.FromMilliseconds(60), () => CallAndCrash(Callers));
         _reader.StaysBehind = true;
         RunUntil(() => Administrators.IsDone);
         // The last handover has faults, too. It ends with the deletion of the old journal.
@@ -350,6 +373,7 @@ internal sealed class EpochRun : Observer, IDisposable
         Checker.Require(RunUntil(HasSettled), $"Liveness: not all members reach the value {Checker.Value}.");
         _members.ForEach(one => Faulty.Set(one, isFaulty: true)); // the last call must succeed despite the faults
         RequireProgress();
+        Callers?.RequireProgress();
     }
 
     private void RequireProgress()
@@ -358,18 +382,13 @@ internal sealed class EpochRun : Observer, IDisposable
         Checker.Require(RunUntil(() => !_writers[1].IsBusy), "Liveness: the last epoch executes nothing.");
     }
 
-    private bool RunUntil(Func<bool> isDone)
+    private void CallAndCrash(ScriptedCallers callers)
     {
-        for (var end = Time.Now.Plus(Limit); Time.Now < end && !isDone(); )
-        {
-            var next = Time.Now.Plus(TimeSpan.FromMilliseconds(10));
-            while (Time.RunNext(next))
-            {
-                // The condition costs too much to ask after each event.
-            }
-        }
-
-        return isDone();
+        if (IsHealed)
+            return;
+        callers.CallAtRandom();
+        if (Random.Chance(40))
+            Random.Pick([.. _members]).Crash();
     }
 
     private bool HasSettled() =>
@@ -378,7 +397,10 @@ internal sealed class EpochRun : Observer, IDisposable
                 ? one
                     is { Standing: MemberStanding.Removed, IsSafeToStop: true }
                         or { Standing: MemberStanding.Joining }
-                : one.Replica is { } replica && replica.Epoch == Epoch && replica.Value == Checker.Value
+                : one.Replica is { } replica
+                    && replica.Epoch == Epoch
+                    && replica.Value == Checker.Value
+                    && replica.Trials?.Service.HashInHeader == Callers?.Checker.Hash
         );
 
     private void Write(EpochClient writer)

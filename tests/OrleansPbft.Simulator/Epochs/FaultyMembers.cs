@@ -59,7 +59,11 @@ internal sealed class FaultyMembers(EpochRun run, ClientId censored)
     /// <summary>Gives a member's replica a fault, or clears it. It does nothing unless the member is Byzantine.</summary>
     public void Set(SimulatedSilo member, bool isFaulty)
     {
-        if (member.Replica is { } replica && run.Plan.Byzantine.Count > 0 && Contains(replica.Epoch, member))
+        if (member.Replica is not { } replica || run.Plan.Byzantine.Count == 0 || !Contains(replica.Epoch, member))
+            return;
+        if (isFaulty && run.Plan.HasEndorsedCalls && run.Random.Chance(750))
+            replica.LieAboutOutcomes();
+        else
             replica.Fault = isFaulty ? Draw() : null;
     }
 

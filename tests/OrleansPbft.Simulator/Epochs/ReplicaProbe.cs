@@ -3,6 +3,7 @@ using OrleansPbft.Node;
 using OrleansPbft.Security;
 using OrleansPbft.Services;
 using OrleansPbft.Simulator.Cluster;
+using OrleansPbft.Simulator.Endorsements;
 using OrleansPbft.Simulator.Storage;
 using OrleansPbft.Storage;
 
@@ -26,8 +27,10 @@ internal sealed class ReplicaProbe : IEnvelopeSink, ILoopObserver
             run.Checker.Applied(Epoch, context, operation)
         );
         Configuration = new(cluster.Configuration!, clients: null);
-        _ledger = run.CreateLedger(cluster.Configuration!, service);
-        Services = _ledger is null ? [service, Configuration] : [service, _ledger, Configuration];
+        Trials = run.Callers is { } callers ? new(run, silo, this, callers.Checker) : null;
+        IStateMachine[] services = Trials is null ? [service] : [service, Trials.Service];
+        _ledger = run.CreateLedger(cluster.Configuration!, services);
+        Services = _ledger is null ? [.. services, Configuration] : [.. services, _ledger, Configuration];
         Key = cluster.KeyOf(Id).PublicKey;
     }
 
@@ -44,6 +47,9 @@ internal sealed class ReplicaProbe : IEnvelopeSink, ILoopObserver
 
     public ConfigurationService Configuration { get; }
 
+    /// <summary>Runs the calls that need endorsements; null if the plan has none.</summary>
+    public ScriptedHost? Trials { get; }
+
     public ReplicaHost Host { get; set; } = null!; // Host and Machine are set when the replica is created
 
     public Replica Machine { get; private set; } = null!;
@@ -59,6 +65,7 @@ internal sealed class ReplicaProbe : IEnvelopeSink, ILoopObserver
         {
             (field, _countedActs) = (value, 0);
             Host.SetFault(value);
+            Trials?.Forges = false;
         }
     }
 
@@ -98,6 +105,17 @@ internal sealed class ReplicaProbe : IEnvelopeSink, ILoopObserver
                 HasJournal(disk, epoch),
                 $"Handover: {_silo.Name} has deleted the journal of epoch {epoch} before it had a later state."
             );
+    }
+
+    /// <summary>Makes the replica an <see cref="EndorsementLiar"/>, until <see cref="Fault"/> is set.</summary>
+    public void LieAboutOutcomes()
+    {
+        Fault = null;
+        Trials!.Forges = _run.Random.Chance(400);
+        var context = new BehaviourContext(Id, _cluster.Membership.Cluster, SignerOf(Id), _run.Random.Fork());
+        Host.Wire.Faults!.Set(new EndorsementLiar(context, _cluster.Verifier.Limits, SignerOf, _run.Report));
+
+        FaultSigner SignerOf(ReplicaId sender) => new(_cluster.Membership.Id, sender, _run.Keys[Key]);
     }
 
     /// <summary>Receives an envelope of any epoch, from a peer or else from a client.</summary>
@@ -142,6 +160,18 @@ internal sealed class ReplicaProbe : IEnvelopeSink, ILoopObserver
             _run.Report.Count(EpochWitness.MacsOfPeersVerified);
     }
 
+    void ILoopObserver.OnRejected(int origin, RejectReason reason)
+    {
+        if (reason != RejectReason.UnprovenOutcome)
+            return;
+        var sender = _run.MemberOf(File.Current, new(origin));
+        _run.Checker.Require(
+            _run.Faulty.Contains(Epoch, sender),
+            $"Accusation: the correct {sender.Name} has sent a proposal whose outcome is not proven."
+        );
+        _run.Report.Count(EndorsementWitness.UnprovenProposalsRejected);
+    }
+
     void ILoopObserver.OnDropped(DropReason reason)
     {
         if (reason == DropReason.Crashed)
@@ -151,6 +181,7 @@ internal sealed class ReplicaProbe : IEnvelopeSink, ILoopObserver
     void ILoopObserver.OnStepped(Instant now, in Arrival arrival, ReadOnlySpan<Effect> effects)
     {
         _run.Ledger?.Stepped(Epoch, _ledger!);
+        Trials?.OnStepped(arrival.Input, effects);
         _run.Plan.Observer?.OnStepped(this, arrival.Input, effects);
         NoteState();
         foreach (ref readonly var effect in effects)

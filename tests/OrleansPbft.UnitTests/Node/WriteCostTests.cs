@@ -78,7 +78,7 @@ public sealed class WriteCostTests(ITestOutputHelper output) : IDisposable
         // The counts are per replica. Each changed row is hashed in its old and its new form, and is stored a second
         // time in the change set.
         Assert.Equal(
-            (1152, 138_368, 142_593), // rows hashed, their bytes, and bytes stored
+            (1152, 138_368, 142_657), // rows hashed, their bytes, and bytes stored
             (
                 (LtHash.HashedByThisThread.Elements - hashed.Elements) / 4,
                 (LtHash.HashedByThisThread.Bytes - hashed.Bytes) / 4,

@@ -12,6 +12,11 @@ internal static class PeerMessages
 {
     public static readonly Digest StateDigest = Digest.Of("state"u8);
 
+    /// <summary>An encoded <see cref="RequestOutcome"/> that has the result "r", and sets the row "k" to "v".</summary>
+    public static readonly byte[] RealOutcome = Convert.FromHexString(
+        "0a01000000000100000072" + "000100" + "016b00020176"
+    );
+
     /// <summary>A CHECKPOINT with the envelope that its sender authenticates.</summary>
     public static Checkpoint Checkpoint(TestKeys cluster, int sender, long sequence = 128, Digest? digest = null)
     {
@@ -65,24 +70,32 @@ internal static class PeerMessages
             Envelope = cluster.Signer(one.Sender).Sign(one),
         };
 
+    /// <summary>Stand-ins for the outcomes of requests: one for each letter. "-" gives none.</summary>
+    public static ImmutableArray<ReadOnlyMemory<byte>> Outcomes(string letters) =>
+        [.. letters.Trim('-').Select(static letter => Bytes($"{letter}"))];
+
+    /// <summary>An ENDORSEMENT of such <see cref="Outcomes"/>, for sequence number 5 and a base of zero.</summary>
+    public static Endorsement Endorsement(Batch draft, string letters, int sender)
+    {
+        var outcomes = Outcomes(letters);
+        var chain = outcomes.Select((_, index) => BatchOutcome.ChainOf(Digest.Zero, outcomes[..(index + 1)]));
+        return new(new(5), draft.Digest, Digest.Zero, [.. chain], new(sender));
+    }
+
+    /// <summary>Adds <see cref="Outcomes"/> and signed endorsements to a draft, whether or not those prove them.</summary>
+    /// <param name="endorsed">The letters that replicas 0, 1 and so on have endorsed, separated by spaces.</param>
+    public static Batch Endorsed(TestKeys cluster, Batch draft, string accepted, bool failsNext, string endorsed)
+    {
+        var proof = endorsed
+            .Split(' ')
+            .Select((letters, sender) => cluster.Signer(new(sender)).Sign(Endorsement(draft, letters, sender)));
+        return BatchEncoding.Encode(draft, new(Digest.Zero, Outcomes(accepted), failsNext, [.. proof]));
+    }
+
     /// <summary>The message that an input has.</summary>
     public static IPeerMessage Of(Input input) =>
-        input.Kind switch
-        {
-            InputKind.PrePrepare => input.PrePrepare,
-            InputKind.Checkpoint => input.Checkpoint,
-            InputKind.StableCheckpoint => input.StableCheckpoint,
-            InputKind.Status => input.Status,
-            InputKind.Health => input.Health,
-            InputKind.Suspect => input.Suspect,
-            InputKind.ViewChange => input.ViewChange,
-            InputKind.NewView => input.NewView,
-            InputKind.FetchBatch => input.FetchBatch,
-            InputKind.Batch => input.Batch,
-            InputKind.FetchChunks => input.FetchChunks,
-            InputKind.Chunks => input.Chunks,
-            _ => throw new InvalidOperationException($"{input.Kind} is no message of a replica to its peers."),
-        };
+        input.PeerMessage
+        ?? throw new InvalidOperationException($"{input.Kind} is no message of a replica to its peers.");
 
     /// <summary>The encoded id of a range, valid or not.</summary>
     public static byte[] IdBytes(long sequence, byte content = 0)

@@ -151,7 +151,7 @@ public sealed class StateChunkTests
             .. U32(index.Length),
             .. Blake(index),
             2,
-            .. Table(""u8, 1, session.Length, new byte[32]),
+            .. Table(""u8, 1, session.Length, new byte[64]),
             .. Table("KeyValueStore/1"u8, 2, a.Length + b.Length, I64(2)),
         ];
         var configuration = Convert.FromHexString(donor.State.Configuration.ToHex());

@@ -1,0 +1,157 @@
+namespace OrleansPbft.Core.Tests;
+
+/// <summary>Which drafts a replica tries, and what it does with the outcome that is ordered.</summary>
+public sealed class EndorserTests : DraftTestBase
+{
+    private readonly ReplicaUnderTest _backup = NewReplica();
+
+    [Fact]
+    public void A_draft_is_tried_on_the_state_just_before_its_slot()
+    {
+        var first = ProposalOf(Try(DraftOf(1, Call(1)), self: 2));
+        _backup.Step(DraftOf(2, Call(2)));
+        Assert.Empty(_backup.Events(ProtocolEventKind.TrialStarted));
+
+        _backup.Execute(first);
+
+        Assert.Equal(first.Batch.Outcome!.Chain, Assert.Single(_backup.Sent<Endorsement>(to: 0)).Base);
+    }
+
+    [Fact]
+    public void Only_a_timely_draft_of_the_current_primary_is_tried()
+    {
+        var draft = DraftOf(1, Call());
+
+        _backup.StepAll(
+            draft with
+            {
+                Sender = new(2),
+            },
+            draft with
+            {
+                View = new(4),
+            },
+            draft with
+            {
+                Sequence = new(17),
+            },
+            draft with
+            {
+                Batch = Make.Batch(Make.Noon.Plus(TimeSpan.FromMinutes(-1)), Call()),
+            },
+            DraftOf(1, Make.Ping(), Call())
+        );
+
+        Assert.Equal(
+            [
+                IgnoreReason.WrongSender,
+                IgnoreReason.OtherView,
+                IgnoreReason.AboveWindow,
+                IgnoreReason.TimestampOutOfBounds,
+                IgnoreReason.NotWanted,
+            ],
+            _backup.Ignored
+        );
+        Assert.Empty(_backup.Events(ProtocolEventKind.TrialStarted));
+    }
+
+    [Fact]
+    public void A_primary_that_was_paused_still_tries_its_own_draft()
+    {
+        var primary = NewReplica(self: 0);
+        primary.Now = Make.Noon.Plus(TimeSpan.FromMinutes(1));
+
+        primary.Step(DraftOf(1, Call()));
+
+        Assert.Single(primary.Sent<Endorsement>(to: 0));
+    }
+
+    [Fact]
+    public void A_primary_gets_one_trial_for_each_slot()
+    {
+        _backup.StepAll(Enumerable.Range(1, 20).Select(static number => DraftOf(1, Call(number))));
+
+        Assert.Single(_backup.Events(ProtocolEventKind.TrialStarted));
+    }
+
+    [Fact]
+    public void A_repeated_draft_is_answered_again()
+    {
+        _backup.StepAll(DraftOf(1, Call()), DraftOf(1, Call()));
+
+        Assert.Equal(2, _backup.Sent<Endorsement>(to: 0).Count());
+    }
+
+    [Fact]
+    public void A_request_that_a_draft_repeats_runs_once() =>
+        Assert.Equal(
+            [false, true],
+            Try(DraftOf(1, Call(), Call()), self: 1).Outcomes.Select(static outcome => outcome.IsEmpty)
+        );
+
+    [Fact]
+    public void A_trial_that_a_state_transfer_interrupts_is_not_endorsed()
+    {
+        var trials = new SlowTrials();
+        var replica = NewReplica(self: 0, trials: trials);
+        replica.Step(DraftOf(1, Call()));
+
+        LeaveBehind(replica);
+        trials.Finish(replica);
+
+        Assert.Empty(replica.Sent<Endorsement>(to: 0));
+    }
+
+    [Fact]
+    public void A_replica_that_is_outvoted_applies_the_agreed_outcome()
+    {
+        var outvoted = NewReplica(self: 2, noise: 1);
+        outvoted.Step(DraftOf(1, Call()));
+        var proposal = ProposalOf(Try(DraftOf(1, Call()), self: 3));
+
+        outvoted.Execute(proposal);
+        _backup.Execute(proposal);
+
+        Assert.Single(outvoted.Events(ProtocolEventKind.Outvoted));
+        Assert.Equal(_backup.Replies.Single().Results.ToArray(), outvoted.Replies.Single().Results.ToArray());
+        Assert.Equal(_backup.State.ComputeDigest(), outvoted.State.ComputeDigest());
+    }
+
+    [Fact]
+    public void Only_the_request_after_the_accepted_outcomes_fails()
+    {
+        var trial = Try(DraftOf(1, Call(1), Call(2), Call(3)), self: 2);
+
+        _backup.Execute(ProposalOf(trial with { Requests = trial.Requests[..1] }, failsNext: true));
+
+        Assert.Equal([OperationStatus.Done, OperationStatus.NotAgreed], _backup.Replies.Select(StatusOf));
+        Assert.Equal([Call(3).Id], _backup.State.Deferred);
+    }
+
+    [Fact]
+    public void A_primary_cannot_fail_a_request_of_a_built_in_service()
+    {
+        var builtIn = new Request(Make.Id(2), [ServiceAddress.Add(Make.Bytes("put"), 0, 2)], Make.Bytes("built in"));
+
+        _backup.Execute(ProposalOf(Try(DraftOf(1, Call(), builtIn), self: 2), failsNext: true));
+
+        Assert.Equal([OperationStatus.Done, OperationStatus.Done], _backup.Replies.Select(StatusOf));
+        Assert.Empty(_backup.Events(ProtocolEventKind.NotAgreed));
+    }
+
+    [Fact]
+    public void An_outcome_of_another_state_is_not_applied()
+    {
+        _backup.Execute(ProposalOf(Try(DraftOf(1, Call(1)), self: 2)));
+
+        _backup.Execute(Make.PrePrepare(2, ProposalOf(Try(DraftOf(1, Call(2)), self: 2)).Batch));
+
+        Assert.Empty(_backup.Replies);
+    }
+
+    private static OperationStatus StatusOf(Reply reply)
+    {
+        Assert.True(OperationResults.TryRead(reply.Results, out var results));
+        return Assert.Single(results).Status;
+    }
+}

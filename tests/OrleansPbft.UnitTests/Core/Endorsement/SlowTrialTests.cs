@@ -1,0 +1,82 @@
+namespace OrleansPbft.Core.Tests;
+
+/// <summary>A slow call does not depose a correct primary, and trials do not keep a faulty primary in office.</summary>
+public sealed class SlowTrialTests : DraftTestBase
+{
+    private readonly SlowTrials _trials = new();
+    private readonly ReplicaUnderTest _backup;
+
+    public SlowTrialTests()
+    {
+        _backup = NewReplica(trials: _trials);
+        _backup.Step(Call(client: 9)); // this request waits throughout each test
+    }
+
+    private IEnumerable<SuspicionCause> Suspicions =>
+        _backup.Events(ProtocolEventKind.Suspected).Select(static suspected => suspected.SuspicionCause);
+
+    [Fact]
+    public void A_trial_may_outlast_the_time_outs_and_the_term()
+    {
+        _backup.Step(DraftOf(1, Call()));
+
+        _backup.Tick(2 * _backup.Options.PrimaryTerm);
+        Assert.Empty(Suspicions);
+        _trials.Finish(_backup);
+        Assert.Empty(Suspicions);
+
+        _backup.Execute(ProposalOf(LastTrialOf(_backup)));
+        Assert.Equal([SuspicionCause.TermEnded], Suspicions);
+    }
+
+    [Fact]
+    public void A_trial_that_begins_after_the_term_does_not_extend_it()
+    {
+        _backup.StepAll(DraftOf(1, Call(1)), DraftOf(2, Call(2)));
+        _backup.Tick(2 * _backup.Options.PrimaryTerm);
+        _trials.Finish(_backup);
+        _backup.Execute(ProposalOf(LastTrialOf(_backup)));
+        Assert.Single(_backup.Events(ProtocolEventKind.TrialStarted));
+
+        _backup.Tick(_backup.Options.RequestTimeout);
+
+        Assert.NotEmpty(_backup.Broadcast<Suspect>());
+    }
+
+    [Fact]
+    public void A_primary_that_proposes_nothing_after_a_trial_is_suspected()
+    {
+        _backup.Step(DraftOf(1, Call()));
+        _trials.Finish(_backup);
+
+        _backup.Tick(_backup.Options.RequestTimeout);
+
+        Assert.Equal([SuspicionCause.NoProgress], Suspicions);
+    }
+
+    [Fact]
+    public void A_primary_that_proposes_a_call_without_an_outcome_censors_it_for_one_term()
+    {
+        for (var second = 1; second <= _backup.Options.PrimaryTerm.TotalSeconds; second++)
+        {
+            _backup.Execute(Make.PrePrepare(second, Call(client: 9)));
+            Assert.Empty(_backup.Replies);
+            _backup.Tick(TimeSpan.FromSeconds(1));
+        }
+
+        Assert.Equal(1, _backup.Replica.Pending);
+        Assert.Equal([SuspicionCause.TermEnded], Suspicions);
+    }
+
+    [Theory]
+    [InlineData(60, true)]
+    [InlineData(-60, false)]
+    public void An_endorsed_batch_may_be_old_but_not_of_the_future(int ageInSeconds, bool getsVote)
+    {
+        _backup.Step(Input.WallClock(Make.Noon.Plus(TimeSpan.FromSeconds(ageInSeconds))));
+
+        _backup.Step(ProposalOf(Try(DraftOf(1, Call()), self: 2)));
+
+        Assert.Equal(getsVote, _backup.Votes.Any());
+    }
+}
