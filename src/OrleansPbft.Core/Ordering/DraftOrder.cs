@@ -31,7 +31,7 @@ internal sealed class DraftOrder
             ),
         ];
 
-    /// <summary>Notes the first request of a batch that was tried but not accepted, if there is such a request.</summary>
+    /// <summary>Notes the first request of a batch that was tried but not accepted, if any.</summary>
     public void OnEndorsed(Batch batch, EndorsedServices services)
     {
         if (

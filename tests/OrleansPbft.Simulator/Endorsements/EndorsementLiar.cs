@@ -60,7 +60,7 @@ internal sealed class EndorsementLiar(
         };
     }
 
-    /// <summary>Changes the last byte of each outcome. That byte belongs to a row, so the outcome stays readable.</summary>
+    /// <summary>Changes the last byte of each outcome. The outcome stays readable.</summary>
     private static ImmutableArray<ReadOnlyMemory<byte>> Corrupt(ImmutableArray<ReadOnlyMemory<byte>> outcomes) =>
         [
             .. outcomes.Select(static outcome =>

@@ -2,8 +2,8 @@ using OrleansPbft.Simulator.Epochs;
 
 namespace OrleansPbft.Simulator.Endorsements;
 
-/// <summary>Checks the three promises of ADR 0063 about safety, for the calls of a <see cref="ScriptedService"/>.</summary>
-/// <remarks>It reads no endorsement. It compares what replicas execute with what correct replicas have computed.</remarks>
+/// <summary>Checks the safety promises of ADR 0063 for the calls of a <see cref="ScriptedService"/>.</summary>
+/// <remarks>It compares what replicas execute with what correct replicas have computed.</remarks>
 internal sealed class OutcomeChecker(EpochChecker epochs, EpochReport report)
 {
     // The hashes that correct replicas have computed. Null stands for a replica that could not finish the call.
@@ -21,7 +21,7 @@ internal sealed class OutcomeChecker(EpochChecker epochs, EpochReport report)
         _tried[(call, sequence, before)].Add(after);
     }
 
-    /// <summary>Checks a call that a replica has executed. A <paramref name="hash"/> of null means not agreed.</summary>
+    /// <summary>Checks a call that a replica has executed. A hash of null means not agreed.</summary>
     public void Settled(ScriptedCall call, SequenceNumber sequence, long? hash)
     {
         if (!_settled.TryAdd(call, (sequence, hash)))

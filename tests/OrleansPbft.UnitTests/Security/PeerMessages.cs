@@ -82,7 +82,7 @@ internal static class PeerMessages
         return new(new(5), draft.Digest, Digest.Zero, [.. chain], new(sender));
     }
 
-    /// <summary>Adds <see cref="Outcomes"/> and signed endorsements to a draft, whether or not those prove them.</summary>
+    /// <summary>Adds <see cref="Outcomes"/> and signed endorsements to a draft, valid as proof or not.</summary>
     /// <param name="endorsed">The letters that replicas 0, 1 and so on have endorsed, separated by spaces.</param>
     public static Batch Endorsed(TestKeys cluster, Batch draft, string accepted, bool failsNext, string endorsed)
     {

@@ -134,7 +134,7 @@ public sealed class WorkTests
     public void A_batch_does_not_begin_once_the_changes_before_it_weigh_too_much()
     {
         var backup = new ReplicaUnderTest(
-            configure: static o => o with { MaxChangedWeight = 8_000 },
+            configure: static o => o with { MaxChangedWeight = 10_000 }, // the limit within a batch is not reached
             secondService: new CountedService(bytesOfWrite: 10_000)
         ).WithFirstBatch();
         backup.Execute(Make.PrePrepare(2, [Expensive(1, "steps")]));

@@ -37,7 +37,7 @@ public abstract class DraftTestBase
             BatchEncoding.Encode(trial.Draft, new(trial.Endorsement.Base, trial.Outcomes, failsNext, []))
         );
 
-    /// <summary>Shows a replica a certified checkpoint that it cannot reach, so that it begins to fetch the state.</summary>
+    /// <summary>Shows a replica a certified checkpoint that it cannot reach, so that it fetches the state.</summary>
     private protected static void LeaveBehind(ReplicaUnderTest replica)
     {
         var digest = Make.Digest("a later state");

@@ -7,6 +7,7 @@ namespace OrleansPbft.Simulator.Tests;
 /// Runs with calls that differ between replicas, are slow or hang, together with liars, crashes, view changes and
 /// epochs. Each run checks the promises of ADR 0063 by itself.
 /// </summary>
+/// <remarks>If a change of the product makes the fixed seeds miss one of their cases, choose other seeds.</remarks>
 public sealed class EndorsementSweepTests(ITestOutputHelper output)
 {
     private const int SeedsByDefault = 40;
