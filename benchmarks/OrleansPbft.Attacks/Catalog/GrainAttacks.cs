@@ -9,7 +9,8 @@ namespace OrleansPbft.Attacks;
 internal static class GrainAttacks
 {
     private const int Archives = 4000;
-    private const int LargeChars = 8_000_000;
+    private const int LargeChars = 6_000_000;
+    private const int CharsPerWrite = 600_000; // nearly all that one call may change
     private const int NamedClients = 1000;
 
     private static readonly string[] Sources = [$"{nameof(Archive)}/{GrainRecord.Fields}"];
@@ -25,6 +26,12 @@ internal static class GrainAttacks
         {
             InFlight = 4,
         },
+        Differing("Method/differ", "full requests on which the replicas differ"),
+        Differing("Method/differ-singly", "single calls on which the replicas differ, 16 at a time") with
+        {
+            OperationsPerRequest = 1,
+            InFlight = 16,
+        },
         Of("Method/write", "scattered entries of a dictionary", static _ =>
             Call<Shelf>("full", nameof(IShelf.Write), RandomItem(), 10_000)
         ),
@@ -37,8 +44,11 @@ internal static class GrainAttacks
                 ? Call<Shelf>("cleared", nameof(IShelf.Write), 0, 40)
                 : Call<Shelf>("cleared", nameof(IShelf.Clear))
         ),
-        Of("Method/large", "rewrites a state of 4 MB", static _ =>
-            Call<Archive>("rewritten", nameof(IArchive.SetText), LargeChars / 2)
+        Of("Method/large", "rewrites a state of 600 KB", static _ =>
+            Call<Archive>("rewritten", nameof(IArchive.SetText), CharsPerWrite)
+        ),
+        Of("Method/append", "changes one byte of a state of 6 MB", static _ =>
+            Call<Archive>("large", nameof(IArchive.Append), 1)
         ),
         Of("Method/ids", "new call ids", static _ =>
             Call<Shelf>("ids", nameof(IShelf.Increment)) with
@@ -70,9 +80,9 @@ internal static class GrainAttacks
                 GrainCall.ListKeys(nameof(Archive), "998", limit: 2)
             )
             .OrderedAndRead(),
-        .. Of("Exists", "a state of 8 MB", static _ => GrainCall.Exists(nameof(Archive), "large")).OrderedAndRead(),
+        .. Of("Exists", "a state of 6 MB", static _ => GrainCall.Exists(nameof(Archive), "large")).OrderedAndRead(),
         .. (
-            Of("GetState", "a state of 8 MB, which fits no reply", static _ =>
+            Of("GetState", "a state of 6 MB, which fits no reply", static _ =>
                 GrainCall.GetState(nameof(Archive), "large")
             ) with
             {
@@ -95,11 +105,11 @@ internal static class GrainAttacks
             "full pages without a wanted change",
             PrepareChangesAsync
         ).OrderedAndRead(),
-        .. Of("ScanValues", "hashes a state of 8 MB", static _ =>
+        .. Of("ScanValues", "hashes a state of 6 MB", static _ =>
                 GrainCall.ScanValues(Sources, $"{nameof(Archive)}/999")
             )
             .OrderedAndRead(),
-        .. Of("ReadValue", "the end of a state of 8 MB", static _ =>
+        .. Of("ReadValue", "the end of a state of 6 MB", static _ =>
                 GrainCall.ReadValue($"{nameof(Archive)}/large", LargeChars)
             )
             .OrderedAndRead(),
@@ -149,7 +159,10 @@ internal static class GrainAttacks
             .. Enumerable
                 .Range(0, 10)
                 .Select(static part => Call<Shelf>($"streams{part}", nameof(IShelf.PublishToNamespaces), 500)),
-            Call<Archive>("large", nameof(IArchive.SetText), LargeChars),
+            .. Enumerable.Repeat(
+                Call<Archive>("large", nameof(IArchive.Append), CharsPerWrite),
+                LargeChars / CharsPerWrite
+            ),
             Call<Archive>("0", nameof(IArchive.Announce), 1000),
         ];
         await federation.CallAllAsync(GrainCall.Service, calls.Select(static call => call.Encode()), perRequest: 1);
@@ -158,6 +171,12 @@ internal static class GrainAttacks
 
     private static OperationAttack Of(string name, string input, Func<int, GrainCall> call) =>
         new($"{GrainCall.Service}/{name}", input, number => call(number).Encode());
+
+    private static OperationAttack Differing(string name, string input) =>
+        Of(name, input, static _ => Call<Shelf>("differing", nameof(IShelf.Differ))) with
+        {
+            Expected = OperationStatus.NotAgreed,
+        };
 
     private static OperationAttack OfOutbox(string name, string input, Func<Guid, GrainCall> call) =>
         new($"{GrainCall.Service}/{name}", input, async federation =>

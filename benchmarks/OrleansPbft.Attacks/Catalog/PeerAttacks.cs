@@ -25,6 +25,38 @@ internal static class PeerAttacks
                 peer.Signer.Sign(new PrePrepare(new(peer.Id.Index), peer.LastExecuted, FullBatch(peer), peer.Id))
             )
         ),
+        new("Message/Draft", "512 valid requests, again and again", static peer =>
+            Repeat(
+                peer,
+                peer.Signer.Sign(
+                    new Draft(
+                        peer.View,
+                        peer.LastExecuted,
+                        BatchEncoding.Encode(default, [.. FullRequests(peer, operations: 50)]),
+                        peer.Id
+                    )
+                )
+            )
+        ),
+        new("Message/Endorsement", "512 wrong digests for the next slot, signed anew", static peer =>
+        {
+            var digest = RandomDigest();
+            ImmutableArray<Digest> chain = [.. Enumerable.Repeat(digest, peer.Cluster.Options.MaxBatchSize)];
+            return () => peer.Send(new Endorsement(peer.LastExecuted.Next, digest, digest, chain, peer.Id));
+        }),
+        new("Message/FetchOutcomes", "the outcomes of the newest trial, 16 times", static peer => () =>
+            {
+                if (peer.Host.Inspect(static replica => ((IReplicaState)replica).LastTrial?.Endorsement) is { } own)
+                    peer.Send(new FetchOutcomes(own.Sequence, own.Draft, peer.Id), copies: 16);
+            }),
+        new("Message/Outcomes", "the largest outcome, which nobody has asked for", static peer =>
+            Repeat(
+                peer,
+                peer.Signer.Sign(
+                    new FetchedOutcomes(peer.LastExecuted, [new byte[peer.Cluster.Options.MaxOutcomeBytes]], peer.Id)
+                )
+            )
+        ),
         new("Message/Prepare", "contradicting votes for the whole window", static peer =>
             () => SendVotes(peer, VotePhase.Prepare)
         ),
@@ -145,14 +177,19 @@ internal static class PeerAttacks
         return new(peer.Stable, [ChunkId.Range(first), ChunkId.Range(first + 1)], peer.Id) { Offset = int.MaxValue };
     }
 
-    private static Batch FullBatch(FaultyPeer peer)
+    private static IEnumerable<Request> FullRequests(FaultyPeer peer, int operations)
     {
         var client = peer.CreateClient();
-        var requests = Enumerable
+        return Enumerable
             .Range(1, peer.Cluster.Options.MaxBatchSize)
             .Select(number =>
-                client.SignRequest(FaultyClient.NewSession(), number, [.. Enumerable.Repeat(new byte[1], 350)])
-            )
+                client.SignRequest(FaultyClient.NewSession(), number, [.. Enumerable.Repeat(new byte[1], operations)])
+            );
+    }
+
+    private static Batch FullBatch(FaultyPeer peer)
+    {
+        var requests = FullRequests(peer, operations: 350)
             .Select(static request => new Request(
                 request.Id,
                 request.Operations,

@@ -18,6 +18,9 @@ public interface IShelf : IReplicatedGrain, IGrainWithStringKey
 
     Task Clear();
 
+    /// <summary>Has another result at each replica.</summary>
+    Task<int> Differ();
+
     /// <summary>Makes one-way calls that write. They do nothing after two seconds, so that they end with their attack.</summary>
     Task WriteLater(int calls, int count);
 
@@ -33,6 +36,8 @@ public interface IShelf : IReplicatedGrain, IGrainWithStringKey
 public interface IArchive : IReplicatedGrain, IGrainWithStringKey
 {
     Task SetText(int chars);
+
+    Task Append(int chars);
 
     Task Announce(int events);
 }
@@ -66,6 +71,9 @@ public sealed class Shelf([FromKeyedServices("items")] IDurableDictionary<int, l
 
     public Task<int> LookUp(int from, int count) =>
         Task.FromResult(Enumerable.Range(from, count).Count(i => items.ContainsKey(Scatter(i))));
+
+    [Trusted]
+    public Task<int> Differ() => Task.FromResult(Environment.ProcessId);
 
     public Task Clear()
     {
@@ -102,6 +110,8 @@ public sealed class Archive : ReplicatedGrain, IArchive
     private string _text = "";
 
     public Task SetText(int chars) => Task.FromResult(_text = new(_text.StartsWith('x') ? 'y' : 'x', chars));
+
+    public Task Append(int chars) => Task.FromResult(_text += new string('x', chars));
 
     public Task Announce(int events)
     {
