@@ -200,6 +200,8 @@ internal sealed class ReplicaHost : IDisposable
     public void Dispose()
     {
         _isDisposed = true;
+        // The database closes next. A job that went on reading would report its failed reads as damage.
+        ((IReplicaState)_machine).RunningJob?.Abandon("The replica has stopped.");
         _context.Sessions?.Dispose();
     }
 

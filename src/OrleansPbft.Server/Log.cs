@@ -164,6 +164,41 @@ internal static partial class Log
     public static partial void LittleMemory(this ILogger log, long availableMiB, long neededMiB, long limitMiB);
 
     [LoggerMessage(
+        1460,
+        LogLevel.Error,
+        "A call of {Method} hangs, and was abandoned. That is incident {Incidents} of this method. "
+            + "This silo refuses {Calls} until that call returns, and for at least {Minutes} min. See docs/guides/hangs.md"
+    )]
+    public static partial void CallHung(
+        this ILogger log,
+        string method,
+        int incidents,
+        CallPattern calls,
+        double minutes
+    );
+
+    [LoggerMessage(
+        1461,
+        LogLevel.Warning,
+        "The last process ended during a call of {Method}. That is incident {Incidents} of this method. "
+            + "This silo refuses {Calls} for {Minutes} min. See docs/guides/hangs.md"
+    )]
+    public static partial void EndedDuringCall(
+        this ILogger log,
+        string method,
+        int incidents,
+        CallPattern calls,
+        double minutes
+    );
+
+    [LoggerMessage(
+        1462,
+        LogLevel.Warning,
+        "This silo cannot read or write its record of the calls that hang or end the process, so such a call may run again after a restart. {Reason}"
+    )]
+    public static partial void QuarantineNotKept(this ILogger log, string reason);
+
+    [LoggerMessage(
         1022,
         LogLevel.Warning,
         "The leader grain of {Replica} has failed or is slow. The replica starts it afresh, and no request is lost"

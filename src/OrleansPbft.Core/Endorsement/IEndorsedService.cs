@@ -12,6 +12,12 @@ internal interface IEndorsedService : IStateMachine
     /// <summary>Makes a runner. Before each use, the runner gets its table through <see cref="IStateMachine.Restore"/>.</summary>
     IEndorsedService CreateRunner(ProtocolOptions options);
 
+    /// <summary>
+    /// At the runner, before each operation: passes the monitor that must be told before the application's code runs. By
+    /// default the whole service counts as one method.
+    /// </summary>
+    void OnRunning(ClientId client, ICallMonitor? monitor) => monitor?.OnCall(new(Name, Key: "", client));
+
     /// <summary>At the runner: writes what <see cref="OnApplied"/> needs to know of the last operation, beside its rows.</summary>
     /// <returns>A trace for this replica's operator, on which replicas need not agree; null for none.</returns>
     object? TakeNotes(ArrayBufferWriter<byte> notes);

@@ -1,20 +1,11 @@
 namespace OrleansPbft.Core;
 
-/// <summary>Lets the host watch the operations of a <see cref="ServiceJob"/>. It is called on the job's thread.</summary>
-internal interface ICallMonitor
-{
-    /// <summary>Is called before an operation runs.</summary>
-    /// <returns>Why the operation must not run at this replica; null to run it.</returns>
-    string? Enter(ClientId client, IEndorsedService service, ReadOnlyMemory<byte> operation);
-
-    /// <summary>Is called when the operation has ended.</summary>
-    void Exit();
-}
-
-/// <summary>Runs the application's code beside the replica: a trial or a read. It changes no replicated state.</summary>
+/// <summary>
+/// Runs the application's code beside the replica, for a <see cref="Trial"/> or a read. A job changes no replicated state.
+/// </summary>
 /// <remarks>
-/// The job reads the replica's tables, so the replica executes no batch meanwhile. It goes on voting. The code may hang,
-/// so the host can <see cref="Abandon"/> the job, which then gets no further rows.
+/// The job reads the replica's tables, so the replica executes no batch meanwhile, but goes on voting. The code may
+/// hang, and .NET cannot stop a thread. So the host can <see cref="Abandon"/> the job, which cuts it off from the tables.
 /// </remarks>
 internal abstract class ServiceJob(ServiceSandbox sandbox)
 {
@@ -26,7 +17,10 @@ internal abstract class ServiceJob(ServiceSandbox sandbox)
 
     protected ServiceSandbox Sandbox => sandbox;
 
-    /// <summary>Runs the job, once and on any thread. Whatever the application's code throws becomes the <see cref="Problem"/>.</summary>
+    /// <summary>
+    /// Runs the job, once and on any thread. A failure that is no operation's result, such as a lack of memory, becomes
+    /// the <see cref="Problem"/>.
+    /// </summary>
     public void Run(ICallMonitor? monitor)
     {
         using var culture = CommonCulture.Enter();
@@ -40,7 +34,10 @@ internal abstract class ServiceJob(ServiceSandbox sandbox)
         }
     }
 
-    /// <summary>Gives up the operation under way and all later ones. Any thread may call it, but only before <see cref="IsDone"/>.</summary>
+    /// <summary>
+    /// Gives up the running request and all later requests. When this method returns, the job reads no further row.
+    /// Any thread may call it, but only before <see cref="IsDone"/>, because the next job may use the same sandbox.
+    /// </summary>
     public void Abandon(string problem) => sandbox.Close(problem);
 
     protected abstract void RunOperations(ICallMonitor? monitor);
@@ -59,22 +56,13 @@ internal sealed class ReadJob(ServiceSandbox sandbox, Read read) : ServiceJob(sa
 
     protected override void RunOperations(ICallMonitor? monitor)
     {
+        monitor?.OnRequest(new(read.Client, default, read.Number));
         var service = Sandbox.Open(read.Operations[0].Span);
+        var context = default(OperationContext) with { Client = read.Client };
         Sandbox.Runner.Begin(read.Operations.Length);
         foreach (var operation in read.Operations)
         {
-            if (
-                !Sandbox.TryRun(
-                    service,
-                    operation,
-                    default(OperationContext) with
-                    {
-                        Client = read.Client,
-                    },
-                    isRead: true,
-                    monitor
-                )
-            )
+            if (!Sandbox.TryRun(service, operation, context, isRead: true, monitor))
                 return;
         }
 

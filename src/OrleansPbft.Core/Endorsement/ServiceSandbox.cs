@@ -1,7 +1,13 @@
 namespace OrleansPbft.Core;
 
-/// <summary>The runners of a replica's endorsed services, and their forks of its tables. One job at a time uses it.</summary>
-/// <remarks>A job that fails or is abandoned may leave a runner in any state, so the replica then makes a new sandbox.</remarks>
+/// <summary>
+/// The place where a <see cref="ServiceJob"/> runs the application's code. It has a second instance (a runner) of each
+/// <see cref="IEndorsedService"/>, which works on a private fork of the service's table. One job at a time uses it.
+/// </summary>
+/// <remarks>
+/// An abandoned job may leave a runner in any state, or may still be using it. So the sandbox is then closed for good,
+/// and the replica makes a new sandbox.
+/// </remarks>
 internal sealed class ServiceSandbox
 {
     private readonly IStateMachine[] _services;
@@ -22,7 +28,13 @@ internal sealed class ServiceSandbox
         _endorsed = EndorsedServices.Of(services);
         _buffer = buffer;
         _forks = new StateTable?[services.Length];
-        Runner = new(options, _services, [.. _services.OfType<IEndorsedService>().OfType<ICountedService>()], onFailed);
+        ICountedService[] counted = [.. _services.OfType<IEndorsedService>().OfType<ICountedService>()];
+        Runner = new(options, _services, counted, (operation, failure) =>
+        {
+            // The operations of a closed sandbox fail because they get no rows, which is no news for the operator.
+            if (Problem is null)
+                onFailed(operation, failure);
+        });
     }
 
     public OperationRunner Runner { get; }
@@ -55,21 +67,8 @@ internal sealed class ServiceSandbox
         ICallMonitor? monitor
     )
     {
-        if (monitor?.Enter(context.Client, service, WithoutAddress(operation)) is { } refusal)
-        {
-            Close(refusal);
-            return false;
-        }
-
-        try
-        {
-            Runner.Run(operation.Span, context, isRead, service);
-        }
-        finally
-        {
-            monitor?.Exit();
-        }
-
+        service.OnRunning(context.Client, monitor);
+        Runner.Run(operation.Span, context, isRead, service);
         return Problem is null;
     }
 
@@ -79,6 +78,8 @@ internal sealed class ServiceSandbox
     /// <summary>Ends all access to the replica's tables. When this returns, the replica may change them.</summary>
     public void Close(string problem)
     {
+        // The problem is set first. So a job that was refused a row discards its result, even if the application's code
+        // has swallowed the exception.
         _problem ??= problem;
         foreach (var table in _buffer.Tables)
             table.Revoke(_lease);

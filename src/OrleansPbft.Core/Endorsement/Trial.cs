@@ -85,6 +85,7 @@ internal sealed class Trial(
     /// </remarks>
     private TriedRequest? Try(Request request, OperationContext context, ICallMonitor? monitor)
     {
+        monitor?.OnRequest(request.Id);
         var service = Sandbox.Open(request.Operations[0].Span);
         var before = service.State.Fork();
         var (limit, work) = (request.Operations.Length, 0L);

@@ -15,7 +15,10 @@ internal sealed class ReadHandler(ReplicaContext context, ReplicatedState state,
     private readonly Dictionary<ClientId, long> _waitingByClient = []; // in the units of RoomOf
     private long _usedRoom;
 
-    /// <summary>The reads of throttled clients are looked at again after this time.</summary>
+    /// <summary>
+    /// If reads wait although a job could start, their clients have exceeded their shares of the replica's time. No event
+    /// announces the end of that wait, so the handler checks again soon.
+    /// </summary>
     public override Instant NextDue =>
         !_forWorker.IsEmpty && Replica.MayStartJob ? Now.Plus(Options.BusyRetryAfter / 5) : Instant.Never;
 
@@ -84,6 +87,7 @@ internal sealed class ReadHandler(ReplicaContext context, ReplicatedState state,
                 OnRead(resumed);
         }
 
+        // Reads of grains run the application's code, so each is a job on another thread.
         while (
             !_forWorker.IsEmpty
             && Context.Events.Count == 0
@@ -97,8 +101,8 @@ internal sealed class ReadHandler(ReplicaContext context, ReplicatedState state,
         }
     }
 
-    /// <summary>Sends what a job has read. No batch was executed meanwhile.</summary>
-    /// <remarks>A read that could not be finished gets no answer. Its client has it ordered, and learns the outcome then.</remarks>
+    /// <summary>Sends the results of a read that has run the application's code. No batch was executed meanwhile.</summary>
+    /// <remarks>An abandoned read gets no answer. Its client then submits the read as an ordered request.</remarks>
     public void OnAnswered(ReadJob job)
     {
         if (job.Problem is { } problem)
@@ -114,7 +118,9 @@ internal sealed class ReadHandler(ReplicaContext context, ReplicatedState state,
             SendOrKeep(job.Read, job.Read.WaitedFor!.Value, job.Results!, job.Awaited);
     }
 
-    /// <summary>Takes room for a read that must wait. If its client has too much waiting, answers Busy and returns false.</summary>
+    /// <summary>
+    /// Reserves memory for a read that must wait. Answers Busy and returns false if the client has too many waiting reads.
+    /// </summary>
     private bool TryUseRoom(Read read, SequenceNumber prepared)
     {
         if (_waitingByClient.GetValueOrDefault(read.Client) + RoomOf(read) <= Options.MaxPendingBytes - _usedRoom)
@@ -172,7 +178,8 @@ internal sealed class ReadHandler(ReplicaContext context, ReplicatedState state,
         }
     }
 
-    /// <param name="awaited">The topics for which the answer waits; null if it does not.</param>
+    /// <summary>Answers a read, or keeps it as a long poll.</summary>
+    /// <param name="awaited">The parts of the state for whose change the read waits; null to answer at once.</param>
     private void SendOrKeep(Read read, SequenceNumber prepared, byte[] results, string[]? awaited)
     {
         if (awaited is null || read.Operations.Length > 1 || !_polls.TryAdd(read, awaited, results, Now))

@@ -537,7 +537,7 @@ internal sealed class ReplicatedState
             // A client that is charged much processing time gets throttled. A faulty primary could cause that by
             // proposing a correct client's request again and again. So only the replica that proposed the batch charges
             // the client for a request that is not executed.
-            using var measured = new WorkloadScope(scheduler, WorkloadKind.Request, isOwnProposal ? request : null);
+            using var measured = new WorkloadScope(scheduler, WorkloadOf(request), isOwnProposal ? request : null);
             context = context with { Client = request.Id.Client };
             var outcome = i < agreed?.Outcomes.Length ? agreed.Outcomes[i] : default;
             var reply = Admission.FindAnswer(request, LastTimestamp, view, self);
@@ -551,13 +551,7 @@ internal sealed class ReplicatedState
             var isNotAgreed = agreed is { FailsNext: true } && i == agreed.Outcomes.Length;
             if (reply is null && (Endorsed.Includes(request) ? !outcome.IsEmpty || isNotAgreed : HasRoomFor(request)))
             {
-                using var executing = new WorkloadScope(
-                    scheduler,
-                    request.Operations is [var only] && IsPoll(only.Span)
-                        ? WorkloadKind.ScheduledWork
-                        : WorkloadKind.Request,
-                    request
-                );
+                using var executing = new WorkloadScope(scheduler, WorkloadOf(request), request);
                 var traces = i < own.Length && own[i].Outcome.Span.SequenceEqual(outcome.Span) ? own[i].Traces : null;
                 reply = RequestAdmission.ReplyOf(
                     request,
@@ -707,6 +701,9 @@ internal sealed class ReplicatedState
     }
 
 
+    private WorkloadKind WorkloadOf(Request request) =>
+        request.Operations is [var only] && IsPoll(only.Span) ? WorkloadKind.ScheduledWork : WorkloadKind.Request;
+
     private bool IsPoll(ReadOnlySpan<byte> operation) =>
         _services is [var only]
             ? only.IsPoll(operation)
@@ -726,8 +723,8 @@ internal sealed class ReplicatedState
     }
 
     /// <summary>
-    /// Returns true for a failure that other replicas may not share: this machine ran out of memory or stack, or could
-    /// not read a row. Inner exceptions count too.
+    /// Returns true for a failure that other replicas may not share: this machine ran out of memory or stack, could not
+    /// read a row, or has abandoned the call. Inner exceptions count too.
     /// </summary>
     /// <remarks>
     /// Such a failure must not become an operation's result, because this replica would diverge. A read-only query
@@ -738,7 +735,13 @@ internal sealed class ReplicatedState
     {
         for (var cause = failure; cause is not null; cause = cause.InnerException)
         {
-            if (cause is OutOfMemoryException or InsufficientExecutionStackException or DamagedStateException)
+            if (
+                cause
+                is OutOfMemoryException
+                    or InsufficientExecutionStackException
+                    or DamagedStateException
+                    or CallAbandonedException
+            )
                 return true;
         }
 

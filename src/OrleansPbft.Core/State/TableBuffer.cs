@@ -195,7 +195,7 @@ internal sealed class TableBuffer
                 return rows.MoveNext();
             }
         }
-        catch (DamagedStateException) when (lease?.IsRevoked != true)
+        catch (DamagedStateException)
         {
             _onDamage?.Invoke();
             throw;
@@ -308,10 +308,10 @@ internal sealed class TableLease
 {
     public bool IsRevoked { get; set; }
 
-    /// <exception cref="DamagedStateException">The lease is revoked. Services let this exception pass.</exception>
+    /// <exception cref="CallAbandonedException">The lease is revoked.</exception>
     public void RequireValid()
     {
         if (IsRevoked)
-            throw new DamagedStateException("The replica has abandoned this call.");
+            throw new CallAbandonedException();
     }
 }

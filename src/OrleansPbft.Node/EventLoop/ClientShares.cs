@@ -99,9 +99,9 @@ internal sealed class ClientShares(HostClock clock)
     /// <summary>Returns true if another active client could be served now.</summary>
     private bool HasCompetitor(ClientId client, Instant now)
     {
-        foreach (var (other, _) in _active)
+        foreach (var (other, until) in _active)
         {
-            if (other != client && !(_shares.GetValueOrDefault(other)?.ThrottledUntil > now))
+            if (other != client && until >= now && !(_shares.GetValueOrDefault(other)?.ThrottledUntil > now))
                 return true;
         }
 
@@ -119,17 +119,20 @@ internal sealed class ClientShares(HostClock clock)
                 ownUntil = Instant.Max(now, until);
 
             // Other clients could not be served during this work, so its duration does not count as their idle time.
+            // A client that seems idle stays in the list, because it may be waiting for work that is not charged yet.
             until = Instant.Min(until.Plus(cost), latest);
-            if (until < now || other == client)
+            if (other == client)
                 _active.RemoveAt(i);
-            else
+            else if (until >= now)
                 _active[i] = (other, until);
         }
 
         if (_active.Count == MaxActive)
-            _active.RemoveAt(0);
+            _active.RemoveAt(Math.Max(0, IndexOfIdle(now)));
         _active.Add((client, Instant.Min(ownUntil.Plus(ActivityPerCharge), latest)));
     }
+
+    private int IndexOfIdle(Instant now) => _active.FindIndex(entry => entry.Until < now);
 
     private TimeShare ShareOf(ClientId client, Instant now)
     {

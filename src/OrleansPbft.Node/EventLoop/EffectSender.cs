@@ -15,7 +15,7 @@ namespace OrleansPbft.Node;
 internal sealed class EffectSender(LoopContext context)
 {
     /// <summary>How many bytes of results may wait before the loop takes no more inputs.</summary>
-    public const long MaxWaitingBytes = 64 << 20;
+    public const long MaxWaitingBytes = 32 << 20;
 
     /// <summary>An iteration sends no further reply once it has sent this many bytes of results.</summary>
     private const int SliceBytes = 4 << 20;

@@ -15,7 +15,7 @@ internal readonly record struct IterationCost(TimeSpan Duration, WorkloadKind Ca
         {
             WorkloadKind.Message => $"handling messages, the costliest from {Costliest}",
             WorkloadKind.Request => $"executing requests, the costliest from {Costliest}",
-            WorkloadKind.ScheduledWork => "running reminders and one-way calls, and purging rows",
+            WorkloadKind.ScheduledWork => "applying the changes of reminders and one-way calls",
             WorkloadKind.Batch => "expiring sessions, pruning the ledger and committing changes",
             WorkloadKind.Checkpoint => "sealing or storing a checkpoint",
             WorkloadKind.StateTransfer => "verifying or restoring the fetched state",
@@ -53,11 +53,12 @@ internal sealed class LoopScheduler(LoopContext context, Inbox inbox, TimeShares
     private long _began;
     private int _batches;
 
-    private ServiceJob? _endedServiceJob; // set by any thread
+    private EndedServiceJob? _endedServiceJob; // set by any thread
+    private Dictionary<RequestId, TimeSpan> _trialTimes = []; // of the last trial, and not charged yet
     private Workload _current;
     private long _switchedAt;
     private Instant _idleAt;
-    private bool _hasPolled; // the current request has run scheduled work
+    private TimeSpan _requestTime; // spent on the current request
     private TimeSpan _uncharged; // spent on the current envelope
 
     // The time recently spent on batches and checkpoints, and the time recently spent on executing requests.
@@ -93,7 +94,8 @@ internal sealed class LoopScheduler(LoopContext context, Inbox inbox, TimeShares
     public bool CollectJobs()
     {
         var serviceJob = Interlocked.Exchange(ref _endedServiceJob, null);
-        serviceJob?.IsDone = true;
+        if (serviceJob is not null)
+            Collect(serviceJob);
         var hasAny = serviceJob is not null;
         for (; _ended.TryDequeue(out var ended); hasAny = true)
         {
@@ -120,7 +122,7 @@ internal sealed class LoopScheduler(LoopContext context, Inbox inbox, TimeShares
         SwitchTo(default);
         NoteCost(payer, _uncharged);
         if (bill.HasAnsweredRead)
-            _idleAt = context.Clock.Now.Plus(IdleAfter);
+            OnCallerServed();
         if (!bill.IsFree)
         {
             shares.Charge(payer, _uncharged + TimeShares.CostOfBytes(bill.Bytes) + bill.Surcharge);
@@ -170,8 +172,13 @@ internal sealed class LoopScheduler(LoopContext context, Inbox inbox, TimeShares
         _spent[(int)previous.Kind] += elapsed;
         if (previous.Kind == WorkloadKind.Message)
             _uncharged += elapsed;
-        else if (previous.Request is { } request)
-            ChargeRequest(request, previous.Kind, elapsed, hasEnded: workload.Request is null);
+        if (previous.Request is { } request)
+        {
+            _requestTime += elapsed;
+            if (workload.Request is null)
+                ChargeRequest(request, previous.Kind);
+        }
+
         return previous;
     }
 
@@ -181,21 +188,22 @@ internal sealed class LoopScheduler(LoopContext context, Inbox inbox, TimeShares
 
     public void Start(ServiceJob job)
     {
+        var stopwatch = new JobStopwatch(_time);
         if (context.ServiceHost is { } host)
         {
-            host.Start(job, shares.Clients, OnEnded);
+            host.Start(job, stopwatch, OnEnded);
             return;
         }
 
         context.RunInBackground(() =>
         {
-            job.Run(monitor: null);
+            job.Run(stopwatch);
             OnEnded();
         });
 
         void OnEnded()
         {
-            Volatile.Write(ref _endedServiceJob, job);
+            Volatile.Write(ref _endedServiceJob, new(job, stopwatch.Stop()));
             context.Wake();
         }
     }
@@ -225,29 +233,47 @@ internal sealed class LoopScheduler(LoopContext context, Inbox inbox, TimeShares
         });
 
     /// <summary>
-    /// Charges for a request's execution. A request that triggers scheduled work, such as reminders, is charged in
-    /// several calls, because that work is measured separately and has its own share.
+    /// Charges for a read of grains, or notes the times of a trial, which runs grain calls before they are ordered.
     /// </summary>
-    private void ChargeRequest(Request request, WorkloadKind kind, TimeSpan execution, bool hasEnded)
+    /// <remarks>
+    /// A trial is charged only when its requests are executed. Otherwise a faulty primary could get a correct client
+    /// throttled at all replicas, by having the same request tried again and again.
+    /// </remarks>
+    private void Collect(EndedServiceJob ended)
     {
-        var client = request.Id.Client;
-        _execution += execution;
-        NoteCost(Account.Of(client), execution);
-        if (kind == WorkloadKind.ScheduledWork)
-            execution = ChargePoll(execution);
-        var surcharge = SurchargeFor(execution);
-        if (hasEnded)
+        ended.Job.IsDone = true;
+        if (ended.Job is not ReadJob job)
         {
-            if (!_hasPolled)
-                _idleAt = context.Clock.Now.Plus(IdleAfter);
-            _hasPolled = false;
-            surcharge += TimeShares.CostOfOrdering(request);
-            _causes.Add((Account.Of(client), Effects: 1)); // the reply
+            _trialTimes = ended.Times;
+            return;
         }
 
+        var payer = Account.Of(job.Read.Client);
+        shares.Charge(payer, ended.Times.Values.SingleOrDefault() + TimeShares.CostOfBytes(job.Results?.Length ?? 0));
+        _causes.Add((payer, Effects: 1)); // the answer
+        OnCallerServed();
+    }
+
+    /// <summary>Charges for a request's execution, and for its trial.</summary>
+    private void ChargeRequest(Request request, WorkloadKind kind)
+    {
+        var client = request.Id.Client;
+        NoteCost(Account.Of(client), _requestTime);
+        _trialTimes.Remove(request.Id, out var trial);
+        var execution = _requestTime + trial;
+        _requestTime = TimeSpan.Zero;
+        _execution += execution;
+        if (kind == WorkloadKind.ScheduledWork)
+            execution = ChargePoll(execution);
+        else
+            OnCallerServed();
+        _causes.Add((Account.Of(client), Effects: 1)); // the reply
+        var surcharge = SurchargeFor(execution) + TimeShares.CostOfOrdering(request);
         if (shares.Clients.Charge(client, execution, surcharge) > TimeSpan.Zero)
             Overdrawn.Add(client);
     }
+
+    private void OnCallerServed() => _idleAt = context.Clock.Now.Plus(IdleAfter);
 
     /// <summary>Charges for scheduled work, and returns the part that the polling client must pay.</summary>
     /// <remarks>
@@ -256,7 +282,6 @@ internal sealed class LoopScheduler(LoopContext context, Inbox inbox, TimeShares
     /// </remarks>
     private TimeSpan ChargePoll(TimeSpan execution)
     {
-        _hasPolled = true;
         _idleAt = _idleAt.Plus(execution);
         return context.Clock.Now >= _idleAt
             ? TimeSpan.Zero
@@ -276,4 +301,6 @@ internal sealed class LoopScheduler(LoopContext context, Inbox inbox, TimeShares
         if (cost > _costliest.Cost)
             _costliest = (account, cost);
     }
+
+    private sealed record EndedServiceJob(ServiceJob Job, Dictionary<RequestId, TimeSpan> Times);
 }

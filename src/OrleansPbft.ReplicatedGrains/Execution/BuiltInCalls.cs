@@ -237,6 +237,7 @@ internal sealed class BuiltInCalls(GrainTransaction transaction, ImmutableArray<
     {
         if (transaction.State.FindJson(PathIn(call, grain).ToString()) is not { } stored)
             return Write<object?>(null);
+        transaction.Announce(PathIn(call, grain), nameof(GrainCall.GetState)); // the state's constructors will run
         var members = new GrainRecord(stored)
             .Members.Where(member => !grain.RetiredStates.Contains(member.Name.TrimEnd('/')))
             .Select(member => (member.Name.TrimEnd('/'), WithNames(grain, member.Name, member.Json)));

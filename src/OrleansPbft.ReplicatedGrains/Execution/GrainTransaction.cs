@@ -96,6 +96,9 @@ internal sealed class GrainTransaction : GrainFactoryBase, IDisposable
 
     public MemberKeys Members { get; }
 
+    /// <summary>Is told of the transaction's outermost call before any code of the application runs; null for none.</summary>
+    public ICallMonitor? Monitor { get; init; }
+
     /// <summary>The grain whose code runs.</summary>
     /// <exception cref="OperationRejectedException">
     /// No grain is running, or the grain is still in its constructor.
@@ -160,6 +163,10 @@ internal sealed class GrainTransaction : GrainFactoryBase, IDisposable
     public void SignIn(GrainUser? user) =>
         User = user is null ? null : new ClientDirectory(State).Admit(Caller!.Value, user);
 
+    /// <inheritdoc cref="ICallMonitor.OnCall"/>
+    public void Announce(GrainPath grain, string method) =>
+        Monitor?.OnCall(new($"{grain.Name}.{method}", grain.Key, Caller ?? default));
+
     /// <summary>Runs the top-level call of the transaction, and returns its result as JSON.</summary>
     /// <param name="sender">The grain that sent a one-way call; null for a call from a client.</param>
     /// <exception cref="Exception">
@@ -169,6 +176,7 @@ internal sealed class GrainTransaction : GrainFactoryBase, IDisposable
     {
         var (grain, path) = Classes.Resolve(new(call.Grain, call.Key));
         var invocation = new RootInvocation(grain, path, call, sender);
+        Announce(path, invocation.Name);
         _calls.Run(invocation);
         return invocation.Result;
     }
@@ -209,6 +217,16 @@ internal sealed class GrainTransaction : GrainFactoryBase, IDisposable
             }
         }
 
+        // A reminder's name is data, and does not select the method that runs.
+        Announce(
+            path,
+            work switch
+            {
+                Reminder => nameof(IRemindable.ReceiveReminder),
+                StreamItem => nameof(IAsyncObserver<>.OnNextAsync),
+                _ => work.Name,
+            }
+        );
         _calls.Run(
             new CallbackInvocation(
                 grain,

@@ -61,6 +61,7 @@ internal sealed class ReplicatedGrainService(GrainClasses classes, ReminderClock
     private List<GrainCallTrace>? _calls; // at a runner: of the last operation
     private bool _hasAllChanged;
     private string[]? _awaited;
+    private ICallMonitor? _monitor; // at a runner
     private bool _hasFollowedClasses; // caches that ChangeFeed.FollowClasses has run, and affects no result
     private volatile ImmutableSortedDictionary<string, int> _waiting = ImmutableSortedDictionary<string, int>.Empty;
 
@@ -158,6 +159,9 @@ internal sealed class ReplicatedGrainService(GrainClasses classes, ReminderClock
         _recorded.Where(recorded => recorded.Sequence == sequence).SelectMany(static recorded => recorded.Calls);
 
     public void BeginRequest() => Meter.BeginRequest();
+
+    /// <summary>Keeps the monitor, to which each transaction announces its own grain and method.</summary>
+    public void OnRunning(ClientId client, ICallMonitor? monitor) => _monitor = monitor;
 
     public bool IsPoll(ReadOnlySpan<byte> operation) => operation.SequenceEqual(EncodedRemind);
 
@@ -308,6 +312,20 @@ internal sealed class ReplicatedGrainService(GrainClasses classes, ReminderClock
             new BuiltInCalls(transaction, RoleAuthority).Run(call, isOrdered: false)
         );
         return JsonElement.Parse(answer.Span);
+    }
+
+    /// <summary>
+    /// Copies one grain's record into a service of its own, for <see cref="Inspect"/>. Showing a state runs constructors
+    /// and properties of the application. They may hang, so they must not run while the replica waits.
+    /// </summary>
+    /// <exception cref="OperationRejectedException">There is no such class, or the key does not fit it.</exception>
+    public ReplicatedGrainService CopyRecord(GrainPath grain)
+    {
+        var path = classes.Resolve(grain).Path.ToString();
+        var copy = new ReplicatedGrainService(classes);
+        if (Values.FindJson(path) is { } record)
+            copy.Values.PutJson(path, record.Span);
+        return copy;
     }
 
     string IHistorySource.ResolveForHistory(string name, ClientId? reader)
@@ -481,6 +499,7 @@ internal sealed class ReplicatedGrainService(GrainClasses classes, ReminderClock
         using var transaction = new GrainTransaction(classes, Values, operation, caller, budget, Members)
         {
             ListedClients = ListedClients,
+            Monitor = _monitor,
         };
         try
         {

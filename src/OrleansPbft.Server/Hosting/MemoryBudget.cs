@@ -43,6 +43,7 @@ internal sealed class MemoryBudget(ProtocolOptions protocol, HttpOptions http, l
     public IReadOnlyList<Part> Parts =>
         [
             new("the message log, and records on their way to the journal", MessageLog),
+            new("drafts, and the outcomes of trials", Drafts),
             new("changed rows that are not stored yet, or a state transfer", Changes, Native: 3 * UnsavedBytes),
             new(
                 "cached rows and gaps, and RocksDB's buffers and cache",
@@ -59,7 +60,11 @@ internal sealed class MemoryBudget(ProtocolOptions protocol, HttpOptions http, l
                 "operations of the HTTP API",
                 http.MaxOperationsInFlight * HttpApi.MaxBodyBytes(protocol.MaxRequestBytes)
             ),
-            new("the program, and the grain call that it runs", BaseHeapBytes + GrainMeter.MaxBytes, RuntimeBytes),
+            new(
+                "the program, and the grain call that it runs",
+                BaseHeapBytes + GrainMeter.MaxBytes,
+                RuntimeBytes + ServiceThread.StackBytes
+            ),
         ];
 
     public long HeapBytes => Parts.Sum(static part => part.Heap);
@@ -77,6 +82,16 @@ internal sealed class MemoryBudget(ProtocolOptions protocol, HttpOptions http, l
 
     private long StateBytes => protocol.MaxStateBytes + protocol.LedgerBytes;
 
+    /// <summary>The largest batch, with the outcomes of its grain calls and their endorsements.</summary>
+    private long BatchBytes => new WireLimits(protocol).MaxBatchEncodingBytes + (protocol.MaxBatchSize * RequestBytes);
+
+    /// <summary>
+    /// The batches of grain calls that are not ordered yet (drafts): those that wait, and the leader's. Also the draft and
+    /// the outcomes of three trials: the running trial, the last, and the last on which the replicas differed. A trial's
+    /// changed rows count in <see cref="Changes"/>, because no batch is executed during a trial.
+    /// </summary>
+    private long Drafts => ((protocol.Pipeline + 2) * BatchBytes) + (3 * (BatchBytes + protocol.MaxOutcomeBytes));
+
     private long MessageLog
     {
         get
@@ -86,8 +101,7 @@ internal sealed class MemoryBudget(ProtocolOptions protocol, HttpOptions http, l
             // batches that have prepared at other replicas.
             var uncommitted = (5L * Agreement.MaxUncommittedBatches) + (ViewChange.MaxPrePrepared * protocol.Pipeline);
             var inJournalBuffers = 4L * Agreement.MaxUncommittedBatches;
-            return (committed + uncommitted + inJournalBuffers)
-                * (protocol.MaxBatchBytes + (protocol.MaxBatchSize * RequestBytes));
+            return (committed + uncommitted + inJournalBuffers) * BatchBytes;
         }
     }
 

@@ -377,6 +377,7 @@ public static class PbftSiloBuilderExtensions
         services.AddSingleton(new ServiceDescriptors(services));
         services.AddSingleton<FailureLog>();
         services.AddSingleton<SiloNodes>();
+        services.AddSingleton<CallQuarantine>();
         services.AddSingleton<ReplicaFactory>();
         services.AddSingleton<StatusCollector>().AddSingleton<OtherSilos>().AddSingleton<ReplicaFaults>();
         services.AddSingleton<SiloServices>().AddSingleton<WebServerFactory>();

@@ -46,12 +46,23 @@ internal static class GrainsApi
                 $"The last {GrainMonitor.Kept} ordered operations at this silo, newest first, with their nested calls, steps and errors."
             );
         data.MapGet("/{grain}/keys", static (SiloServices silo, string grain, string? after, int limit = 100) =>
-                Inspect(silo, GrainCall.ListKeys(grain, after, limit))
+                Show(() =>
+                    silo
+                        .Nodes.TryInspect(
+                            (ReplicatedGrainService grains) =>
+                                new StrongBox<JsonElement>(grains.Inspect(GrainCall.ListKeys(grain, after, limit)))
+                        )
+                        ?.Value
+                )
             )
             .Produces<KeyPage>()
             .WithSummary("A page of the keys of a grain type, as this silo's replica has them.");
         data.MapGet("/{grain}/state", static (SiloServices silo, string grain, string key) =>
-                Inspect(silo, GrainCall.GetState(grain, key))
+                Show(() =>
+                    silo
+                        .Nodes.TryInspect((ReplicatedGrainService grains) => grains.CopyRecord(new(grain, key)))
+                        ?.Inspect(GrainCall.GetState(grain, key))
+                )
             )
             .WithSummary(
                 "The fields and states of a grain, as this silo's replica has them; null if it does not exist."
@@ -67,15 +78,12 @@ internal static class GrainsApi
             );
     }
 
-    private static JsonHttpResult<JsonElement> Inspect(SiloServices silo, GrainCall call)
+    private static JsonHttpResult<JsonElement> Show(Func<JsonElement?> inspect)
     {
         try
         {
-            var found = silo.Nodes.TryInspect<ReplicatedGrainService, StrongBox<JsonElement>>(grains =>
-                new(grains.Inspect(call))
-            );
             return TypedResults.Json(
-                found?.Value ?? throw new BadHttpRequestException("This silo runs no replica now. Ask another member.")
+                inspect() ?? throw new BadHttpRequestException("This silo runs no replica now. Ask another member.")
             );
         }
         catch (OperationRejectedException refusal)

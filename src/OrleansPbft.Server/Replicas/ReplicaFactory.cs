@@ -13,6 +13,8 @@ internal sealed class ReplicaFactory(
     IPeers peers,
     ReplicaMetrics metrics,
     FailureLog failures,
+    CallQuarantine quarantine,
+    AddedServices application,
     ILogger<ReplicaHost> log
 )
 {
@@ -30,6 +32,8 @@ internal sealed class ReplicaFactory(
     )
     {
         var (cluster, began) = (epoch.Cluster, clock.Now);
+        if (journal is not null && services.OfType<IEndorsedService>().Any())
+            quarantine.Open(_options.JournalDirectory, () => application.ProgramOf(services).Identify().ToString());
         var resources = new ReplicaResources
         {
             Clock = clock,
@@ -40,7 +44,7 @@ internal sealed class ReplicaFactory(
             // sockets and timers.
             RunInBackground = static job =>
                 new Thread(job.Invoke) { IsBackground = true, Name = "pbft job" }.UnsafeStart(),
-            ServiceHost = new ServiceThread(clock.Time),
+            ServiceHost = new ServiceThread(id, quarantine, clock.Time),
             Observe = Observe,
             Log = log,
             SessionKeys = new() { Lifetime = _options.SessionKeyLifetime },

@@ -1,78 +1,152 @@
+using System.Diagnostics;
 using OrleansPbft.Core;
 using OrleansPbft.Node;
 
 namespace OrleansPbft.Server;
 
-/// <summary>The thread on which one replica runs the application's code. Its stack has the same size on every platform.</summary>
-/// <remarks>The thread starts with a job, and ends when no further job has come for a while.</remarks>
-internal sealed class ServiceThread(TimeProvider time) : IServiceHost
+/// <summary>The thread on which one replica runs the application's code, and its watchdog (ADR 0064).</summary>
+/// <remarks>
+/// The thread starts with a job, and ends when no further job has come for a while. Its stack has the same size on
+/// every platform. .NET cannot stop a thread that hangs, so the watchdog abandons the job and leaves the thread behind.
+/// The next job gets a new thread, and the <see cref="CallQuarantine"/> keeps such threads from piling up.
+/// </remarks>
+internal sealed class ServiceThread(ReplicaId replica, CallQuarantine quarantine, TimeProvider time) : IServiceHost
 {
-    private const int StackBytes = 16 << 20;
+    public const int StackBytes = 16 << 20;
 
+    /// <summary>How many seconds the calls of one request may take together.</summary>
+    public const int MaxSeconds = 10;
+
+    private static readonly TimeSpan Second = TimeSpan.FromSeconds(1);
     private static readonly TimeSpan IdleTime = TimeSpan.FromSeconds(30);
 
+    private readonly ReplicaId _replica = replica;
+    private readonly CallQuarantine _quarantine = quarantine;
     private readonly object _gate = new(); // guards the next two fields
-    private Assignment? _next;
-    private bool _isRunning;
+    private WatchedJob? _next;
+    private bool _hasThread;
 
-    public void Start(ServiceJob job, ClientShares shares, Action onEnded)
+    /// <summary>
+    /// Tells whether a debugger is attached. A call may then wait at a breakpoint, or be ended by the stop button.
+    /// </summary>
+    public Func<bool> IsDebugged { get; init; } = static () => Debugger.IsAttached;
+
+    public void Start(ServiceJob job, ICallMonitor monitor, Action onEnded)
     {
         lock (_gate)
         {
-            _next = new(job, shares, onEnded, time);
-            if (!_isRunning)
+            _next = new(this, job, monitor, onEnded);
+            if (!_hasThread)
                 new Thread(Run, StackBytes) { IsBackground = true, Name = "pbft grains" }.UnsafeStart();
-            _isRunning = true;
+            _hasThread = true;
             Monitor.Pulse(_gate);
         }
     }
 
     private void Run()
     {
-        while (Take() is { } assignment)
-            assignment.Run();
+        WatchedJob? running = null;
+        using var watchdog = time.CreateTimer(_ => Volatile.Read(ref running)?.OnTick(time), null, Second, Second);
+        do Volatile.Write(ref running, Take());
+        while (running?.Run() == true);
     }
 
-    private Assignment? Take()
+    private WatchedJob? Take()
     {
         lock (_gate)
         {
             if (_next is null)
                 Monitor.Wait(_gate, IdleTime);
             (var taken, _next) = (_next, null);
-            _isRunning = taken is not null;
+            _hasThread = taken is not null;
             return taken;
         }
     }
 
-    /// <summary>Runs one job, and charges each client for the time from its first operation to the next client's.</summary>
-    private sealed class Assignment(ServiceJob job, ClientShares shares, Action onEnded, TimeProvider time)
+    private void LeaveThreadBehind()
+    {
+        lock (_gate)
+            _hasThread = false;
+    }
+
+    /// <summary>One job. Either its thread or the watchdog reports its end, whichever comes first.</summary>
+    private sealed class WatchedJob(ServiceThread owner, ServiceJob job, ICallMonitor monitor, Action onEnded)
         : ICallMonitor
     {
-        private ClientId? _client;
-        private long _since;
+        private readonly Lock _gate = new(); // guards all fields
+        private CallName? _call; // the last call that has begun; null once the job has ended in time
+        private int _ticks; // during the current request
+        private long _tickedAt;
+        private bool _hasTimedOut;
 
-        public void Run()
+        /// <summary>Runs the job. Returns false if the watchdog has left this thread behind.</summary>
+        public bool Run()
         {
             job.Run(this);
-            SwitchTo(null);
+            lock (_gate)
+            {
+                if (_hasTimedOut)
+                {
+                    owner._quarantine.OnReturned(_call!.Value);
+                    return false;
+                }
+
+                if (_call is not null)
+                    owner._quarantine.SetRunning(owner._replica, null);
+                _call = null;
+            }
+
             onEnded();
+            return true;
         }
 
-        public string? Enter(ClientId client, IEndorsedService service, ReadOnlyMemory<byte> operation)
+        public void OnRequest(RequestId request)
         {
-            if (client != _client)
-                SwitchTo(client);
-            return null;
+            lock (_gate)
+                _ticks = 0;
+            monitor.OnRequest(request);
         }
 
-        public void Exit() { }
-
-        private void SwitchTo(ClientId? next)
+        public void OnCall(in CallName call)
         {
-            if (_client is { } client)
-                shares.Charge(client, time.GetElapsedTime(_since));
-            (_client, _since) = (next, time.GetTimestamp());
+            if (owner._quarantine.FindRefusal(call) is { } refusal)
+                job.Abandon(refusal);
+            lock (_gate)
+            {
+                if (job.Problem is not null)
+                    throw new CallAbandonedException();
+                if (call != _call && !owner.IsDebugged())
+                    owner._quarantine.SetRunning(owner._replica, call);
+                _call = call;
+            }
+        }
+
+        /// <remarks>
+        /// The watchdog counts its timer's ticks, and not the time that has passed. So a pause of the whole process
+        /// counts as one second, however long it lasts. So do ticks that have queued up in a starved thread pool.
+        /// </remarks>
+        public void OnTick(TimeProvider time)
+        {
+            lock (_gate)
+            {
+                if (
+                    _hasTimedOut
+                    || _call is not { } call
+                    || owner.IsDebugged()
+                    || time.GetElapsedTime(_tickedAt) < Second / 2
+                )
+                    return;
+                _tickedAt = time.GetTimestamp();
+                if (++_ticks <= MaxSeconds)
+                    return;
+                _hasTimedOut = true;
+                job.Abandon($"{call.Method} was still running after {MaxSeconds} s.");
+                owner._quarantine.OnHung(call);
+                owner._quarantine.SetRunning(owner._replica, null);
+            }
+
+            owner.LeaveThreadBehind();
+            onEnded();
         }
     }
 }

@@ -18,7 +18,7 @@ public sealed class EffectSenderTests
     [Fact]
     public void Large_results_that_wait_hold_up_the_replica()
     {
-        Answer(times: 64);
+        Answer(times: 32);
         Assert.True(_sender.HasRoom);
 
         Answer(times: 1);

@@ -1,0 +1,27 @@
+namespace OrleansPbft.Core;
+
+/// <summary>
+/// Lets the host measure and limit the application's code in a <see cref="ServiceJob"/>. The job calls the monitor on
+/// the job's own thread.
+/// </summary>
+internal interface ICallMonitor
+{
+    /// <summary>The job begins a request or a read, which lasts until the next request or the job's end.</summary>
+    void OnRequest(RequestId request);
+
+    /// <summary>The application's code is about to run for a client's call, or for an item of scheduled work.</summary>
+    /// <exception cref="CallAbandonedException">The call must not run, and the job is abandoned.</exception>
+    void OnCall(in CallName call) { }
+}
+
+/// <summary>Says which code of the application runs, and for whom.</summary>
+/// <param name="Method">
+/// The class and the method, such as <c>Account.Deposit</c>. The name must come from the program, and not from the
+/// request, so that a caller cannot reach the same code under ever new names.
+/// </param>
+/// <param name="Key">The key of the grain.</param>
+/// <param name="Caller">The client that has caused the call; zero if there is none, as for a reminder.</param>
+internal readonly record struct CallName(string Method, string Key, ClientId Caller);
+
+/// <summary>Ends the code of an abandoned <see cref="ServiceJob"/>. Services must let this exception pass.</summary>
+internal sealed class CallAbandonedException() : Exception("The replica has abandoned this call.");

@@ -1,0 +1,183 @@
+using System.Text.Json;
+using OrleansPbft.Client;
+using OrleansPbft.Security;
+using OrleansPbft.Tests;
+
+namespace OrleansPbft.EndToEnd;
+
+/// <summary>A federation whose grains hang or end their processes, under a supervisor (docs/guides/hangs.md).</summary>
+[Trait("Category", "Nightly")]
+[Collection(nameof(MembershipTests))]
+public sealed class QuarantineTests(ITestOutputHelper output) : IDisposable
+{
+    private const string Source = """
+        using OrleansPbft;
+
+        return PbftHost.Run(args);
+
+        public interface IPurse : IReplicatedGrain, IGrainWithStringKey
+        {
+            Task<int> Add();
+            Task Hang();
+            [Orleans.Concurrency.ReadOnly] Task Crash();
+        }
+
+        public sealed class Purse : ReplicatedGrain, IPurse
+        {
+            private int _coins;
+
+            public Task<int> Add() => Task.FromResult(++_coins);
+
+            [Trusted]
+            public Task Hang()
+            {
+        #if FAULTY
+                Thread.Sleep(Timeout.Infinite);
+        #endif
+                return Task.CompletedTask;
+            }
+
+            [Trusted]
+            public Task Crash()
+            {
+        #if FAULTY
+                System.Diagnostics.Process.GetCurrentProcess().Kill();
+        #endif
+                return Task.CompletedTask;
+            }
+        }
+        """;
+
+    private static readonly int[] Members = [0, 1, 2, 3];
+
+    /// <summary>The limit for a step that includes several starts of all silos.</summary>
+    private static readonly TimeSpan Limit = 3 * SafetyNet.Limit;
+
+    private readonly DirectoryInfo _builds = Directory.CreateTempSubdirectory("orleanspbft-builds-");
+    private readonly int[] _restarts = new int[Members.Length];
+
+    public void Dispose() => _builds.Delete(recursive: true);
+
+    [Fact]
+    public async Task The_cluster_goes_on_and_is_repaired_while_calls_that_hang_or_end_the_process_keep_coming()
+    {
+        var faulty = await SiloBuild.BuildAsync(_builds, "faulty", $"#define FAULTY\n{Source}", "1.0.0");
+        var repaired = await SiloBuild.BuildAsync(_builds, "repaired", Source, "1.0.1");
+        await using var cluster = await Federation.CreateAsync(
+            ["--service", "Grains", "--option", "LedgerMiB=16"],
+            program: faulty
+        );
+        await cluster.StartAllAsync();
+        await cluster[0].SaidAsync("of epoch 1"); // epoch 1 records the program in the configuration
+        var founders = cluster.Newest().Current.Members.Select(static member => member.IdentityKey).ToArray();
+        using var keys = KeyFile.Load(cluster.PathOf("client", ConfigFolder.ClientKey));
+        await using var connection = cluster.Connect(keys);
+        await using var client = connection.CreateClient(keys, new() { RequestTimeout = Limit });
+        var grains = new GrainClient(client);
+        Assert.Equal(1, await AddAsync());
+        await AuditAsync();
+
+        // An ordered call ends each silo twice. A read of another grain ends each once more.
+        await CrashAsync("a", isRead: false, incidents: 2);
+        await CrashAsync("b", isRead: true, incidents: 3);
+        Assert.False(await SucceedsAsync("a", "Hang"));
+        await Task.WhenAll(Members.Select(member => cluster[member].SaidAsync("A call of Purse.Hang hangs")));
+        Assert.Equal(2, await AddAsync());
+
+        var attack = CallUntilRepairedAsync();
+        foreach (var member in Members)
+            await cluster.AdministerAsync(member, "cluster", "upgrade", "check", "--", "dotnet", repaired);
+        var proposal = await cluster.AdministerAsync(0, "cluster", "upgrade", "propose");
+        cluster.Program = repaired;
+        await SuperviseAsync(cluster, Task.WhenAll(attack, ApproveAsync(proposal.GetProperty("id").GetString()!)));
+
+        output.WriteLine($"{await attack} pairs of calls were refused during the upgrade.");
+        Assert.All(_restarts, static restarts => Assert.InRange(restarts, 3, 4)); // the fourth is for the upgrade
+        Assert.Equal(3, await AddAsync());
+        Assert.Equal(founders, cluster.Newest().Current.Members.Select(static member => member.IdentityKey));
+        await AuditAsync(); // fails unless this is the same cluster, and its ledger extends the earlier copy
+        await SuperviseAsync(cluster, cluster.SettledAsync());
+
+        async Task<JsonElement> CallAsync(string key, string method, bool isRead = false) =>
+            (await grains.AskAsync(new("Purse", key, method, []), isRead, TestContext.Current.CancellationToken)).Value;
+
+        async Task<int> AddAsync() => (await CallAsync("a", "Add")).GetInt32();
+
+        async Task<bool> SucceedsAsync(string key, string method, bool isRead = false)
+        {
+            try
+            {
+                await CallAsync(key, method, isRead);
+                return true;
+            }
+            catch (PbftOperationException failure) when (failure.Status == OperationStatus.NotAgreed)
+            {
+                return false;
+            }
+        }
+
+        // Three silos suffice to fail a call, so the call is repeated until the fourth has tried it too.
+        Task CrashAsync(string key, bool isRead, int incidents) =>
+            SuperviseAsync(
+                cluster,
+                Poll.UntilNoneAsync(
+                    async () =>
+                    {
+                        Assert.False(await SucceedsAsync(key, "Crash", isRead));
+                        var line = $"Purse.Crash. That is incident {incidents}";
+                        return Members.All(member => cluster[member].Output.Contains(line, StringComparison.Ordinal))
+                            ? null
+                            : cluster.Logs();
+                    },
+                    Limit
+                )
+            );
+
+        async Task<int> CallUntilRepairedAsync()
+        {
+            var refused = 0;
+            while (
+                await Task.WhenAll(SucceedsAsync($"{refused}", "Crash"), SucceedsAsync("a", "Hang")) is not [true, true]
+            )
+            {
+                refused++;
+                await Task.Delay(TimeSpan.FromMilliseconds(500), TestContext.Current.CancellationToken);
+            }
+
+            return refused;
+        }
+
+        async Task ApproveAsync(string id)
+        {
+            await cluster.AdministerAsync(1, "members", "approve", id);
+            await cluster.AdministerAsync(2, "members", "approve", id);
+        }
+
+        async Task AuditAsync()
+        {
+            var (exitCode, text) = await cluster.AskAsync("ledger", "audit", cluster.PathOf("audit"));
+            Assert.True(exitCode == 0, text);
+        }
+    }
+
+    /// <summary>Restarts each silo that ends, until some work is done.</summary>
+    private async Task SuperviseAsync(Federation cluster, Task work)
+    {
+        await Poll.UntilNoneAsync(
+            async () =>
+            {
+                foreach (var member in Members.Where(member => cluster[member].HasExited))
+                {
+                    await using var ended = cluster[member];
+                    output.WriteLine($"Silo {member} has ended with {await ended.ExitAsync()}.");
+                    Assert.True(++_restarts[member] <= 4, cluster.Logs());
+                    cluster.Begin(member);
+                }
+
+                return work.IsCompleted ? null : cluster.Logs();
+            },
+            Limit
+        );
+        await work;
+    }
+}

@@ -1,0 +1,197 @@
+using System.Buffers;
+using OrleansPbft.Core;
+using OrleansPbft.Core.Tests;
+using OrleansPbft.Node.Tests.EventLoop.Support;
+using OrleansPbft.Security;
+using OrleansPbft.Tests;
+
+namespace OrleansPbft.Node.Tests.EventLoop;
+
+/// <summary>Who pays for the trials and reads that run beside a backup's loop, and what a stop does to them.</summary>
+public sealed class ServiceJobTests : IDisposable
+{
+    private readonly ManualTime _time = new();
+    private readonly Queue<Action> _jobs = [];
+    private readonly ReplicaHost _host;
+
+    public ServiceJobTests()
+    {
+        _time.SetWallClock(Make.Noon.ToDateTimeOffset() - _time.GetUtcNow());
+        var resources = new ReplicaResources
+        {
+            Clock = new(_time),
+            Network = null!,
+            Wake = static () => { },
+            Observe = static _ => new LoopObservers(),
+            RunInBackground = _jobs.Enqueue,
+        };
+        _host = new(new Epoch(), new(2), [new SlowService(_time)], ReplicaStorage.Of(null), resources);
+    }
+
+    private ClientShares Clients => _host.Loop.Shares.Clients;
+
+    private IReplicaState Replica => _host.Inspect(static replica => replica);
+
+    public void Dispose() => _host.Dispose();
+
+    [Theory]
+    [InlineData(false)]
+    [InlineData(true)]
+    public void A_client_pays_for_its_trial_when_its_request_is_accepted_or_fails(bool fails)
+    {
+        Try(Make.Request(1, client: 1, operations: "0"), Make.Request(1, client: 2, operations: "500"));
+        Assert.False(IsThrottled(2));
+
+        Commit(accepted: fails ? 1 : 2, fails);
+        Assert.True(IsThrottled(2));
+        Assert.False(IsThrottled(1));
+    }
+
+    [Fact]
+    public void A_primary_cannot_get_a_client_throttled_by_having_its_request_tried_again_and_again()
+    {
+        for (var number = 1; number <= 10; number++)
+        {
+            Try(Make.Request(number, client: 1, operations: "0"), Make.Request(1, client: 2, operations: "40"));
+            Commit(accepted: number < 10 ? 1 : 2);
+            Assert.False(IsThrottled(2));
+        }
+    }
+
+    [Fact]
+    public void The_trial_of_a_poll_is_charged_to_scheduled_work_while_somebody_reads()
+    {
+        Deliver(Make.Read(1, client: 1, "0"));
+        RunJobs();
+        Try(Make.Request(1, client: 2, operations: "+500"));
+        Commit(accepted: 1);
+
+        Assert.True(Clients.ScheduledWorkDelay > TimeSpan.Zero);
+        Assert.False(IsThrottled(2));
+    }
+
+    [Fact]
+    public void A_client_that_waits_for_a_trial_does_not_become_idle_by_the_messages_of_another()
+    {
+        Clients.Charge(Make.Client(1), TimeSpan.Zero);
+        Try(Make.Request(1, client: 2, operations: "500"));
+        Clients.Charge(Make.Client(2), TimeSpan.Zero);
+        Commit(accepted: 1);
+
+        Assert.True(IsThrottled(2));
+    }
+
+    [Fact]
+    public void After_a_costly_read_only_the_reads_of_that_client_wait()
+    {
+        var began = _time.GetTimestamp();
+        Deliver(Make.Read(1, client: 2, "100"));
+        Deliver(Make.Read(2, client: 2, "100"));
+        Deliver(Make.Read(1, client: 1, "1"));
+        RunJobs();
+        Assert.Equal(101, _time.GetElapsedTime(began).TotalMilliseconds);
+
+        _time.Advance(TimeSpan.FromSeconds(1));
+        RunJobs();
+        Assert.Equal(1201, _time.GetElapsedTime(began).TotalMilliseconds);
+    }
+
+    [Fact]
+    public void The_job_of_a_stopped_replica_gets_no_row()
+    {
+        var began = _time.GetTimestamp();
+        Deliver(Make.Read(1, client: 1, "100"));
+
+        _host.Dispose();
+        Assert.Single(_jobs)();
+
+        Assert.Equal(began, _time.GetTimestamp());
+        Assert.False(_host.State.IsLost);
+    }
+
+    private bool IsThrottled(int client) => Clients.DelayOf(Make.Client(client)) > TimeSpan.Zero;
+
+    private void Try(params Request[] requests)
+    {
+        Deliver(new Draft(View.Initial, Replica.LastExecuted.Next, Make.Batch(Make.Noon, requests), new(0)));
+        RunJobs();
+    }
+
+    private void Commit(int accepted, bool failsNext = false)
+    {
+        var trial = Replica.LastTrial!;
+        var outcome = new BatchOutcome(trial.Endorsement.Base, trial.Outcomes[..accepted], failsNext, []);
+        var proposal = Make.PrePrepare(Replica.LastExecuted.Next.Value, BatchEncoding.Encode(trial.Draft, outcome));
+        Deliver(proposal);
+        foreach (var peer in (int[])[0, 1, 3])
+            _host.Loop.Post(Input.Of(Make.Commit(proposal, peer)));
+        Step();
+        Assert.Equal(proposal.Sequence, Replica.LastExecuted);
+    }
+
+    private void Deliver(IMessage message)
+    {
+        _host.Loop.Deliver(new(new byte[1], message is Read ? IncomingEnvelope.FromClients : 0, Verified: message));
+        Step();
+    }
+
+    private void RunJobs()
+    {
+        for (Step(); _jobs.TryDequeue(out var job); Step())
+            job();
+    }
+
+    private void Step()
+    {
+        if (_host.Loop.Step(new InlineLeader().Order))
+            _host.Loop.Flush();
+        Assert.Null(_host.Halted);
+    }
+
+    private sealed class Epoch : IReplicaEpoch
+    {
+        public ClusterId Id => default;
+
+        public ProtocolOptions Options { get; } = new() { Cluster = new(4) };
+
+        public ReplicaWire Connect(ReplicaId replica, IEnvelopeSink network, ReplicaResources resources) =>
+            new(new EnvelopeVerifier(LoopUnderTest.Membership, Options, new(new())), new SentMessages());
+    }
+
+    /// <summary>Reads a row, and then takes as many milliseconds as the operation says. A plus sign marks a poll.</summary>
+    private sealed class SlowService(ManualTime time) : IEndorsedService
+    {
+        public string Name => "Slow/1";
+
+        public StateTable State { get; private set; } = new();
+
+        public void Apply(ReadOnlySpan<byte> operation, in OperationContext context, IBufferWriter<byte> result) =>
+            Query(operation, result);
+
+        public void Query(ReadOnlySpan<byte> operation, IBufferWriter<byte> result)
+        {
+            _ = State.Find(operation);
+            time.Advance(TimeSpan.FromMilliseconds(int.Parse(operation, provider: null)));
+        }
+
+        public bool Restore(StateTable state)
+        {
+            State = state;
+            return true;
+        }
+
+        bool IStateMachine.IsPoll(ReadOnlySpan<byte> operation) => operation[0] == '+';
+
+        public IEndorsedService CreateRunner(ProtocolOptions options) => new SlowService(time);
+
+        public object? TakeNotes(ArrayBufferWriter<byte> notes) => null;
+
+        public void OnWritten(IReadOnlyList<RowWrite> writes) { }
+
+        public void OnApplied(in OperationContext context, ReadOnlyMemory<byte> notes, object? trace) { }
+
+        public void OnDiscarded(ReadOnlySpan<byte> operation, in OperationContext context) { }
+
+        public string Describe(ReadOnlySpan<byte> operation) => Name;
+    }
+}
