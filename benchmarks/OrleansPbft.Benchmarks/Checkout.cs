@@ -25,6 +25,6 @@ internal sealed class Checkout(string name, string folder)
     public BuiltProgram Load =>
         new($"artifacts/load/{name}/bin/OrleansPbft.Load/{Configuration.ToLowerInvariant()}/OrleansPbft.Load.dll");
 
-/// <summary>The silo and load process of the business grains, compiled against this version.</summary>
-public BuiltProgram Business => new($"artifacts/business/{name}/OrleansPbft.Business.dll");
+    /// <summary>The silo and load process of the business grains, compiled against this version.</summary>
+    public BuiltProgram Business => new($"artifacts/business/{name}/OrleansPbft.Business.dll");
 }

@@ -50,7 +50,8 @@ internal static class Commands
         var seconds = Positive("--seconds", "How long the primaries are slow.", 60);
         return new("speed", "Throughput, latency and availability of clusters of real processes.")
         {
-            Writes(), Business(),
+            Writes(),
+            Business(),
             Define(
                 "etcd",
                 "A federation of four, compared with the baseline and the etcd on the PATH.",
@@ -116,19 +117,33 @@ internal static class Commands
         return command;
     }
 
-private static Command Business()
-{
-    WorkloadKind[] all = [WorkloadKind.Pay, WorkloadKind.Edit, WorkloadKind.Read];
-    var kinds = new Argument<WorkloadKind[]>("calls") { Description = "The kinds of call.", DefaultValueFactory = _ => all };
-    kinds.AcceptOnlyFromAmong([.. all.Select(static kind => $"{kind}")]);
-    var callers = PositiveList("--callers", "The numbers of concurrent callers.", [512, 64, 1]);
-    var rounds = Positive("--rounds", "How often each version is measured with each number of callers.", 4);
-    var distant = new Option<bool>("--distant") { Description = "Delay each message by 40 ms." };
-    var command = Define("business", "Calls of grains a second, compared with the baseline.", [callers, rounds, distant],
-        parsed => SpeedReport.CompareGrainsAsync(parsed.GetRequiredValue(kinds), parsed.GetRequiredValue(callers), parsed.GetValue(rounds), parsed.GetValue(distant)));
-    command.Add(kinds);
-    return command;
-}
+    private static Command Business()
+    {
+        WorkloadKind[] all = [WorkloadKind.Pay, WorkloadKind.Edit, WorkloadKind.Read];
+        var kinds = new Argument<WorkloadKind[]>("calls")
+        {
+            Description = "The kinds of call.",
+            DefaultValueFactory = _ => all,
+        };
+        kinds.AcceptOnlyFromAmong([.. all.Select(static kind => $"{kind}")]);
+        var callers = PositiveList("--callers", "The numbers of concurrent callers.", [512, 64, 1]);
+        var rounds = Positive("--rounds", "How often each version is measured with each number of callers.", 4);
+        var distant = new Option<bool>("--distant") { Description = "Delay each message by 40 ms." };
+        var command = Define(
+            "business",
+            "Calls of grains a second, compared with the baseline.",
+            [callers, rounds, distant],
+            parsed =>
+                SpeedReport.CompareGrainsAsync(
+                    parsed.GetRequiredValue(kinds),
+                    parsed.GetRequiredValue(callers),
+                    parsed.GetValue(rounds),
+                    parsed.GetValue(distant)
+                )
+        );
+        command.Add(kinds);
+        return command;
+    }
 
     private static Command Storage()
     {

@@ -37,8 +37,8 @@ internal sealed class MeasuredCluster(Checkout checkout, int replicas, int port)
 
     public ClusterKind Kind { get; init; }
 
-/// <summary>Whether the cluster replicates the grains of OrleansPbft.Business instead of the key-value store.</summary>
-public bool HasGrains { get; init; }
+    /// <summary>Whether the cluster replicates the grains of OrleansPbft.Business instead of the key-value store.</summary>
+    public bool HasGrains { get; init; }
 
     /// <inheritdoc cref="Workload.HasOrderedKeys"/>
     public bool HasOrderedKeys { get; init; }
@@ -52,7 +52,8 @@ public bool HasGrains { get; init; }
     public string ClientFolder => Path.Combine(Cluster, "client");
 
     public LoadProcess Load =>
-        _load ??= new(HasGrains ? checkout.Business : checkout.Load,
+        _load ??= new(
+            HasGrains ? checkout.Business : checkout.Load,
             Kind == ClusterKind.Federation ? ClientFolder : $"{EndpointOf(0)}",
             _silos.OfType<Process>()
         )
@@ -108,7 +109,8 @@ public bool HasGrains { get; init; }
             $"{port}",
             "--http-port",
             $"{port + 100}",
-            .. keyOptions, .. HasGrains ? ["--service", "Grains"] : Array.Empty<string>(),
+            .. keyOptions,
+            .. HasGrains ? ["--service", "Grains"] : Array.Empty<string>(),
             .. Kind == ClusterKind.OrleansCluster ? ["--access", "Open"] : Array.Empty<string>(),
         ]);
         await Task.WhenAll(Enumerable.Range(0, replicas).Select(replica => StartAsync(replica, executed: 0)));

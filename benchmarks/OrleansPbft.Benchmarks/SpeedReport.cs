@@ -69,36 +69,44 @@ internal static class SpeedReport
         }
     }
 
-/// <summary>Compares the grain calls of this checkout and the baseline, in durable federations of four.</summary>
-/// <param name="isDistant">Whether each message takes 40 ms.</param>
-public static async Task CompareGrainsAsync(WorkloadKind[] kinds, int[] callerCounts, int rounds, bool isDistant)
-{
-    const int Accounts = 100_000;
-    const int Orders = 1000;
-    var delay = isDistant ? Delay : TimeSpan.Zero;
-    using MeasuredCluster current = new(Checkout.Current, 4, 7600) { HasGrains = true, Delay = delay },
-        baseline = new(Checkout.Baseline, 4, 7620) { HasGrains = true, Delay = delay };
-    foreach (var cluster in (MeasuredCluster[])[current, baseline])
+    /// <summary>Compares the grain calls of this checkout and the baseline, in durable federations of four.</summary>
+    /// <param name="isDistant">Whether each message takes 40 ms.</param>
+    public static async Task CompareGrainsAsync(WorkloadKind[] kinds, int[] callerCounts, int rounds, bool isDistant)
     {
-        await Console.Error.WriteLineAsync("Starting, filling and warming up a federation...");
-        await cluster.StartAsync();
-        await cluster.Load.RunAsync(new(WorkloadKind.OpenOrders, Callers: 64, Orders));
-        await cluster.Load.RunAsync(new(WorkloadKind.OpenAccounts, Math.Max(512, callerCounts.Max()), Accounts));
+        const int Accounts = 100_000;
+        const int Orders = 1000;
+        var delay = isDistant ? Delay : TimeSpan.Zero;
+        using MeasuredCluster current = new(Checkout.Current, 4, 7600) { HasGrains = true, Delay = delay },
+            baseline = new(Checkout.Baseline, 4, 7620) { HasGrains = true, Delay = delay };
+        foreach (var cluster in (MeasuredCluster[])[current, baseline])
+        {
+            await Console.Error.WriteLineAsync("Starting, filling and warming up a federation...");
+            await cluster.StartAsync();
+            await cluster.Load.RunAsync(new(WorkloadKind.OpenOrders, Callers: 64, Orders));
+            await cluster.Load.RunAsync(new(WorkloadKind.OpenAccounts, Math.Max(512, callerCounts.Max()), Accounts));
+            foreach (var kind in kinds)
+                await cluster.Load.RunAsync(CallsOf(kind, callers: 4, WarmUpSeconds / 2));
+        }
+
+        Console.WriteLine("Two figures in a cell are those of this checkout and the baseline.\n");
+        PrintHead("");
         foreach (var kind in kinds)
-            await cluster.Load.RunAsync(CallsOf(kind, callers: 4, WarmUpSeconds / 2));
-    }
+        {
+            foreach (var callers in callerCounts)
+                await CompareAsync(
+                    [current.Load, baseline.Load],
+                    $"{kind}",
+                    CallsOf(kind, callers, isDistant ? 3 * Seconds : Seconds),
+                    rounds
+                );
+        }
 
-    Console.WriteLine("Two figures in a cell are those of this checkout and the baseline.\n");
-    PrintHead("");
-    foreach (var kind in kinds)
-    {
-        foreach (var callers in callerCounts)
-            await CompareAsync([current.Load, baseline.Load], $"{kind}", CallsOf(kind, callers, isDistant ? 3 * Seconds : Seconds), rounds);
+        static Workload CallsOf(WorkloadKind kind, int callers, int seconds) =>
+            new(kind, callers, kind == WorkloadKind.Pay ? Accounts : Orders)
+            {
+                Duration = TimeSpan.FromSeconds(seconds),
+            };
     }
-
-    static Workload CallsOf(WorkloadKind kind, int callers, int seconds) =>
-        new(kind, callers, kind == WorkloadKind.Pay ? Accounts : Orders) { Duration = TimeSpan.FromSeconds(seconds) };
-}
 
     /// <summary>
     /// Compares this checkout with the baseline under 256 clients that each have their own signing key.
@@ -244,7 +252,8 @@ public static async Task CompareGrainsAsync(WorkloadKind[] kinds, int[] callerCo
             Each(static system => $"{system.Rate:N0}"),
             .. all is [var now, var then, var etcd] ? [Ratio(now, etcd), Ratio(then, etcd)] : Array.Empty<string>(),
             Invariant($"{Ratio(all[0], all[1])} ({ratios.Min():N2} to {ratios.Max():N2})"),
-            Each(static system => $"{system.Median * 1000:N1}"), Each(static system => $"{system.P99 * 1000:N1}"),
+            Each(static system => $"{system.Median * 1000:N1}"),
+            Each(static system => $"{system.P99 * 1000:N1}"),
             Each(static system => $"{system.ProcessorTime * 1e6:N0}"),
             Each(static system => $"{system.Switches:N2}"),
         ];

@@ -4,28 +4,56 @@ using Orleans.Concurrency;
 namespace OrleansPbft.Business;
 
 /// <summary>The transaction of TPC-B: a payment changes an account, a teller and a branch, and adds to a history.</summary>
-public interface IAccount : IReplicatedGrain, IGrainWithIntegerKey { Task<long> Pay(int teller, int amount); }
+public interface IAccount : IReplicatedGrain, IGrainWithIntegerKey
+{
+    Task<long> Pay(int teller, int amount);
+}
 
-public interface ITeller : IReplicatedGrain, IGrainWithIntegerKey { Task Add(int amount); }
+public interface ITeller : IReplicatedGrain, IGrainWithIntegerKey
+{
+    Task Add(int amount);
+}
 
-public interface IBranch : IReplicatedGrain, IGrainWithIntegerKey { Task Book(Posting posting); [ReadOnly] Task<int> Postings(); }
+public interface IBranch : IReplicatedGrain, IGrainWithIntegerKey
+{
+    Task Book(Posting posting);
+
+    [ReadOnly]
+    Task<int> Postings();
+}
 
 public sealed record Posting(long Account, int Teller, int Amount, DateTime At);
 
 public sealed class Account : ReplicatedGrain, IAccount
 {
     private long _balance;
+
     public async Task<long> Pay(int teller, int amount)
     {
         await GrainFactory.GetGrain<ITeller>(teller).Add(amount);
-        await GrainFactory.GetGrain<IBranch>(teller / 10).Book(new(this.GetPrimaryKeyLong(), teller, amount, DateTime.UtcNow));
+        await GrainFactory
+            .GetGrain<IBranch>(teller / 10)
+            .Book(new(this.GetPrimaryKeyLong(), teller, amount, DateTime.UtcNow));
         return _balance += amount;
     }
 }
-public sealed class Teller : ReplicatedGrain, ITeller { private long _balance; public async Task Add(int amount) => _balance += amount; }
+
+public sealed class Teller : ReplicatedGrain, ITeller
+{
+    private long _balance;
+
+    public async Task Add(int amount) => _balance += amount;
+}
+
 public sealed class Branch([FromKeyedServices("history")] IDurableList<Posting> history) : ReplicatedGrain, IBranch
 {
     private long _balance;
-    public async Task Book(Posting posting) { _balance += posting.Amount; history.Add(posting); }
+
+    public async Task Book(Posting posting)
+    {
+        _balance += posting.Amount;
+        history.Add(posting);
+    }
+
     public async Task<int> Postings() => history.Count;
 }

@@ -7,8 +7,13 @@ internal enum WorkloadKind
     Fill,
     BulkFill,
 
-// These call the grains of OrleansPbft.Business.
-OpenAccounts, OpenOrders, Pay, Edit, Read, }
+    // These call the grains of OrleansPbft.Business.
+    OpenAccounts,
+    OpenOrders,
+    Pay,
+    Edit,
+    Read,
+}
 
 /// <summary>One run that a report asks of the load process. Keys are numbered from 0, and values have 100 bytes.</summary>
 /// <param name="Keys">The run uses the keys whose numbers are below this limit.</param>

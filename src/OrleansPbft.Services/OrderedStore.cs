@@ -220,8 +220,9 @@ internal sealed class OrderedStore
     }
 
     /// <summary>Replaces the contents. The store owns <paramref name="state"/> from then on.</summary>
+    /// <param name="mayHaveHidden">False if the caller knows that the table has no marker row, which saves a search.</param>
     /// <returns>False if the table's header is not a revision. The store is then unchanged.</returns>
-    public bool Restore(StateTable state)
+    public bool Restore(StateTable state, bool mayHaveHidden = true)
     {
         ArgumentNullException.ThrowIfNull(state);
         if (state.Header.Length != sizeof(long))
@@ -232,7 +233,7 @@ internal sealed class OrderedStore
         state.BytesVisited = BytesVisited; // the work counters must not go back when older contents are restored
         (_table, Revision) = (state, BinaryPrimitives.ReadInt64LittleEndian(state.Header));
         _withoutHidden = EmptyRanges.None;
-        _mayHaveHidden = state.Fork().Scan(Marks).Any();
+        _mayHaveHidden = mayHaveHidden && state.Fork().Scan(Marks).Any();
         return true;
     }
 

@@ -18,7 +18,7 @@ namespace OrleansPbft.ReplicatedGrains.Tests;
 
 /// <summary>This build reads what each release has written, and executes it in the same way (docs/reference/compatibility.md).</summary>
 /// <remarks>If one of these fails, change the product, and never the files.</remarks>
-public sealed class FrozenTests : IDisposable, IGrainServiceObserver
+public sealed class FrozenTests : IDisposable
 {
     private static readonly string Rc1 = Repository.FrozenRc1;
     private static readonly JsonSerializerOptions ExportJson = new(JsonSerializerDefaults.Web)
@@ -42,7 +42,10 @@ public sealed class FrozenTests : IDisposable, IGrainServiceObserver
     {
         using var backup = BackupFile.Open(PathOf(release, "backup.pbft"));
         using var storage = new RecoveryStorage();
-        var recovery = new StateRecovery(new(Backup: null, [Unpack(release)], [], backup.Id.Sequence.Value), storage);
+        var recovery = new StateRecovery(new(Backup: null, [Unpack(release)], [], backup.Id.Sequence.Value), storage)
+        {
+            OnExecuting = TryAgain,
+        };
 
         var state = recovery.Run(epoch => CreateServices(recovery.Cluster.UpTo(epoch.Epoch)));
 
@@ -261,17 +264,6 @@ public sealed class FrozenTests : IDisposable, IGrainServiceObserver
         );
     }
 
-    void IGrainServiceObserver.OnEnded(GrainOperationTrace operation) =>
-        _steps.AddRange(
-            operation.Calls.Select(call =>
-                $"{operation.Sequence} {call.Grain}/{call.Key}.{call.Method} {call.Steps} {call.Error}".TrimEnd()
-            )
-        );
-
-    void IGrainServiceObserver.OnFailed(string call, Exception failure) => _steps.Add($"{call} failed");
-
-    void IGrainServiceObserver.OnOutboxChanged() { }
-
     private static string PathOf(string release, string name) => Path.Combine(release, name);
 
     /// <summary>Reads the filings of the archive "second" from an export, without the product's code.</summary>
@@ -286,12 +278,36 @@ public sealed class FrozenTests : IDisposable, IGrainServiceObserver
 
     private string Unpack(string release) => FrozenFiles.Unpack(PathOf(release, "journal.tar.gz"), _copy);
 
+    /// <summary>
+    /// A recovery runs no grain. But during a rolling upgrade this build tries calls beside the frozen release, and must
+    /// compute the same outcomes.
+    /// </summary>
+    private void TryAgain(ReplicatedState state, Batch batch)
+    {
+        if (batch.Outcome is not { } agreed)
+            return;
+        var trial = state.TryCreateTrial(BatchEncoding.Encode(batch.Timestamp, batch.Requests))!;
+        trial.Run(monitor: null);
+        var accepted = trial.Finished.Take(agreed.Outcomes.Length).ToArray();
+
+        Assert.Equal(
+            agreed.Chain,
+            BatchOutcome.ChainOf(trial.Base, accepted.Select(static request => request.Outcome))
+        );
+        foreach (var calls in accepted.SelectMany(static request => request.Traces).OfType<List<GrainCallTrace>>())
+            _steps.AddRange(
+                calls.Select(call =>
+                    $"{trial.Sequence} {call.Grain}/{call.Key}.{call.Method} {call.Steps} {call.Error}".TrimEnd()
+                )
+            );
+    }
+
     private IStateMachine[] CreateServices(ClusterFile file)
     {
         var provider = new ServiceCollection().AddOptions().BuildServiceProvider();
         ServiceRegistration[] own =
         [
-            new(GrainCall.Service, _ => new ReplicatedGrainService(new(Grains, provider)) { Observer = this }),
+            new(GrainCall.Service, _ => new ReplicatedGrainService(new(Grains, provider))),
             new(nameof(KeyValueStore), static _ => new KeyValueStore()),
         ];
         var cluster = EpochContext.CreateMember(

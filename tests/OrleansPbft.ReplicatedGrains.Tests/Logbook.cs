@@ -47,6 +47,8 @@ public sealed record LogbookRequest(string Line) : IOutboxRequest<int>;
 public sealed class Logbook(Func<long> machineClock) : ReplicatedGrain, ILogbook, IRemindable
 {
     private readonly List<string> _lines = [];
+
+    [System.Diagnostics.CodeAnalysis.SuppressMessage("Style", "IDE0052", Justification = "The field is stored.")]
     private string _extra = "";
 
     public Task<int> Note(string line)

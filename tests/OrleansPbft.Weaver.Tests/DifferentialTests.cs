@@ -45,7 +45,7 @@ public sealed class DifferentialTests : IDisposable
         Compare(calls, "object", members: "");
     }
 
-    private void Compare(IReadOnlyList<string> bodies, string baseClass, string members)
+    private void Compare(List<string> bodies, string baseClass, string members)
     {
         CultureInfo.CurrentCulture = CultureInfo.InvariantCulture;
         var lambdas = string.Join(",\n", bodies.Select(static body => $"() => {body}"));

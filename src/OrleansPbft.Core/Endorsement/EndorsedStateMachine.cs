@@ -66,6 +66,13 @@ internal sealed class EndorsedStateMachine : IEndorsedService
         Service.Apply(operation, context, result);
         var after = Service.State;
         RequireContract(after.Written == written);
+
+        // An empty header stands for the initial header, so the service would not read back what it has written.
+        if (after.Header.IsEmpty && _initialHeader.Length > 0)
+            throw new OperationRejectedException(
+                $"The service {Name} starts with a header, so it must not clear that header."
+            );
+
         StateQuota.Require(context, State.Size, after.Size);
 
         // The service may have undone a write by returning to an earlier fork, so the values come from its last table.

@@ -28,6 +28,9 @@ internal sealed record RequestOutcome(
     private const int MaxNamed = 3;
     private const int ExcerptBytes = 32;
 
+    /// <summary>Limits the time for a comparison, because a faulty peer's outcome can have 250,000 tiny rows.</summary>
+    private const int MaxComparedRows = 4096;
+
     /// <summary>Limits the memory that the keys of a faulty replica's outcome can expand to.</summary>
     private const int MaxSharedKeyBytes = 127;
 
@@ -74,14 +77,14 @@ internal sealed record RequestOutcome(
     }
 
     /// <exception cref="FormatException">No correct replica has written these bytes.</exception>
-    public static RequestOutcome Read(ReadOnlyMemory<byte> bytes)
+    public static RequestOutcome Read(ReadOnlyMemory<byte> bytes, int maxRows = int.MaxValue)
     {
         var reader = new WireReader(bytes);
         var outcome = new RequestOutcome(reader.ReadPrefixed(), reader.ReadPrefixed(), [], []);
         for (var left = reader.ReadVarint(); left > 0; left--)
             outcome.Notes.Add(reader.ReadPrefixed());
         byte[] key = [];
-        while (reader.Remaining > 0)
+        while (reader.Remaining > 0 && outcome.Writes.Count < maxRows)
         {
             var shared = reader.ReadVarint();
             if (shared < 0 || shared > Math.Min(MaxSharedKeyBytes, key.Length))
@@ -102,7 +105,7 @@ internal sealed record RequestOutcome(
         {
             return string.Join(
                 "; ",
-                Differences(Read(ours), Read(theirs))
+                Differences(Read(ours, MaxComparedRows), Read(theirs, MaxComparedRows))
                     .Take(MaxNamed)
                     .DefaultIfEmpty("the number or order of the writes differs")
             );

@@ -108,10 +108,11 @@ internal sealed class Trial(
                 return new(_outcome.WrittenSpan.ToArray(), default, traces, work);
             }
 
-            // Usually the last operation is to blame. If it was not, halving keeps the number of attempts small.
+            // Usually the last operation is to blame. If it was not, only the first operation runs again, because
+            // each attempt may take all the steps of a request.
             var isRestored = service.Restore(before.Fork());
             Invariant.Require(isRestored, "a runner can restore the state that it has just had");
-            limit = limit == request.Operations.Length ? count - 1 : count / 2;
+            limit = limit == request.Operations.Length ? count - 1 : Math.Min(1, count - 1);
         }
     }
 

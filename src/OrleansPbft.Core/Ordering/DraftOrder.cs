@@ -11,12 +11,12 @@ internal sealed class DraftOrder
 {
     private const int MaxClients = 1024;
 
-    private readonly Dictionary<ClientId, long> _lastDisagreement = []; // the value of _disagreements at that time
-    private long _disagreements;
+    private readonly Dictionary<ClientId, long> _lastDeferral = []; // the value of _deferrals at that time
+    private long _deferrals;
     private RequestId? _undecided;
 
     /// <summary>
-    /// Puts the requests that need endorsements first. The more recently a client has caused a disagreement, the later
+    /// Puts the requests that need endorsements first. The more recently a client has caused a deferral, the later
     /// its requests come, so a client that always does so cannot starve a client that did so once. A request that was
     /// neither accepted nor failed leads the draft, where any 2f + 1 endorsements settle it.
     /// </summary>
@@ -26,23 +26,36 @@ internal sealed class DraftOrder
                 (
                     !services.Includes(request),
                     request.Id != _undecided,
-                    _lastDisagreement.GetValueOrDefault(request.Id.Client)
+                    _lastDeferral.GetValueOrDefault(request.Id.Client)
                 )
             ),
         ];
 
-    /// <summary>Notes the first request of a batch that was tried but not accepted, if any.</summary>
+    /// <summary>Notes the request, if any, because of which the rest of a batch is deferred.</summary>
     public void OnEndorsed(Batch batch, EndorsedServices services)
     {
-        if (
-            batch.Outcome is not { Outcomes.Length: var accepted, FailsNext: var hasFailed }
-            || accepted == services.CountTried(batch)
-        )
+        if (batch.Outcome is not { Outcomes: var outcomes, FailsNext: var hasFailed })
             return;
-        if (_lastDisagreement.Count == MaxClients)
-            _lastDisagreement.Clear();
-        _lastDisagreement[batch.Requests[accepted].Id.Client] = ++_disagreements;
-        if (!hasFailed)
-            _undecided = batch.Requests[accepted].Id;
+        if (outcomes.Length < services.CountTried(batch))
+        {
+            var disputed = batch.Requests[outcomes.Length].Id;
+            Demote(disputed.Client);
+            if (!hasFailed)
+                _undecided = disputed;
+        }
+        else if (outcomes is [.., { IsEmpty: true }])
+        {
+            // The trial has skipped the last requests, usually because earlier requests had used up the batch's room.
+            var (index, largest) = outcomes.Index().MaxBy(static outcome => outcome.Item.Length);
+            if (!largest.IsEmpty)
+                Demote(batch.Requests[index].Id.Client);
+        }
+    }
+
+    private void Demote(ClientId client)
+    {
+        if (_lastDeferral.Count == MaxClients)
+            _lastDeferral.Clear();
+        _lastDeferral[client] = ++_deferrals;
     }
 }

@@ -700,7 +700,6 @@ internal sealed class ReplicatedState
         return reply with { Results = results };
     }
 
-
     private WorkloadKind WorkloadOf(Request request) =>
         request.Operations is [var only] && IsPoll(only.Span) ? WorkloadKind.ScheduledWork : WorkloadKind.Request;
 

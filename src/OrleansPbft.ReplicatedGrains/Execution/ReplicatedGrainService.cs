@@ -127,7 +127,10 @@ internal sealed class ReplicatedGrainService(GrainClasses classes, ReminderClock
 
     public bool Restore(StateTable state)
     {
-        if (!_store.Restore(state))
+        // A runner is restored for every trial and read. Its table has only its owner's rows and its own writes.
+        if (
+            !_store.Restore(state, mayHaveHidden: _owner is null || _owner._store.MayHaveHidden || _store.MayHaveHidden)
+        )
             return false;
         (_hasAllChanged, _hasFollowedClasses) = (true, false);
         _wasPolledInBatch = false;

@@ -34,10 +34,9 @@ internal sealed class StoredStateCheck(
         GrainClasses classes,
         StateTable saved,
         ProtocolOptions? options = null
-    )
- => GrainStack.Run(() => Scan(classes, saved, options));
+    ) => GrainStack.Run(() => Scan(classes, saved, options));
 
-private static IReadOnlyList<string> Scan(GrainClasses classes, StateTable saved, ProtocolOptions? options)
+    private static IReadOnlyList<string> Scan(GrainClasses classes, StateTable saved, ProtocolOptions? options)
     {
         var service = new ReplicatedGrainService(classes);
         if (!service.Restore(saved.Fork()))

@@ -322,7 +322,10 @@ public sealed class ReplicatedGrainTester : IPbftClient, IFailureSource
                 import,
                 [.. Members]
             );
-            var outcomes = GrainStack.Run(() => _replicas.ConvertAll(replica => replica(operation))); var first = outcomes[0]; difference = outcomes.Select(other => Compare(first, other, isOrdered)).OfType<string>().FirstOrDefault() is { } detail
+            var outcomes = GrainStack.Run(() => _replicas.ConvertAll(replica => replica(operation)));
+            var first = outcomes[0];
+            difference = outcomes.Select(other => Compare(first, other, isOrdered)).OfType<string>().FirstOrDefault()
+                is { } detail
                 ? $"Two replicas would disagree on {_first.LastCall ?? GrainCall.NameIn(call)}: {detail}. See docs/guides/determinism.md."
                 : null;
             if (isOrdered)

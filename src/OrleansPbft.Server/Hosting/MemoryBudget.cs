@@ -63,7 +63,7 @@ internal sealed class MemoryBudget(ProtocolOptions protocol, HttpOptions http, l
             new(
                 "the program, and the grain call that it runs",
                 BaseHeapBytes + GrainMeter.MaxBytes,
-                RuntimeBytes + ServiceThread.StackBytes
+                RuntimeBytes + ReplicatedGrains.GrainStack.ThreadBytes
             ),
         ];
 

@@ -1,6 +1,7 @@
 using System.Diagnostics;
 using OrleansPbft.Core;
 using OrleansPbft.Node;
+using OrleansPbft.ReplicatedGrains;
 
 namespace OrleansPbft.Server;
 
@@ -12,8 +13,6 @@ namespace OrleansPbft.Server;
 /// </remarks>
 internal sealed class ServiceThread(ReplicaId replica, CallQuarantine quarantine, TimeProvider time) : IServiceHost
 {
-    public const int StackBytes = 16 << 20;
-
     /// <summary>How many seconds the calls of one request may take together.</summary>
     public const int MaxSeconds = 10;
 
@@ -37,7 +36,7 @@ internal sealed class ServiceThread(ReplicaId replica, CallQuarantine quarantine
         {
             _next = new(this, job, monitor, onEnded);
             if (!_hasThread)
-                new Thread(Run, StackBytes) { IsBackground = true, Name = "pbft grains" }.UnsafeStart();
+                new Thread(Run, GrainStack.ThreadBytes) { IsBackground = true, Name = "pbft grains" }.UnsafeStart();
             _hasThread = true;
             Monitor.Pulse(_gate);
         }

@@ -72,7 +72,9 @@ internal sealed class ApplicationProgram(IServiceProvider provider, IStateMachin
         foreach (var (service, table) in services.Zip(state.OpenTables().Skip(1))) // table 0 has the sessions
         {
             if (service is ReplicatedGrainService grains)
-                losses.AddRange(StoredStateCheck.FindLosses(provider.GetRequiredService<GrainClasses>(), table, grains.Options));
+                losses.AddRange(
+                    StoredStateCheck.FindLosses(provider.GetRequiredService<GrainClasses>(), table, grains.Options)
+                );
             else if (service is EndorsedStateMachine own && !own.CanRestore(table))
                 losses.Add($"{own.Name}: its method Restore refuses the stored state.");
         }

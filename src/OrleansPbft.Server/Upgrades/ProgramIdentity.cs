@@ -33,8 +33,6 @@ internal sealed class ProgramIdentity
                 ),
             ];
 
-
-
     /// <summary>Reads what <see cref="ToString"/> has written, and skips other lines.</summary>
     public static ProgramIdentity Parse(string text) =>
         new(

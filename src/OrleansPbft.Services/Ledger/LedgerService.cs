@@ -107,7 +107,7 @@ internal sealed class LedgerService(
                     && DependsOnProgram(LedgerCommand.Decode(operation.Span[1..]))
                 );
         }
-        catch (OperationRejectedException)
+        catch (Exception malformed) when (!ReplicatedState.IsOfThisMachine(malformed))
         {
             return false; // executing the request reports the malformed operation
         }

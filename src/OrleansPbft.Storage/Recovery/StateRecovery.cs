@@ -59,6 +59,9 @@ internal sealed class StateRecovery
     /// </summary>
     public IReadOnlyList<string> Report => _report;
 
+    /// <summary>Is called with each batch, and with the state before that batch. It must not change the state.</summary>
+    public Action<ReplicatedState, Batch>? OnExecuting { get; init; }
+
     /// <summary>The configuration that applies after a recovered state, even if no source has its certificate.</summary>
     /// <exception cref="InvalidDataException">The configuration needs a newer release of OrleansPbft.</exception>
     public static ClusterConfiguration ConfigurationAfter(StateSnapshot state, ClusterFile cluster)
@@ -442,6 +445,7 @@ internal sealed class StateRecovery
     /// <returns>True if the resulting state is a certified checkpoint.</returns>
     private bool Execute(EpochLog log, ReplicatedState state, Batch batch)
     {
+        OnExecuting?.Invoke(state, batch);
         var (sequence, output) = (state.LastExecuted.Next, new EffectBuffer());
         if (!state.Execute(sequence, batch, View.Initial, default, output))
             throw new DamagedStateException();

@@ -68,6 +68,11 @@ internal sealed class EndorsementLiar(
             ),
         ];
 
+    [System.Diagnostics.CodeAnalysis.SuppressMessage(
+        "Performance",
+        "CA1859",
+        Justification = "It returns three types."
+    )]
     private IPeerMessage Falsify(IPeerMessage message)
     {
         switch (message)

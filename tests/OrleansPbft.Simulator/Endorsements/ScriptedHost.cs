@@ -39,7 +39,7 @@ internal sealed class ScriptedHost : IServiceHost
     /// <summary>True while the replica computes outcomes that no correct replica computes.</summary>
     public bool Forges { get; set; }
 
-    public void Start(ServiceJob job, ClientShares shares, Action onEnded)
+    public void Start(ServiceJob job, ICallMonitor monitor, Action onEnded)
     {
         _job = job;
         _duration = TimeSpan.Zero;

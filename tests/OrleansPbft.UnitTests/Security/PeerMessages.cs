@@ -14,7 +14,7 @@ internal static class PeerMessages
 
     /// <summary>An encoded <see cref="RequestOutcome"/> that has the result "r", and sets the row "k" to "v".</summary>
     public static readonly byte[] RealOutcome = Convert.FromHexString(
-        "0a01000000000100000072" + "000100" + "016b00020176"
+        "0a01000000000100000072" + "000100" + "00016b00020176"
     );
 
     /// <summary>A CHECKPOINT with the envelope that its sender authenticates.</summary>

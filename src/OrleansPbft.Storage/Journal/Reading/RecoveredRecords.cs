@@ -40,7 +40,7 @@ internal sealed class RecoveredRecords(
                 var kind = i == 0 ? (byte)(head.Kind & ~RecordKinds.Repeated) : head.Kind;
                 // A StateFetched record, which notes a state transfer from peers, is skipped too. Either the snapshot
                 // above covers the fetched state, or that state was never saved.
-// For StatesDiffer only the file of that name counts, because an operator can delete a file.
+                // For StatesDiffer only the file of that name counts, because an operator can delete a file.
                 if (
                     RecordKinds.IsOfJournal(kind)
                     || kind == (byte)JournalRecordKind.StateFetched

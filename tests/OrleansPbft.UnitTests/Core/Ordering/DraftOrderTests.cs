@@ -1,36 +1,21 @@
 namespace OrleansPbft.Core.Tests;
 
-public sealed class DraftOrderTests : DraftTestBase
+public sealed class DraftOrderTests
 {
-    private readonly EndorsedServices _services = NewReplica().State.Endorsed;
-    private readonly DraftOrder _order = new();
-
     [Fact]
-    public void The_client_of_the_latest_disagreement_comes_last_among_the_calls()
+    public void A_client_whose_outcome_has_left_no_room_for_later_requests_comes_last_in_the_next_draft()
     {
-        Disagree(Call(client: 2), hasFailed: true);
-        Disagree(Call(client: 1), hasFailed: true);
+        var (order, services) = (new DraftOrder(), new EndorsedServices(Mask: 1, Count: 1));
+        var draft = BatchEncoding.Encode(new Instant(1), [RequestOf(1), RequestOf(2), RequestOf(3)]);
+        var outcome = new BatchOutcome(Digest.Zero, [new byte[1000], new byte[10], default], FailsNext: false, []);
+
+        order.OnEndorsed(BatchEncoding.Encode(draft, outcome), services);
 
         Assert.Equal(
-            [Make.Client(3), Make.Client(2), Make.Client(1), Make.Client(4)],
-            Sort(Make.Ping(client: 4), Call(2, client: 1), Call(2, client: 2), Call(2, client: 3))
+            [new(2), new(3), new ClientId(1)],
+            order.Sort(draft.Requests, services).Select(static request => request.Id.Client)
         );
     }
 
-    [Fact]
-    public void A_request_that_was_neither_accepted_nor_failed_comes_first()
-    {
-        Disagree(Call(client: 1), hasFailed: false);
-
-        Assert.Equal([Make.Client(1), Make.Client(2)], Sort(Call(client: 2), Call(client: 1)));
-    }
-
-    private IEnumerable<ClientId> Sort(params Request[] requests) =>
-        _order.Sort([.. requests], _services).Select(static request => request.Id.Client);
-
-    private void Disagree(Request request, bool hasFailed) =>
-        _order.OnEndorsed(
-            BatchEncoding.Encode(Make.Batch(Make.Noon, request), new(default, [], hasFailed, [])),
-            _services
-        );
+    private static Request RequestOf(uint client) => new(new(new(client), default, 1), [new byte[1]], new byte[1]);
 }

@@ -28,6 +28,21 @@ public sealed class EndorsedStateMachineTests
     }
 
     [Fact]
+    public void A_header_cannot_be_cleared_because_the_initial_header_would_come_back()
+    {
+        Lottery? lottery = null;
+        lottery = new(() =>
+        {
+            lottery!.State.SetHeader([]);
+            return [1];
+        });
+        lottery.State.SetHeader([7]);
+        var service = Wrap(lottery);
+
+        Assert.Throws<OperationRejectedException>(() => service.Apply([1], default, new ArrayBufferWriter<byte>()));
+    }
+
+    [Fact]
     public void A_service_that_starts_with_entries_is_refused()
     {
         var lottery = new Lottery(static () => [1]);

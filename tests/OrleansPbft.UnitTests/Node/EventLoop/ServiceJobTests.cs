@@ -143,7 +143,7 @@ public sealed class ServiceJobTests : IDisposable
 
     private void Step()
     {
-        if (_host.Loop.Step(new InlineLeader().Order))
+        if (_host.Loop.Step(new AppointedLeader().Order))
             _host.Loop.Flush();
         Assert.Null(_host.Halted);
     }
