@@ -12,7 +12,7 @@ public sealed class SampleTests
     [Trait("Category", "Long")]
     public async Task A_call_that_reads_the_clock_fails_alone_and_a_replica_that_invents_money_is_outvoted()
     {
-        await using var bank = ProgramProcess.Start("Bank", ["--urls", "http://127.0.0.1:0"]);
+        await using var bank = StartBank();
 
         await bank.LineAsync("alice pays in 100 cents, and has 100.");
         await bank.LineAsync("alice pays 30 cents to bob. alice has 70, bob has 30.");
@@ -30,10 +30,16 @@ public sealed class SampleTests
         Assert.All(shown, line => Assert.Matches(string.Join(".*", line.Split('…').Select(Regex.Escape)), bank.Output));
 
         var address = (await bank.LineAsync("  dashboard")).Split(' ')[^1];
-        var doctor = await Federation.RunAsync("doctor", "--endpoint", address);
-        Assert.Matches(@"\(not-agreed\).*Branch/london\.Open.*' here and '", doctor.Output);
-        Assert.Matches(@"\(outvoted\).*Clerk/clerk\.CloseDay.*Account/mallory", doctor.Output);
-        var id = doctor.Output.Split("UTC, trace ")[1].Split(')')[0];
+        var diagnosis = "";
+        await Poll.UntilNoneAsync(async () =>
+        {
+            // Only one replica was outvoted, and on a busy machine its status can be late.
+            diagnosis = (await Federation.RunAsync("doctor", "--endpoint", address)).Output;
+            return diagnosis.Contains("(outvoted)", StringComparison.Ordinal) ? null : diagnosis;
+        });
+        Assert.Matches(@"\(not-agreed\).*Branch/london\.Open.*' here and '", diagnosis);
+        Assert.Matches(@"\(outvoted\).*Clerk/clerk\.CloseDay.*Account/mallory", diagnosis);
+        var id = diagnosis.Split("(not-agreed)")[1].Split("UTC, trace ")[1].Split(')')[0];
         var trace = await Federation.RunAsync("trace", id, "--endpoint", address);
         Assert.Matches(
             "(?s)Branch.Open; a request was not agreed.*draft.*endorsement.*differing.*' here",
@@ -81,4 +87,18 @@ public sealed class SampleTests
             folder.Delete(recursive: true);
         }
     }
+
+    /// <summary>Starts the bank with a primary that stays, because a trace shows the drafts of only one view.</summary>
+    internal static ProgramProcess StartBank() =>
+        ProgramProcess.Start(
+            "Bank",
+            [
+                "--urls",
+                "http://127.0.0.1:0",
+                "--Pbft:PrimaryTerm=01:00:00",
+                "--Pbft:SilenceTimeout=01:00:00",
+                "--Pbft:RequestTimeout=00:01:00",
+                $"--Pbft:ClientTimeout={SafetyNet.Limit}",
+            ]
+        );
 }

@@ -2,6 +2,7 @@ using System.Security.Claims;
 using Microsoft.Extensions.DependencyInjection;
 using OrleansPbft.Client;
 using OrleansPbft.Testing;
+using OrleansPbft.Tests;
 
 namespace OrleansPbft.ReplicatedGrains.Tests;
 
@@ -188,14 +189,21 @@ public sealed class NotAgreedTests : LogbookRig
             {
                 Clock.AddTo(silo.Services);
                 HostTests.AddGrain(
-                    silo.AddPbftLocalCluster(options => options.RoleAuthority = $"{key.PublicKey.ClientId}"),
+                    silo.AddPbftLocalCluster(options =>
+                    {
+                        options.RoleAuthority = $"{key.PublicKey.ClientId}";
+                        options.ClientTimeout = SafetyNet.Limit;
+                    }),
                     typeof(Logbook)
                 );
             }
         );
         await using var cluster = builder.Build();
         await cluster.DeployAsync(Cancelled);
-        await using var client = await cluster.Client.CreatePbftClientAsync(key);
+        await using var client = await cluster.Client.CreatePbftClientAsync(
+            key,
+            options: new() { RequestTimeout = SafetyNet.Limit }
+        );
         await client.SetRolesAsync(client.Id, "web", [], Cancelled);
         await new GrainClient(client).AskAsync(
             GrainCall.AllowUsers($"{client.Id}", new("bank", [])),

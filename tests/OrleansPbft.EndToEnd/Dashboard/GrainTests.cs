@@ -12,7 +12,7 @@ public sealed class GrainTests(BrowserFixture browser)
     [Fact]
     public async Task The_dashboard_shows_keys_states_and_calls_and_has_a_form_for_each_method()
     {
-        await using var bank = ProgramProcess.Start("Bank", ["--urls", "http://127.0.0.1:0"]);
+        await using var bank = SampleTests.StartBank();
         var address = new Uri((await bank.LineAsync("  dashboard")).Split(' ')[^1]);
         await bank.LineAsync("The invented money is gone");
         await using var dashboard = await browser.OpenAsync(address);

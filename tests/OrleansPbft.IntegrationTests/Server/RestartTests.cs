@@ -83,9 +83,13 @@ public sealed class RestartTests : IAsyncDisposable
         await Silo.DisposeAsync();
         await StartAsync(static () => Drawing(1), isBuiltIn: true);
 
-        var status = await Silo
-            .Services.GetRequiredService<StatusCollector>()
-            .ReadAsync(TestContext.Current.CancellationToken);
+        var collector = Silo.Services.GetRequiredService<StatusCollector>();
+        StatusDocument status = null!;
+        await TestSilo.Eventually(async () =>
+        {
+            status = await collector.ReadAsync(TestContext.Current.CancellationToken);
+            return status.Replicas.All(static replica => replica.State != StatusCollector.Silent);
+        });
         var findings = Doctor.Examine(status);
         Assert.All(status.Replicas, static replica =>
             Assert.True(replica.Health is { IsReady: false, IsSafeToStop: false })

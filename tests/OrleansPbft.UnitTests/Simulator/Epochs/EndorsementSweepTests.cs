@@ -7,7 +7,6 @@ namespace OrleansPbft.Simulator.Tests;
 /// Runs with calls that differ between replicas, are slow or hang, together with liars, crashes, view changes and
 /// epochs. Each run checks the promises of ADR 0063 by itself.
 /// </summary>
-/// <remarks>If a change of the product makes the fixed seeds miss one of their cases, choose other seeds.</remarks>
 public sealed class EndorsementSweepTests(ITestOutputHelper output)
 {
     private const int SeedsByDefault = 40;
@@ -17,25 +16,26 @@ public sealed class EndorsementSweepTests(ITestOutputHelper output)
 
     [Fact]
     [Trait("Category", "Long")]
-    public void Four_and_seven_members_keep_the_promises()
+    public void A_few_fixed_seeds_keep_the_promises_and_cover_the_main_cases()
     {
+        EndorsementWitness[] main =
+        [
+            EndorsementWitness.SlowCallsAccepted,
+            EndorsementWitness.DisputedCallsAccepted,
+            EndorsementWitness.DisputedCallsFailed,
+            EndorsementWitness.AbandonedCallsFailed,
+            EndorsementWitness.ForgedOutcomes,
+            EndorsementWitness.FalseEndorsements,
+            EndorsementWitness.UnprovenProposalsRejected,
+        ];
         var total = new EpochReport();
 
-        Run(total, first: 3, count: 2);
+        // Any change of the protocol changes what a seed covers, so further seeds run until nothing is missing.
+        for (var seed = 3UL; seed < 20 && Missing(total).Intersect(main).Any(); seed += 2)
+            Run(total, seed, count: 2);
 
         output.WriteLine(total.ToString());
-        Assert.Empty(
-            Missing(total)
-                .Intersect([
-                    EndorsementWitness.SlowCallsAccepted,
-                    EndorsementWitness.DisputedCallsAccepted,
-                    EndorsementWitness.DisputedCallsFailed,
-                    EndorsementWitness.AbandonedCallsFailed,
-                    EndorsementWitness.ForgedOutcomes,
-                    EndorsementWitness.FalseEndorsements,
-                    EndorsementWitness.UnprovenProposalsRejected,
-                ])
-        );
+        Assert.Empty(Missing(total).Intersect(main));
     }
 
     [Fact]
