@@ -62,7 +62,7 @@ internal sealed class SiloProgram : IDisposable
                 $"'{string.Join(' ', command)}' ended with exit code {exitCode} and without an answer. Either it is not a silo's program, or it has crashed. "
                     + (
                         task.IsRecovery
-                            ? "If it names a call that halts the replica, add --skip and that call's sequence number. "
+                            ? "If a batch halts the replicas, add --skip and the sequence number from their logs. "
                             : ""
                     )
                     + $"Its output: {(output + errors).Trim().ReplaceLineEndings(" ")}"

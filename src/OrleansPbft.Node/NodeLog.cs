@@ -26,8 +26,12 @@ internal static partial class NodeLog
     [LoggerMessage(2001, LogLevel.Warning, "{Replica} has evidence of a faulty replica: {Evidence}")]
     public static partial void Accused(this ILogger log, ReplicaId replica, Evidence evidence);
 
-    [LoggerMessage(3001, LogLevel.Critical, "{Replica} stopped for good after an internal error")]
-    public static partial void Halted(this ILogger log, ReplicaId replica, Exception reason);
+    [LoggerMessage(
+        3001,
+        LogLevel.Critical,
+        "{Replica} stopped for good after an internal error. The last batch that it began to execute is {Sequence}"
+    )]
+    public static partial void Halted(this ILogger log, ReplicaId replica, SequenceNumber sequence, Exception reason);
 
     [LoggerMessage(3003, LogLevel.Warning, "Injected a fault into {Replica}: {Fault}")]
     public static partial void MadeFaulty(this ILogger log, ReplicaId replica, Fault fault);

@@ -206,7 +206,7 @@ internal sealed class ReplicaMonitor : ILoopObserver
             _log.OutOfSpace(Id, reason);
     }
 
-    void ILoopObserver.OnHalted(Exception reason) => _log.Halted(Id, reason);
+    void ILoopObserver.OnHalted(Exception reason) => _log.Halted(Id, _machine.LastExecuted, reason);
 
     void ILoopObserver.OnIterated(in IterationCost cost) => _longestStep.OnIterated(_context.Clock.Now, cost);
 

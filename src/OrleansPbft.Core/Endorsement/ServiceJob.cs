@@ -1,11 +1,13 @@
 namespace OrleansPbft.Core;
 
 /// <summary>
-/// Runs the application's code beside the replica, for a <see cref="Trial"/> or a read. A job changes no replicated state.
+/// Runs the application's code beside the replica, for a <see cref="Trial"/> or a read. A job changes no replicated
+/// state.
 /// </summary>
 /// <remarks>
 /// The job reads the replica's tables, so the replica executes no batch meanwhile, but goes on voting. The code may
-/// hang, and .NET cannot stop a thread. So the host can <see cref="Abandon"/> the job, which cuts it off from the tables.
+/// hang, and .NET cannot stop a thread. So the host can <see cref="Abandon"/> the job, which cuts it off from the
+/// tables.
 /// </remarks>
 internal abstract class ServiceJob(ServiceSandbox sandbox)
 {
@@ -18,7 +20,7 @@ internal abstract class ServiceJob(ServiceSandbox sandbox)
     protected ServiceSandbox Sandbox => sandbox;
 
     /// <summary>
-    /// Runs the job, once and on any thread. A failure that is no operation's result, such as a lack of memory, becomes
+    /// Runs the job, once and on any thread. A failure of this machine, such as a lack of memory, becomes
     /// the <see cref="Problem"/>.
     /// </summary>
     public void Run(ICallMonitor? monitor)
@@ -30,7 +32,10 @@ internal abstract class ServiceJob(ServiceSandbox sandbox)
         }
         catch (Exception failure)
         {
-            Abandon($"{failure.GetType().Name}: {failure.Message}");
+            // The application can override Message with code that throws, which would end the process here.
+            var type = failure.GetType();
+            var hasSafeMessage = type.Assembly == typeof(ServiceJob).Assembly || type == typeof(OutOfMemoryException);
+            Abandon(hasSafeMessage ? $"{type.Name}: {failure.Message}" : type.Name);
         }
     }
 

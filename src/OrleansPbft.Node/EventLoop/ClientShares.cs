@@ -132,7 +132,13 @@ internal sealed class ClientShares(HostClock clock)
         _active.Add((client, Instant.Min(ownUntil.Plus(ActivityPerCharge), latest)));
     }
 
-    private int IndexOfIdle(Instant now) => _active.FindIndex(entry => entry.Until < now);
+    private int IndexOfIdle(Instant now)
+    {
+        var index = 0;
+        while (index < _active.Count && _active[index].Until >= now)
+            index++;
+        return index < _active.Count ? index : -1;
+    }
 
     private TimeShare ShareOf(ClientId client, Instant now)
     {
@@ -142,8 +148,12 @@ internal sealed class ClientShares(HostClock clock)
         {
             // Forget the clients that are not throttled. Few clients remain, because a client is throttled only after
             // it has used at least Burst of the replica's time.
-            foreach (var (known, _) in _shares.Where(entry => entry.Value.ThrottledUntil <= now))
-                _shares.Remove(known);
+            foreach (var (known, used) in _shares)
+            {
+                if (used.ThrottledUntil <= now)
+                    _shares.Remove(known);
+            }
+
             _pruneAt = _shares.Count + MinPruned;
         }
 

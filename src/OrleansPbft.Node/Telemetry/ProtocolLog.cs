@@ -77,7 +77,7 @@ internal static partial class ProtocolLog
     [LoggerMessage(
         2019,
         LogLevel.Error,
-        "{Replica} had other values at {Sequence} than the others, probably in {Names}. Is that code deterministic?"
+        "{Replica} had other values at {Sequence} than the others, probably in {Names}. Check this machine's memory and disk"
     )]
     private static partial void DifferenceFound(
         this ILogger log,

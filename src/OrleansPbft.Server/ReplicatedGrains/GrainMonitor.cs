@@ -12,8 +12,7 @@ internal sealed class GrainMonitor(FailureLog failures) : IGrainServiceObserver
     public const int Kept = 256;
 
     private readonly Lock _gate = new();
-    private readonly Queue<GrainOperationTrace> _operations = [];
-    private (long Sequence, int Position) _newest;
+    private readonly SortedList<(long Sequence, int Position), GrainOperationTrace> _operations = [];
     private TaskCompletionSource _outboxChanged = new(TaskCreationOptions.RunContinuationsAsynchronously);
 
     /// <summary>Ends when the outbox of a replica of this silo next changes.</summary>
@@ -25,7 +24,7 @@ internal sealed class GrainMonitor(FailureLog failures) : IGrainServiceObserver
         get
         {
             lock (_gate)
-                return [.. _operations.Reverse()];
+                return [.. _operations.Values.Reverse()];
         }
     }
 
@@ -33,13 +32,9 @@ internal sealed class GrainMonitor(FailureLog failures) : IGrainServiceObserver
     {
         lock (_gate)
         {
-            // Every replica in this process reports the same operation, so keep only the first report.
-            if ((operation.Sequence, operation.Position).CompareTo(_newest) <= 0)
-                return;
-            _newest = (operation.Sequence, operation.Position);
-            _operations.Enqueue(operation);
-            if (_operations.Count > Kept)
-                _operations.Dequeue();
+            // Each replica in this process reports the operations that it has tried, so reports repeat, in any order.
+            if (_operations.TryAdd((operation.Sequence, operation.Position), operation) && _operations.Count > Kept)
+                _operations.RemoveAt(0);
         }
     }
 

@@ -86,7 +86,7 @@ internal static class EventFormatter
                     + "'pbft doctor' says how to continue",
             EventKind.DifferenceFound =>
                 $"had other values at n {what.Sequence} than the others, probably in {what.Detail}. "
-                    + "If the machine is sound, the code that writes them is not deterministic: it may use only its arguments, its state and the context",
+                    + "If the machine is sound, report a bug of OrleansPbft",
             EventKind.Accused => $"accuses replica {what.About} of {Say((EvidenceKind)what.Amount)}{Place(what)}",
             EventKind.MadeFaulty => $"has an injected fault: {what.Detail}",
             EventKind.Healed => "was healed",
