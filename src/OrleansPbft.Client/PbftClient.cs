@@ -246,7 +246,7 @@ public sealed class PbftClient : IPbftClient, IAsyncDisposable
     /// This client is not on the cluster's list of allowed clients.
     /// </exception>
     /// <exception cref="PbftFaultyClusterException">
-    /// The replies show that more than f replicas are faulty, or that the service is not deterministic.
+    /// The replies show that more than f replicas are faulty.
     /// </exception>
     /// <exception cref="OperationRejectedException">
     /// The caller is code that the replicas execute, such as a replicated grain. Such code must not use a client.

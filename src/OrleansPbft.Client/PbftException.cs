@@ -110,7 +110,8 @@ public sealed class PbftResultDroppedException(SequenceNumber sequence)
 }
 
 /// <summary>
-/// The replicated service refused the operation. Every correct replica did the same, and nothing changed.
+/// The replicated service refused the operation or failed, or the replicas did not agree on its outcome. Nothing
+/// changed.
 /// </summary>
 /// <param name="status">See <see cref="Status"/>.</param>
 /// <param name="message">The service's reason.</param>
@@ -165,7 +166,7 @@ public sealed class PbftOperationException(OperationStatus status, string messag
 
 /// <summary>
 /// f + 1 replicas agreed on an answer that no correct replica gives, or more than f of them disagree with the rest. So
-/// more than f are faulty, they run different versions, or the service is not deterministic.
+/// more than f are faulty, or they run different versions.
 /// </summary>
 /// <param name="message">Describes the replicas' answers.</param>
 public sealed class PbftFaultyClusterException(string message)

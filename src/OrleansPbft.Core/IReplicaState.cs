@@ -113,7 +113,9 @@ internal interface IReplicaState
     /// <summary>True if the state is sound, no job is running, and the executor has nothing to do first.</summary>
     bool MayStartJob { get; }
 
-    /// <summary>The last trial that has ended; null before the first.</summary>
+    /// <summary>
+    /// This replica's last finished run of grain calls before their ordering; null if there was none.
+    /// </summary>
     EndorsedTrial? LastTrial { get; }
 
     // RequestPool

@@ -82,7 +82,7 @@ internal enum InputKind : byte
     /// </summary>
     LeaderReplaced,
 
-    /// <summary>A DRAFT arrived, from the primary or from our own leader, every request in it authenticated.</summary>
+    /// <summary>A DRAFT arrived from the primary or from our own leader. All its requests are authenticated.</summary>
     Draft,
 
     Endorsement,

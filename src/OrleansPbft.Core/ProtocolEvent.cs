@@ -105,22 +105,33 @@ internal enum ProtocolEventKind : byte
     /// <summary>All key ranges of the damaged state are intact again, and saved.</summary>
     StateRepaired,
 
-    /// <summary>This replica begins to try the draft with this digest, for slot n.</summary>
+    /// <summary>
+    /// This replica begins to run the grain calls of a batch that is not ordered yet (a draft). The event has the
+    /// draft's digest and slot.
+    /// </summary>
     TrialStarted,
 
     /// <summary>This replica has ended its trial of the draft with this digest, for slot n.</summary>
     Endorsed,
 
-    /// <summary>This replica could not finish a call of slot n, or a read. The detail names the call and the reason.</summary>
+    /// <summary>
+    /// This replica could not finish a call of slot n, or a read. The detail names the call and the reason.
+    /// </summary>
     CallAbandoned,
 
-    /// <summary>Slot n has another outcome than this replica computed. The detail names the call and the difference.</summary>
+    /// <summary>
+    /// Slot n has another outcome than this replica computed. The detail names the call and the difference.
+    /// </summary>
     Outvoted,
 
-    /// <summary>A request of slot n has failed, because no f + 1 replicas agreed on it. The detail names its calls.</summary>
+    /// <summary>
+    /// A request of slot n has failed, because no f + 1 replicas agreed on it. The detail names its calls.
+    /// </summary>
     NotAgreed,
 
-    /// <summary>Follows <see cref="NotAgreed"/>. The detail says how a peer's outcome differs from this replica's.</summary>
+    /// <summary>
+    /// Follows <see cref="NotAgreed"/>. The detail says how a peer's outcome differs from this replica's.
+    /// </summary>
     OutcomesDiffer,
 }
 

@@ -37,7 +37,10 @@ public sealed record ProtocolOptions
     /// <value>512 by default; 1 to 65,535.</value>
     public int MaxBatchSize { get; init; } = 512;
 
-    /// <summary>The most bytes in one batch. A single request always fits.</summary>
+    /// <summary>
+    /// The most bytes in one batch. A single request always fits. The changes of a grain call may take three quarters
+    /// of this size.
+    /// </summary>
     /// <value>1 MiB by default; <see cref="MaxRequestBytes"/> to 128 MiB.</value>
     public int MaxBatchBytes { get; init; } = 1 << 20;
 
@@ -215,13 +218,19 @@ public sealed record ProtocolOptions
 
     internal long MaxStateBytes => (long)MaxStateMiB << 20;
 
-    /// <summary>The most bytes of the requests in a batch with outcomes. A single request always fits.</summary>
+    /// <summary>The most bytes of the requests in a batch with grain calls. A single request always fits.</summary>
     internal int MaxDraftBytes => Math.Max(MaxRequestBytes, MaxBatchBytes / 4);
 
-    /// <summary>The most bytes of the outcomes in one batch, and so of one call. The largest results always fit.</summary>
+    /// <summary>
+    /// The most bytes of results and writes that the grain calls of one batch, and so one call, may have. The largest
+    /// results always fit.
+    /// </summary>
     internal int MaxOutcomeBytes => Math.Max(MaxBatchBytes / 4 * 3, 2 * MaxResultBytes);
 
-    /// <summary>Once the rows that a trial has changed weigh this much, its other requests are skipped.</summary>
+    /// <summary>
+    /// Limits the memory of a <see cref="Trial"/>. Once its changed rows take this many bytes, including a fixed cost
+    /// for each key, the trial skips its remaining requests.
+    /// </summary>
     internal long MaxTrialWeight => MaxChangedWeightInBatch - MaxChangedWeight;
 
     internal long LedgerBytes => (long)LedgerMiB << 20;

@@ -67,7 +67,9 @@ internal abstract record ReplicaEvent
     /// </summary>
     public sealed record Stalled : ReplicaEvent;
 
-    /// <summary>A trial or a read has ended. Its result is not valid if the state was lost or replaced meanwhile.</summary>
+    /// <summary>
+    /// A trial or a read has ended. Its result is not valid if the state was lost or replaced meanwhile.
+    /// </summary>
     public sealed record ServiceJobEnded(ServiceJob Job, bool IsValid) : ReplicaEvent;
 
     /// <summary>Our leader's draft has its outcome and endorsements, and can be proposed.</summary>

@@ -11,7 +11,8 @@ namespace OrleansPbft;
 /// called. The grain's fields are stored after each call, except injected services and those marked
 /// <c>[NonSerialized]</c>. The constructor runs for each call.</para>
 /// <para>Every replica runs the code by itself, so it must compute the same everywhere, and wait for nothing but other
-/// replicated grains. The build checks this (docs/guides/determinism.md).</para>
+/// replicated grains. The build finds most mistakes, and a call on which the replicas cannot agree fails without effect
+/// (docs/guides/determinism.md).</para>
 /// </remarks>
 /// <example>
 /// <code>

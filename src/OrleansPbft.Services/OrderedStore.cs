@@ -220,7 +220,9 @@ internal sealed class OrderedStore
     }
 
     /// <summary>Replaces the contents. The store owns <paramref name="state"/> from then on.</summary>
-    /// <param name="mayHaveHidden">False if the caller knows that the table has no marker row, which saves a search.</param>
+    /// <param name="mayHaveHidden">
+    /// False if the caller knows that the table has no marker row, which saves a search.
+    /// </param>
     /// <returns>False if the table's header is not a revision. The store is then unchanged.</returns>
     public bool Restore(StateTable state, bool mayHaveHidden = true)
     {
@@ -237,7 +239,7 @@ internal sealed class OrderedStore
         return true;
     }
 
-    /// <summary>Follows writes that the replica has made in this store's table.</summary>
+    /// <summary>Updates the store after the replica has written rows directly into the store's table.</summary>
     public void OnWritten(IReadOnlyList<RowWrite> writes)
     {
         Revision = BinaryPrimitives.ReadInt64LittleEndian(_table.Header);

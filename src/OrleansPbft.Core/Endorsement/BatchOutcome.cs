@@ -3,7 +3,10 @@ using System.Runtime.CompilerServices;
 
 namespace OrleansPbft.Core;
 
-/// <summary>What a batch carries beside its requests: their outcomes, and the endorsements that prove them.</summary>
+/// <summary>
+/// The results and writes (outcomes) of a batch's grain calls, which replicas have computed before ordering, and the
+/// replicas' signed digests (endorsements) that prove those outcomes (ADR 0063).
+/// </summary>
 /// <remarks>Encoded: base ‖ fails next (u8) ‖ the list of outcomes ‖ the list of endorsements.</remarks>
 /// <param name="Base">The <see cref="ReplicatedState.OutcomeChain"/> before the requests were tried.</param>
 /// <param name="Outcomes">The encoded <see cref="RequestOutcome"/> of the batch's first requests.</param>
@@ -24,7 +27,7 @@ internal sealed record BatchOutcome(
     public int EncodedBytes =>
         Digest.Bytes + sizeof(byte) + BatchEncoding.ListBytes(Outcomes) + BatchEncoding.ListBytes(Endorsements);
 
-    /// <summary>Computes the digest of a chain after some outcomes.</summary>
+    /// <summary>Extends a hash chain by each outcome in turn, and returns the last digest.</summary>
     public static Digest ChainOf(Digest start, IEnumerable<ReadOnlyMemory<byte>> outcomes) =>
         outcomes.Aggregate(start, static (chain, outcome) => Endorsement.Extend(chain, outcome.Span));
 
@@ -70,7 +73,7 @@ internal sealed record BatchOutcome(
             );
     }
 
-    /// <summary>The digest of the chain after all its outcomes.</summary>
+    /// <summary>The digest of the hash chain that begins at <see cref="Base"/> and covers all outcomes.</summary>
     public Digest Chain => (_chain ??= new(ChainOf(Base, Outcomes))).Value;
 
     /// <summary>Reads the endorsements; null unless all are valid, and of distinct replicas.</summary>

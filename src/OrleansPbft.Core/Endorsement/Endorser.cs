@@ -80,7 +80,10 @@ internal sealed class Endorser(ReplicaContext context, ReplicatedState state, Se
         worker.Start(trial);
     }
 
-    /// <summary>Endorses the requests that a trial has finished. A shorter chain says that the next could not be.</summary>
+    /// <summary>
+    /// Endorses the requests that a trial has finished. An endorsement with fewer digests than tried requests tells the
+    /// primary that this replica could not finish the next request.
+    /// </summary>
     public void OnTried(Trial trial)
     {
         Invariant.RequireEqual(trial.Sequence, Replica.LastExecuted.Next, "nothing is executed during a trial");
@@ -140,7 +143,10 @@ internal sealed class Endorser(ReplicaContext context, ReplicatedState state, Se
             Ignore(IgnoreReason.NotWanted, fetch.Sender);
     }
 
-    /// <summary>Reports how a peer's outcome differs from ours, if we have asked for it. Returns false if not.</summary>
+    /// <summary>
+    /// Reports how a peer's outcome differs from ours, for the operator. Returns false unless we have asked for that
+    /// outcome, and it matches the peer's endorsement.
+    /// </summary>
     public bool TryCompare(FetchedOutcomes fetched)
     {
         if (
@@ -164,7 +170,9 @@ internal sealed class Endorser(ReplicaContext context, ReplicatedState state, Se
         return true;
     }
 
-    /// <summary>Asks one replica whose outcome differs from ours, only so that the operator can see the difference.</summary>
+    /// <summary>
+    /// Asks one replica whose outcome differs from ours, only so that the operator can see the difference.
+    /// </summary>
     private void FetchOtherOutcome(EndorsedTrial own, BatchOutcome agreed)
     {
         var index = agreed.Outcomes.Length;

@@ -2,31 +2,45 @@ using System.Buffers;
 
 namespace OrleansPbft.Core;
 
-/// <summary>A service that runs the application's code, which replicas do not trust to be deterministic (ADR 0063).</summary>
+/// <summary>
+/// A service that runs the application's code, which replicas do not trust to be deterministic (ADR 0063).
+/// </summary>
 /// <remarks>
 /// Each replica has two instances. The <em>runner</em> tries operations and answers reads, on another thread and on a
-/// fork of the table. The replica's own instance only follows the endorsed outcomes, and runs no code of the application.
+/// fork of the table. The replica's own instance only applies the results and writes (outcomes) that f + 1 replicas
+/// have signed (endorsed), and runs no code of the application.
 /// </remarks>
 internal interface IEndorsedService : IStateMachine
 {
-    /// <summary>Makes a runner. Before each use, the runner gets its table through <see cref="IStateMachine.Restore"/>.</summary>
+    /// <summary>
+    /// Makes a runner. Before each use, the runner gets its table through <see cref="IStateMachine.Restore"/>.
+    /// </summary>
     IEndorsedService CreateRunner(ProtocolOptions options);
 
     /// <summary>
-    /// At the runner, before each operation: passes the monitor that must be told before the application's code runs. By
-    /// default the whole service counts as one method.
+    /// At the runner, before each operation: passes the monitor that must be told before the application's code runs.
+    /// By default the whole service counts as one method.
     /// </summary>
     void OnRunning(ClientId client, ICallMonitor? monitor) => monitor?.OnCall(new(Name, Key: "", client));
 
-    /// <summary>At the runner: writes what <see cref="OnApplied"/> needs to know of the last operation, beside its rows.</summary>
+    /// <summary>
+    /// At the runner: writes what <see cref="OnApplied"/> needs to know of the last operation, beside its rows.
+    /// </summary>
     /// <returns>A trace for this replica's operator, on which replicas need not agree; null for none.</returns>
     object? TakeNotes(ArrayBufferWriter<byte> notes);
 
-    /// <summary>Tells the replica's instance that an outcome has changed the rows and the header of its table.</summary>
+    /// <summary>
+    /// Tells the replica's instance that an outcome has changed the rows and the header of its table.
+    /// </summary>
     void OnWritten(IReadOnlyList<RowWrite> writes);
 
-    /// <summary>Tells the replica's instance of one operation of that outcome, just before the ledger records it.</summary>
-    /// <param name="trace">What <see cref="TakeNotes"/> has returned, if this replica has computed the same outcome.</param>
+    /// <summary>
+    /// Tells the replica's instance of each operation of an applied outcome, just before the ledger records the
+    /// operation.
+    /// </summary>
+    /// <param name="trace">
+    /// What <see cref="TakeNotes"/> has returned, if this replica has computed the same outcome.
+    /// </param>
     void OnApplied(in OperationContext context, ReadOnlyMemory<byte> notes, object? trace);
 
     /// <summary>
@@ -61,7 +75,7 @@ internal readonly record struct EndorsedServices(ulong Mask, int Count)
             services.Length
         );
 
-    /// <summary>The index of the endorsed service that an operation is for; null if it is for another.</summary>
+    /// <summary>The index of the endorsed service that an operation is for; null for any other service.</summary>
     public int? Find(ReadOnlySpan<byte> operation) =>
         (Count == 1 ? 0 : ServiceAddress.Find(operation, Count)) is { } index && (Mask & (1UL << index)) != 0
             ? index
@@ -70,6 +84,9 @@ internal readonly record struct EndorsedServices(ulong Mask, int Count)
     /// <summary>Returns true if a request needs endorsements. Its first operation decides.</summary>
     public bool Includes(Request request) => Mask != 0 && Find(request.Operations[0].Span) is not null;
 
-    /// <summary>How many requests of a draft are tried: those before the first that needs no endorsements.</summary>
+    /// <summary>
+    /// Counts the requests that replicas try before a batch is proposed. Those are the batch's leading requests for
+    /// endorsed services.
+    /// </summary>
     public int CountTried(Batch draft) => draft.Requests.TakeWhile(Includes).Count();
 }

@@ -14,7 +14,8 @@ internal readonly record struct RowWrite(ReadOnlyMemory<byte> Key, long Version,
 /// request that the trial has skipped has an empty encoding.</para>
 /// <para>The source of all deltas is the old values of the written rows, one after the other. So bytes that move from
 /// one row to another, as between the parts of a large value, are not sent again.</para>
-/// <para>The work is left out, because replicas that agree on results and rows need not agree on more.</para>
+/// <para>The request's cost is left out, because replicas with equal results and rows may have counted different
+/// numbers of steps.</para>
 /// </remarks>
 /// <param name="Results">The encoded <see cref="OperationResults"/>.</param>
 /// <param name="Notes">For each operation, what <see cref="IEndorsedService.TakeNotes"/> has written.</param>
@@ -97,7 +98,8 @@ internal sealed record RequestOutcome(
     }
 
     /// <summary>
-    /// Says for an operator how another replica's outcome differs from ours. Theirs may be any bytes.
+    /// Says for an operator how another replica's outcome differs from ours. The other replica may be faulty, so its
+    /// outcome may be malformed.
     /// </summary>
     public static string DescribeDifference(ReadOnlyMemory<byte> ours, ReadOnlyMemory<byte> theirs)
     {

@@ -45,7 +45,9 @@ internal sealed class ServiceSandbox
     /// <summary>Discards all that the previous job has written. Call it on the replica's thread.</summary>
     public void Reset() => Array.Clear(_forks);
 
-    /// <summary>Returns the runner for an operation, with the replica's rows and all that this job has written.</summary>
+    /// <summary>
+    /// Returns the runner for an operation, with the replica's rows and all that this job has written.
+    /// </summary>
     public IEndorsedService Open(ReadOnlySpan<byte> operation)
     {
         var index = _endorsed.Find(operation)!.Value;
@@ -58,7 +60,9 @@ internal sealed class ServiceSandbox
         return (IEndorsedService)_services[index];
     }
 
-    /// <summary>Runs an operation, and adds its result to the <see cref="Runner"/>. Returns false if the job must end.</summary>
+    /// <summary>
+    /// Runs an operation, and adds its result to the <see cref="Runner"/>. Returns false if the job must end.
+    /// </summary>
     public bool TryRun(
         IEndorsedService service,
         ReadOnlyMemory<byte> operation,

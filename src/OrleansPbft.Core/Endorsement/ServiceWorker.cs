@@ -28,7 +28,9 @@ internal sealed class ServiceWorker(ReplicaContext context) : ReplicaComponent(c
         Raise(new ReplicaEvent.ServiceJobEnded(job, IsValid: !_isStale));
     }
 
-    /// <summary>Makes sure that nothing is endorsed or answered from a state that is damaged or replaced.</summary>
+    /// <summary>
+    /// Invalidates the running job's result, because the state that the job reads is damaged or is being replaced.
+    /// </summary>
     public void DiscardResult()
     {
         if (!_isStale)

@@ -4,14 +4,17 @@ using System.Text;
 
 namespace OrleansPbft.Core;
 
-/// <summary>What a replica has computed for one request of a draft.</summary>
+/// <summary>What a replica has computed for one request in a <see cref="Trial"/>.</summary>
 /// <param name="Outcome">The encoded <see cref="RequestOutcome"/>; empty if the request was skipped.</param>
-/// <param name="Chain">The digest of the outcomes up to this one.</param>
+/// <param name="Chain">The digest of this outcome and all earlier outcomes.</param>
 /// <param name="Traces">For each operation, what <see cref="IEndorsedService.TakeNotes"/> has returned.</param>
 /// <param name="Work">The <see cref="Core.Work"/> of the request.</param>
 internal sealed record TriedRequest(ReadOnlyMemory<byte> Outcome, Digest Chain, object?[] Traces, long Work);
 
-/// <summary>Runs the requests of a draft on a fork of the state, and computes their outcomes.</summary>
+/// <summary>
+/// Runs the requests of a batch that is not ordered yet (a draft) on a fork of the state, and computes the results and
+/// writes (the outcome) of each request (ADR 0063).
+/// </summary>
 /// <remarks>
 /// A request is skipped if the batch will not admit it, if its client has reached the limit on work, or if the batch
 /// has no room for its outcome. Correct replicas decide that alike. When the batch executes, a skipped request is
@@ -116,7 +119,9 @@ internal sealed class Trial(
         }
     }
 
-    /// <summary>Runs operations until their writes take most of an outcome, and returns how many have run.</summary>
+    /// <summary>
+    /// Runs operations until their writes approach the size limit of an outcome, and returns how many have run.
+    /// </summary>
     private int RunOperations(
         IEndorsedService service,
         ImmutableArray<ReadOnlyMemory<byte>> operations,
@@ -161,7 +166,10 @@ internal sealed class Trial(
         return operations.Length;
     }
 
-    /// <summary>Fails the first operation of a request, whose outcome was just found too large. Returns 1.</summary>
+    /// <summary>
+    /// Fails the first operation of a request, whose outcome was just found too large. Returns the number of operations
+    /// that now have a result, which is 1.
+    /// </summary>
     private int Refuse(IEndorsedService service, Request request, in OperationContext context)
     {
         var operation = Sandbox.WithoutAddress(request.Operations[0]).Span;

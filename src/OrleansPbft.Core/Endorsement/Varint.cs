@@ -3,9 +3,10 @@ using System.Buffers;
 namespace OrleansPbft.Core;
 
 /// <summary>
-/// Unsigned LEB128 numbers, and byte strings that such a length precedes. Outcomes have many short ones.
+/// Encodes unsigned LEB128 numbers, and byte strings with such a number as their length prefix. This keeps the many
+/// short fields of a <see cref="RequestOutcome"/> small.
 /// </summary>
-/// <remarks>The readers are for bytes that a correct replica has written, and throw on others.</remarks>
+/// <remarks>Unlike the decoders of messages, these readers throw on malformed input.</remarks>
 internal static class Varint
 {
     private const int MaxBytes = 10;

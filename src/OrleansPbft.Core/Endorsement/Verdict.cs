@@ -20,8 +20,10 @@ internal sealed record Verdict(int Accepted, bool FailsNext, Endorsement[] Proof
     /// <summary>The digest that the accepted outcomes must have.</summary>
     public Digest Chain => Proof[0].After(Accepted)!.Value;
 
-    /// <summary>Decides; returns null while more endorsements are needed.</summary>
-    /// <param name="endorsements">Those of one draft, of distinct replicas. Earlier ones are preferred.</param>
+    /// <summary>Returns the verdict on a draft, or null while more endorsements are needed.</summary>
+    /// <param name="endorsements">
+    /// The endorsements of one draft, from distinct replicas. The proof prefers those that come first.
+    /// </param>
     /// <param name="requests">How many requests of the draft are tried; at least one.</param>
     public static Verdict? Decide(ClusterSize cluster, IEnumerable<Endorsement> endorsements, int requests)
     {
@@ -52,7 +54,9 @@ internal sealed record Verdict(int Accepted, bool FailsNext, Endorsement[] Proof
     /// <summary>2f + 1, which includes f + 1 correct replicas. Unlike quorums, such sets need not intersect.</summary>
     public static int NeededToFail(ClusterSize cluster) => (2 * cluster.MaxFaulty) + 1;
 
-    /// <summary>Finds f + 1 or more endorsements that have the same digest after so many requests.</summary>
+    /// <summary>
+    /// Finds f + 1 or more endorsements that have the same digest after the given number of requests.
+    /// </summary>
     private static Endorsement[]? FindAgreeing(
         ClusterSize cluster,
         IEnumerable<Endorsement> endorsements,

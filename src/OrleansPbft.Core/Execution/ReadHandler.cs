@@ -16,8 +16,8 @@ internal sealed class ReadHandler(ReplicaContext context, ReplicatedState state,
     private long _usedRoom;
 
     /// <summary>
-    /// If reads wait although a job could start, their clients have exceeded their shares of the replica's time. No event
-    /// announces the end of that wait, so the handler checks again soon.
+    /// If reads wait although a job could start, their clients have exceeded their shares of the replica's time. No
+    /// event announces the end of that wait, so the handler checks again soon.
     /// </summary>
     public override Instant NextDue =>
         !_forWorker.IsEmpty && Replica.MayStartJob ? Now.Plus(Options.BusyRetryAfter / 5) : Instant.Never;
@@ -101,7 +101,9 @@ internal sealed class ReadHandler(ReplicaContext context, ReplicatedState state,
         }
     }
 
-    /// <summary>Sends the results of a read that has run the application's code. No batch was executed meanwhile.</summary>
+    /// <summary>
+    /// Sends the results of a read that has run the application's code. No batch was executed meanwhile.
+    /// </summary>
     /// <remarks>An abandoned read gets no answer. Its client then submits the read as an ordered request.</remarks>
     public void OnAnswered(ReadJob job)
     {
@@ -119,7 +121,8 @@ internal sealed class ReadHandler(ReplicaContext context, ReplicatedState state,
     }
 
     /// <summary>
-    /// Reserves memory for a read that must wait. Answers Busy and returns false if the client has too many waiting reads.
+    /// Reserves memory for a read that must wait. Answers Busy and returns false if the client has too many waiting
+    /// reads.
     /// </summary>
     private bool TryUseRoom(Read read, SequenceNumber prepared)
     {

@@ -1,6 +1,8 @@
 namespace OrleansPbft.Core;
 
-/// <summary>The reads that wait for the <see cref="ServiceWorker"/>. Clients take turns, within their shares of the time.</summary>
+/// <summary>
+/// The reads that wait for the <see cref="ServiceWorker"/>. Clients take turns, within their shares of the time.
+/// </summary>
 internal sealed class ReadQueue
 {
     private readonly Dictionary<ClientId, Queue<Read>> _byClient = [];

@@ -27,7 +27,10 @@ internal sealed class Batch(
 
     public Digest Digest { get; } = digest;
 
-    /// <summary>The endorsed outcomes of its first requests; null in a draft, and if no request needs endorsements.</summary>
+    /// <summary>
+    /// The results and writes of the batch's grain calls, with the signatures that prove them. Null before the replicas
+    /// have tried the calls, and in a batch without such calls.
+    /// </summary>
     public BatchOutcome? Outcome { get; } =
         BatchOutcome.TryRead(encoding[DraftBytes(requests, encoding)..], requests.Length);
 

@@ -2,8 +2,11 @@ using System.Collections.Immutable;
 
 namespace OrleansPbft.Core;
 
-/// <summary>⟨ENDORSEMENT, n, d, b, c*, i⟩: replica i has tried the draft d on the state after n - 1. It is always signed.</summary>
-/// <remarks>It names no view, because the state after n - 1 is the same in all views.</remarks>
+/// <summary>
+/// ⟨ENDORSEMENT, n, d, b, c*, i⟩: replica i has run the calls of the <see cref="Core.Draft"/> with digest d on the
+/// state after n - 1, and vouches for their results and writes (outcomes). The message is always signed.
+/// </summary>
+/// <remarks>The message names no view, because the state after n - 1 is the same in all views.</remarks>
 /// <param name="Base">b: the <see cref="ReplicatedState.OutcomeChain"/> of that state.</param>
 /// <param name="Chain">
 /// c: for each request that the replica has finished, a digest of the outcomes up to that request. So two endorsements
@@ -42,7 +45,7 @@ internal sealed record Endorsement(
             : new(new(sequence), draft, basis, chain.MoveToImmutable(), frame.Replica) { Envelope = frame.Envelope };
     }
 
-    /// <summary>Computes the next digest of a chain.</summary>
+    /// <summary>Extends a hash chain by the encoded outcome of one request.</summary>
     public static Digest Extend(Digest chain, ReadOnlySpan<byte> outcome)
     {
         Span<byte> previous = stackalloc byte[Digest.Bytes];
@@ -52,7 +55,7 @@ internal sealed record Endorsement(
         return new(hasher.Finalize().AsSpan());
     }
 
-    /// <summary>The digest after so many requests; null if the replica has finished fewer.</summary>
+    /// <summary>The digest after the given number of requests; null if the replica has finished fewer.</summary>
     public Digest? After(int requests) =>
         requests == 0 ? Base
         : requests <= Chain.Length ? Chain[requests - 1]

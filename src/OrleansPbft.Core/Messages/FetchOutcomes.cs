@@ -1,6 +1,9 @@
 namespace OrleansPbft.Core;
 
-/// <summary>⟨FETCH-OUTCOMES, n, d, i⟩: replica i asks what the receiver has computed for the draft d.</summary>
+/// <summary>
+/// ⟨FETCH-OUTCOMES, n, d, i⟩: replica i asks for the results and writes that the receiver has computed for the batch
+/// with digest d, before that batch was ordered.
+/// </summary>
 internal sealed record FetchOutcomes(SequenceNumber Sequence, Digest Draft, ReplicaId Sender) : IPeerMessage
 {
     public MessageKind Kind => MessageKind.FetchOutcomes;

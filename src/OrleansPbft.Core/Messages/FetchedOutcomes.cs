@@ -2,7 +2,10 @@ using System.Collections.Immutable;
 
 namespace OrleansPbft.Core;
 
-/// <summary>⟨OUTCOMES, n, o*, i⟩: the answer to a FETCH-OUTCOMES. An endorsement's chain proves the outcomes.</summary>
+/// <summary>
+/// ⟨OUTCOMES, n, o*, i⟩: the answer to a FETCH-OUTCOMES. The receiver checks the outcomes against the digests in an
+/// <see cref="Endorsement"/>.
+/// </summary>
 /// <param name="Outcomes">The encoded <see cref="RequestOutcome"/> of each request that replica i has finished.</param>
 internal sealed record FetchedOutcomes(
     SequenceNumber Sequence,

@@ -32,12 +32,12 @@ internal sealed record LeaderUpdate(
     /// <inheritdoc cref="ReplicatedState.RequestedCheckpoint"/>
     public SequenceNumber RequestedCheckpoint { get; init; }
 
-    /// <summary>Says which requests need a draft before they can be proposed.</summary>
+    /// <summary>Says which requests the replicas must try, in a draft, before they can be proposed.</summary>
     public EndorsedServices Services { get; init; }
 
     /// <summary>
-    /// The draft that must become the next proposal; null if there is none. Its batch has an outcome once enough replicas
-    /// have tried the draft and endorsed that outcome. A leader that replaces another takes the draft over.
+    /// The draft that must become the next proposal; null if there is none. Its batch has an outcome once enough
+    /// replicas have tried the draft and endorsed that outcome. A leader that replaces another takes the draft over.
     /// </summary>
     public Draft? Draft { get; init; }
 

@@ -10,7 +10,10 @@ internal interface IReplicaScheduler
     /// <summary>Runs a job on any thread. Then sets <see cref="Job.IsDone"/> between two steps, and steps the replica.</summary>
     void Start(Job job);
 
-    /// <summary>Runs the application's code in the same way, but may abandon it. By default it runs at once.</summary>
+    /// <summary>
+    /// Starts a job with the application's code, which the host may abandon if the code hangs. By default the job runs
+    /// at once, on the calling thread.
+    /// </summary>
     void Start(ServiceJob job)
     {
         job.Run(monitor: null);

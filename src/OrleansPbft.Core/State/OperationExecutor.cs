@@ -56,7 +56,7 @@ internal sealed class OperationExecutor(
     }
 
     /// <summary>Takes a request's results and writes from its outcome. No code of the application runs.</summary>
-    /// <param name="encoded">The <see cref="RequestOutcome"/>; empty if the replicas did not agree on one.</param>
+    /// <param name="encoded">The <see cref="RequestOutcome"/>; empty if the replicas did not agree.</param>
     public void Apply(
         Request request,
         OperationContext context,

@@ -167,7 +167,7 @@ internal sealed class OperationResultsBuilder : IBufferWriter<byte>
         _room = 0;
     }
 
-    /// <summary>Adds a whole result that no service writes.</summary>
+    /// <summary>Adds a result that is already complete, without running a service.</summary>
     public void Add(OperationStatus status, ReadOnlySpan<byte> data)
     {
         StartResult();

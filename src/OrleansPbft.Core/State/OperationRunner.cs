@@ -5,8 +5,8 @@ namespace OrleansPbft.Core;
 
 /// <summary>Runs the operations of one request or read at a time, and builds their results. Not thread-safe.</summary>
 /// <param name="services">All services, in the order of the cluster.</param>
-/// <param name="counted">Those whose steps count here.</param>
-/// <param name="onFailed">Is told each exception with which an operation ends.</param>
+/// <param name="counted">The services whose counted steps are added to a request's work.</param>
+/// <param name="onFailed">Receives each exception with which an operation ends.</param>
 internal sealed class OperationRunner(
     ProtocolOptions options,
     IStateMachine[] services,
@@ -38,7 +38,9 @@ internal sealed class OperationRunner(
             service.BeginRequest();
     }
 
-    /// <summary>Returns the results, and their <see cref="Work"/>. A result that did not fit counts with the largest size.</summary>
+    /// <summary>
+    /// Returns the results, and their <see cref="Work"/>. A result that did not fit counts with the largest size.
+    /// </summary>
     public byte[] End(out long work)
     {
         var bytes = Results.ToArray();
@@ -90,8 +92,8 @@ internal sealed class OperationRunner(
         }
         catch (Exception failure) when (isRead || !ReplicatedState.IsOfThisMachine(failure))
         {
-            // Every replica runs the same code on the same state, so every replica gets here. The exception's text may
-            // differ between runtimes, so the result holds none of it.
+            // Replicas must agree on the result. The exception's text may differ between runtimes, so the result holds
+            // none of that text.
             onFailed(operation, failure);
             Results.EndResult(OperationStatus.Failed, default);
         }

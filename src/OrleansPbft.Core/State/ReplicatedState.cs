@@ -165,8 +165,11 @@ internal sealed class ReplicatedState
 
     public EndorsedServices Endorsed { get; }
 
-    /// <summary>A digest of all outcomes that were applied so far. An outcome names the value on which it was computed.</summary>
-    /// <remarks>A recovery may lack a batch. This shows which later outcomes are void then.</remarks>
+    /// <summary>
+    /// A hash chain over the results and writes (outcomes) of all grain calls so far. Each batch with outcomes names
+    /// the digest that the state had when they were computed.
+    /// </summary>
+    /// <remarks>A recovery may lack a batch. The chain then shows which later outcomes must not be applied.</remarks>
     public Digest OutcomeChain => _sessions.OutcomeChain;
 
     /// <inheritdoc cref="IConfigurationService.IsProgramAgreed"/>
@@ -458,7 +461,9 @@ internal sealed class ReplicatedState
         return _sandbox;
     }
 
-    /// <summary>Prepares the trial of a draft for the next sequence number; null if the state is not ready for that.</summary>
+    /// <summary>
+    /// Prepares the trial of a draft for the next sequence number; null if the state is not ready for that.
+    /// </summary>
     internal Trial? TryCreateTrial(Batch draft)
     {
         if (HasEnded || IsCheckpointDue)
@@ -543,7 +548,8 @@ internal sealed class ReplicatedState
             var reply = Admission.FindAnswer(request, LastTimestamp, view, self);
             if (reply is not null && !outcome.IsEmpty)
             {
-                // The sessions differ from those of the trial, which only a recovery can cause. Later outcomes rely on this one.
+                // The request was admitted when it was tried, but is not admitted now. Only a recovery that left out
+                // requests can cause that. Later outcomes rely on this request's writes, so they are dropped too.
                 _sessions.OutcomeChain = BatchOutcome.ChainOf(agreed!.Base, agreed.Outcomes.Take(i));
                 agreed = null;
             }
@@ -568,7 +574,7 @@ internal sealed class ReplicatedState
             context = context with { Position = context.Position + request.Operations.Length };
         }
 
-        // A failure may change rows too, so it moves the chain.
+        // A request that was not agreed also extends the chain, because postponing scheduled work changes rows.
         if (agreed is not null)
             _sessions.OutcomeChain = agreed.FailsNext ? Endorsement.Extend(agreed.Chain, [1]) : agreed.Chain;
     }

@@ -145,7 +145,10 @@ internal sealed class SessionTable(ProtocolOptions options)
         return Add(new(_rows, id.Session, id.Client, options.SessionWindow, clients?.AllowedBy(id.Client) ?? default));
     }
 
-    /// <summary>Returns true if <see cref="TryOpen"/> would succeed, even after any <paramref name="opening"/> other sessions.</summary>
+    /// <summary>
+    /// Returns true if <see cref="TryOpen"/> would succeed, even if <paramref name="opening"/> other sessions, of any
+    /// clients, were opened first.
+    /// </summary>
     public bool HasRoom(RequestId id, IClientList? clients, int opening = 0)
     {
         var share = Math.Max(1, options.MaxSessions / Math.Max(1, clients?.PermanentClients ?? 1));

@@ -85,7 +85,7 @@ public sealed class StateTable
     /// <summary>Collects every write to this table and to its later forks; null for none.</summary>
     internal List<Row>? Written { get; set; }
 
-    /// <summary>Is told of each change; null for none. A fork has none.</summary>
+    /// <summary>Records each change of this table, unless it is null. A fork does not inherit the recorder.</summary>
     internal ChangeRecorder? Recorder { get; set; }
 
     /// <summary>Sets the header; the bytes are copied.</summary>

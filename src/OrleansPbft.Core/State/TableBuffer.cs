@@ -303,7 +303,9 @@ internal sealed class TableBuffer
     }
 }
 
-/// <summary>The right of a <see cref="ServiceJob"/> to read a replica's tables, until the replica gives the job up.</summary>
+/// <summary>
+/// The right of a <see cref="ServiceJob"/> to read a replica's tables, until the replica gives the job up.
+/// </summary>
 internal sealed class TableLease
 {
     public bool IsRevoked { get; set; }

@@ -5,7 +5,9 @@ namespace OrleansPbft.Node;
 /// <summary>Runs the application's code for one replica, beside that replica's loop.</summary>
 internal interface IServiceHost
 {
-    /// <summary>Starts a job, and does not wait for it. The replica starts no other job before this one has ended.</summary>
+    /// <summary>
+    /// Starts a job, and does not wait for it. The replica starts no other job before this one has ended.
+    /// </summary>
     /// <param name="monitor">Is told when each request of the job begins.</param>
     /// <param name="onEnded">Is called once, on any thread, when the job has ended or was abandoned.</param>
     void Start(ServiceJob job, ICallMonitor monitor, Action onEnded);

@@ -96,7 +96,9 @@ internal sealed class GrainTransaction : GrainFactoryBase, IDisposable
 
     public MemberKeys Members { get; }
 
-    /// <summary>Is told of the transaction's outermost call before any code of the application runs; null for none.</summary>
+    /// <summary>
+    /// Is told of the transaction's outermost call before any code of the application runs; null for none.
+    /// </summary>
     public ICallMonitor? Monitor { get; init; }
 
     /// <summary>The grain whose code runs.</summary>

@@ -4,7 +4,9 @@ using OrleansPbft.Core;
 
 namespace OrleansPbft.ReplicatedGrains;
 
-/// <summary>What an ordered operation has done. The numbers are part of its outcome.</summary>
+/// <summary>
+/// What an ordered operation has done. Replicas exchange and sign these values, so never renumber them.
+/// </summary>
 [Flags]
 internal enum OperationEffects : byte
 {

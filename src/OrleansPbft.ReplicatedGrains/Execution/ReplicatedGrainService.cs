@@ -117,7 +117,9 @@ internal sealed class ReplicatedGrainService(GrainClasses classes, ReminderClock
 
     IEnumerable<ReadOnlyMemory<byte>> IHistorySource.LastChanged => _notes?.Grains ?? [];
 
-    /// <remarks>Keys of records are grain paths. All other keys, those of collections too, begin with a tilde.</remarks>
+    /// <remarks>
+    /// Keys of records are grain paths. All other keys, those of collections too, begin with a tilde.
+    /// </remarks>
     private IEnumerable<ReadOnlyMemory<byte>> ChangedGrains =>
         Values
             .ChangedKeys.Select(static key => key.StartsWith('~') ? CollectionHeader.OwnerOf(key)?.ToString() : key)
@@ -127,7 +129,8 @@ internal sealed class ReplicatedGrainService(GrainClasses classes, ReminderClock
 
     public bool Restore(StateTable state)
     {
-        // A runner is restored for every trial and read. Its table has only its owner's rows and its own writes.
+        // A runner is restored for every trial and read. The runner's table has only the rows of the replica's own
+        // instance, and the runner's writes.
         if (
             !_store.Restore(state, mayHaveHidden: _owner is null || _owner._store.MayHaveHidden || _store.MayHaveHidden)
         )
@@ -318,8 +321,8 @@ internal sealed class ReplicatedGrainService(GrainClasses classes, ReminderClock
     }
 
     /// <summary>
-    /// Copies one grain's record into a service of its own, for <see cref="Inspect"/>. Showing a state runs constructors
-    /// and properties of the application. They may hang, so they must not run while the replica waits.
+    /// Copies one grain's record into a service of its own, for <see cref="Inspect"/>. Showing a state runs
+    /// constructors and properties of the application. They may hang, so they must not run while the replica waits.
     /// </summary>
     /// <exception cref="OperationRejectedException">There is no such class, or the key does not fit it.</exception>
     public ReplicatedGrainService CopyRecord(GrainPath grain)

@@ -86,9 +86,10 @@ internal sealed class MemoryBudget(ProtocolOptions protocol, HttpOptions http, l
     private long BatchBytes => new WireLimits(protocol).MaxBatchEncodingBytes + (protocol.MaxBatchSize * RequestBytes);
 
     /// <summary>
-    /// The batches of grain calls that are not ordered yet (drafts): those that wait, and the leader's. Also the draft and
-    /// the outcomes of three trials: the running trial, the last, and the last on which the replicas differed. A trial's
-    /// changed rows count in <see cref="Changes"/>, because no batch is executed during a trial.
+    /// The batches of grain calls that are not ordered yet (drafts): those that wait, and the leader's. Also the draft
+    /// and the outcomes of three trials: the running trial, the previous trial, and the last trial on which the
+    /// replicas differed. A trial's changed rows count in <see cref="Changes"/>, because no batch is executed during a
+    /// trial.
     /// </summary>
     private long Drafts => ((protocol.Pipeline + 2) * BatchBytes) + (3 * (BatchBytes + protocol.MaxOutcomeBytes));
 

@@ -15,7 +15,9 @@ internal sealed class JournaledBatches
     /// <summary>The highest sequence number that any journal mentions.</summary>
     public SequenceNumber Highest { get; private set; }
 
-    /// <summary>The last stable checkpoint. A replay that ends before it has begun with too old a state.</summary>
+    /// <summary>
+    /// The last stable checkpoint. If a replay does not reach this checkpoint, its starting state was too old.
+    /// </summary>
     public SequenceNumber Stable { get; private set; }
 
     /// <summary>Adds a journal. For each sequence number a commit wins, and otherwise the latest view.</summary>

@@ -37,7 +37,9 @@ internal sealed class CallQuarantine(TimeProvider time, ILogger<CallQuarantine> 
     /// Keeps the quarantine in a directory from now on, and counts the calls during which the last process has ended.
     /// Only the first call has an effect.
     /// </summary>
-    /// <param name="identifyProgram">Identifies the application's code. The incidents of other code are dropped.</param>
+    /// <param name="identifyProgram">
+    /// Identifies the application's code. The incidents of other code are dropped.
+    /// </param>
     public void Open(string directory, Func<string> identifyProgram)
     {
         lock (_gate)

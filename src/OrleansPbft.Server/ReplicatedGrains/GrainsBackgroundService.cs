@@ -99,7 +99,7 @@ internal sealed class GrainsBackgroundService(
             }
             catch (PbftOperationException)
             {
-                // The replicas have logged the cause, and have set the next poll up to get past it.
+                // The replicas have logged the cause, and the next polls isolate and postpone the work to blame.
                 await Task.WhenAny(changed, Task.Delay(Stagger, time, stop));
             }
             catch (PbftException failure)

@@ -18,8 +18,8 @@ internal sealed class CallerKey(Func<KeyPair> load)
 }
 
 /// <summary>
-/// Registers the services for the application's replicated grains, whose calls every replica executes in the agreed
-/// order.
+/// Registers the services for the application's replicated grains, whose calls the replicas try before they order the
+/// results and writes.
 /// </summary>
 internal static class GrainsService
 {

@@ -76,7 +76,10 @@ internal sealed class JournaledEffects(IReplicaJournal journal)
         Buffer.Clear();
     }
 
-    /// <summary>Drafts and endorsements rely only on a batch being committed, as replies do, and not on our record of that.</summary>
+    /// <summary>
+    /// A DRAFT or an ENDORSEMENT need not wait until our commit records are flushed. Like a reply, it relies only on
+    /// the earlier batches being committed, which a quorum's durable votes ensure.
+    /// </summary>
     private static bool ReliesOnCommits(in Effect effect) =>
         effect.Kind == EffectKind.Relay
         || (

@@ -59,7 +59,9 @@ internal sealed class StateRecovery
     /// </summary>
     public IReadOnlyList<string> Report => _report;
 
-    /// <summary>Is called with each batch, and with the state before that batch. It must not change the state.</summary>
+    /// <summary>
+    /// Is called with each batch, and with the state before that batch. It must not change the state.
+    /// </summary>
     public Action<ReplicatedState, Batch>? OnExecuting { get; init; }
 
     /// <summary>The configuration that applies after a recovered state, even if no source has its certificate.</summary>
@@ -409,10 +411,9 @@ internal sealed class StateRecovery
             $"Not executed: requests at {sequence} in the name of {NamesOf(unproven.Select(static request => $"{request.Id.Client}"))} ({unproven.Length} in all). "
                 + $"Their signatures are wrong, and only {NamesOf(chosen.Sources)} has them. They may be forged or acknowledged: more journals can tell. {Consequence}"
         );
-        // The batch keeps its original digest. The digest seeds the deterministic random numbers that the application
-        // gets, and those must be the same as in the first execution.
-        // The batch must not keep its encoding, or the bytes beyond the remaining requests would be read as an outcome
-        // that nobody has verified.
+        // The batch keeps its original digest. The digest seeds the deterministic random numbers that services get, and
+        // those must be the same as in the first execution. The batch must not keep its encoding, or the bytes beyond
+        // the remaining requests would be read as an outcome that nobody has verified.
         return new(
             batch.Timestamp,
             [.. batch.Requests.Where(request => !unproven.Contains(request))],

@@ -8,7 +8,8 @@ namespace OrleansPbft.Node;
 internal sealed class RecentCallProblems
 {
     /// <summary>
-    /// How long a problem is reported. It leaves no damage behind, so nobody should have to restart a silo.
+    /// How long a problem is reported. Such a problem leaves no damage behind, so its report expires without a restart
+    /// of the silo.
     /// </summary>
     public static readonly TimeSpan Retention = TimeSpan.FromHours(1);
 

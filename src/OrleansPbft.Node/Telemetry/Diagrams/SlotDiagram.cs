@@ -240,8 +240,8 @@ internal sealed class SlotDiagram
     }
 
     /// <summary>
-    /// Adds the draft to a backup, and the backup's endorsement. An endorsement is never due: the primary needs only
-    /// f + 1, and a backup that can already execute the batch does not try it any more.
+    /// Adds the draft to a backup, and the backup's endorsement. A backup need not send an endorsement: the primary
+    /// needs only f + 1, and a backup that can already execute the batch does not try it any more.
     /// </summary>
     private void AddEndorsement(ArrowBuilder arrows, int backup, TrialTimeline ordered)
     {

@@ -17,7 +17,7 @@ internal sealed class TrialTimeline(int replicas)
     /// <summary>The ENDORSEMENTs. A backup sends its own to the primary only.</summary>
     public MessageExchange Endorsements { get; private set; } = new(replicas);
 
-    /// <summary>The view of the newest draft. Endorsements name no view, and are recorded under this one.</summary>
+    /// <summary>The view of the newest draft. Endorsements name no view, and are recorded under this view.</summary>
     public long View { get; set; }
 
     public long BeganAt { get; private set; }

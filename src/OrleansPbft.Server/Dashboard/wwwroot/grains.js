@@ -53,7 +53,7 @@ export class GrainsPanel {
     });
   }
 
-  /** Lists the recent calls that the replicas did not compute alike. A failure that several replicas report is listed once. */
+  /** Lists the recent calls that the replicas did not compute alike. Equal reports are listed once. */
   showProblems(replicas) {
     const reports = replicas.flatMap(({ id, health }) => (health?.callProblems ?? [])
       .filter((problem) => problem && Object.hasOwn(problemTexts, problem.kind))

@@ -14,7 +14,10 @@ internal static class FileNames
     /// <summary>This file names the application code that last ran with the journal.</summary>
     public const string Program = "program";
 
-    /// <summary>While this file exists, the replica starts as split. An operator deletes it to end the split.</summary>
+    /// <summary>
+    /// While this file exists, a restarted replica does not serve, because no quorum could agree on a checkpoint. An
+    /// operator deletes the file to let the replica continue.
+    /// </summary>
     public const string StatesDiffer = "states-differ";
 
     private const string SegmentSuffix = ".segment";

@@ -24,7 +24,7 @@ public interface IAccount : IReplicatedGrain, IGrainWithStringKey
 }
 
 /// <summary>
-/// All replicas execute the same calls in the same order. They store the fields after each call, and a call that throws
+/// The replicas run each call, and agree on its outcome. They store the fields after each call, and a call that throws
 /// changes nothing.
 /// </summary>
 [AllowRead(GrainData.History, OwnerOnly = true)]
