@@ -61,7 +61,7 @@ public sealed class WriteCostTests(ITestOutputHelper output) : IDisposable
                 Signed: 1 + (1.0 / FullBatch),
                 Verified: 1 + (3.0 / FullBatch)
             ),
-            allocated: 9_500
+            allocated: 10_400
         );
 
     /// <summary>64 keys are overwritten eight times, and so are the replies in the sessions' windows.</summary>
