@@ -111,6 +111,25 @@ public sealed class NotAgreedTests : LogbookRig
     }
 
     [Fact]
+    public void Sound_work_waits_few_polls_behind_many_items_that_differ_and_reports_name_those_items()
+    {
+        for (var i = 0; i < 200; i++)
+            Schedule("fickle", "call");
+        Schedule("a", "call");
+
+        for (var i = 0; i < 12; i++)
+            Grains.Submit(new(2), Poll);
+
+        Assert.Equal("call", Read("a"));
+        Assert.Equal(200, Scheduled.Count());
+        Assert.Contains(
+            "Logbook/fickle.NoteOneWay",
+            Grains.Service.Describe(GrainCall.Remind.Encode()),
+            StringComparison.Ordinal
+        );
+    }
+
+    [Fact]
     public void A_client_cannot_get_work_blamed_by_bundling_a_poll_with_a_bad_call()
     {
         Schedule("a", "call");

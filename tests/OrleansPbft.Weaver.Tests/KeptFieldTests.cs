@@ -210,11 +210,13 @@ public sealed class KeptFieldTests : IDisposable
             public class Activated : ReplicatedGrain
             {
                 [NonSerialized] readonly HashSet<string> _blocked = [];
+                [NonSerialized] readonly List<int> _copies = [];
                 [NonSerialized] Orleans.Streams.IStreamProvider _streams;
                 IGrainFactory _grains;
                 public override async Task OnActivateAsync(CancellationToken token)
                 {
                     Block("XA");
+                    new List<int> { 1 }.ForEach(number => _copies.Add(number)); // PBFT015
                     _streams ??= this.GetStreamProvider("any"); // PBFT015
                     _grains = GrainFactory; // PBFT015
                 }

@@ -84,7 +84,7 @@ internal sealed class GrainActivation
     public GrainActivation RequireLoaded() =>
         Instance is null
             ? throw new OperationRejectedException(
-                $"The constructor of {Class.Type.Name} uses the grain's state, but it runs for each call. Move that to OnActivateAsync."
+                $"The constructor of {Class.Type.Name} uses the grain's state, but it runs for each call. Move that to OnActivateAsync. If it only computes a value, use a property."
             )
             : RequireOpen();
 

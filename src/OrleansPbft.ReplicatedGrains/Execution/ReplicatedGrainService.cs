@@ -46,6 +46,7 @@ internal sealed class ReplicatedGrainService(GrainClasses classes, ReminderClock
     private const int MaxRecordedOperations = 256;
     private const int MaxRecordedInBatch = 16;
     private const int MaxChangedTopics = 100_000;
+    private const int MaxPostponedBytes = 1 << 20; // that one failed poll reads and writes
 
     private static readonly byte[] EncodedRemind = GrainCall.Remind.Encode();
 
@@ -61,6 +62,7 @@ internal sealed class ReplicatedGrainService(GrainClasses classes, ReminderClock
     private List<GrainCallTrace>? _calls; // at a runner: of the last operation
     private bool _hasAllChanged;
     private string[]? _awaited;
+    private string? _lastPostponed; // only for reports, and always null at a runner
     private ICallMonitor? _monitor; // at a runner
     private bool _hasFollowedClasses; // caches that ChangeFeed.FollowClasses has run, and affects no result
     private volatile ImmutableSortedDictionary<string, int> _waiting = ImmutableSortedDictionary<string, int>.Empty;
@@ -260,6 +262,9 @@ internal sealed class ReplicatedGrainService(GrainClasses classes, ReminderClock
         if (TakeBlamedWork(context.Timestamp) is { } work)
         {
             new Reminders(Values).Add(work.Postponed(context.Timestamp));
+            if (work.Postponements == 0)
+                PostponeSimilar(work, context.Timestamp);
+            _lastPostponed = $"{work.Path}.{work.Name}";
             ReportFailed(
                 work,
                 new("The replicas did not agree on its outcome. It changed nothing, and is tried again later.")
@@ -279,7 +284,10 @@ internal sealed class ReplicatedGrainService(GrainClasses classes, ReminderClock
         _notes = OperationNotes.OfFailedPoll;
     }
 
-    public string Describe(ReadOnlySpan<byte> operation) => GrainCall.NameIn(operation) ?? "a malformed call";
+    public string Describe(ReadOnlySpan<byte> operation) =>
+        _lastPostponed is not null && IsPoll(operation)
+            ? $"scheduled work (last postponed: {_lastPostponed})"
+            : GrainCall.NameIn(operation) ?? "a malformed call";
 
     public void Query(ReadOnlySpan<byte> operation, IBufferWriter<byte> result) =>
         Query(operation, client: default, result);
@@ -635,6 +643,36 @@ internal sealed class ReplicatedGrainService(GrainClasses classes, ReminderClock
 
         scheduled.Poll = scheduled.Poll with { HasRetried = work.Postponements > 0 };
         return Dequeue(work);
+    }
+
+    /// <summary>
+    /// When items keep failing, also postpones the next items for the same method from the same sender, without trying
+    /// them. Their number doubles with each failure.
+    /// </summary>
+    /// <remarks>
+    /// A failure takes a whole poll. Otherwise work would wait a hundred times as long behind a thousand items that
+    /// differ as behind a thousand sound items.
+    /// </remarks>
+    private void PostponeSimilar(ScheduledWork failed, Instant now)
+    {
+        var scheduled = new Reminders(Values);
+        var poll = scheduled.Poll;
+        var (count, byteLimit) = (0, _store.BytesVisited + MaxPostponedBytes);
+        while (
+            count < poll.Failures
+            && _store.BytesVisited < byteLimit
+            && scheduled.FindDue(now) is { } next
+            && KindOf(next) == KindOf(failed)
+        )
+        {
+            scheduled.Add(Dequeue(next).Postponed(now));
+            count++;
+        }
+
+        scheduled.Poll = poll with { Failures = Math.Min(poll.Failures + count + 1, PollState.MaxLimit) };
+
+        static (string Grain, string Name, string? Sender) KindOf(ScheduledWork work) =>
+            (work.Grain, work.Name, (work as QueuedWork)?.Sender);
     }
 
     /// <summary>Removes work from its queue, with the effects that last whether or not the work succeeds.</summary>

@@ -229,7 +229,8 @@ internal sealed record OutboxCallback(
 /// to blame. It doubles with each poll that succeeds.
 /// </param>
 /// <param name="HasRetried">True if the last poll was for postponed work, so that other work has the next turn.</param>
-internal sealed record PollState(int Limit, bool HasRetried)
+/// <param name="Failures">How many items in a row were postponed at their first attempt, up to <see cref="MaxLimit"/>.</param>
+internal sealed record PollState(int Limit, bool HasRetried, int Failures = 0)
 {
     public const int MaxLimit = 100;
 

@@ -88,12 +88,17 @@ internal sealed class DerivedFieldRules(
         load.OpCode == OpCodes.Ldfld
         && OperandStack.ConsumersOf(load).Any(static use => OperandStack.OnlyTests(use.Instruction));
 
+    private static bool MakesAction(Instruction load) =>
+        load.OpCode == OpCodes.Ldftn
+        && load.Next.Operand is MethodReference constructor
+        && constructor.DeclaringType.PlainName() == nameof(Action);
+
     private IEnumerable<InstructionSite> UsesIn(HashSet<MethodDefinition> methods, IMemberDefinition member) =>
         types.Uses.Of(member).Where(use => methods.Contains(use.Method));
 
     /// <summary>
     /// Returns the grain's methods of this name, and all methods of the grain that they call. Lambdas are left out,
-    /// because they usually run later.
+    /// because they usually run later, except an <see cref="Action"/> outside a constructor, as in <c>ForEach</c>.
     /// </summary>
     private HashSet<MethodDefinition> MethodsRunBy(string name)
     {
@@ -115,7 +120,10 @@ internal sealed class DerivedFieldRules(
                     ((TypeReference)attribute.ConstructorArguments[0].Value).Resolve().Methods
                 );
             var callees = method
-                .Body.Instructions.Where(static instruction => instruction.OpCode.Code is Code.Call or Code.Callvirt)
+                .Body.Instructions.Where(instruction =>
+                    instruction.OpCode.Code is Code.Call or Code.Callvirt
+                    || (name != ".ctor" && MakesAction(instruction))
+                )
                 .Select(static call => ((MethodReference)call.Operand).Resolve())
                 .Where(callee => callee is not null && _classes.Contains(Rules.Speakable(callee.DeclaringType)))
                 .SelectMany(callee => callee.IsVirtual ? types.ImplementationsOf(callee) : [callee]);
