@@ -93,12 +93,12 @@ groups:
 
       # The replica repairs its state by itself, but the cause remains.
       - alert: PbftReplicaDiverged
-        expr: max_over_time(pbft_replica_state{pbft_state="Diverged"}[1h]) == 1
+        expr: max_over_time(pbft_replica_state{pbft_state=~"Diverged|Split"}[1h]) == 1
         labels:
           severity: critical
         annotations:
           summary: Replica {{ $labels.pbft_replica }} at {{ $labels.instance }} computed another state than the quorum, within the last hour.
-          remedy: '"pbft doctor" names the grains that differ. Look there for code that is not deterministic. Otherwise test the memory of that machine.'
+          remedy: '"pbft doctor" says how to continue. Test the memory of that machine.'
 
       # A counter's series begins with its first event, which increase() does not see.
       - alert: PbftAccusation
@@ -244,6 +244,17 @@ groups:
         annotations:
           summary: Replica {{ $labels.pbft_replica }} at {{ $labels.instance }} refuses requests as busy.
           remedy: Read docs/guides/health.md#overload.
+
+      # The second line catches the first problem, with which the counter's series begins.
+      - alert: PbftGrainCallsDiffer
+        expr: |
+          increase(pbft_call_problems_total[1h]) > 0
+          or (pbft_call_problems_total unless last_over_time(pbft_call_problems_total[1h] offset 1h))
+        labels:
+          severity: warning
+        annotations:
+          summary: Replica {{ $labels.pbft_replica }} at {{ $labels.instance }} reports a grain call as {{ $labels.pbft_problem }}.
+          remedy: '"pbft doctor --endpoint" at that silo names the grain and the method, and shows what differed.'
 
       - alert: PbftLinkDown
         expr: rate(pbft_link_dials_total{pbft_outcome="Failed"}[2m]) > 0

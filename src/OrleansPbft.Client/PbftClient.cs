@@ -201,7 +201,9 @@ public sealed class PbftClient : IPbftClient, IAsyncDisposable
     /// other operation in between.
     /// </summary>
     /// <remarks>
-    /// <para>A bundle is not a transaction. If the service refuses one operation, the others still take effect.</para>
+    /// <para>A bundle is not a transaction. If the service refuses one operation, the others still take effect. But
+    /// if the replicas do not agree on an operation's outcome, the whole bundle is
+    /// <see cref="OperationStatus.NotAgreed"/>, and changes nothing.</para>
     /// <para>Calling this method again creates a new request, which the cluster executes again. So after a failure with
     /// <see cref="PbftException.MayHaveExecuted"/>, read the state before you repeat an operation that is not
     /// idempotent.</para>
@@ -244,7 +246,7 @@ public sealed class PbftClient : IPbftClient, IAsyncDisposable
     /// This client is not on the cluster's list of allowed clients.
     /// </exception>
     /// <exception cref="PbftFaultyClusterException">
-    /// The replies show that more than f replicas are faulty, or that the service is not deterministic.
+    /// The replies show that more than f replicas are faulty.
     /// </exception>
     /// <exception cref="OperationRejectedException">
     /// The caller is code that the replicas execute, such as a replicated grain. Such code must not use a client.

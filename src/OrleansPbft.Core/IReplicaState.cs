@@ -55,6 +55,13 @@ internal interface IReplicaState
     bool IsDiverged { get; }
 
     /// <summary>
+    /// True once this replica has seen that no quorum can agree on a checkpoint. It then admits no request, answers no
+    /// client, votes for no batch and signs no further checkpoint, also after a restart. It repeats the CHECKPOINTs
+    /// that it has signed, so that its peers notice the split too.
+    /// </summary>
+    bool IsSplit { get; }
+
+    /// <summary>
     /// True while the state at the stable checkpoint must be fetched, because our own state is older, wrong or lost.
     /// </summary>
     bool NeedsState { get; }
@@ -97,6 +104,19 @@ internal interface IReplicaState
 
     /// <summary>True if the replicated access list admits the client.</summary>
     bool IsAllowed(ClientId client);
+
+    // ServiceWorker and Endorser
+
+    /// <summary>The job that reads the tables now, so that nothing may change them; null if there is none.</summary>
+    ServiceJob? RunningJob { get; }
+
+    /// <summary>True if the state is sound, no job is running, and the executor has nothing to do first.</summary>
+    bool MayStartJob { get; }
+
+    /// <summary>
+    /// This replica's last finished run of grain calls before their ordering; null if there was none.
+    /// </summary>
+    EndorsedTrial? LastTrial { get; }
 
     // RequestPool
 

@@ -80,7 +80,7 @@ internal enum ProtocolEventKind : byte
 
     /// <summary>
     /// The replicas have so many different states at a checkpoint that no quorum can agree. More than f replicas are
-    /// faulty, or the service is not deterministic.
+    /// faulty, for example because of a bug in a built-in service.
     /// </summary>
     StatesDiffer,
 
@@ -104,6 +104,35 @@ internal enum ProtocolEventKind : byte
 
     /// <summary>All key ranges of the damaged state are intact again, and saved.</summary>
     StateRepaired,
+
+    /// <summary>
+    /// This replica begins to run the grain calls of a batch that is not ordered yet (a draft). The event has the
+    /// draft's digest and slot.
+    /// </summary>
+    TrialStarted,
+
+    /// <summary>This replica has ended its trial of the draft with this digest, for slot n.</summary>
+    Endorsed,
+
+    /// <summary>
+    /// This replica could not finish a call of slot n, or a read. The detail names the call and the reason.
+    /// </summary>
+    CallAbandoned,
+
+    /// <summary>
+    /// Slot n has another outcome than this replica computed. The detail names the call and the difference.
+    /// </summary>
+    Outvoted,
+
+    /// <summary>
+    /// A request of slot n has failed, because no f + 1 replicas agreed on it. The detail names its calls.
+    /// </summary>
+    NotAgreed,
+
+    /// <summary>
+    /// Follows <see cref="NotAgreed"/>. The detail says how a peer's outcome differs from this replica's.
+    /// </summary>
+    OutcomesDiffer,
 }
 
 /// <summary>Why a replica suspects a view.</summary>
@@ -202,6 +231,9 @@ internal enum IgnoreReason : byte
 /// store events.
 /// </param>
 /// <param name="Batch">The batch, with <see cref="ProtocolEventKind.Proposed"/>, PrePrepared and Executed.</param>
+/// <param name="Call">
+/// The calls, with <see cref="ProtocolEventKind.NotAgreed"/>, OutcomesDiffer, Outvoted and CallAbandoned.
+/// </param>
 internal readonly record struct ProtocolEvent(
     ProtocolEventKind Kind,
     View View,
@@ -210,7 +242,8 @@ internal readonly record struct ProtocolEvent(
     ReplicaId About,
     long RawValue,
     Batch? Batch,
-    string? Detail = null
+    string? Detail = null,
+    CallReport? Call = null
 )
 {
     /// <summary>How many requests were in the batch, were deferred, or were waiting when one was refused.</summary>

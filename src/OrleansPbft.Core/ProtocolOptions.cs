@@ -37,7 +37,10 @@ public sealed record ProtocolOptions
     /// <value>512 by default; 1 to 65,535.</value>
     public int MaxBatchSize { get; init; } = 512;
 
-    /// <summary>The most bytes in one batch. A single request always fits.</summary>
+    /// <summary>
+    /// The most bytes in one batch. A single request always fits. The changes of a grain call may take three quarters
+    /// of this size.
+    /// </summary>
     /// <value>1 MiB by default; <see cref="MaxRequestBytes"/> to 128 MiB.</value>
     public int MaxBatchBytes { get; init; } = 1 << 20;
 
@@ -214,6 +217,21 @@ public sealed record ProtocolOptions
     internal TimeSpan CheckpointRequestPause => 2 * RequestTimeout;
 
     internal long MaxStateBytes => (long)MaxStateMiB << 20;
+
+    /// <summary>The most bytes of the requests in a batch with grain calls. A single request always fits.</summary>
+    internal int MaxDraftBytes => Math.Max(MaxRequestBytes, MaxBatchBytes / 4);
+
+    /// <summary>
+    /// The most bytes of results and writes that the grain calls of one batch, and so one call, may have. The largest
+    /// results always fit.
+    /// </summary>
+    internal int MaxOutcomeBytes => Math.Max(MaxBatchBytes / 4 * 3, 2 * MaxResultBytes);
+
+    /// <summary>
+    /// Limits the memory of a <see cref="Trial"/>. Once its changed rows take this many bytes, including a fixed cost
+    /// for each key, the trial skips its remaining requests.
+    /// </summary>
+    internal long MaxTrialWeight => MaxChangedWeightInBatch - MaxChangedWeight;
 
     internal long LedgerBytes => (long)LedgerMiB << 20;
 

@@ -25,6 +25,9 @@ internal abstract record ReplicaEvent
     /// <summary>The view is active now.</summary>
     public sealed record ViewEntered : ReplicaEvent;
 
+    /// <summary>This replica begins to try the calls of the primary's draft for the next sequence number.</summary>
+    public sealed record TrialStarted : ReplicaEvent;
+
     /// <summary>
     /// A batch was executed, except for its <paramref name="Deferred"/> requests, which must be ordered again.
     /// </summary>
@@ -63,4 +66,12 @@ internal abstract record ReplicaEvent
     /// time-out.
     /// </summary>
     public sealed record Stalled : ReplicaEvent;
+
+    /// <summary>
+    /// A trial or a read has ended. Its result is not valid if the state was lost or replaced meanwhile.
+    /// </summary>
+    public sealed record ServiceJobEnded(ServiceJob Job, bool IsValid) : ReplicaEvent;
+
+    /// <summary>Our leader's draft has its outcome and endorsements, and can be proposed.</summary>
+    public sealed record DraftEndorsed(Batch Batch) : ReplicaEvent;
 }

@@ -36,7 +36,10 @@ internal sealed class ReplicaHost : IDisposable
         _services = services;
         _epochId = epoch.EpochId;
         _log = resources.Log;
-        State = new(epoch.Options, epoch.Id, storage.Rows, resources.StateCacheBytes, services);
+        State = new(epoch.Options, epoch.Id, storage.Rows, resources.StateCacheBytes, services)
+        {
+            OptionsAt = storage.OptionsAt,
+        };
         _machine = new(id, epoch.Options, State);
         storage.Recover(id, _machine, _log);
         State.OnOperationFailed = resources.OnOperationFailed;
@@ -56,6 +59,7 @@ internal sealed class ReplicaHost : IDisposable
             Faults = Wire.Faults,
             Observer = Observers,
             Wake = resources.Wake,
+            ServiceHost = resources.ServiceHost,
             RunInBackground = resources.RunInBackground,
             EnvelopesPerIteration = resources.EnvelopesPerIteration,
             VerifiesInParallel = resources.VerifiesInParallel,
@@ -196,6 +200,8 @@ internal sealed class ReplicaHost : IDisposable
     public void Dispose()
     {
         _isDisposed = true;
+        // The database closes next. A job that went on reading would report its failed reads as damage.
+        ((IReplicaState)_machine).RunningJob?.Abandon("The replica has stopped.");
         _context.Sessions?.Dispose();
     }
 

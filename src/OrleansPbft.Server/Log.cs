@@ -55,31 +55,8 @@ internal static partial class Log
     )]
     public static partial void JournalMissing(this ILogger log, ReplicaId replica, string directory);
 
-    [LoggerMessage(
-        1007,
-        LogLevel.Information,
-        "{Replica} continues from the state at {Sequence} with new code: {Difference}"
-    )]
-    public static partial void ProgramChanged(
-        this ILogger log,
-        ReplicaId replica,
-        SequenceNumber sequence,
-        string difference
-    );
-
-    [LoggerMessage(
-        1008,
-        LogLevel.Information,
-        "All replicas saved the state at {Sequence}. The next start may have other code"
-    )]
-    public static partial void StateSaved(this ILogger log, SequenceNumber sequence);
-
-    [LoggerMessage(
-        1009,
-        LogLevel.Warning,
-        "The state was not saved, so the next start needs the same code. Nothing is lost. {Reason}"
-    )]
-    public static partial void StateNotSaved(this ILogger log, string reason);
+    [LoggerMessage(1007, LogLevel.Information, "The cluster continues with new code: {Difference}")]
+    public static partial void ProgramChanged(this ILogger log, string difference);
 
     [LoggerMessage(
         1006,
@@ -113,19 +90,6 @@ internal static partial class Log
 
     [LoggerMessage(1207, LogLevel.Warning, "{Operation} failed with {Type}, which cannot be logged")]
     public static partial void FailureNotLogged(this ILogger log, string operation, string type);
-
-    [LoggerMessage(
-        1208,
-        LogLevel.Critical,
-        "The call {Call} of the client {Client} at {Sequence} halts this replica with {Type}. It may do so at every replica, and again after a restart"
-    )]
-    public static partial void CallHalts(
-        this ILogger log,
-        string call,
-        ClientId client,
-        SequenceNumber sequence,
-        string type
-    );
 
     [LoggerMessage(
         3005,
@@ -198,6 +162,41 @@ internal static partial class Log
             + "Give the silo {LimitMiB} MiB of memory, or lower its limits as docs/guides/storage.md describes"
     )]
     public static partial void LittleMemory(this ILogger log, long availableMiB, long neededMiB, long limitMiB);
+
+    [LoggerMessage(
+        1460,
+        LogLevel.Error,
+        "A call of {Method} hangs, and was abandoned. That is incident {Incidents} of this method. "
+            + "This silo refuses {Calls} until that call returns, and for at least {Minutes} min. See docs/guides/hangs.md"
+    )]
+    public static partial void CallHung(
+        this ILogger log,
+        string method,
+        int incidents,
+        CallPattern calls,
+        double minutes
+    );
+
+    [LoggerMessage(
+        1461,
+        LogLevel.Warning,
+        "The last process ended during a call of {Method}. That is incident {Incidents} of this method. "
+            + "This silo refuses {Calls} for {Minutes} min. See docs/guides/hangs.md"
+    )]
+    public static partial void EndedDuringCall(
+        this ILogger log,
+        string method,
+        int incidents,
+        CallPattern calls,
+        double minutes
+    );
+
+    [LoggerMessage(
+        1462,
+        LogLevel.Warning,
+        "This silo cannot read or write its record of the calls that hang or end the process, so such a call may run again after a restart. {Reason}"
+    )]
+    public static partial void QuarantineNotKept(this ILogger log, string reason);
 
     [LoggerMessage(
         1022,

@@ -220,8 +220,11 @@ internal sealed class OrderedStore
     }
 
     /// <summary>Replaces the contents. The store owns <paramref name="state"/> from then on.</summary>
+    /// <param name="mayHaveHidden">
+    /// False if the caller knows that the table has no marker row, which saves a search.
+    /// </param>
     /// <returns>False if the table's header is not a revision. The store is then unchanged.</returns>
-    public bool Restore(StateTable state)
+    public bool Restore(StateTable state, bool mayHaveHidden = true)
     {
         ArgumentNullException.ThrowIfNull(state);
         if (state.Header.Length != sizeof(long))
@@ -232,8 +235,16 @@ internal sealed class OrderedStore
         state.BytesVisited = BytesVisited; // the work counters must not go back when older contents are restored
         (_table, Revision) = (state, BinaryPrimitives.ReadInt64LittleEndian(state.Header));
         _withoutHidden = EmptyRanges.None;
-        _mayHaveHidden = state.Fork().Scan(Marks).Any();
+        _mayHaveHidden = mayHaveHidden && state.Fork().Scan(Marks).Any();
         return true;
+    }
+
+    /// <summary>Updates the store after the replica has written rows directly into the store's table.</summary>
+    public void OnWritten(IReadOnlyList<RowWrite> writes)
+    {
+        Revision = BinaryPrimitives.ReadInt64LittleEndian(_table.Header);
+        if (writes.Any(static write => write.Key.Span is [HiddenMark, ..]))
+            (_mayHaveHidden, _withoutHidden) = (true, EmptyRanges.None);
     }
 
     /// <summary>Returns the range of the hidden prefix that covers a key, or null if the key is visible.</summary>

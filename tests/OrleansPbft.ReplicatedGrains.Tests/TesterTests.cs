@@ -1,10 +1,5 @@
-using System.Text.Json;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Logging;
-using Microsoft.Extensions.Logging.Abstractions;
-using OrleansPbft.Client;
-using OrleansPbft.Server;
-using OrleansPbft.Server.Tests.Transport;
 using OrleansPbft.Testing;
 
 namespace OrleansPbft.ReplicatedGrains.Tests;
@@ -27,14 +22,11 @@ public sealed class TesterTests
         var careless = grains.GetGrain<ICareless>("a");
 
         Assert.Equal("1", await careless.Use("fees"));
-        foreach (var what in new[] { "zone", "culture", "hash" })
+        foreach (var what in new[] { "zone", "culture", "hash", "static" })
             await Assert.ThrowsAsync<ReplicasDisagreeException>(() => careless.Use(what));
         // The weaver has rewritten these calls to give the same result in every process.
         Assert.Equal("True", await careless.Use("log level"));
         Assert.Equal(nameof(ICareless), await careless.Use("type"));
-        await careless.Use("record's hash");
-        await careless.Use("tuple's hash");
-        await careless.Use("other keys' hashes");
         await Assert.ThrowsAsync<PbftOperationException>(() => careless.Use("type as text"));
         Assert.Equal("[42] no money", (await Assert.ThrowsAsync<CodedException>(() => careless.Use("code"))).Message);
         Assert.Contains("'GrainReference'", await careless.Use("failed cast"));
@@ -55,24 +47,15 @@ public sealed class TesterTests
     }
 
     [Fact]
-    public async Task The_call_that_halts_a_replica_is_logged_although_its_caller_catches_everything()
+    public async Task A_call_that_exhausts_the_stack_is_not_agreed_although_its_caller_catches_everything()
     {
-        using var log = new CapturedLog();
-        using var factory = LoggerFactory.Create(logging => logging.AddProvider(log));
         var services = new ServiceCollection().AddSingleton(new Fees(1)).BuildServiceProvider();
-        var monitor = new GrainMonitor(
-            new(TimeProvider.System, NullLogger<Server.FailureLog>.Instance),
-            factory.CreateLogger<GrainMonitor>()
-        );
-        var service = new ReplicatedGrainService(new([typeof(Careless)], services)) { Observer = monitor };
-        var call = new GrainCall(nameof(Careless), "a", nameof(ICareless.Use), [JsonElement.Parse("\"ignores\"")]);
-        var operation = call.Encode();
+        var careless = new ReplicatedGrainTester(services, typeof(Careless)).GetGrain<ICareless>("a");
 
-        Assert.Throws<InsufficientExecutionStackException>(() =>
-            service.Apply(operation, new(new(7), new(1), new(9), 0, 0), new System.Buffers.ArrayBufferWriter<byte>())
-        );
+        var failure = await Assert.ThrowsAsync<PbftOperationException>(() => careless.Use("ignores"));
 
-        Assert.Matches(@"Careless/a\.Use of the client 0+7 at n9 halts this replica", await log.LineAsync("halts"));
+        Assert.Equal(OperationStatus.NotAgreed, failure.Status);
+        Assert.Contains("Careless/a.Use", failure.Message, StringComparison.Ordinal);
     }
 
     public interface ICareless : IReplicatedGrain, IGrainWithStringKey
@@ -88,6 +71,8 @@ public sealed class TesterTests
     [Trusted]
     public sealed class Careless(Fees fees, ILogger<Careless> log) : ReplicatedGrain, ICareless
     {
+        private static int _calls;
+
         public Task<string> Use(string what) =>
             Task.FromResult(
                 what switch
@@ -97,10 +82,7 @@ public sealed class TesterTests
                     "hash" => $"{what.GetHashCode(StringComparison.Ordinal)}",
                     "log level" => $"{log.IsEnabled(LogLevel.Trace)}",
                     "type" => GrainFactory.GetGrain<ICareless>("b").GetType().Name,
-                    "record's hash" => $"{new Rung(1, what).GetHashCode()} {HashCode.Combine(what, 1)}",
-                    "tuple's hash" => HashOfKey((new Rung(1, what), what)) + HashOfKey(new Pair(new(1, what), what)),
-                    "other keys' hashes" => HashOfKey((new ClientId(7), (nint)1, fees, new object()))
-                        + HashCode.Combine(GrainFactory.GetGrain<ICareless>(what)),
+                    "static" => $"{++_calls}",
                     "type as text" => $"{GrainFactory.GetGrain<ICareless>("b").GetType()}",
                     "code" => throw new CodedException(42, "no money"),
                     "failed cast" => MessageOfCast(GrainFactory.GetGrain<ICareless>("b")),
@@ -110,10 +92,6 @@ public sealed class TesterTests
                     _ => $"{fees.Cents}",
                 }
             );
-
-        private static string HashOfKey<T>(T key)
-            where T : notnull =>
-            $"{new Dictionary<T, int>().Comparer.GetHashCode(key)} {new[] { key }.ToHashSet().Comparer.GetHashCode(key)}";
 
         private static string MessageOfCast(object reference)
         {
@@ -125,13 +103,6 @@ public sealed class TesterTests
             {
                 return failure.Message;
             }
-        }
-
-        private readonly struct Pair(Rung rung, string name)
-        {
-            public Rung Rung => rung;
-
-            public string Name => name;
         }
     }
 }

@@ -65,6 +65,16 @@ public sealed record ReplicaHealthDocument
 
     /// <summary>The size and integrity of the replica's state. Null until the replica has started to run.</summary>
     public StateStorageDocument? Storage { get; init; }
+
+    /// <summary>
+    /// The newest problem of each <see cref="CallProblemDocument.Kind"/> in the last hour. A restart or a new epoch
+    /// empties the list. Only members of the cluster get its entries.
+    /// </summary>
+    public IReadOnlyList<CallProblemDocument> CallProblems
+    {
+        get => field ?? [];
+        init;
+    }
 }
 
 /// <summary>The size and integrity of one replica's stored state (docs/guides/storage.md).</summary>
@@ -166,6 +176,7 @@ public sealed record PeerHealthDocument
     /// <summary>
     /// Available, Silent, OneWay, ClockSkew or OutOfSync, as this replica observes. The peer itself may report that it
     /// is fetching the state, because it lags (Behind) or because its state differs from a quorum's (Diverged).
+    /// It reports Split if it has stopped because no quorum could agree on a checkpoint.
     /// </summary>
     public required string State { get; init; }
 

@@ -22,6 +22,9 @@ internal sealed class Leader(ReplicaId self, ProtocolOptions options)
     private readonly PipelineLoad _load = new(period: options.RequestTimeout / 20);
     private readonly SessionCounter _sessions = new(period: options.RequestTimeout / 20, options.MaxBatchSize);
     private CongestionWindow _window = new(options);
+    private DraftOrder _draftOrder = new();
+    private EndorsedServices _services;
+    private Batch? _draft; // the batch for _next while replicas try its calls; nothing else is proposed meanwhile
     private View _view;
     private Instant _viewBeganAt;
     private bool _leads;
@@ -46,14 +49,8 @@ internal sealed class Leader(ReplicaId self, ProtocolOptions options)
     /// <summary>How many requests wait to be proposed.</summary>
     public int Queued => _queue.Count;
 
-    /// <summary>How many proposals this replica has not executed yet.</summary>
-    public int Outstanding => _outstanding.Count;
-
-    /// <summary>
-    /// True once the cluster is shutting down. The leader then proposes up to the next checkpoint, and nothing beyond
-    /// it.
-    /// </summary>
-    public bool IsClosed { get; private set; }
+    /// <summary>How many proposals this replica has not executed yet. An open draft counts as a proposal.</summary>
+    public int Outstanding => _outstanding.Count + (_draft is null ? 0 : 1);
 
     /// <summary>Takes one input, and adds what must be done to <paramref name="output"/>, in order.</summary>
     public void Step(Instant now, in LeaderInput input, EffectBuffer output)
@@ -87,9 +84,6 @@ internal sealed class Leader(ReplicaId self, ProtocolOptions options)
             case LeaderInputKind.Throttle:
                 _queue.Pause(input.Throttled.Client, input.Throttled.Until);
                 break;
-            case LeaderInputKind.Close:
-                IsClosed = true;
-                break;
         }
     }
 
@@ -98,20 +92,37 @@ internal sealed class Leader(ReplicaId self, ProtocolOptions options)
     {
         Advance(now);
 
+        if (_draft is { Outcome: not null } endorsed)
+        {
+            _draft = null;
+            _draftOrder.OnEndorsed(endorsed, _services);
+            Propose(endorsed, output);
+        }
+
         // The state's changes since the last checkpoint have reached their memory limit. So until the next checkpoint
         // (_defersUntil), execution would skip ("defer") every request. Fill the sequence numbers up to there with
         // empty batches. They ignore the pipeline limit, so the queued requests wait for one round of votes instead of
         // up to CheckpointInterval / Pipeline rounds.
-        while (_leads && Queued > 0 && _next <= _defersUntil && _next <= _stableCheckpoint.Plus(_options.LogWindow))
-            Propose([], output);
+        while (
+            _leads
+            && _draft is null
+            && Queued > 0
+            && _next <= _defersUntil
+            && _next <= _stableCheckpoint.Plus(_options.LogWindow)
+        )
+            Propose(Encode([]), output);
         while (IsTimeToPropose(output))
         {
-            Propose(TakeBatch(), output);
+            var requests = TakeBatch();
+            if (_services.Mask != 0 && requests.Any(_services.Includes))
+                SendDraft(requests, output);
+            else
+                Propose(Encode(requests), output);
             Invariant.RequireAtMost(_outstanding.Count, _options.Pipeline, "the pipeline is within its limit");
         }
 
         Invariant.RequireAtMost(_queue.Count, _known.Count, "a request is queued at most once");
-        _load.SetIdle(_outstanding.Count == 0 && (_burst is null || _queue.Count == 0));
+        _load.SetIdle(Outstanding == 0 && (_burst is null || _queue.Count == 0));
     }
 
     private void Advance(Instant now)
@@ -155,6 +166,7 @@ internal sealed class Leader(ReplicaId self, ProtocolOptions options)
             _known.Clear();
             _outstanding.Clear();
             _window = new(_options);
+            (_draft, _draftOrder) = (null, new());
             (_expected, _burst) = (0, null);
             _lastTook = _options.MaxBatchDelay;
         }
@@ -163,6 +175,22 @@ internal sealed class Leader(ReplicaId self, ProtocolOptions options)
         _stableCheckpoint = SequenceNumber.Max(_stableCheckpoint, update.StableCheckpoint);
         _requestedCheckpoint = SequenceNumber.Max(_requestedCheckpoint, update.RequestedCheckpoint);
         _defersUntil = SequenceNumber.Max(_defersUntil, update.DefersUntil);
+        _services = update.Services;
+        if (_leads && update.Draft is { } draft && draft.Sequence == _next)
+        {
+            // A new leader takes over its predecessor's draft, because backups try only one draft for each slot. The
+            // replica sends the draft's requests again, and they must not enter a second batch.
+            if (_draft is null)
+            {
+                List<RequestId> drafted = [.. draft.Batch.Requests.Select(static request => request.Id)];
+                _queue.Drop(drafted, _known);
+                _known.UnionWith(drafted);
+                drafted.ForEach(_queue.AddInFlight);
+            }
+
+            _draft = draft.Batch;
+        }
+
         if (update.Evicted is { } evicted)
             _queue.Drop(evicted, _known);
         Finish(update.Deferred);
@@ -215,12 +243,10 @@ internal sealed class Leader(ReplicaId self, ProtocolOptions options)
     /// </remarks>
     private bool IsTimeToPropose(EffectBuffer output)
     {
-        if (!_leads || _outstanding.Count >= _options.Pipeline || _window.Room == 0)
+        if (!_leads || _draft is not null || _outstanding.Count >= _options.Pipeline || _window.Room == 0)
             return false;
         if (_next > _stableCheckpoint.Plus(_options.LogWindow))
             return false;
-        if (IsClosed)
-            return (_next.Value - 1) % _options.CheckpointInterval != 0; // empty batches, if no requests wait
         if (Queued == 0)
             return _next <= _requestedCheckpoint && IsDue(_mayPadAt, output); // pad up to the checkpoint
 
@@ -303,16 +329,12 @@ internal sealed class Leader(ReplicaId self, ProtocolOptions options)
     /// Proposes the next batch. The proposal is made durable first, then sent to every replica, our own
     /// included.
     /// </summary>
-    private void Propose(ImmutableArray<Request> content, EffectBuffer output)
+    private void Propose(Batch batch, EffectBuffer output)
     {
         Invariant.Require(_leads, "only the primary of an active view proposes");
         Invariant.RequireAbove(_next, _lastProposed, "no sequence number is proposed twice in a view");
         Invariant.RequireAtMost(_next, _stableCheckpoint.Plus(_options.LogWindow), "a proposal is in the window");
 
-        // Take the timestamp from our own clock only. The log may hold any time that a faulty primary invented, and
-        // backups would refuse a proposal that continued from there.
-        var timestamp = new Instant(Math.Clamp(_now.Microseconds + _wallOffset, 0, WireLimits.MaxTimestamp));
-        var batch = BatchEncoding.Encode(timestamp, content);
         var proposal = new PrePrepare(_view, _next, batch, self);
         Invariant.RequireAtMost(batch.Requests.Length, _options.MaxBatchSize, "a batch is within its limit");
         if (_next == _requestedCheckpoint)
@@ -329,14 +351,35 @@ internal sealed class Leader(ReplicaId self, ProtocolOptions options)
         output.Add(Effect.Broadcast(proposal));
     }
 
+    /// <summary>
+    /// Asks all replicas, our own included, to try the grain calls of the next batch (ADR 0063). The batch is proposed
+    /// once a <see cref="LeaderUpdate"/> brings its endorsed outcome.
+    /// </summary>
+    private void SendDraft(ImmutableArray<Request> requests, EffectBuffer output)
+    {
+        _draft = Encode(_draftOrder.Sort(requests, _services));
+        output.Add(Effect.Broadcast(new Draft(_view, _next, _draft, self)));
+    }
+
+    // Take the timestamp from our own clock only. The log may hold any time that a faulty primary invented, and
+    // backups would refuse a proposal that continued from there.
+    private Batch Encode(ImmutableArray<Request> requests) =>
+        BatchEncoding.Encode(new(Math.Clamp(_now.Microseconds + _wallOffset, 0, WireLimits.MaxTimestamp)), requests);
+
     private ImmutableArray<Request> TakeBatch()
     {
         var requests = ImmutableArray.CreateBuilder<Request>(Math.Min(_options.MaxBatchSize, _queue.Count));
         var (bytes, room) = (BatchEncoding.HeaderBytes, _window.Room);
+        var (envelopeBytes, isDraft) = (0, false);
         while (requests.Count < _options.MaxBatchSize && room > 0 && _queue.Peek() is { } request)
         {
             bytes += RequestQueue.BytesOf(request);
-            if (bytes > _options.MaxBatchBytes && requests.Count > 0)
+            envelopeBytes += request.Envelope.Length;
+            isDraft |= _services.Includes(request);
+            if (
+                (bytes > _options.MaxBatchBytes || (isDraft && envelopeBytes > _options.MaxDraftBytes))
+                && requests.Count > 0
+            )
                 break;
             requests.Add(_queue.Take());
             room -= request.Envelope.Length;

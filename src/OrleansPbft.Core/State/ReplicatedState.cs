@@ -1,4 +1,4 @@
-using System.Buffers.Binary;
+using System.Collections.Immutable;
 using System.Text;
 
 namespace OrleansPbft.Core;
@@ -22,7 +22,6 @@ internal sealed class ReplicatedState
 
     private readonly ProtocolOptions _options;
     private readonly IStateMachine[] _services;
-    private readonly ICountedService[] _counted; // the services that count their steps
     private readonly IClientList? _clients; // one of the services; null if all clients are served
     private readonly IConfigurationService? _configuration; // the last service; null in a local cluster
     private readonly ILedger? _ledger; // one of the services; null if the cluster keeps none
@@ -34,10 +33,11 @@ internal sealed class ReplicatedState
     private long _uncommittedWork;
     private readonly Dictionary<ClientId, long> _workInBatch = [];
     private readonly HashSet<RequestId> _deferred = []; // in the last batch
-    private readonly OperationResultsBuilder _results = new();
+    private readonly OperationExecutor _executor;
 
     // Reads have their own builder. They differ between replicas, so they must not influence ordered execution.
-    private readonly OperationResultsBuilder _readResults = new();
+    private readonly OperationRunner _reads;
+    private ServiceSandbox? _sandbox;
 
     /// <summary>Starts empty, before the first batch.</summary>
     /// <param name="cacheBytes">About how much memory the unchanged rows of one table may take.</param>
@@ -68,7 +68,9 @@ internal sealed class ReplicatedState
 
         _options = options;
         _services = services;
-        _counted = [.. services.OfType<ICountedService>()];
+        Endorsed = EndorsedServices.Of(services);
+        _executor = new(options, services, ReportFailure, RequireState);
+        _reads = new(options, services, [.. services.OfType<ICountedService>()], ReportFailure);
         _clients = services.OfType<IClientList>().SingleOrDefault();
         _configuration = services[^1] as IConfigurationService;
         _ledger = services.OfType<ILedger>().SingleOrDefault();
@@ -153,7 +155,25 @@ internal sealed class ReplicatedState
     /// <summary>Called with each exception that ends an operation, for logging. The handler must not throw.</summary>
     public OperationFailureHandler? OnOperationFailed { get; set; }
 
+    /// <summary>
+    /// Gives the size limits and the format version that apply to a batch. A local cluster has no epochs, and changes
+    /// them at a sequence number instead. Null if they are the same for all batches.
+    /// </summary>
+    public Func<SequenceNumber, ProtocolOptions>? OptionsAt { get; init; }
+
     public int Sessions => _sessions.Count;
+
+    public EndorsedServices Endorsed { get; }
+
+    /// <summary>
+    /// A hash chain over the results and writes (outcomes) of all grain calls so far. Each batch with outcomes names
+    /// the digest that the state had when they were computed.
+    /// </summary>
+    /// <remarks>A recovery may lack a batch. The chain then shows which later outcomes must not be applied.</remarks>
+    public Digest OutcomeChain => _sessions.OutcomeChain;
+
+    /// <inheritdoc cref="IConfigurationService.IsProgramAgreed"/>
+    public bool IsProgramAgreed => _configuration?.IsProgramAgreed != false;
 
     /// <summary>The services, in the order of the cluster.</summary>
     public IReadOnlyList<IStateMachine> Services => _services;
@@ -255,34 +275,10 @@ internal sealed class ReplicatedState
 
     private bool IsAtCheckpoint => Checkpoint.Sequence == LastExecuted && !_buffer.IsChanged;
 
-    /// <summary>
-    /// Returns the reply to a request that was executed or never will be. Null if it may still be executed.
-    /// </summary>
-    /// <remarks>
-    /// These replies need no ordering, even at a replica that lags behind. An executed request stays executed, and
-    /// session windows and the agreed time only move forward.
-    /// </remarks>
-    /// <exception cref="DamagedStateException">The row of the reply is damaged.</exception>
-    internal Reply? Answer(Request request, View view, ReplicaId self)
-    {
-        var session = _sessions.Find(request.Id);
-        switch (session?.StateOf(request.Id.Number))
-        {
-            case RequestState.Executed:
-                return ReplyOf(request, session.ReplyOf(request.Id.Number), view, self);
-            case RequestState.BelowWindow:
-                return Reply.Refuse(request, view, ReplyStatus.BelowWindow, default, self);
-        }
+    private RequestAdmission Admission => new(this, _sessions, _clients);
 
-        var expiry = request.Id.Session.Expiry;
-        if (expiry > LastTimestamp)
-            return null;
-        var status =
-            session is null && expiry <= _sessions.RemovedUpTo
-                ? ReplyStatus.SessionUnknown
-                : ReplyStatus.SessionExpired;
-        return Reply.Refuse(request, view, status, AgreedTimeEncoding.Encode(LastTimestamp, _options), self);
-    }
+    /// <inheritdoc cref="RequestAdmission.Answer"/>
+    internal Reply? Answer(Request request, View view, ReplicaId self) => Admission.Answer(request, view, self);
 
     /// <summary>True if the client may use the cluster now.</summary>
     internal bool Allows(ClientId client) => _clients?.Allows(client) != false;
@@ -301,7 +297,16 @@ internal sealed class ReplicatedState
     /// <remarks>If the batch ends a checkpoint interval, this also computes the checkpoint.</remarks>
     internal bool Execute(SequenceNumber sequence, Batch batch, View view, ReplicaId self, EffectBuffer output)
     {
-        var isExecuted = Execute(sequence, batch, view, self, output, InlineScheduler.Instance, isOwnProposal: false);
+        var isExecuted = Execute(
+            sequence,
+            batch,
+            view,
+            self,
+            output,
+            InlineScheduler.Instance,
+            ownTrial: null,
+            isOwnProposal: false
+        );
         return isExecuted && (!IsCheckpointDue || TryCompleteCheckpoint(SealCheckpoint().TryBuild(Checkpoint.Rows)));
     }
 
@@ -337,6 +342,7 @@ internal sealed class ReplicatedState
         ReplicaId self,
         EffectBuffer output,
         IReplicaScheduler scheduler,
+        EndorsedTrial? ownTrial,
         bool isOwnProposal
     )
     {
@@ -348,13 +354,15 @@ internal sealed class ReplicatedState
         LastExecuted = sequence;
         _workInBatch.Clear();
         _deferred.Clear();
+        if (OptionsAt is not null)
+            _ledger?.Retention = OptionsAt(sequence).LedgerBytes;
         (_weightBeforeBatch, _uncommittedWork) = (_buffer.ChangedWeight, 0);
         try
         {
             RequireState(); // another thread may have found damage just now
             if (!batch.Requests.IsEmpty)
             {
-                ExecuteRequests(batch, view, self, output, scheduler, isOwnProposal);
+                ExecuteRequests(batch, view, self, output, scheduler, ownTrial, isOwnProposal);
                 foreach (var service in _services)
                     service.EndBatch();
                 Commit();
@@ -381,13 +389,24 @@ internal sealed class ReplicatedState
     /// Returns the results of a read's operations, all from the state after <see cref="LastExecuted"/>. Null if the
     /// state is lost.
     /// </summary>
-    internal byte[]? Query(Read read, out long work)
+    internal byte[]? Query(Read read, out long work) => Query(read.Client, read.Operations, out work);
+
+    /// <inheritdoc cref="Query(Read, out long)"/>
+    private byte[]? Query(ClientId client, ImmutableArray<ReadOnlyMemory<byte>> operations, out long work)
     {
         using var culture = CommonCulture.Enter();
-        Begin(_readResults, read.Operations.Length);
-        foreach (var operation in read.Operations)
-            Run(operation.Span, default(OperationContext) with { Client = read.Client }, _readResults, isRead: true);
-        var results = End(_readResults, out work);
+        _reads.Begin(operations.Length);
+        foreach (var operation in operations)
+            _reads.Run(
+                operation.Span,
+                default(OperationContext) with
+                {
+                    Client = client,
+                },
+                isRead: true,
+                EndorsedServiceOf(operations[0].Span)
+            );
+        var results = _reads.End(out work);
         return IsLost ? null : results;
     }
 
@@ -395,11 +414,108 @@ internal sealed class ReplicatedState
     internal byte[] RunAlone(ReadOnlySpan<byte> operation, in OperationContext context, bool isRead, out long work)
     {
         using var culture = CommonCulture.Enter();
-        Begin(_results, operations: 1);
-        Run(operation, context, _results, isRead);
-        var results = End(_results, out work);
+        var service = EndorsedServiceOf(operation);
+        if (service is not null && !isRead)
+        {
+            var tried = TryAlone(operation, context);
+            work = tried?.Work ?? 0;
+            return ApplyAlone(operation, context, tried?.Outcome ?? default);
+        }
+
+        _reads.Begin(operations: 1);
+        _reads.Run(operation, context, isRead, service);
+        var results = _reads.End(out work);
         Commit();
         return results;
+    }
+
+    /// <summary>Tries one operation of an endorsed service; null if it cannot be finished. For tests.</summary>
+    internal TriedRequest? TryAlone(ReadOnlySpan<byte> operation, OperationContext context)
+    {
+        Commit();
+        var draft = BatchEncoding.Encode(context.Timestamp, [RequestOf(operation, context.Client)]);
+        var trial = new Trial(OpenSandbox(), _options, draft, [true], context, default) { SeedAt = _ => context.Seed };
+        trial.Run(monitor: null);
+        return trial.Finished.SingleOrDefault();
+    }
+
+    /// <summary>Applies an outcome of <see cref="TryAlone"/> as a batch of its own, and returns the results.</summary>
+    /// <param name="outcome">Empty to fail the operation as <see cref="OperationStatus.NotAgreed"/>.</param>
+    internal byte[] ApplyAlone(ReadOnlySpan<byte> operation, in OperationContext context, ReadOnlyMemory<byte> outcome)
+    {
+        using var culture = CommonCulture.Enter();
+        var request = RequestOf(operation, context.Client);
+        _executor.Begin(request, ledger: null);
+        _executor.Apply(request, context, outcome, traces: null, _buffer);
+        EndorsedServiceOf(operation)!.EndBatch();
+        Commit();
+        return _executor.End(out _);
+    }
+
+    /// <summary>Returns the sandbox for the next job, in which nothing is written yet.</summary>
+    internal ServiceSandbox OpenSandbox()
+    {
+        if (_sandbox is not { Problem: null })
+            _sandbox = new(_options, _services, _buffer, ReportFailure);
+        _sandbox.Reset();
+        return _sandbox;
+    }
+
+    /// <summary>
+    /// Prepares the trial of a draft for the next sequence number; null if the state is not ready for that.
+    /// </summary>
+    internal Trial? TryCreateTrial(Batch draft)
+    {
+        if (HasEnded || IsCheckpointDue)
+            return null;
+        try
+        {
+            var context = ContextOf(draft, LastExecuted.Next);
+            var admitted =
+                _buffer.ChangedWeight < _options.MaxChangedWeight
+                    ? Admission.Predict(draft, context.Timestamp)
+                    : new bool[Endorsed.CountTried(draft)];
+            return new(OpenSandbox(), _options, draft, admitted, context, OutcomeChain);
+        }
+        catch (DamagedStateException)
+        {
+            ReportDamage();
+            return null;
+        }
+    }
+
+    /// <summary>Names the first few operations of a request or read of an endorsed service, for people.</summary>
+    internal string Describe(ImmutableArray<ReadOnlyMemory<byte>> operations)
+    {
+        const int MaxNamed = 3;
+        var service = EndorsedServiceOf(operations[0].Span);
+        var names = operations
+            .Take(MaxNamed)
+            .Select(operation => service?.Describe(ServiceAddress.Remove(operation, _services.Length).Span));
+        return string.Join(", ", names)
+            + (operations.Length > MaxNamed ? $" and {operations.Length - MaxNamed} more" : "");
+    }
+
+    /// <summary>Names the operations of a request or read for an event, with the cause of their problem.</summary>
+    internal CallReport ReportOf(ImmutableArray<ReadOnlyMemory<byte>> operations, string? cause = null) =>
+        new(Describe(operations), operations.Length, cause);
+
+    private IEndorsedService? EndorsedServiceOf(ReadOnlySpan<byte> operation) =>
+        Endorsed.Find(operation) is { } index ? (IEndorsedService)_services[index] : null;
+
+    private static Request RequestOf(ReadOnlySpan<byte> operation, ClientId client) =>
+        new(new(client, default, 1), [operation.ToArray()], default);
+
+    private void ReportFailure(ReadOnlySpan<byte> operation, Exception failure) =>
+        OnOperationFailed?.Invoke(operation, failure);
+
+    /// <summary>The context of a batch's first operation, if that batch is the next to be executed.</summary>
+    private OperationContext ContextOf(Batch batch, SequenceNumber sequence)
+    {
+        // The primary's clock may stand still or go back. The agreed time never does.
+        var time = Instant.Max(batch.Timestamp, new(LastTimestamp.Microseconds + 1));
+        var quota = (OptionsAt?.Invoke(sequence) ?? _options).MaxStateBytes;
+        return new(default, time, sequence, position: 0, seed: 0) { IsStateFull = Size >= quota };
     }
 
     private void ExecuteRequests(
@@ -408,34 +524,59 @@ internal sealed class ReplicatedState
         ReplicaId self,
         EffectBuffer output,
         IReplicaScheduler scheduler,
+        EndorsedTrial? ownTrial,
         bool isOwnProposal
     )
     {
         using var culture = CommonCulture.Enter();
 
-        // The primary's clock may stand still or go back. The agreed time never does.
-        var next = new Instant(LastTimestamp.Microseconds + 1);
-        LastTimestamp = batch.Timestamp > next ? batch.Timestamp : next;
+        var context = ContextOf(batch, LastExecuted);
+        LastTimestamp = context.Timestamp;
         _sessions.Expire(LastTimestamp);
+        var agreed = batch.Outcome?.Base == OutcomeChain ? batch.Outcome : null;
+        var own = ownTrial?.IsOf(LastExecuted, batch.DraftDigest) == true ? ownTrial.Requests : [];
+        for (var i = 0; i < batch.Requests.Length; i++)
+        {
+            var request = batch.Requests[i];
 
-        var context = new OperationContext(default, LastTimestamp, LastExecuted, position: 0, seed: 0)
-        {
-            IsStateFull = Size >= _options.MaxStateBytes,
-        };
-        foreach (var request in batch.Requests)
-        {
             // A client that is charged much processing time gets throttled. A faulty primary could cause that by
             // proposing a correct client's request again and again. So only the replica that proposed the batch charges
             // the client for a request that is not executed.
-            using var measured = new WorkloadScope(scheduler, WorkloadKind.Request, isOwnProposal ? request : null);
-            if (
-                Execute(batch, request, context with { Client = request.Id.Client }, view, self, scheduler) is { } reply
-            )
+            using var measured = new WorkloadScope(scheduler, WorkloadOf(request), isOwnProposal ? request : null);
+            context = context with { Client = request.Id.Client };
+            var outcome = i < agreed?.Outcomes.Length ? agreed.Outcomes[i] : default;
+            var reply = Admission.FindAnswer(request, LastTimestamp, view, self);
+            if (reply is not null && !outcome.IsEmpty)
+            {
+                // The request was admitted when it was tried, but is not admitted now. Only a recovery that left out
+                // requests can cause that. Later outcomes rely on this request's writes, so they are dropped too.
+                _sessions.OutcomeChain = BatchOutcome.ChainOf(agreed!.Base, agreed.Outcomes.Take(i));
+                agreed = null;
+            }
+
+            var isNotAgreed = agreed is { FailsNext: true } && i == agreed.Outcomes.Length;
+            if (reply is null && (Endorsed.Includes(request) ? !outcome.IsEmpty || isNotAgreed : HasRoomFor(request)))
+            {
+                using var executing = new WorkloadScope(scheduler, WorkloadOf(request), request);
+                var traces = i < own.Length && own[i].Outcome.Span.SequenceEqual(outcome.Span) ? own[i].Traces : null;
+                reply = RequestAdmission.ReplyOf(
+                    request,
+                    Execute(batch, request, context, outcome, traces),
+                    view,
+                    self
+                );
+            }
+
+            if (reply is not null)
                 output.Add(Effect.Answer(reply));
             else
                 _deferred.Add(request.Id);
             context = context with { Position = context.Position + request.Operations.Length };
         }
+
+        // A request that was not agreed also extends the chain, because postponing scheduled work changes rows.
+        if (agreed is not null)
+            _sessions.OutcomeChain = agreed.FailsNext ? Endorsement.Extend(agreed.Chain, [1]) : agreed.Chain;
     }
 
     private StateBuffer Open(StateSnapshot checkpoint) => new(checkpoint, _cacheBytes, ReportDamage);
@@ -452,6 +593,7 @@ internal sealed class ReplicatedState
         }
 
         (_buffer, _sessions) = (buffer, sessions);
+        _sandbox = null;
         _repairedDamage = Store.Storage.RepairedDamage;
         (LastExecuted, LastTimestamp) = (snapshot.Sequence, snapshot.Header.Timestamp);
         IsCheckpointDue = false;
@@ -506,115 +648,72 @@ internal sealed class ReplicatedState
             throw new DamagedStateException();
     }
 
-    private void Begin(OperationResultsBuilder results, int operations)
-    {
-        results.Start(operations, _options.MaxResultBytes - (_ledger is null ? 0 : OperationResults.LedgerIndexBytes));
-        foreach (var service in _counted)
-            service.BeginRequest();
-    }
+    /// <summary>Returns false if a request of a built-in service must be deferred.</summary>
+    /// <remarks>
+    /// The work limit is for each client separately. With a shared limit, a faulty primary could censor a request by
+    /// putting costly requests before it. The one shared limit within a batch is MaxChangedWeightInBatch, which is
+    /// needed to bound the memory whatever the batch contains.
+    /// </remarks>
+    private bool HasRoomFor(Request request) =>
+        _workInBatch.GetValueOrDefault(request.Id.Client) < _options.MaxClientWork
+        && _weightBeforeBatch < _options.MaxChangedWeight
+        && _buffer.ChangedWeight < _options.MaxChangedWeightInBatch;
 
-    /// <summary>
-    /// Returns the encoded results, and the <see cref="Work"/> that they took. A result that did not fit is charged as
-    /// a result of the maximum size.
-    /// </summary>
-    private byte[] End(OperationResultsBuilder results, out long work)
-    {
-        var bytes = results.ToArray();
-        work =
-            bytes.Length
-            + ((long)results.Oversized * _options.MaxResultBytes)
-            + ((long)results.Failures * Work.OfFailure);
-        foreach (var service in _counted)
-            work += service.Steps;
-        return bytes;
-    }
-
-    /// <summary>Returns the reply, or null if the request is deferred.</summary>
-    private Reply? Execute(
+    /// <summary>Executes a request that is admitted, and records it in its session and in the ledger.</summary>
+    /// <param name="outcome">Its endorsed outcome; empty if it is not agreed, or is for a built-in service.</param>
+    private CachedReply Execute(
         Batch batch,
         Request request,
         OperationContext context,
-        View view,
-        ReplicaId self,
-        IReplicaScheduler scheduler
+        ReadOnlyMemory<byte> outcome,
+        object?[]? traces
     )
     {
-        // A request can be ordered twice: after a retransmission, after a view change, or by a faulty primary. The
-        // sessions are replicated state, so all correct replicas skip the same duplicates.
-        if (Answer(request, view, self) is { } known)
-            return known;
-        if (!Allows(request.Id.Client))
-            return Reply.Refuse(request, view, ReplyStatus.NotListed, default, self);
-        if (request.Id.Session.Expiry > LastTimestamp.Plus(_options.MaxSessionLifetime))
-        {
-            var agreedTime = AgreedTimeEncoding.Encode(LastTimestamp, _options);
-            return Reply.Refuse(request, view, ReplyStatus.ExpiryTooFar, agreedTime, self);
-        }
-
-        var session = _sessions.Find(request.Id);
-        if (request.Id.Number - (session?.Highest ?? 0) > _options.SessionWindow)
-            return Reply.Refuse(request, view, ReplyStatus.AboveWindow, default, self);
-
-        // The work limit is for each client separately. With a shared limit, a faulty primary could censor a request by
-        // putting costly requests before it. The one shared limit within a batch is MaxChangedWeightInBatch, which is
-        // needed to bound the memory whatever the batch contains.
-        var before = _workInBatch.GetValueOrDefault(request.Id.Client);
-        if (
-            before >= _options.MaxClientWork
-            || _weightBeforeBatch >= _options.MaxChangedWeight
-            || _buffer.ChangedWeight >= _options.MaxChangedWeightInBatch
-        )
-            return null;
         var sessionWork = _sessions.WorkDone;
-        var mayRun = _configuration?.IsProgramAgreed != false || request.Operations.All(IsForConfiguration);
-        session = mayRun ? session ?? _sessions.TryOpen(request.Id, _clients) : null;
-        if (session is null)
-            return Reply.Refuse(request, view, ReplyStatus.Busy, RetryHint.Encode(_options.RequestTimeout / 2), self);
-
-        using var executing = new WorkloadScope(scheduler, WorkloadKind.Request, request);
-        Begin(_results, request.Operations.Length);
-        var firstIndex = _ledger?.Begin(request);
-        foreach (var operation in request.Operations)
-        {
-            using var measured = IsPoll(operation.Span)
-                ? new WorkloadScope(scheduler, WorkloadKind.ScheduledWork, request)
-                : default;
-            var seeded = context with { Seed = SeedOf(batch.Digest, context.Position) };
-            Run(operation.Span, seeded, _results, isRead: false);
-            RequireState();
-            if (_ledger?.TryAppend(context, operation.Span, _results.Last, WasPrivileged(operation.Span)) == false)
-                _results.MarkLastUnrecorded();
-            context = context with { Position = context.Position + 1 };
-        }
-
-        if (firstIndex is { } index)
-            _results.WriteLedgerIndex(index);
-        var results = End(_results, out var work);
+        var session = _sessions.Find(request.Id) ?? _sessions.TryOpen(request.Id, _clients)!;
+        if (_ledger?.DependsOnProgram(request) == true)
+            return ExecuteAsRead(request, session);
+        _executor.Begin(request, _ledger);
+        if (Endorsed.Includes(request))
+            _executor.Apply(request, context, outcome, traces, _buffer);
+        else
+            _executor.Run(batch, request, context);
+        var results = _executor.End(out var work);
         var reply = new CachedReply(request.Id.Number, context.Sequence, request.ComputeDigest(), results);
         _sessions.Record(session, reply);
         work += _sessions.WorkDone - sessionWork;
-        _workInBatch[request.Id.Client] = before + work;
+        _workInBatch[request.Id.Client] = _workInBatch.GetValueOrDefault(request.Id.Client) + work;
         if ((_uncommittedWork += work) > _options.MaxClientWork / 16)
         {
             Commit(); // so that ChangedWeight includes these changes when the next request is checked
             _uncommittedWork = 0;
         }
 
-        return ReplyOf(request, reply, view, self);
+        return reply;
     }
 
-    private bool WasPrivileged(ReadOnlySpan<byte> lastOperation) =>
-        _results.Last.Status == OperationStatus.Done
-        && _services[ServiceAddress.Take(ref lastOperation, _services.Length)].WasLastPrivileged;
+    /// <summary>
+    /// Answers an ordered read whose results depend on the application's build. A replay may use another build, so
+    /// neither the results nor their cost enter the state: the session keeps no results, the ledger gets no entry, and
+    /// the request uses up its client's work in this batch.
+    /// </summary>
+    private CachedReply ExecuteAsRead(Request request, Session session)
+    {
+        var results = Query(request.Id.Client, request.Operations, out _) ?? throw new DamagedStateException();
+        var reply = new CachedReply(request.Id.Number, LastExecuted, request.ComputeDigest(), Results: null);
+        _sessions.Record(session, reply);
+        _workInBatch[request.Id.Client] = _options.MaxClientWork;
+        return reply with { Results = results };
+    }
+
+    private WorkloadKind WorkloadOf(Request request) =>
+        request.Operations is [var only] && IsPoll(only.Span) ? WorkloadKind.ScheduledWork : WorkloadKind.Request;
 
     private bool IsPoll(ReadOnlySpan<byte> operation) =>
         _services is [var only]
             ? only.IsPoll(operation)
             : ServiceAddress.Find(operation, _services.Length) is { } service
                 && _services[service].IsPoll(operation[1..]);
-
-    private bool IsForConfiguration(ReadOnlyMemory<byte> operation) =>
-        ServiceAddress.IsFor(operation.Span, _services.Length - 1);
 
     /// <summary>
     /// Gives each service its table. Table 0 holds the sessions, and is skipped. Returns false if a service refuses its
@@ -628,70 +727,9 @@ internal sealed class ReplicatedState
             .All(static pair => pair.First.Restore(new(pair.Second)) && pair.First.State.TryMoveTo(pair.Second));
     }
 
-    private static void ApplyWithoutGrowth(
-        IStateMachine service,
-        ReadOnlySpan<byte> operation,
-        in OperationContext context,
-        OperationResultsBuilder results
-    )
-    {
-        var before = service.State.Fork();
-        service.Apply(operation, context, results);
-        var (sizeBefore, size) = (before.Size, service.State.Size);
-        if (size > sizeBefore)
-            Invariant.Require(service.Restore(before), "a service can restore the state that it has just had");
-        StateQuota.Require(context, sizeBefore, size);
-    }
-
-    /// <summary>Runs one operation and adds its result.</summary>
-    private void Run(
-        ReadOnlySpan<byte> operation,
-        in OperationContext context,
-        OperationResultsBuilder results,
-        bool isRead
-    )
-    {
-        results.StartResult();
-        if (results.IsFull)
-        {
-            results.EndResult(OperationStatus.ResultTooLarge);
-            return;
-        }
-
-        try
-        {
-            var service = _services[ServiceAddress.Take(ref operation, _services.Length)];
-            if (_configuration?.IsProgramAgreed == false && service != _configuration)
-                throw new OperationRejectedException("The replicas have yet to agree on their program.");
-            if (isRead)
-                service.Query(operation, context.Client, results);
-            else if (context.IsStateFull && !service.ChecksQuota)
-                ApplyWithoutGrowth(service, operation, context, results);
-            else
-                service.Apply(operation, context, results);
-            results.EndResult(OperationStatus.Done);
-        }
-        catch (OperationRejectedException rejection)
-        {
-            OnOperationFailed?.Invoke(operation, rejection);
-            results.EndResult(OperationStatus.Rejected, Encoding.UTF8.GetBytes(rejection.Message));
-        }
-        catch (ResultTooLargeException tooLarge)
-        {
-            results.EndTooLarge(tooLarge.Sizes);
-        }
-        catch (Exception failure) when (isRead || !IsOfThisMachine(failure))
-        {
-            // Every replica runs the same code on the same state, so every replica gets here. The exception's text may
-            // differ between runtimes, so the result holds none of it.
-            OnOperationFailed?.Invoke(operation, failure);
-            results.EndResult(OperationStatus.Failed, default);
-        }
-    }
-
     /// <summary>
-    /// Returns true for a failure that other replicas may not share: this machine ran out of memory or stack, or could
-    /// not read a row. Inner exceptions count too.
+    /// Returns true for a failure that other replicas may not share: this machine ran out of memory or stack, could not
+    /// read a row, or has abandoned the call. Inner exceptions count too.
     /// </summary>
     /// <remarks>
     /// Such a failure must not become an operation's result, because this replica would diverge. A read-only query
@@ -702,36 +740,17 @@ internal sealed class ReplicatedState
     {
         for (var cause = failure; cause is not null; cause = cause.InnerException)
         {
-            if (cause is OutOfMemoryException or InsufficientExecutionStackException or DamagedStateException)
+            if (
+                cause
+                is OutOfMemoryException
+                    or InsufficientExecutionStackException
+                    or DamagedStateException
+                    or CallAbandonedException
+            )
                 return true;
         }
 
         return false;
-    }
-
-    private static Reply ReplyOf(Request request, CachedReply cached, View view, ReplicaId self) =>
-        new(
-            view,
-            request.Id,
-            cached.Sequence,
-            cached.Results is null ? ReplyStatus.ResultDropped : ReplyStatus.Executed,
-            cached.Results.GetValueOrDefault(),
-            self
-        )
-        {
-            RequestDigest = cached.Request,
-            KeyGeneration = request.KeyGeneration,
-        };
-
-    private static ulong SeedOf(Digest batch, int position)
-    {
-        // The finaliser of SplitMix64, over the batch's digest and the operation's index in the batch.
-        Span<byte> bytes = stackalloc byte[Digest.Bytes];
-        batch.CopyTo(bytes);
-        var z = BinaryPrimitives.ReadUInt64LittleEndian(bytes) + ((ulong)(position + 1) * 0x9E3779B97F4A7C15);
-        z = (z ^ (z >> 30)) * 0xBF58476D1CE4E5B9;
-        z = (z ^ (z >> 27)) * 0x94D049BB133111EB;
-        return z ^ (z >> 31);
     }
 
     private static Digest DigestOf(ProtocolOptions options, ClusterId cluster)

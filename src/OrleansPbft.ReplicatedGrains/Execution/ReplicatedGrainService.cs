@@ -21,9 +21,6 @@ internal interface IGrainServiceObserver
 
     /// <summary>The outbox, which stores the grains' requests to external systems, may have new requests.</summary>
     void OnOutboxChanged();
-
-    /// <summary>A call has exhausted this machine's memory or stack, which halts the replica.</summary>
-    void OnHalting(string call, in OperationContext context, Exception failure);
 }
 
 /// <summary>
@@ -31,9 +28,13 @@ internal interface IGrainServiceObserver
 /// reminders and one-way calls, runs only in a poll: an ordered <see cref="GrainCall.Remind"/> operation that a silo
 /// sends when work is due.
 /// </summary>
+/// <remarks>
+/// A replica has two instances (ADR 0063). The runner tries calls and answers reads, on a fork of the state. The
+/// replica's own instance runs no grain: it follows the outcomes that the replicas have agreed on.
+/// </remarks>
 /// <param name="clock">Is told when scheduled work is due; null if nobody polls for reminders.</param>
 internal sealed class ReplicatedGrainService(GrainClasses classes, ReminderClock? clock = null)
-    : IStateMachine,
+    : IEndorsedService,
         ICountedService,
         IHistorySource,
         ICallRecorder,
@@ -42,10 +43,10 @@ internal sealed class ReplicatedGrainService(GrainClasses classes, ReminderClock
 {
     public const string TableName = "ReplicatedGrains/4";
 
-    private const int MaxScheduledInOperation = 100;
     private const int MaxRecordedOperations = 256;
     private const int MaxRecordedInBatch = 16;
     private const int MaxChangedTopics = 100_000;
+    private const int MaxPostponedBytes = 1 << 20; // that one failed poll reads and writes
 
     private static readonly byte[] EncodedRemind = GrainCall.Remind.Encode();
 
@@ -54,9 +55,15 @@ internal sealed class ReplicatedGrainService(GrainClasses classes, ReminderClock
     private (long Sequence, int Operations) _recording;
     private Instant _lastCalledAt;
     private HashSet<string> _changed = [];
-    private bool _hasPurgedInBatch;
+    private bool _wasPolledInBatch;
+    private ReplicatedGrainService? _owner; // at a runner: the replica's instance, which has the settings
+    private bool _hasLedger; // at a runner
+    private OperationNotes? _notes; // of the last operation that was run or applied; null if that has failed
+    private List<GrainCallTrace>? _calls; // at a runner: of the last operation
     private bool _hasAllChanged;
     private string[]? _awaited;
+    private string? _lastPostponed; // only for reports, and always null at a runner
+    private ICallMonitor? _monitor; // at a runner
     private bool _hasFollowedClasses; // caches that ChangeFeed.FollowClasses has run, and affects no result
     private volatile ImmutableSortedDictionary<string, int> _waiting = ImmutableSortedDictionary<string, int>.Empty;
 
@@ -77,6 +84,9 @@ internal sealed class ReplicatedGrainService(GrainClasses classes, ReminderClock
     /// </summary>
     public MemberKeys Members { get; set; } = MemberKeys.None;
 
+    /// <summary>The cluster's options, for checking stored data against its limits; null for the defaults.</summary>
+    public ProtocolOptions? Options { get; set; }
+
     public IReadOnlyDictionary<string, int> Waiting => _waiting;
 
     public IGrainServiceObserver? Observer { get; init; }
@@ -86,6 +96,9 @@ internal sealed class ReplicatedGrainService(GrainClasses classes, ReminderClock
     /// scheduled. A poll is due at once if outbox requests wait for a former member, because the poll ends that wait.
     /// </summary>
     private long? NextDue => _waiting.Keys.Except(Members.Names).Any() ? 0 : new Reminders(Values).FirstDue;
+
+    /// <summary>True if outbox requests wait for a former member.</summary>
+    private bool HasOrphans => new OutboxStore(Values).FindOrphan(Members) is not null;
 
     private RequestMeter Meter => field ??= new(Values);
 
@@ -104,11 +117,12 @@ internal sealed class ReplicatedGrainService(GrainClasses classes, ReminderClock
     /// </summary>
     public bool WasLastPrivileged { get; private set; }
 
+    IEnumerable<ReadOnlyMemory<byte>> IHistorySource.LastChanged => _notes?.Grains ?? [];
+
     /// <remarks>
-    /// The key of a grain's record is the grain's path. All other keys, including the keys of collection entries, begin
-    /// with a tilde.
+    /// Keys of records are grain paths. All other keys, those of collections too, begin with a tilde.
     /// </remarks>
-    IEnumerable<ReadOnlyMemory<byte>> IHistorySource.LastChanged =>
+    private IEnumerable<ReadOnlyMemory<byte>> ChangedGrains =>
         Values
             .ChangedKeys.Select(static key => key.StartsWith('~') ? CollectionHeader.OwnerOf(key)?.ToString() : key)
             .OfType<string>()
@@ -117,10 +131,22 @@ internal sealed class ReplicatedGrainService(GrainClasses classes, ReminderClock
 
     public bool Restore(StateTable state)
     {
-        if (!_store.Restore(state))
+        // A runner is restored for every trial and read. The runner's table has only the rows of the replica's own
+        // instance, and the runner's writes.
+        if (
+            !_store.Restore(state, mayHaveHidden: _owner is null || _owner._store.MayHaveHidden || _store.MayHaveHidden)
+        )
             return false;
         (_hasAllChanged, _hasFollowedClasses) = (true, false);
-        _hasPurgedInBatch = false;
+        _wasPolledInBatch = false;
+        if (_owner is { } owner)
+        {
+            RoleAuthority = owner.RoleAuthority;
+            ListedClients = owner.ListedClients;
+            Members = owner.Members;
+            return true;
+        }
+
         OnOutboxChanged();
         clock?.OnScheduled(_store.MayHaveHidden ? 0 : NextDue);
         return true;
@@ -142,15 +168,24 @@ internal sealed class ReplicatedGrainService(GrainClasses classes, ReminderClock
 
     public void BeginRequest() => Meter.BeginRequest();
 
-    bool IStateMachine.IsPoll(ReadOnlySpan<byte> operation) => operation.SequenceEqual(EncodedRemind);
+    /// <summary>Keeps the monitor, to which each transaction announces its own grain and method.</summary>
+    public void OnRunning(ClientId client, ICallMonitor? monitor) => _monitor = monitor;
+
+    public bool IsPoll(ReadOnlySpan<byte> operation) => operation.SequenceEqual(EncodedRemind);
 
     /// <summary>
-    /// Requests another poll while the entries of cleared collections still have to be purged. Clearing a large
-    /// collection only hides its entries, and each poll deletes a limited number of them.
+    /// Purges entries of cleared collections, and requests another poll while some are left. Clearing a large
+    /// collection only hides its entries, and each batch with a poll deletes a limited number of them.
     /// </summary>
+    /// <remarks>
+    /// Silos delay their polls so that scheduled work takes only a fraction of the replicas' time. If every batch
+    /// purged, one large cleared collection would slow all calls. Purging runs no grain, so it needs no endorsement.
+    /// </remarks>
     void IStateMachine.EndBatch()
     {
-        _hasPurgedInBatch = false;
+        if (_wasPolledInBatch)
+            _store.Purge();
+        _wasPolledInBatch = false;
         if (_store.MayHaveHidden)
             clock?.OnScheduled(_lastCalledAt.Microseconds);
     }
@@ -160,13 +195,11 @@ internal sealed class ReplicatedGrainService(GrainClasses classes, ReminderClock
         Meter.BeginOperation(operation.Length);
         var call = GrainCall.Decode(operation);
         // Any client may poll for scheduled work, and the ledger keeps every poll that runs something. So a padded poll
-        // is refused, because it would let that client fill the ledger.
-        if (call is { Grain: "", Call: nameof(GrainCall.Remind) } && operation.Length > EncodedRemind.Length)
-            throw new OperationRejectedException("Send Remind without a key, arguments, an id, a user or white space.");
-        if (_changed.Count > MaxChangedTopics)
-            (_changed, _hasAllChanged) = ([], true);
-        var ordered = new GrainOperation(context, _changed);
-        _lastCalledAt = context.Timestamp;
+        // is refused, because it would let that client fill the ledger. With only one encoding, IsPoll also
+        // recognizes every poll.
+        if (call is { Grain: "", Call: nameof(GrainCall.Remind) } && !IsPoll(operation))
+            throw new OperationRejectedException($"Send Remind exactly as {Encoding.UTF8.GetString(EncodedRemind)}.");
+        var ordered = new GrainOperation(context);
         _store.Begin();
         try
         {
@@ -187,23 +220,74 @@ internal sealed class ReplicatedGrainService(GrainClasses classes, ReminderClock
 
         _store.Commit();
         _hasFollowedClasses = true;
-
-        // Only polls purge the entries of cleared collections, because silos delay their polls so that scheduled work
-        // takes only a fraction of the replicas' time. Otherwise one large cleared collection would slow every batch.
-        if (ordered.ScheduledRuns is not null && !_hasPurgedInBatch)
-        {
-            _store.Purge();
-            _hasPurgedInBatch = true;
-        }
-
-        if (ordered.HasChangedOutbox)
-            OnOutboxChanged();
-        if (ordered.ScheduledRuns is { } runs)
-            clock?.OnPolled(NextDue, hasRun: runs > 0);
-        else if (ordered.HasScheduled)
-            clock?.OnScheduled(NextDue);
+        _notes = new(
+            ordered.Effects | (WasLastPrivileged ? OperationEffects.Privileged : 0),
+            ordered.Topics,
+            _hasLedger ? ChangedGrains : []
+        );
         Report(ordered, failure: null);
     }
+
+    public IEndorsedService CreateRunner(ProtocolOptions options) =>
+        new ReplicatedGrainService(classes)
+        {
+            _owner = this,
+            _hasLedger = options.LedgerMiB > 0,
+            Observer = Observer,
+        };
+
+    public object? TakeNotes(ArrayBufferWriter<byte> notes)
+    {
+        _notes?.Write(notes);
+        var calls = _calls;
+        (_notes, _calls) = (null, null);
+        return calls;
+    }
+
+    public void OnWritten(IReadOnlyList<RowWrite> writes) => _store.OnWritten(writes);
+
+    public void OnApplied(in OperationContext context, ReadOnlyMemory<byte> notes, object? trace)
+    {
+        _lastCalledAt = context.Timestamp;
+        Follow(OperationNotes.Read(notes));
+        if (trace is List<GrainCallTrace> calls)
+            Record(context, calls);
+    }
+
+    /// <summary>Postpones the scheduled work on which the replicas did not agree.</summary>
+    public void OnDiscarded(ReadOnlySpan<byte> operation, in OperationContext context)
+    {
+        if (!IsPoll(operation))
+            return;
+        if (TakeBlamedWork(context.Timestamp) is { } work)
+        {
+            new Reminders(Values).Add(work.Postponed(context.Timestamp));
+            if (work.Postponements == 0)
+                PostponeSimilar(work, context.Timestamp);
+            _lastPostponed = $"{work.Path}.{work.Name}";
+            ReportFailed(
+                work,
+                new("The replicas did not agree on its outcome. It changed nothing, and is tried again later.")
+            );
+        }
+
+        Follow(OperationNotes.OfFailedPoll);
+    }
+
+    /// <summary>Fails scheduled work that writes too much, like work that exceeds any other limit.</summary>
+    public void OnTooLarge(ReadOnlySpan<byte> operation, in OperationContext context, string reason)
+    {
+        if (!IsPoll(operation))
+            return;
+        if (TakeBlamedWork(context.Timestamp) is { } work)
+            Fail(work, context.Timestamp, new($"{work.Path}.{work.Name} writes too much. {reason}"));
+        _notes = OperationNotes.OfFailedPoll;
+    }
+
+    public string Describe(ReadOnlySpan<byte> operation) =>
+        _lastPostponed is not null && IsPoll(operation)
+            ? $"scheduled work (last postponed: {_lastPostponed})"
+            : GrainCall.NameIn(operation) ?? "a malformed call";
 
     public void Query(ReadOnlySpan<byte> operation, IBufferWriter<byte> result) =>
         Query(operation, client: default, result);
@@ -242,6 +326,20 @@ internal sealed class ReplicatedGrainService(GrainClasses classes, ReminderClock
             new BuiltInCalls(transaction, RoleAuthority).Run(call, isOrdered: false)
         );
         return JsonElement.Parse(answer.Span);
+    }
+
+    /// <summary>
+    /// Copies one grain's record into a service of its own, for <see cref="Inspect"/>. Showing a state runs
+    /// constructors and properties of the application. They may hang, so they must not run while the replica waits.
+    /// </summary>
+    /// <exception cref="OperationRejectedException">There is no such class, or the key does not fit it.</exception>
+    public ReplicatedGrainService CopyRecord(GrainPath grain)
+    {
+        var path = classes.Resolve(grain).Path.ToString();
+        var copy = new ReplicatedGrainService(classes);
+        if (Values.FindJson(path) is { } record)
+            copy.Values.PutJson(path, record.Span);
+        return copy;
     }
 
     string IHistorySource.ResolveForHistory(string name, ClientId? reader)
@@ -290,32 +388,45 @@ internal sealed class ReplicatedGrainService(GrainClasses classes, ReminderClock
         Observer?.OnOutboxChanged();
     }
 
-    /// <summary>Tells the observer of an operation that was committed or rolled back.</summary>
+    /// <summary>Tells subscribers, the outbox worker and the reminder clock what an operation has done.</summary>
+    private void Follow(OperationNotes notes)
+    {
+        _notes = notes;
+        WasLastPrivileged = notes.Effects.HasFlag(OperationEffects.Privileged);
+        if (_changed.Count > MaxChangedTopics)
+            (_changed, _hasAllChanged) = ([], true);
+        _changed.UnionWith(notes.Topics);
+        _wasPolledInBatch |= notes.Effects.HasFlag(OperationEffects.Polled);
+        if (notes.Effects.HasFlag(OperationEffects.ChangedOutbox))
+            OnOutboxChanged();
+        if (notes.Effects.HasFlag(OperationEffects.Polled))
+            clock?.OnPolled(NextDue, hasRun: notes.Effects.HasFlag(OperationEffects.RanScheduled));
+        else if (notes.Effects.HasFlag(OperationEffects.Scheduled))
+            clock?.OnScheduled(NextDue);
+    }
+
+    /// <summary>Keeps the calls of an executed operation for the operator.</summary>
+    private void Record(in OperationContext context, List<GrainCallTrace> calls)
+    {
+        var sequence = context.Sequence.Value;
+        _recording = (sequence, _recording.Sequence == sequence ? _recording.Operations + 1 : 1);
+        if (_recording.Operations <= MaxRecordedInBatch)
+            _recorded.Enqueue((sequence, calls));
+        if (_recorded.Count > MaxRecordedOperations)
+            _recorded.Dequeue();
+        Observer?.OnEnded(
+            new(sequence, context.Position, context.Timestamp.ToDateTimeOffset(), $"{context.Client}", calls)
+        );
+    }
+
+    /// <summary>Completes the trace of an operation that was committed or rolled back.</summary>
     private void Report(GrainOperation operation, Exception? failure)
     {
         if (operation.Calls is not [var first, ..])
             return;
-        var context = operation.Context;
-        _recording = (
-            context.Sequence.Value,
-            _recording.Sequence == context.Sequence.Value ? _recording.Operations + 1 : 1
-        );
-        if (_recording.Operations <= MaxRecordedInBatch)
-            _recorded.Enqueue((context.Sequence.Value, operation.Calls));
-        if (_recorded.Count > MaxRecordedOperations)
-            _recorded.Dequeue();
+        _calls = operation.Calls;
         if (failure is null && operation.ScheduledRuns is null && operation.NestedFailure is var (call, caught))
             Observer?.OnFailed($"The nested call {call}", caught);
-        if (
-            failure is not null
-            && ReplicatedState.IsOfThisMachine(failure)
-            && failure.GetBaseException() is not DamagedStateException
-        )
-            Observer?.OnHalting(
-                operation.Calls.FindLast(static trace => trace.Depth == 0)!.ToString(),
-                context,
-                failure
-            );
         if (failure is not null)
             first.Error ??=
                 failure is ResultTooLargeException
@@ -324,15 +435,6 @@ internal sealed class ReplicatedGrainService(GrainClasses classes, ReminderClock
                         GrainClient.SplitDetails(failure.Message).Message,
                         GrainOperation.MaxTracedErrorChars
                     );
-        Observer?.OnEnded(
-            new(
-                context.Sequence.Value,
-                context.Position,
-                context.Timestamp.ToDateTimeOffset(),
-                $"{context.Client}",
-                operation.Calls
-            )
-        );
     }
 
     private ReadOnlyMemory<byte> Apply(GrainCall call, GrainOperation operation)
@@ -411,6 +513,7 @@ internal sealed class ReplicatedGrainService(GrainClasses classes, ReminderClock
         using var transaction = new GrainTransaction(classes, Values, operation, caller, budget, Members)
         {
             ListedClients = ListedClients,
+            Monitor = _monitor,
         };
         try
         {
@@ -448,20 +551,38 @@ internal sealed class ReplicatedGrainService(GrainClasses classes, ReminderClock
     /// <summary>Runs the reminders and one-way calls that are due, each as a transaction of its own.</summary>
     private ReminderAnswer RunScheduled(GrainOperation operation)
     {
-        var (scheduled, now) = (new Reminders(Values), operation.Context.Timestamp);
+        var scheduled = new Reminders(Values);
+        var poll = scheduled.Poll;
+        var suspect = scheduled.FindSuspect(operation.Context.Timestamp, HasOrphans);
+        if (suspect is not null)
+            RunScheduled(operation, scheduled, suspect);
+        operation.ScheduledRuns = suspect is null ? RunRegularWork(operation, scheduled, poll.Limit) : 1;
+        if (suspect?.Postponements > 0)
+            scheduled.Poll = poll with { HasRetried = true };
+        else if (operation.ScheduledRuns > 0)
+            scheduled.Poll = new(Math.Min(2 * poll.Limit, PollState.MaxLimit), HasRetried: false);
+        var next = HasOrphans ? 0 : scheduled.FirstDue;
+        Meter.ChargeAccesses();
+        return new(next);
+    }
+
+    /// <summary>Runs up to <paramref name="limit"/> items that were not postponed, and returns their number.</summary>
+    private int RunRegularWork(GrainOperation operation, Reminders scheduled, int limit)
+    {
+        var now = operation.Context.Timestamp;
         var (outbox, done) = (new OutboxStore(Values), 0);
-        for (; HasRoom(MaxScheduledInOperation / 2) && outbox.FindOrphan(Members) is var (orphan, member); done++)
+        for (; HasRoom(limit / 2) && outbox.FindOrphan(Members) is var (orphan, member); done++)
         {
             outbox.StopWaiting(orphan, member, now);
             operation.HasChangedOutbox = true;
         }
 
-        for (; HasRoom(MaxScheduledInOperation) && scheduled.FirstDue <= now.Microseconds; done++)
+        for (; HasRoom(limit) && scheduled.FindDue(now) is { } work; done++)
         {
             var savepoint = Values.Save();
             try
             {
-                RunScheduled(operation, scheduled, scheduled.All.First());
+                RunScheduled(operation, scheduled, work);
             }
             // The request has run out of steps. The work stays due, and runs first in the next poll, with a full
             // budget.
@@ -472,15 +593,12 @@ internal sealed class ReplicatedGrainService(GrainClasses classes, ReminderClock
             }
         }
 
-        operation.ScheduledRuns = done;
-        var next = outbox.FindOrphan(Members) is null ? scheduled.FirstDue : 0;
-        Meter.ChargeAccesses();
-        return new(next);
+        return done;
 
-        bool HasRoom(int limit)
+        bool HasRoom(int items)
         {
             Meter.ChargeAccesses();
-            return done == 0 || (done < limit && !Meter.IsSpent);
+            return done == 0 || (done < items && !Meter.IsSpent);
         }
     }
 
@@ -490,17 +608,9 @@ internal sealed class ReplicatedGrainService(GrainClasses classes, ReminderClock
     /// </summary>
     private void RunScheduled(GrainOperation operation, Reminders scheduled, ScheduledWork work)
     {
-        // Answered outbox requests are removed at once. So if this callback's request still exists, the callback is due
-        // because the request has timed out. Remove the request before the savepoint, so that no late answer is
-        // accepted even if the callback fails and is rolled back.
-        if (work is OutboxCallback callback && new OutboxStore(Values).Find(callback.Id) is { } expired)
-        {
-            new OutboxStore(Values).Remove(expired);
-            operation.HasChangedOutbox = true;
-        }
-
+        work = Dequeue(work);
+        operation.HasChangedOutbox |= work is OutboxCallback { Status: OutboxStatus.Expired };
         var (savepoint, now) = (Values.Save(), operation.Context.Timestamp);
-        scheduled.Remove(work);
         if ((work as Reminder)?.AfterSuccess(now) is { } next)
             scheduled.Set(next);
         var size = Values.Size;
@@ -514,21 +624,89 @@ internal sealed class ReplicatedGrainService(GrainClasses classes, ReminderClock
         {
             Meter.ChargeFailure();
             Values.RollbackTo(savepoint);
-            scheduled.Remove(work);
-            if (
-                work.AfterFailure(
-                    now,
-                    GrainFailure.Shorten(
-                        GrainClient.SplitDetails(failure.Message).Message,
-                        GrainOperation.MaxTracedErrorChars
-                    )
-                ) is
-                { } retry
-            )
-                scheduled.Add(retry);
-            ExecutionScope.RunOutside(() =>
-                Observer?.OnFailed($"The {work.Describe()} {work.Path}.{work.Name}", failure)
-            );
+            Fail(work, now, failure);
         }
     }
+
+    /// <summary>
+    /// After a poll has failed as a whole, dequeues the work that the poll ran alone. If the poll may have run several
+    /// items, returns null, and makes the next poll run only one.
+    /// </summary>
+    private ScheduledWork? TakeBlamedWork(Instant now)
+    {
+        var scheduled = new Reminders(Values);
+        if (scheduled.FindSuspect(now, HasOrphans) is not { } work)
+        {
+            scheduled.Poll = scheduled.Poll with { Limit = 1 };
+            return null;
+        }
+
+        scheduled.Poll = scheduled.Poll with { HasRetried = work.Postponements > 0 };
+        return Dequeue(work);
+    }
+
+    /// <summary>
+    /// When items keep failing, also postpones the next items for the same method from the same sender, without trying
+    /// them. Their number doubles with each failure.
+    /// </summary>
+    /// <remarks>
+    /// A failure takes a whole poll. Otherwise work would wait a hundred times as long behind a thousand items that
+    /// differ as behind a thousand sound items.
+    /// </remarks>
+    private void PostponeSimilar(ScheduledWork failed, Instant now)
+    {
+        var scheduled = new Reminders(Values);
+        var poll = scheduled.Poll;
+        var (count, byteLimit) = (0, _store.BytesVisited + MaxPostponedBytes);
+        while (
+            count < poll.Failures
+            && _store.BytesVisited < byteLimit
+            && scheduled.FindDue(now) is { } next
+            && KindOf(next) == KindOf(failed)
+        )
+        {
+            scheduled.Add(Dequeue(next).Postponed(now));
+            count++;
+        }
+
+        scheduled.Poll = poll with { Failures = Math.Min(poll.Failures + count + 1, PollState.MaxLimit) };
+
+        static (string Grain, string Name, string? Sender) KindOf(ScheduledWork work) =>
+            (work.Grain, work.Name, (work as QueuedWork)?.Sender);
+    }
+
+    /// <summary>Removes work from its queue, with the effects that last whether or not the work succeeds.</summary>
+    /// <returns>The work in the form in which it may be scheduled again.</returns>
+    private ScheduledWork Dequeue(ScheduledWork work)
+    {
+        var (scheduled, outbox) = (new Reminders(Values), new OutboxStore(Values));
+        scheduled.Remove(work);
+
+        // Answered outbox requests are removed at once. So if this callback's request still exists, the callback is due
+        // because the request has timed out. No late answer may be accepted, even if the callback fails.
+        if (work is OutboxCallback callback && outbox.Find(callback.Id) is { } expired)
+            outbox.Remove(expired);
+        if (work is not StreamItem item)
+            return work;
+        if (new Subscriptions(Values).NextDelivery(item) is { } next)
+            scheduled.Add(next);
+        return item with { SubscribersAsOf = null };
+    }
+
+    /// <summary>
+    /// Schedules what follows a failure on which the replicas agree, such as a retry, and reports it.
+    /// </summary>
+    private void Fail(ScheduledWork work, Instant now, OperationRejectedException failure)
+    {
+        var error = GrainFailure.Shorten(
+            GrainClient.SplitDetails(failure.Message).Message,
+            GrainOperation.MaxTracedErrorChars
+        );
+        if (work.AfterFailure(now, error) is { } retry)
+            new Reminders(Values).Add(retry with { Postponements = 0 });
+        ReportFailed(work, failure);
+    }
+
+    private void ReportFailed(ScheduledWork work, OperationRejectedException failure) =>
+        ExecutionScope.RunOutside(() => Observer?.OnFailed($"The {work.Describe()} {work.Path}.{work.Name}", failure));
 }

@@ -2,6 +2,7 @@ using System.Text;
 using System.Text.Json;
 using Microsoft.Extensions.DependencyInjection;
 using OrleansPbft.Client;
+using OrleansPbft.Core;
 using OrleansPbft.ReplicatedGrains;
 
 namespace OrleansPbft.Testing;
@@ -11,8 +12,8 @@ namespace OrleansPbft.Testing;
 /// exceptions of a cluster that has the default options.
 /// </summary>
 /// <remarks>
-/// Two replicas execute each call. If they differ in their result, their state or the amount of work that they counted,
-/// the call throws <see cref="ReplicasDisagreeException"/>. The tester is thread-safe.
+/// Two replicas try each call. If they differ in their result or their changes, the call changes nothing, and throws a
+/// <see cref="ReplicasDisagreeException"/> that says what differed. The tester is thread-safe.
 /// </remarks>
 /// <example>
 /// <code>
@@ -28,7 +29,7 @@ public sealed class ReplicatedGrainTester : IPbftClient, IFailureSource
     private readonly Type[] _grains;
     private readonly GrainClasses _classes;
     private readonly TestReplica _first;
-    private Func<TestOperation, TestOutcome> _second;
+    private readonly List<Func<TestOperation, TestOutcome>> _replicas;
     private long _sequence;
     private TaskCompletionSource _ordered = new(TaskCreationOptions.RunContinuationsAsynchronously);
 
@@ -44,7 +45,7 @@ public sealed class ReplicatedGrainTester : IPbftClient, IFailureSource
         var classes = _classes = new GrainClasses(grains, services ?? new ServiceCollection().BuildServiceProvider());
         _grains = grains;
         _first = new(classes);
-        _second = new TestReplica(classes).Run;
+        _replicas = [_first.Run, new TestReplica(classes).Run];
     }
 
     /// <summary>Creates a tester for grains that inject no services of the application.</summary>
@@ -104,6 +105,9 @@ public sealed class ReplicatedGrainTester : IPbftClient, IFailureSource
     /// <exception cref="PbftOperationException">
     /// Some of the work failed, in which case the rest has still run. Or work was still due after 1,000 rounds.
     /// </exception>
+    /// <exception cref="ReplicasDisagreeException">
+    /// The replicas differ on some of the work. That work is postponed, as in a cluster, and the rest has run.
+    /// </exception>
     /// <example>
     /// <code>
     /// tester.Time += TimeSpan.FromDays(1);
@@ -114,19 +118,27 @@ public sealed class ReplicatedGrainTester : IPbftClient, IFailureSource
     {
         const int MaxRounds = 1000;
         string? problem = null;
-        for (var round = 0; ; round++)
+        string? difference = null;
+        var isDue = true;
+        for (var round = 0; isDue && round <= MaxRounds; round++)
         {
-            var answer = Run(GrainCall.Remind, isReadOnly: false).Deserialize<ReminderAnswer>(GrainClient.Json)!;
+            // After a poll that fails as a whole, the next polls find the item to blame, and get past it.
+            var result = Run(GrainCall.Remind.Encode(), Client, isOrdered: true, import: null, out var found);
+            difference = found ?? difference;
             if (_first.Failure is OperationRejectedException failure)
                 problem ??= GrainClient.SplitDetails(failure.Message).Message;
-            if (round == MaxRounds)
-                problem ??= "Reminders or one-way calls cause each other without end.";
-            if (answer.Next is null || answer.Next > Microseconds || round == MaxRounds)
-                break;
+            isDue =
+                result.Status != OperationStatus.Done
+                || JsonSerializer.Deserialize<ReminderAnswer>(result.Data.Span, GrainClient.Json)!.Next <= Microseconds;
         }
 
-        if (problem is not null)
-            throw new PbftOperationException(OperationStatus.Rejected, problem);
+        if (difference is not null)
+            throw new ReplicasDisagreeException(difference);
+        if (problem is not null || isDue)
+            throw new PbftOperationException(
+                OperationStatus.Rejected,
+                problem ?? "Reminders or one-way calls cause each other without end."
+            );
     }
 
     /// <summary>
@@ -210,9 +222,9 @@ public sealed class ReplicatedGrainTester : IPbftClient, IFailureSource
     }
 
     /// <summary>
-    /// Moves the second replica to a child process, to reveal more kinds of nondeterminism. The child has another time
-    /// zone, culture, log level and set of CPU instructions, and its own static fields. Use this method before the
-    /// first grain call.
+    /// Adds a third replica in a child process, to reveal more kinds of nondeterminism. The child has another time
+    /// zone, culture, log level and set of CPU instructions. The other two replicas still share this process, which
+    /// reveals a static field that calls change. Use this method before the first grain call.
     /// </summary>
     /// <param name="addServices">
     /// Registers what the grains inject in that process. It must be a static method, or a lambda that captures nothing.
@@ -231,7 +243,7 @@ public sealed class ReplicatedGrainTester : IPbftClient, IFailureSource
                     $"Call {nameof(UseSecondProcess)} before the first call of a grain."
                 );
             var process = new TestProcess(_grains, addServices);
-            _second = process.Run;
+            _replicas.Add(process.Run);
             return process;
         }
     }
@@ -263,6 +275,16 @@ public sealed class ReplicatedGrainTester : IPbftClient, IFailureSource
     internal JsonElement Run(GrainCall call, bool isReadOnly) =>
         new GrainClient(this).AskAsync(call, isReadOnly, CancellationToken.None).GetAwaiter().GetResult().Value;
 
+    /// <summary>Says how the trials or reads of two replicas differ; null if they are equal.</summary>
+    private static string? Compare(TestOutcome first, TestOutcome second, bool isOrdered)
+    {
+        if (first.Bytes.AsSpan().SequenceEqual(second.Bytes))
+            return null;
+        return isOrdered
+            ? RequestOutcome.DescribeDifference(first.Bytes, second.Bytes)
+            : $"one answers {first.Read()}, and the other {second.Read()}";
+    }
+
     private Task<BundleOutcome> Answer(IReadOnlyList<ReadOnlyMemory<byte>> operations, bool isOrdered)
     {
         OperationResult[] results = [.. operations.Select(operation => Run(operation.ToArray(), Client, isOrdered))];
@@ -279,6 +301,12 @@ public sealed class ReplicatedGrainTester : IPbftClient, IFailureSource
 
     private OperationResult Run(byte[] call, ClientId client, bool isOrdered, string? import = null)
     {
+        var result = Run(call, client, isOrdered, import, out var difference);
+        return difference is null ? result : throw new ReplicasDisagreeException(difference);
+    }
+
+    private OperationResult Run(byte[] call, ClientId client, bool isOrdered, string? import, out string? difference)
+    {
         if (call.Length > _first.Options.MaxRequestBytes)
             throw new ArgumentException(
                 $"The call takes {call.Length} bytes, and a request may have {_first.Options.MaxRequestBytes} (MaxRequestBytes).",
@@ -294,19 +322,19 @@ public sealed class ReplicatedGrainTester : IPbftClient, IFailureSource
                 import,
                 [.. Members]
             );
-            var (first, second) = (_first.Run(operation), _second(operation));
-            var difference =
-                !first.Results.AsSpan().SequenceEqual(second.Results)
-                    ? $"One answers {first.Read()}, and the other {second.Read()}."
-                : first.State != second.State ? "Both answer the same, but their states differ."
-                : first.Work != second.Work ? $"One takes {first.Work} steps, and the other {second.Work}."
+            var outcomes = GrainStack.Run(() => _replicas.ConvertAll(replica => replica(operation)));
+            var first = outcomes[0];
+            difference = outcomes.Select(other => Compare(first, other, isOrdered)).OfType<string>().FirstOrDefault()
+                is { } detail
+                ? $"Two replicas would disagree on {_first.LastCall ?? GrainCall.NameIn(call)}: {detail}. See docs/guides/determinism.md."
                 : null;
-            if (difference is not null)
-                throw new ReplicasDisagreeException(
-                    $"Two replicas would disagree on {GrainCall.NameIn(call)}. {difference} See docs/guides/determinism.md."
-                );
             if (isOrdered)
+            {
+                operation = operation with { Import = null, Agreed = difference is null ? first.Bytes : [] };
+                first = _replicas.ConvertAll(replica => replica(operation))[0];
                 Interlocked.Exchange(ref _ordered, new(TaskCreationOptions.RunContinuationsAsynchronously)).SetResult();
+            }
+
             if (isOrdered || GrainCall.Decode(call).Grain.Length > 0) // ignores subscribers' background reads
                 LastFailure = _first.Failure?.InnerException ?? _first.Failure;
             return first.Read();

@@ -175,7 +175,7 @@ internal sealed class EnvelopeVerifier(
             return reason;
         return frame.Kind switch
         {
-            MessageKind.PrePrepare => TryVerifyProposal(frame, out input),
+            MessageKind.PrePrepare or MessageKind.Draft => TryVerifyProposal(frame, out input),
             MessageKind.Batch => TryVerifyFetchedBatch(frame, out input),
             var kind when CertificateEncoding.Handles(kind) => CertificateEncoding.TryRead(
                 frame,
@@ -377,15 +377,18 @@ internal sealed class EnvelopeVerifier(
         if (reason != RejectReason.None)
             return reason;
         reason = TryVerifyBatch(frame, digest, Proof.MacOrSignature, out var batch, out var isUnauthenticated);
-        if (reason == RejectReason.None)
-            input = Input.Of(
-                new PrePrepare(view, sequence, batch!, frame.Replica, frame.Envelope)
-                {
-                    IsUnauthenticated = isUnauthenticated,
-                }
-            );
-        return reason;
+        if (reason != RejectReason.None)
+            return reason;
+        var decoded = new PrePrepare(view, sequence, batch!, frame.Replica, frame.Envelope)
+        {
+            IsUnauthenticated = isUnauthenticated,
+        };
+        return ProposalValidator.Validate(frame.Kind, decoded, Limits, IsSignedByReplica, out input);
     }
+
+    /// <summary>Returns true if a batch has no outcome, or its endorsements prove that outcome for this slot.</summary>
+    public bool IsProven(Batch batch, SequenceNumber sequence) =>
+        BatchOutcome.IsProven(batch, sequence, Limits, IsSignedByReplica);
 
     private RejectReason TryVerifyFetchedBatch(in EnvelopeFrame frame, out Input input)
     {
@@ -396,7 +399,8 @@ internal sealed class EnvelopeVerifier(
 
         // The replicas that accepted this batch may have relied on MACs that only they can check. If we required a
         // proof, a faulty client could keep us from ever fetching a committed batch. The digest is enough, because the
-        // state machine takes the batch only if f + 1 replicas have named that digest.
+        // state machine takes the batch only if f + 1 replicas have named that digest. One of them is correct, and has
+        // also verified the endorsements of the batch's outcome for this sequence number.
         reason = TryVerifyBatch(frame, digest, Proof.None, out var batch, out _);
         if (reason == RejectReason.None)
             input = Input.Of(new FetchedBatch(sequence, batch!, frame.Replica));

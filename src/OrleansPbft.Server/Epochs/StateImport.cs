@@ -28,7 +28,9 @@ internal sealed class StateImport(ReplicatedState empty, IServiceProvider servic
     /// <exception cref="InvalidDataException">
     /// A line cannot be imported, or the state reaches the cluster's size limit (<c>MaxStateMiB</c>).
     /// </exception>
-    public (StateSnapshot State, string[] Report) Run(string path)
+    public (StateSnapshot State, string[] Report) Run(string path) => GrainStack.Run(() => Import(path));
+
+    private (StateSnapshot State, string[] Report) Import(string path)
     {
         foreach (var (initial, table) in empty.Initial.OpenTables().Zip(_buffer.Tables))
             initial.CommitTo(table); // keeps the data that a new cluster begins with, such as its allowed clients
@@ -42,7 +44,9 @@ internal sealed class StateImport(ReplicatedState empty, IServiceProvider servic
             Invariant.Require(store.Restore(new(_buffer.Tables[index + 1])), "these services keep an ordered store");
             _stores[service.Name] = (index + 1, store);
             _grains =
-                service is ReplicatedGrainService ? new(services.GetRequiredService<GrainClasses>(), store) : _grains;
+                service is ReplicatedGrainService
+                    ? new(services.GetRequiredService<GrainClasses>(), store, empty.Options)
+                    : _grains;
         }
 
         using var culture = CommonCulture.Enter();

@@ -6,14 +6,13 @@ namespace OrleansPbft.Server;
 /// Keeps the recent operations of replicated grains for this silo's operator, logs their failures, and signals changes
 /// of the outbox (the grains' stored requests to external systems). Thread-safe.
 /// </summary>
-internal sealed class GrainMonitor(FailureLog failures, ILogger<GrainMonitor> log) : IGrainServiceObserver
+internal sealed class GrainMonitor(FailureLog failures) : IGrainServiceObserver
 {
     /// <summary>How many operations are kept.</summary>
     public const int Kept = 256;
 
     private readonly Lock _gate = new();
-    private readonly Queue<GrainOperationTrace> _operations = [];
-    private (long Sequence, int Position) _newest;
+    private readonly SortedList<(long Sequence, int Position), GrainOperationTrace> _operations = [];
     private TaskCompletionSource _outboxChanged = new(TaskCreationOptions.RunContinuationsAsynchronously);
 
     /// <summary>Ends when the outbox of a replica of this silo next changes.</summary>
@@ -25,7 +24,7 @@ internal sealed class GrainMonitor(FailureLog failures, ILogger<GrainMonitor> lo
         get
         {
             lock (_gate)
-                return [.. _operations.Reverse()];
+                return [.. _operations.Values.Reverse()];
         }
     }
 
@@ -33,13 +32,9 @@ internal sealed class GrainMonitor(FailureLog failures, ILogger<GrainMonitor> lo
     {
         lock (_gate)
         {
-            // Every replica in this process reports the same operation, so keep only the first report.
-            if ((operation.Sequence, operation.Position).CompareTo(_newest) <= 0)
-                return;
-            _newest = (operation.Sequence, operation.Position);
-            _operations.Enqueue(operation);
-            if (_operations.Count > Kept)
-                _operations.Dequeue();
+            // Each replica in this process reports the operations that it has tried, so reports repeat, in any order.
+            if (_operations.TryAdd((operation.Sequence, operation.Position), operation) && _operations.Count > Kept)
+                _operations.RemoveAt(0);
         }
     }
 
@@ -47,7 +42,4 @@ internal sealed class GrainMonitor(FailureLog failures, ILogger<GrainMonitor> lo
         Interlocked.Exchange(ref _outboxChanged, new(TaskCreationOptions.RunContinuationsAsynchronously)).SetResult();
 
     public void OnFailed(string call, Exception failure) => failures.Report(call, failure);
-
-    public void OnHalting(string call, in OperationContext context, Exception failure) =>
-        log.CallHalts(call, context.Client, context.Sequence, failure.GetBaseException().GetType().Name);
 }

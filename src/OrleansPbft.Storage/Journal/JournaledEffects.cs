@@ -43,7 +43,7 @@ internal sealed class JournaledEffects(IReplicaJournal journal)
 
             // If a vote left before its record was durable, a crash could make the replica forget the vote and cast a
             // conflicting vote. A correct replica would then count against the f tolerated faults.
-            _needsFlush |= _hasUnflushed && effect.Kind is EffectKind.Broadcast or EffectKind.Send or EffectKind.Relay;
+            _needsFlush |= _hasUnflushed && ReliesOnCommits(effect);
         }
 
         return _needsFlush || journal.HasUnwrittenRows;
@@ -75,4 +75,15 @@ internal sealed class JournaledEffects(IReplicaJournal journal)
 
         Buffer.Clear();
     }
+
+    /// <summary>
+    /// A DRAFT or an ENDORSEMENT need not wait until our commit records are flushed. Like a reply, it relies only on
+    /// the earlier batches being committed, which a quorum's durable votes ensure.
+    /// </summary>
+    private static bool ReliesOnCommits(in Effect effect) =>
+        effect.Kind == EffectKind.Relay
+        || (
+            effect.Kind is EffectKind.Broadcast or EffectKind.Send
+            && (effect.IsVote || effect.Message is not (Draft or Endorsement))
+        );
 }

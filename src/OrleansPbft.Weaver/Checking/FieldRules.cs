@@ -3,34 +3,40 @@ using Mono.Cecil.Cil;
 
 namespace OrleansPbft.Weaver;
 
-/// <summary>Finds fields that carry data from call to call, but are not part of the replicated state.</summary>
+/// <summary>
+/// Finds static fields and fields of injected services that can carry data from one grain call to the next. Such data
+/// lives in one process and not in the replicated state, so it can differ between replicas.
+/// </summary>
 internal sealed class FieldRules(TypeHierarchy types)
 {
-    private readonly HashSet<TypeDefinition> _services = [];
+    private readonly FieldChanges _changes = new(types);
+    private readonly Dictionary<FieldDefinition, Violation?> _statics = [];
     private readonly HashSet<TypeDefinition> _injected = []; // services and options, with all that they hold
 
-    private ConstantTables Tables => field ??= new(types, type => IsImmutable(type, []));
+    /// <summary>The classes of the injected services, each with a grain that needs it.</summary>
+    public Dictionary<TypeDefinition, TypeDefinition> Services { get; } = [];
 
-    /// <summary>Notes what dependency injection gives to a constructor, and what that gets in turn.</summary>
-    public void AddServicesOf(TypeDefinition consumer)
+    /// <summary>
+    /// Records the services that are injected into a class, and recursively the services of those services.
+    /// </summary>
+    public void AddServicesOf(TypeDefinition consumer, TypeDefinition grain)
     {
-        var parameters = consumer.InjectedParameters().Select(static one => one.ParameterType).ToList();
+        var parameters = consumer.InjectedParameters().Select(static parameter => parameter.ParameterType).ToList();
         _injected.UnionWith(types.HeldBy(parameters.Where(static type => !StoredFieldRules.IsFacet(type))));
-        var injected = parameters
-            .Select(static type => ServiceOf(type).Resolve())
-            .Where(static type => type is { IsValueType: false } && !type.Module.IsPlatform());
-        foreach (var service in injected.SelectMany(types.DescendantsOf).Where(one => !types.IsGrainClass(one)))
+        foreach (var service in parameters.Select(ServiceOf).SelectMany(ImplementationsOf))
         {
-            if (_services.Add(service))
-                AddServicesOf(service);
+            if (Services.TryAdd(service, grain))
+                AddServicesOf(service, grain);
         }
     }
 
-    public bool IsInjected(TypeDefinition type) => _services.Contains(type) || _injected.Contains(type);
+    public bool IsInjected(TypeDefinition type) => Services.ContainsKey(type) || _injected.Contains(type);
 
-    public bool IsService(TypeReference type) => type.Resolve() is { } definition && _services.Contains(definition);
+    public bool IsService(TypeReference type) => type.Resolve() is { } definition && Services.ContainsKey(definition);
 
-    /// <summary>Refuses an injected delegate or mutable object of .NET, because the build cannot check it.</summary>
+    /// <summary>
+    /// Warns about an injected delegate or mutable object of .NET, whose content the build cannot see.
+    /// </summary>
     public Violation? CheckInjected(ParameterDefinition parameter)
     {
         var type = ServiceOf(parameter.ParameterType);
@@ -44,7 +50,7 @@ internal sealed class FieldRules(TypeHierarchy types)
         var isUnchecked = (HoldsCode(type) && !StoredFieldRules.IsFacet(type)) || (isUsable && !IsImmutable(type, []));
         return isUnchecked && !parameter.IsMarkedTrusted()
             ? new(
-                Rules.InjectedState,
+                Rules.ProcessState,
                 $"The build cannot check the {ListedMembers.NameOf(type)} that is injected as '{parameter.Name}', so it may differ between replicas. "
                     + "Inject an interface of your own, a TimeProvider or IOptions<T>, or mark the parameter [Trusted]."
             )
@@ -55,47 +61,86 @@ internal sealed class FieldRules(TypeHierarchy types)
     {
         var isInitializing =
             user.IsConstructor && user.IsStatic == field.IsStatic && user.DeclaringType == field.DeclaringType;
-        // Another field may become a read-only view of a table that somebody changes.
-        isInitializing &= access.OpCode != OpCodes.Ldsfld || !Tables.IsTable(field.FieldType);
         if (isInitializing || field.IsTrusted() || field.DeclaringType.IsUnspeakable())
             return null;
-        return field.IsStatic ? CheckStatic(field)
+        if (access.OpCode == OpCodes.Stsfld && !_changes.IsConstruction(user, field))
+            return ChangesStatic(field, user);
+        if (field.IsStatic && !_statics.ContainsKey(field))
+            _statics[field] = CheckStatic(field);
+        return field.IsStatic ? _statics[field]
             : HoldsCode(field.FieldType) && types.DescendantsOf(field.DeclaringType).Any(_injected.Contains)
                 ? RefuseCode(field)
-            : _services.Contains(field.DeclaringType) ? CheckService(access, field)
+            : Services.ContainsKey(field.DeclaringType) ? CheckService(access, field)
             : null;
+    }
+
+    /// <summary>
+    /// Returns the classes that could be registered for a service. Type arguments must match, so a validator of orders
+    /// is not returned for <c>IValidator&lt;Bid&gt;</c>.
+    /// </summary>
+    private IEnumerable<TypeDefinition> ImplementationsOf(TypeReference service)
+    {
+        if (service.Resolve() is not { IsValueType: false } definition || definition.Module.IsPlatform())
+            return [];
+        var arguments = service.TypeArguments().SelectMany(static argument => argument.UserParts()).ToHashSet();
+        return types
+            .DescendantsOf(definition)
+            .Where(type =>
+                !types.IsGrainClass(type)
+                && (type.HasGenericParameters || arguments.IsSubsetOf(NamedByAncestorsOf(type)))
+            );
+
+        IEnumerable<TypeDefinition> NamedByAncestorsOf(TypeDefinition type) =>
+            types
+                .AncestorsOf(type)
+                .SelectMany(static ancestor => ancestor.Parents())
+                .SelectMany(static parent => parent.UserParts());
     }
 
     private Violation? CheckStatic(FieldDefinition field)
     {
-        const string Problem = "so replicas can have different values";
+        var type = ListedMembers.NameOf(field.FieldType);
         if (!field.IsInitOnly)
-        {
-            return new(
-                Rules.StaticState,
-                $"The static '{Rules.NameOf(field)}' can be assigned, {Problem}. Make it readonly, or keep the value in State."
-            );
-        }
-
+            return MayChange("can be assigned", "Make it readonly");
         if (IsLogMessage(field) || IsImmutable(field.FieldType, []))
             return null;
-        var holds = $"The static '{Rules.NameOf(field)}' holds a {ListedMembers.NameOf(field.FieldType)}";
-        if (Tables.IsTable(field.FieldType))
-            return Tables.FindChanger(field) is not { } changer
-                ? null
-                : new(
-                    Rules.StaticState,
-                    $"{holds} that '{Rules.NameOf(changer)}' may change or passes on, {Problem}. "
-                        + "Declare it as IReadOnlyList, IReadOnlySet or IReadOnlyDictionary, or keep the value in State."
-                );
-        return new(
-            Rules.StaticState,
-            $"{holds} that can change, {Problem}. Use an immutable type, such as a record without setters, or keep the value in State."
-        )
-        {
-            Source = field.FieldType.UserParts().Take(1).SelectMany(types.ClassesOf).LastOrDefault()?.Module,
-        };
+        if (!IsTable(field.FieldType))
+            return MayChange(
+                $"holds a {type} that can change",
+                "Use an immutable type, such as a record without setters"
+            );
+        if (_changes.FindChange(field, IsAfterInitialization) is { } change)
+            return ChangesStatic(field, change.Method);
+        return _changes.FindEscape(field, IsAfterInitialization) is { } escape
+            ? MayChange(
+                $"holds a {type} that '{Rules.NameOf(escape.Method)}' passes on to code that may change it",
+                "Pass a copy, declare it as IReadOnlyList, IReadOnlySet or IReadOnlyDictionary"
+            )
+            : null;
+
+        bool IsAfterInitialization(MethodDefinition method) => !_changes.IsConstruction(method, field);
+
+        Violation MayChange(string problem, string advice) =>
+            new(
+                Rules.ProcessState,
+                $"The static '{Rules.NameOf(field)}' {problem}, so replicas can have different values. {advice}, or keep the value in State."
+            );
     }
+
+    private static Violation ChangesStatic(FieldDefinition field, MethodDefinition changer) =>
+        new(
+            Rules.StaticState,
+            $"'{Rules.NameOf(changer)}' changes the static '{Rules.NameOf(field)}', which the replicas neither share nor store. Keep the value in State."
+        );
+
+    /// <summary>
+    /// True for a table: an array or a collection of .NET whose elements are immutable, or are tables too.
+    /// </summary>
+    private bool IsTable(TypeReference type) =>
+        (type.IsArray || type.Namespace is "System.Collections.Generic" or "System.Collections.ObjectModel")
+        && (type is ArrayType array ? [array.ElementType] : type.TypeArguments()).All(element =>
+            IsImmutable(element, []) || IsTable(element)
+        );
 
     private static Violation? CheckService(Instruction access, FieldDefinition field)
     {
@@ -108,7 +153,7 @@ internal sealed class FieldRules(TypeHierarchy types)
             );
         return isAssigned || isMutableData
             ? new(
-                Rules.InjectedState,
+                Rules.ProcessState,
                 $"'{Rules.NameOf(field)}' of an injected service can change, but the replicas do not share it. "
                     + "Make it readonly and immutable, or keep the value in the grain's State."
             )
@@ -117,7 +162,7 @@ internal sealed class FieldRules(TypeHierarchy types)
 
     private static Violation RefuseCode(FieldDefinition field) =>
         new(
-            Rules.InjectedState,
+            Rules.ProcessState,
             $"'{Rules.NameOf(field)}' of an injected object holds code that the build cannot see, so it may differ between replicas. "
                 + $"Use a method or an interface of your own, or mark {field.DeclaringType.PlainName()} [Trusted]."
         );
@@ -132,7 +177,9 @@ internal sealed class FieldRules(TypeHierarchy types)
                 )
             );
 
-    /// <summary>The container gives all services of a type for an IEnumerable.</summary>
+    /// <summary>
+    /// Unwraps <c>IEnumerable&lt;T&gt;</c>, for which dependency injection supplies all services of type T.
+    /// </summary>
     private static TypeReference ServiceOf(TypeReference parameter) =>
         parameter.Name == "IEnumerable`1" ? parameter.TypeArguments()[0] : parameter;
 
@@ -153,13 +200,13 @@ internal sealed class FieldRules(TypeHierarchy types)
     private bool IsImmutable(TypeReference type, HashSet<TypeDefinition> assumed)
     {
         if (type is GenericParameter)
-            return assumed.Count > 0; // the type around it has checked its type arguments
+            return assumed.Count > 0; // the enclosing type has checked its type arguments
         if (!type.IsArray && type.Resolve()?.Module.IsTrusted() == true)
             return true;
         if (
             type.IsArray
             || type.Resolve() is not { } definition
-            || !type.TypeArguments().All(one => IsImmutable(one, assumed))
+            || !type.TypeArguments().All(argument => IsImmutable(argument, assumed))
         )
             return false;
         if (definition.IsEnum || definition.IsTrusted() || assumed.Contains(definition))
@@ -170,10 +217,10 @@ internal sealed class FieldRules(TypeHierarchy types)
         var classes = types
             .DescendantsOf(definition)
             .SelectMany(types.AncestorsOf)
-            .Where(static one => !one.IsInterface)
+            .Where(static owner => !owner.IsInterface)
             .Distinct()
             .ToList();
-        return classes.Count > 0 && classes.All(one => HasImmutableFields(one, inner));
+        return classes.Count > 0 && classes.All(owner => HasImmutableFields(owner, inner));
     }
 
     private bool HasImmutableFields(TypeDefinition type, HashSet<TypeDefinition> assumed) =>

@@ -4,7 +4,10 @@ using Mono.Cecil.Rocks;
 
 namespace OrleansPbft.Weaver;
 
-/// <summary>Reads all code that the grains of a project can run, and finds what breaks a rule (ADR 0047).</summary>
+/// <summary>
+/// Reads all IL that the replicated grains of a project can run, and reports code that may differ between replicas,
+/// whose work cannot be limited, or that would silently lose a value (ADR 0047).
+/// </summary>
 internal sealed class GrainCheck(
     ModuleDefinition project,
     IReadOnlyList<TypeDefinition> grains,
@@ -21,28 +24,45 @@ internal sealed class GrainCheck(
     private readonly StoredFieldRules _storedFields = new(types, grains);
     private readonly StaticConstructorRules _staticConstructors = new();
     private readonly UnwovenCode _unwoven = new(project, types, runtime);
-    private readonly Dictionary<(SourceLocation, string), BuildError> _errors = [];
+    private readonly Dictionary<(SourceLocation, string), BuildDiagnostic> _diagnostics = [];
     private readonly Dictionary<ModuleDefinition, List<(Origin, Violation)>> _libraries = [];
 
-    public bool Reaches(MethodDefinition method) => _code.Methods.ContainsKey(method);
+    /// <summary>True if a grain call can run the method. Valid after <see cref="Run"/>.</summary>
+    public bool Reaches(MethodDefinition method) => _code.Methods.GetValueOrDefault(method) is { Service: null };
 
-    public IEnumerable<BuildError> Run()
+    public IEnumerable<BuildDiagnostic> Run()
     {
         foreach (var grain in grains)
-            _fields.AddServicesOf(grain);
+            _fields.AddServicesOf(grain, grain);
         foreach (var grain in grains.Where(static grain => !grain.IsAbstract))
             CheckClass(grain);
         foreach (var grain in grains.Where(static grain => !grain.IsTrusted()))
             AddGrain(grain);
-        foreach (var method in _code.Drain().Where(static method => method.HasBody))
-            Read(method);
+        ReadPending();
         foreach (var method in _code.Methods.Keys)
         {
             Report(method, OriginOf(method), _unwoven.Check(method, _calls));
             Report(method, OriginOf(method), _staticConstructors.Check(method, _calls));
         }
 
-        return _errors.Values.Concat(_libraries.Select(static one => UnwovenCode.Summarize(one.Key, one.Value)));
+        // Problems in a service's constructor are only warnings. Each method is read once, so the constructors come
+        // last: a helper that grain calls can also run has then been reported with errors.
+        foreach (var (service, grain) in _fields.Services.Where(pair => !pair.Value.IsTrusted()))
+        {
+            foreach (var constructor in service.Methods.Where(static method => method.Name == ".ctor"))
+                _code.Add(constructor, new(grain, sources.Find(grain)) { Service = service });
+        }
+
+        ReadPending();
+        return _diagnostics.Values.Concat(
+            _libraries.Select(static library => UnwovenCode.Summarize(library.Key, library.Value))
+        );
+    }
+
+    private void ReadPending()
+    {
+        foreach (var method in _code.Drain().Where(static method => method.HasBody))
+            Read(method);
     }
 
     private void CheckClass(TypeDefinition grain)
@@ -62,12 +82,9 @@ internal sealed class GrainCheck(
         var origin = new Origin(grain, sources.Find(grain));
         foreach (var type in types.AncestorsOf(grain).Where(static type => !type.Module.IsPlatform()))
         {
-            // Lambdas and local functions are checked with the method that has them, which may be trusted.
-            foreach (
-                var method in type.Methods.Where(static method =>
-                    !method.Name.StartsWith('<') && !RegexRules.IsGenerated(method)
-                )
-            )
+            // Lambdas and local functions are reached through their enclosing method, so that its [Trusted] covers
+            // them.
+            foreach (var method in type.Methods.Where(static method => !method.Name.StartsWith('<')))
                 _code.Add(method, origin);
             foreach (var data in DataOf(type).Where(data => !_fields.IsService(data) && data.PlainName() != "ILogger"))
             {
@@ -78,12 +95,14 @@ internal sealed class GrainCheck(
         }
     }
 
-    /// <summary>The types that a serializer makes for a grain's class or interface.</summary>
+    /// <summary>
+    /// Returns the types of a grain's states, arguments and results, whose objects a deserializer may create.
+    /// </summary>
     private static IEnumerable<TypeReference> DataOf(TypeDefinition type) =>
         [
             .. type.InstanceFields().Select(static field => field.FieldType),
             .. type.BaseType?.TypeArguments() ?? [],
-            .. type.Interfaces.SelectMany(static one => one.InterfaceType.TypeArguments()),
+            .. type.Interfaces.SelectMany(static implemented => implemented.InterfaceType.TypeArguments()),
             .. type.Methods.Where(method => type.IsInterface || method.IsConstructor).SelectMany(SignatureOf),
         ];
 
@@ -92,43 +111,27 @@ internal sealed class GrainCheck(
 
     private void Read(MethodDefinition method)
     {
-        if (method.DeclaringType.Fields.Any(static one => one.FieldType.Name == "AsyncIteratorMethodBuilder"))
-        {
-            if (method.Name == "MoveNext")
-                Report(
-                    method,
-                    OriginOf(method),
-                    new(
-                        Rules.Unknown,
-                        "Return a list, or an ordinary iterator. The build cannot check an async iterator."
-                    )
-                );
-            return;
-        }
-
-        Report(method, OriginOf(method), PlatformRules.CheckEquality(method));
-        foreach (var noted in ModuleRewriter.ViolationsOf(method))
-            Report(method, OriginOf(method), noted);
-        foreach (var parameter in method.Parameters)
-            Report(method, OriginOf(method), PlatformRules.CheckType(parameter.ParameterType));
         method.Body.SimplifyMacros();
         foreach (var instruction in method.Body.Instructions.ToList())
         {
-            if (LookupRules.Check(method, instruction) is { } shown)
+            if (HashOrderRules.Check(method, instruction) is { } shown)
                 Report(method, OriginOf(method, instruction), shown);
-            // The token of a method or a field is part of an expression, which a trusted library may run.
+            // An ldtoken of a method or field is checked like a use: it is part of an expression tree, which a library
+            // may compile and run.
             if (
                 instruction.Operand is not (MemberReference or CallSite)
                 || instruction is { OpCode.Code: Code.Ldtoken, Operand: TypeReference }
             )
                 continue;
             var origin = OriginOf(method, instruction);
+            if (instruction.Operand is TypeReference type)
+                _code.AddStructs(type, origin);
             var violation = instruction.Operand switch
             {
                 MethodReference called => ReadCall(method, instruction, called, origin),
                 FieldReference field => ReadField(method, instruction, field, origin),
-                TypeReference type => ReadType(type, origin),
-                _ => new(Rules.Unknown, "A call through a function pointer cannot be checked. Use a delegate."),
+                TypeReference => null,
+                _ => new(Rules.Uncounted, "A call through a function pointer cannot be checked. Use a delegate."),
             };
             Report(method, origin, violation);
         }
@@ -144,20 +147,25 @@ internal sealed class GrainCheck(
         if (called.Module.IsPlatform())
         {
             if (_platform.ReadsEnvironment(call))
+            {
+                // A service is created outside of the call, so its constructor gets the machine's time and random
+                // values.
+                if (origin.Service is not null && user.IsConstructor)
+                    return Rules.Refuse(Rules.Machine, called, "Use it in a method that the grain calls.");
                 _staticConstructors.AddEnvironmentRead(user, called);
+            }
+
             return PlatformRules.Check(user, called)
                 ?? _platform.CheckRewriting(call)
-                ?? (CountedMethod.IsCounted(user) ? null : PlatformRules.CheckArguments(user, call))
-                ?? _storedFields.CheckCollection(call, called)
-                ?? PlatformRules.CheckType(called.ReturnType);
+                ?? PlatformRules.CheckClassPrefix(user, call)
+                ?? RegexRules.Check(user, call, called)
+                ?? _storedFields.CheckCollection(call, called);
         }
 
         if (call.OpCode == OpCodes.Newobj)
             _code.AddInstance(called.DeclaringType, origin);
-        if (RegexRules.IsGenerated(called))
-            return RegexRules.CheckGenerated(called);
         if (called.IsTrusted())
-            return PlatformRules.CheckType(called.ReturnType);
+            return null;
         var violation = _userCalls.Check(user, called);
         if (_userCalls.IsGrainCall(called))
             _code.AddData(called.ReturnType, origin);
@@ -165,10 +173,11 @@ internal sealed class GrainCheck(
             return violation;
         var isDispatched = called.IsVirtual && (call.OpCode != OpCodes.Call || called.IsStatic);
         var targets = isDispatched ? types.ImplementationsOf(called) : [called];
-        // Most observers are objects of clients. One that a grain creates is checked as an instance.
+        // Most implementations of an observer interface run in clients, and need no check. If a grain creates an
+        // observer itself, AddInstance adds its methods.
         if (isDispatched && !called.IsStatic && _userCalls.IsObserverCall(called))
-            targets = targets.Where(one =>
-                one.DeclaringType.IsInterface || types.DescendantsOf(one.DeclaringType).Any(_fields.IsInjected)
+            targets = targets.Where(target =>
+                target.DeclaringType.IsInterface || types.DescendantsOf(target.DeclaringType).Any(_fields.IsInjected)
             );
         foreach (var target in targets)
             Follow(user, target, origin);
@@ -188,9 +197,7 @@ internal sealed class GrainCheck(
         {
             var isSerialized = called.DeclaringType.FullName == "System.Text.Json.JsonSerializer";
             if (isSerialized)
-                _code.AddSerialized(argument, origin);
-            else if (!called.Module.IsPlatform())
-                _code.AddTypeArgument(argument, origin);
+                _code.AddJsonType(argument, origin);
             var isStream = called.DeclaringType.Namespace.StartsWith("Orleans.Streams", StringComparison.Ordinal);
             if (isOurs || isSerialized || isStream || parameter.HasDefaultConstructorConstraint)
                 _code.AddData(argument, origin);
@@ -204,22 +211,18 @@ internal sealed class GrainCheck(
         if (reference.Resolve() is not { } field)
             return Rules.Refuse(Rules.Unknown, reference);
         if (field.Module.IsPlatform())
-            return PlatformRules.Check(user, field) ?? PlatformRules.CheckType(field.FieldType);
+            return PlatformRules.Check(user, field);
+        if (field.DeclaringType.Namespace == RegexRules.GeneratedNamespace)
+            return RegexRules.CheckGenerated(field);
         if (
             field.IsStatic
             && ReachableCode.StaticConstructorTriggeredBy(field) is { } constructor
             && constructor != user
         )
             Follow(user, constructor, origin);
-        return PlatformRules.CheckType(field.FieldType)
-            ?? _fields.Check(user, access, field)
-            ?? (user.IsStaticConstructor() ? null : _storedFields.CheckIdentity(field));
-    }
-
-    private Violation? ReadType(TypeReference type, Origin origin)
-    {
-        _code.AddStructs(type, origin);
-        return PlatformRules.CheckType(type);
+        if (!user.IsStaticConstructor())
+            Report(user, origin, _storedFields.CheckIdentity(field));
+        return _fields.Check(user, access, field);
     }
 
     private void Follow(MethodDefinition caller, MethodDefinition callee, Origin origin)
@@ -243,14 +246,18 @@ internal sealed class GrainCheck(
     {
         if (violation is null)
             return;
-        if (
-            (violation.Source ?? method.Module) is var source
-            && _unwoven.Contains(source)
-            && violation.Rule != Rules.LostValue
-        )
+        if (origin.Service is { } service && !Rules.IsWarning(violation.Rule))
         {
-            _libraries.TryAdd(source, []);
-            _libraries[source].Add((origin, violation));
+            // Lower the error to a warning. The service's constructor might read only settings that are equal at all
+            // replicas, and its lambdas might never run in a grain call.
+            var message = $"The injected {service.PlainName()} may differ between replicas. {violation.Message}";
+            violation = violation with { Rule = Rules.ProcessState, Message = message };
+        }
+
+        if (_unwoven.Contains(method.Module) && violation.Rule != Rules.LostValue && !Rules.IsWarning(violation.Rule))
+        {
+            _libraries.TryAdd(method.Module, []);
+            _libraries[method.Module].Add((origin, violation));
             return;
         }
 
@@ -261,8 +268,8 @@ internal sealed class GrainCheck(
             : method.DeclaringType.Outermost() == origin.Grain.Outermost() ? ""
             : $" (used by {origin.Grain.PlainName()})";
 
-        // One call into a library can lead to hundreds of places that break the same rule.
+        // One call into a library can lead to hundreds of places that break the same rule. Report only the first.
         var key = (origin.Location, isForeign && violation.Rule != Rules.LostValue ? violation.Rule : violation.Cause);
-        _errors.TryAdd(key, new(origin.Location, violation.Rule, violation.Message + context));
+        _diagnostics.TryAdd(key, new(origin.Location, violation.Rule, violation.Message + context));
     }
 }

@@ -2,7 +2,10 @@ using Mono.Cecil;
 
 namespace OrleansPbft.Weaver;
 
-/// <summary>Collects the methods that grains can run, each once, with the place that first led to it.</summary>
+/// <summary>
+/// The work list of the build's check: the methods that grains can run, each with the place in the source that first
+/// led to the method.
+/// </summary>
 internal sealed class ReachableCode(TypeHierarchy types)
 {
     private readonly Dictionary<MethodDefinition, Origin> _methods = [];
@@ -10,9 +13,6 @@ internal sealed class ReachableCode(TypeHierarchy types)
     private readonly HashSet<TypeDefinition> _instantiated = [];
     private readonly HashSet<TypeDefinition> _deserialized = [];
     private readonly HashSet<TypeDefinition> _serialized = [];
-    private readonly List<(TypeReference Type, Origin Origin)> _typeArguments = [];
-    private bool _serializesAnything;
-    private bool _serializesTypeArguments;
 
     public IReadOnlyDictionary<MethodDefinition, Origin> Methods => _methods;
 
@@ -41,12 +41,12 @@ internal sealed class ReachableCode(TypeHierarchy types)
             .AncestorsOf(type)
             .ToLookup(static ancestor => ancestor.Module.IsPlatform() || ancestor.Module.IsTrusted());
         var slots = ancestors[true]
-            .Where(static one =>
-                one.Module.Assembly.Name.Name == RuntimeLibrary.Name
-                || one.Module.IsTrusted()
-                || AllowList.IsKnown(ListedMembers.TypeOf(one))
+            .Where(static ancestor =>
+                ancestor.Module.Assembly.Name.Name == RuntimeLibrary.Name
+                || ancestor.Module.IsTrusted()
+                || AllowList.IsKnown(ListedMembers.TypeOf(ancestor))
             )
-            .Concat(ancestors[false].Where(one => one.IsInterface && types.IsObserver(one)))
+            .Concat(ancestors[false].Where(ancestor => ancestor.IsInterface && types.IsObserver(ancestor)))
             .SelectMany(static ancestor => ancestor.Methods)
             .Where(static slot => slot.IsVirtual)
             .ToList();
@@ -58,11 +58,11 @@ internal sealed class ReachableCode(TypeHierarchy types)
 
         foreach (var field in type.InstanceFields())
             AddStructs(field.FieldType, origin);
-        if (_serializesAnything)
-            AddJsonType(type, origin);
     }
 
-    /// <summary>Adds the structs in a type. They need no constructor to exist.</summary>
+    /// <summary>
+    /// Adds the structs among a type and its type arguments, because a struct can exist without a constructor call.
+    /// </summary>
     public void AddStructs(TypeReference type, Origin origin)
     {
         foreach (var part in type.UserParts().Where(static part => part.IsValueType))
@@ -77,10 +77,9 @@ internal sealed class ReachableCode(TypeHierarchy types)
             if (types.IsGrain(type) || !_deserialized.Add(type))
                 continue;
             AddInstance(type, origin);
-            var constructor = type.Methods.FirstOrDefault(static one => one is { Name: ".ctor", HasParameters: false });
-            if (constructor is not null)
+            foreach (var constructor in type.Methods.Where(CanSupplyDefaults))
                 Add(constructor, origin);
-            foreach (var ancestor in types.AncestorsOf(type).Where(static one => !one.Module.IsPlatform()))
+            foreach (var ancestor in types.AncestorsOf(type).Where(static owner => !owner.Module.IsPlatform()))
             {
                 var fields = ancestor.InstanceFields().Select(static field => field.FieldType);
                 foreach (var part in fields.Concat(ancestor.BaseType?.TypeArguments() ?? []))
@@ -89,37 +88,19 @@ internal sealed class ReachableCode(TypeHierarchy types)
         }
     }
 
-    /// <summary>Adds the methods of a type, and of those that it holds, that somebody calls by reflection.</summary>
+    /// <summary>
+    /// Adds methods that are called by reflection, of a type and of the types that its fields can hold.
+    /// </summary>
     public void AddReflected(TypeReference data, Func<MethodDefinition, bool> isCalled, Origin origin)
     {
         foreach (
             var method in types
                 .HeldBy([data])
                 .SelectMany(types.ClassesOf)
-                .SelectMany(static one => one.Methods)
+                .SelectMany(static owner => owner.Methods)
                 .Where(isCalled)
         )
             Add(method, origin);
-    }
-
-    /// <summary>Adds what System.Text.Json calls of a type. Behind <see cref="object"/>, that may be any type that exists.</summary>
-    public void AddSerialized(TypeReference data, Origin origin)
-    {
-        AddJsonType(data, origin);
-        if (_serializesTypeArguments || !data.ContainsGenericParameter)
-            return;
-        _serializesTypeArguments = true;
-        SerializeAnything(origin);
-        _typeArguments.ForEach(one => AddData(one.Type, one.Origin));
-    }
-
-    /// <summary>Notes a type argument of the application's own code, which may hand it on to a serializer.</summary>
-    public void AddTypeArgument(TypeReference type, Origin origin)
-    {
-        if (_serializesTypeArguments)
-            AddData(type, origin);
-        else
-            _typeArguments.Add((type, origin));
     }
 
     /// <summary>The static constructor that .NET runs before a member is used, if any.</summary>
@@ -128,33 +109,38 @@ internal sealed class ReachableCode(TypeHierarchy types)
             ? member.DeclaringType.Methods.FirstOrDefault(static method => method.IsStaticConstructor())
             : null;
 
-    /// <summary>Follows fields and properties, because a property need not have a field of its type.</summary>
-    private void AddJsonType(TypeReference data, Origin origin)
+    /// <summary>
+    /// Adds the members that System.Text.Json calls on a type, and on the declared types of its fields and properties.
+    /// </summary>
+    public void AddJsonType(TypeReference data, Origin origin)
     {
-        if (data.Parts().Any(IsUntyped))
-            SerializeAnything(origin);
         foreach (var type in types.HeldBy([data]).SelectMany(types.ClassesOf).Where(_serialized.Add))
         {
             foreach (var method in type.Methods.Where(IsCalledBySerializer))
                 Add(method, origin);
-            var fields = type.InstanceFields().Select(static one => one.FieldType);
-            var properties = type.Properties.Where(static one => one.HasThis).Select(static one => one.PropertyType);
+            var fields = type.InstanceFields().Select(static field => field.FieldType);
+            var properties = type
+                .Properties.Where(static property => property.HasThis)
+                .Select(static property => property.PropertyType);
             foreach (var member in fields.Concat(properties).Concat(type.BaseType.TypeArguments()))
                 AddJsonType(member, origin);
         }
     }
 
-    private void SerializeAnything(Origin origin)
-    {
-        if (_serializesAnything)
-            return;
-        _serializesAnything = true;
-        foreach (var type in _instantiated.ToList())
-            AddJsonType(type, origin);
-    }
-
-    private static bool IsUntyped(TypeReference type) =>
-        type.MetadataType == MetadataType.Object || type.Namespace == "System.Collections";
+    /// <summary>
+    /// True for a constructor that the deserializer may run to get defaults for members that its input lacks. Each
+    /// required parameter of such a constructor is named like a field. Other constructors are checked only if a grain
+    /// calls them.
+    /// </summary>
+    private bool CanSupplyDefaults(MethodDefinition method) =>
+        method.Name == ".ctor"
+        && method.Parameters.All(parameter =>
+            parameter.IsOptional
+            || types
+                .ClassesOf(method.DeclaringType)
+                .SelectMany(static type => type.InstanceFields())
+                .Any(field => field.Name.Contains(parameter.Name.TrimStart('_'), StringComparison.OrdinalIgnoreCase))
+        );
 
     private static bool IsCalledBySerializer(MethodDefinition method) =>
         !method.IsStatic
@@ -166,7 +152,13 @@ internal sealed class ReachableCode(TypeHierarchy types)
         );
 }
 
-/// <summary>Why code is checked.</summary>
-/// <param name="Grain">The grain that can run it.</param>
-/// <param name="Location">The last place in the project's source on the way to it.</param>
-internal sealed record Origin(TypeDefinition Grain, SourceLocation Location);
+/// <summary>Why a method is checked, for the location and the text of its diagnostics.</summary>
+/// <param name="Grain">A grain that can run the method.</param>
+/// <param name="Location">The last place in the project's own source on the call path to the method.</param>
+internal sealed record Origin(TypeDefinition Grain, SourceLocation Location)
+{
+    /// <summary>
+    /// The injected service, if only its constructor leads to the method; null if a grain call leads there.
+    /// </summary>
+    public TypeDefinition? Service { get; init; }
+}

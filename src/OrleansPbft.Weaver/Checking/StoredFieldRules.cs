@@ -3,13 +3,15 @@ using Mono.Cecil.Cil;
 
 namespace OrleansPbft.Weaver;
 
-/// <summary>Finds the stored values of grains that would silently mean something else than in Orleans.</summary>
+/// <summary>
+/// Finds fields that would silently behave differently than in an ordinary Orleans grain. A replicated grain's fields
+/// are serialized after each call, and the next call gets deserialized copies.
+/// </summary>
 internal sealed class StoredFieldRules
 {
     private static readonly string[] Infrastructure = ["IGrainFactory", "IGrainContext", "TimeProvider", "ILogger"];
 
     private readonly TypeHierarchy _types;
-    private readonly MemberUses _uses;
     private readonly FieldChanges _changes;
     private readonly HashSet<FieldDefinition> _storedFields;
     private readonly HashSet<TypeDefinition> _stored;
@@ -17,20 +19,19 @@ internal sealed class StoredFieldRules
     public StoredFieldRules(TypeHierarchy types, IReadOnlyList<TypeDefinition> grains)
     {
         _types = types;
-        _uses = new(grains.SelectMany(types.ClassesOf).Select(static one => one.Module).Distinct());
-        _changes = new(types, _uses);
+        _changes = new(types);
         _stored = types.HeldBy(grains.SelectMany(StoredTypesOf));
         _storedFields =
         [
             .. grains.SelectMany(StoredFieldsOf),
             .. _stored
                 .SelectMany(types.ClassesOf)
-                .SelectMany(static one => one.InstanceFields())
-                .Where(static one => !one.IsNotSerialized && !HasJsonIgnore(one)),
+                .SelectMany(static owner => owner.InstanceFields())
+                .Where(static field => !field.IsNotSerialized),
         ];
     }
 
-    /// <summary>True for a state or a durable collection.</summary>
+    /// <summary>True for a facet, as Orleans calls an injected persistent state or durable collection.</summary>
     public static bool IsFacet(TypeReference type) =>
         type.PlainName()
             is "IPersistentState"
@@ -40,23 +41,30 @@ internal sealed class StoredFieldRules
                 or "IDurableQueue"
                 or "IDurableSet";
 
-    /// <summary>Checks a class that is not abstract.</summary>
+    /// <summary>Checks the fields of a grain class that is not abstract.</summary>
     public IEnumerable<(InstructionSite Site, Violation Violation)> Check(TypeDefinition grain)
     {
         var fields = StoredFieldsOf(grain).ToList();
         foreach (var field in fields.Where(static field => !HasId(field)))
         {
-            var assignment = _uses
-                .Of(field)
-                .FirstOrDefault(use => use.Instruction.OpCode == OpCodes.Stfld && IsRunByConstructor(use.Method));
-            if (assignment is not null && !_changes.IsChanged(field))
+            var assignment = _types
+                .Uses.Of(field)
+                .FirstOrDefault(use =>
+                    use.Instruction.OpCode == OpCodes.Stfld && IsRunByConstructor(use.Method, field)
+                );
+            if (
+                assignment is not null
+                && _changes.FindChange(field, method => !_changes.IsConstruction(method, field)) is null
+            )
                 yield return (assignment, RefuseAmbiguous(field));
         }
 
+        foreach (var found in new DerivedFieldRules(_types, grain, fields).Check())
+            yield return found;
         if (fields.Count == 0)
             yield break;
-        var deactivations = _uses
-            .Of("DeactivateOnIdle")
+        var deactivations = _types
+            .Uses.Of("DeactivateOnIdle")
             .Where(use => _types.ClassesOf(grain).Contains(Rules.Speakable(use.Method.DeclaringType)));
         foreach (var use in deactivations)
         {
@@ -67,20 +75,28 @@ internal sealed class StoredFieldRules
         }
     }
 
-    /// <summary>Refuses a static object that a state could hold, and that its copy would not be equal to.</summary>
+    /// <summary>
+    /// Refuses a static object whose type grains store and compare by reference. After <c>_plan = Plan.Gold</c>, the
+    /// next call would find that <c>_plan != Plan.Gold</c>.
+    /// </summary>
     public Violation? CheckIdentity(FieldDefinition field) =>
         field.IsStatic
         && !field.IsTrusted()
         && !field.DeclaringType.IsUnspeakable()
-        && _types.HeldBy([field.FieldType]).FirstOrDefault(one => _stored.Contains(one) && HasIdentity(one)) is { } type
+        && _types.HeldBy([field.FieldType]).FirstOrDefault(held => _stored.Contains(held) && HasIdentity(held))
+            is { } type
             ? new(
                 Rules.LostValue,
-                $"The static '{Rules.NameOf(field)}' holds a {type.PlainName()}, which is compared by reference. Grains store that class, and "
-                    + "read back a copy that is not equal to it. Make it a record or an enum, or give it Equals and ==."
+                $"The static '{Rules.NameOf(field)}' holds a {type.PlainName()}, which is compared by reference, or has a collection that is. Grains store that type, and "
+                    + "read back a copy that is not equal to it. Store an enum or a key instead, or give the type its own Equals and ==. "
+                    + "If nothing is compared with this object, make it a property that returns a new one."
             )
             : null;
 
-    /// <summary>Refuses a new collection that goes straight into a stored field, and would be read back as another.</summary>
+    /// <summary>
+    /// Refuses a new collection that is assigned to a stored field, if deserializing would change its type or drop its
+    /// comparer.
+    /// </summary>
     public Violation? CheckCollection(Instruction creation, MethodDefinition constructor)
     {
         var type = constructor.DeclaringType;
@@ -88,8 +104,8 @@ internal sealed class StoredFieldRules
             return null;
         var field = OperandStack
             .ConsumersOf(creation)
-            .Where(static one => one is { Index: 1, Instruction.OpCode.Code: Code.Stfld })
-            .Select(static one => ((FieldReference)one.Instruction.Operand).Resolve())
+            .Where(static use => use is { Index: 1, Instruction.OpCode.Code: Code.Stfld })
+            .Select(static use => ((FieldReference)use.Instruction.Operand).Resolve())
             .FirstOrDefault(_storedFields.Contains);
         if (field is null)
             return null;
@@ -113,41 +129,58 @@ internal sealed class StoredFieldRules
             );
     }
 
-    private bool IsRunByConstructor(MethodDefinition method) =>
-        _changes.IsConstruction(method) && (method.IsConstructor || _uses.Of(method).Any());
+    private bool IsRunByConstructor(MethodDefinition method, FieldDefinition field) =>
+        _changes.IsConstruction(method, field) && (method.IsConstructor || _types.Uses.Of(method).Any());
 
+    /// <summary>
+    /// True if a copy of a value would not equal the original. The runtime's <c>ValueEquality</c> has the same rule.
+    /// </summary>
+    /// <remarks>
+    /// Members of the application's own types are not followed here, because the caller checks those types too.
+    /// </remarks>
     private bool HasIdentity(TypeDefinition type)
     {
-        var methods = _types.ClassesOf(type).SelectMany(static one => one.Methods).ToList();
-        return type is { IsValueType: false, IsAbstract: false }
-            && !(
-                methods.Exists(static one => one is { Name: nameof(Equals), IsVirtual: true, IsNewSlot: false })
-                && methods.Exists(static one => one.Name == "op_Equality")
-            );
+        if (type.IsAbstract)
+            return false;
+        var classes = _types.ClassesOf(type).ToList();
+        var methods = classes.SelectMany(static owner => owner.Methods).ToList();
+        var equals = methods.FindAll(static method => method is { Name: nameof(Equals), IsVirtual: true });
+        if (!type.IsValueType && (equals.Count == 0 || !methods.Exists(static method => method.Name == "op_Equality")))
+            return true;
+        return equals.TrueForAll(static method => method.Has("CompilerGeneratedAttribute"))
+            && classes
+                .SelectMany(static owner => owner.InstanceFields())
+                .Any(static field => HasCollection(field.FieldType));
+
+        static bool HasCollection(TypeReference member) =>
+            member.IsArray
+            || (
+                member.Namespace.StartsWith("System.Collections", StringComparison.Ordinal)
+                && member.PlainName() != "KeyValuePair"
+            )
+            || member.TypeArguments().Any(HasCollection);
     }
 
     private IEnumerable<TypeReference> StoredTypesOf(TypeDefinition grain) =>
         [
             .. StoredFieldsOf(grain).Select(static field => field.FieldType),
-            .. _types.ClassesOf(grain).SelectMany(static one => one.BaseType.TypeArguments()),
-            .. grain.InjectedParameters().Select(static one => one.ParameterType).Where(IsFacet),
+            .. _types.ClassesOf(grain).SelectMany(static owner => owner.BaseType.TypeArguments()),
+            .. grain.InjectedParameters().Select(static parameter => parameter.ParameterType).Where(IsFacet),
         ];
 
-    /// <summary>The fields that GrainClass stores.</summary>
+    /// <summary>Returns the fields that are stored. This must match the runtime's rule in <c>GrainClass</c>.</summary>
     private IEnumerable<FieldDefinition> StoredFieldsOf(TypeDefinition grain) =>
         _types
             .ClassesOf(grain)
-            .SelectMany(static one => one.InstanceFields())
-            .Where(field =>
-                !field.IsNotSerialized && (HasId(field) || !HasJsonIgnore(field)) && !IsInjected(grain, field)
-            );
+            .SelectMany(static owner => owner.InstanceFields())
+            .Where(field => !field.IsNotSerialized && !IsInjected(grain, field));
 
     private bool IsInjected(TypeDefinition grain, FieldDefinition field)
     {
         var type = field.FieldType;
         if (
             type.Resolve() is { } known
-            && _types.AncestorsOf(known).Any(static one => Infrastructure.Contains(one.Name))
+            && _types.AncestorsOf(known).Any(static ancestor => Infrastructure.Contains(ancestor.Name))
         )
             return true;
         var owner = type.ContainsGenericParameter ? field.DeclaringType : grain;
@@ -155,25 +188,26 @@ internal sealed class StoredFieldRules
             && owner
                 .Methods.Where(method => method.IsConstructor && (method.IsPublic || owner != grain))
                 .SelectMany(static constructor => constructor.Parameters)
-                .Any(one => one.ParameterType.FullName == type.FullName);
+                .Any(parameter => parameter.ParameterType.FullName == type.FullName);
     }
 
     private static bool HasId(FieldDefinition field) => AttributesOf(field, "IdAttribute").Any();
 
-    /// <summary>With a condition, the attribute says nothing about what is stored.</summary>
-    private static bool HasJsonIgnore(FieldDefinition field) =>
-        AttributesOf(field, "JsonIgnoreAttribute").Any(static one => !one.HasProperties);
-
-    /// <summary>The attributes of a field, and of the property or parameter that the compiler made it for.</summary>
+    /// <summary>
+    /// Returns the attributes of a field, including those of the property or primary constructor parameter that the
+    /// field backs.
+    /// </summary>
     private static IEnumerable<CustomAttribute> AttributesOf(FieldDefinition field, string name)
     {
         ICustomAttributeProvider[] declarations =
         [
             field,
-            .. field.DeclaringType.Properties.Where(one => field.Name == $"<{one.Name}>k__BackingField"),
-            .. field.DeclaringType.InjectedParameters().Where(one => field.Name == $"<{one.Name}>P"),
+            .. field.DeclaringType.Properties.Where(property => field.Name == $"<{property.Name}>k__BackingField"),
+            .. field.DeclaringType.InjectedParameters().Where(parameter => field.Name == $"<{parameter.Name}>P"),
         ];
-        return declarations.SelectMany(static one => one.CustomAttributes).Where(one => one.AttributeType.Name == name);
+        return declarations
+            .SelectMany(static declaration => declaration.CustomAttributes)
+            .Where(attribute => attribute.AttributeType.Name == name);
     }
 
     private static Violation RefuseAmbiguous(FieldDefinition field) =>

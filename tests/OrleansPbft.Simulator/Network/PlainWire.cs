@@ -144,7 +144,7 @@ internal sealed class PlainWire(ProtocolOptions options) : SimulatedWire
                 if (reason == RejectReason.None)
                     input = Input.Of(read!);
                 return reason;
-            case MessageKind.PrePrepare:
+            case MessageKind.PrePrepare or MessageKind.Draft:
                 return TryVerifyProposal(frame, out input);
             case MessageKind.Batch:
                 return TryVerifyFetchedBatch(frame, out input);
@@ -170,9 +170,10 @@ internal sealed class PlainWire(ProtocolOptions options) : SimulatedWire
         if (reason != RejectReason.None)
             return reason;
         reason = TryVerifyBatch(frame, digest, out var batch);
-        if (reason == RejectReason.None)
-            input = Input.Of(new PrePrepare(view, sequence, batch!, frame.Replica, frame.Envelope));
-        return reason;
+        if (reason != RejectReason.None)
+            return reason;
+        var decoded = new PrePrepare(view, sequence, batch!, frame.Replica, frame.Envelope);
+        return ProposalValidator.Validate(frame.Kind, decoded, Limits, static (in _) => true, out input);
     }
 
     private RejectReason TryVerifyFetchedBatch(in EnvelopeFrame frame, out Input input)

@@ -61,7 +61,7 @@ public sealed class WriteCostTests(ITestOutputHelper output) : IDisposable
                 Signed: 1 + (1.0 / FullBatch),
                 Verified: 1 + (3.0 / FullBatch)
             ),
-            allocated: 9_500
+            allocated: 10_400
         );
 
     /// <summary>64 keys are overwritten eight times, and so are the replies in the sessions' windows.</summary>
@@ -78,7 +78,7 @@ public sealed class WriteCostTests(ITestOutputHelper output) : IDisposable
         // The counts are per replica. Each changed row is hashed in its old and its new form, and is stored a second
         // time in the change set.
         Assert.Equal(
-            (1152, 138_368, 142_593), // rows hashed, their bytes, and bytes stored
+            (1152, 138_368, 142_657), // rows hashed, their bytes, and bytes stored
             (
                 (LtHash.HashedByThisThread.Elements - hashed.Elements) / 4,
                 (LtHash.HashedByThisThread.Bytes - hashed.Bytes) / 4,

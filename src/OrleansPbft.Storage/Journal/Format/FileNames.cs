@@ -11,8 +11,14 @@ internal static class FileNames
     /// <summary>This file describes the process that owns the journal, for error messages.</summary>
     public const string Owner = "owner";
 
-    /// <summary>This file names the application code that executed the journal's requests.</summary>
+    /// <summary>This file names the application code that last ran with the journal.</summary>
     public const string Program = "program";
+
+    /// <summary>
+    /// While this file exists, a restarted replica does not serve, because no quorum could agree on a checkpoint. An
+    /// operator deletes the file to let the replica continue.
+    /// </summary>
+    public const string StatesDiffer = "states-differ";
 
     private const string SegmentSuffix = ".segment";
     private const string UnfinishedSuffix = ".new";

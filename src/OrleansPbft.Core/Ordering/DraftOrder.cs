@@ -1,0 +1,61 @@
+using System.Collections.Immutable;
+
+namespace OrleansPbft.Core;
+
+/// <summary>
+/// Sorts the requests of a draft (a batch that replicas try before ordering), so that a request on which the replicas
+/// disagree delays few other requests.
+/// </summary>
+/// <remarks>All requests after such a request are deferred, because each replica tried them on another state.</remarks>
+internal sealed class DraftOrder
+{
+    private const int MaxClients = 1024;
+
+    private readonly Dictionary<ClientId, long> _lastDeferral = []; // the value of _deferrals at that time
+    private long _deferrals;
+    private RequestId? _undecided;
+
+    /// <summary>
+    /// Puts the requests that need endorsements first. The more recently a client has caused a deferral, the later
+    /// its requests come, so a client that always does so cannot starve a client that did so once. A request that was
+    /// neither accepted nor failed leads the draft, where any 2f + 1 endorsements settle it.
+    /// </summary>
+    public ImmutableArray<Request> Sort(ImmutableArray<Request> requests, EndorsedServices services) =>
+        [
+            .. requests.OrderBy(request =>
+                (
+                    !services.Includes(request),
+                    request.Id != _undecided,
+                    _lastDeferral.GetValueOrDefault(request.Id.Client)
+                )
+            ),
+        ];
+
+    /// <summary>Notes the request, if any, because of which the rest of a batch is deferred.</summary>
+    public void OnEndorsed(Batch batch, EndorsedServices services)
+    {
+        if (batch.Outcome is not { Outcomes: var outcomes, FailsNext: var hasFailed })
+            return;
+        if (outcomes.Length < services.CountTried(batch))
+        {
+            var disputed = batch.Requests[outcomes.Length].Id;
+            Demote(disputed.Client);
+            if (!hasFailed)
+                _undecided = disputed;
+        }
+        else if (outcomes is [.., { IsEmpty: true }])
+        {
+            // The trial has skipped the last requests, usually because earlier requests had used up the batch's room.
+            var (index, largest) = outcomes.Index().MaxBy(static outcome => outcome.Item.Length);
+            if (!largest.IsEmpty)
+                Demote(batch.Requests[index].Id.Client);
+        }
+    }
+
+    private void Demote(ClientId client)
+    {
+        if (_lastDeferral.Count == MaxClients)
+            _lastDeferral.Clear();
+        _lastDeferral[client] = ++_deferrals;
+    }
+}
