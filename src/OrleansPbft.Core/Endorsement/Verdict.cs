@@ -48,8 +48,14 @@ internal sealed record Verdict(int Accepted, bool FailsNext, Endorsement[] Proof
     /// <summary>
     /// Returns true if endorsements that agree on the first <paramref name="accepted"/> requests fail the next request.
     /// </summary>
+    /// <remarks>
+    /// A replica may skip a request because earlier requests took too many steps, and correct replicas may count steps
+    /// differently. That says nothing about the skipped request, which is therefore deferred to the head of a draft.
+    /// </remarks>
     public static bool ProvesFailure(ClusterSize cluster, IReadOnlyCollection<Endorsement> agreeing, int accepted) =>
-        agreeing.Count >= NeededToFail(cluster) && FindAgreeing(cluster, agreeing, accepted + 1) is null;
+        agreeing.Count >= NeededToFail(cluster)
+        && FindAgreeing(cluster, agreeing, accepted + 1) is null
+        && (accepted == 0 || !agreeing.Any(endorsement => endorsement.HasSkipped(accepted)));
 
     /// <summary>2f + 1, which includes f + 1 correct replicas. Unlike quorums, such sets need not intersect.</summary>
     public static int NeededToFail(ClusterSize cluster) => (2 * cluster.MaxFaulty) + 1;

@@ -61,6 +61,9 @@ internal sealed record Endorsement(
         : requests <= Chain.Length ? Chain[requests - 1]
         : null;
 
+    /// <summary>Returns true if the request at an index has an empty outcome, because the trial did not run it.</summary>
+    public bool HasSkipped(int index) => index < Chain.Length && Chain[index] == Extend(After(index)!.Value, []);
+
     public Input AsInput() => Input.Of(this);
 
     public void WriteBody(ref WireWriter writer)

@@ -88,6 +88,21 @@ public sealed class VerdictTests
         }
     }
 
+    [Theory]
+    [InlineData(0, true)]
+    [InlineData(1, false)]
+    public void A_request_that_a_replica_has_skipped_fails_only_at_the_head_of_a_draft(int index, bool fails)
+    {
+        var endorsements = Endorse(index == 0 ? ["a", "x", "-"] : ["ab", "ax", "a"]);
+        var skipping = endorsements[2];
+        var skipped = Endorsement.Extend(skipping.After(index)!.Value, []);
+        endorsements[2] = skipping with { Chain = skipping.Chain.Add(skipped) };
+
+        var verdict = Verdict.Decide(new(4), endorsements, requests: 2)!;
+
+        Assert.Equal((index, fails), (verdict.Accepted, verdict.FailsNext));
+    }
+
     private static Endorsement[] Endorse(string[] words) =>
         [.. words.Select((word, sender) => PeerMessages.Endorsement(Draft, word, sender))];
 }
