@@ -1,3 +1,5 @@
+using System.Net.Sockets;
+
 namespace OrleansPbft.Server;
 
 /// <summary>
@@ -19,6 +21,11 @@ internal sealed class PredecessorCleanup(ILocalSiloDetails local, IMembershipTab
         {
             var read = await table.ReadAllAsync(cancellationToken);
             if (read.Members.FirstOrDefault(row => IsLivePredecessor(row.Item1)) is not var (entry, etag))
+                return;
+
+            // This silo does not listen yet. If the address answers, the row is of a running silo, and this silo will
+            // fail to get its port.
+            if (await PrimaryMonitor.DialAsync(entry.SiloAddress.Endpoint, cancellationToken) == SocketError.Success)
                 return;
 
             // The write fails only if another silo's write has succeeded, so there is no need to wait before the next try.

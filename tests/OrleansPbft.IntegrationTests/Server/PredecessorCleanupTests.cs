@@ -1,4 +1,5 @@
 using System.Net;
+using System.Net.Sockets;
 
 namespace OrleansPbft.Server.Tests;
 
@@ -10,7 +11,9 @@ public sealed class PredecessorCleanupTests : IDisposable
     public async Task Silos_that_restart_together_leave_none_of_their_old_rows_active_and_touch_no_other_row()
     {
         var table = new MembershipFile(Path.Combine(_folder.FullName, "silos.json"), "test");
-        int[] ports = [1, 2];
+        using var running = new TcpListener(IPAddress.Loopback, port: 0);
+        running.Start();
+        int[] ports = [1, 2, ((IPEndPoint)running.LocalEndpoint).Port]; // the last silo is started by mistake
         SiloAddress[] others = [AddressOf(port: 1, generation: 3), AddressOf(port: 9, generation: 1)];
         foreach (var address in ports.Select(static port => AddressOf(port, generation: 1)).Concat(others))
         {
@@ -24,7 +27,7 @@ public sealed class PredecessorCleanupTests : IDisposable
             Assert.True(await table.InsertRow(entry, (await table.ReadAll()).Version.Next()));
         }
 
-        // Each silo asks for its address between reading and writing. So both read one version, and one write fails.
+        // Each silo asks for its address between reading and writing. So all read one version, and one write fails.
         using var haveRead = new Barrier(ports.Length);
         await Task.WhenAll(
             ports.Select(port =>
@@ -37,7 +40,7 @@ public sealed class PredecessorCleanupTests : IDisposable
         );
 
         Assert.Equal(
-            others,
+            others.Append(AddressOf(ports[^1], generation: 1)),
             (await table.ReadAll())
                 .Members.Where(static row => row.Item1.Status == SiloStatus.Active)
                 .Select(static row => row.Item1.SiloAddress)
