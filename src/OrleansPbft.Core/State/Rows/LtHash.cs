@@ -51,17 +51,28 @@ internal sealed class LtHash
     /// <summary>Removes the elements of a subset.</summary>
     public void Remove(LtHash other) => Combine(other._lanes, isRemoval: true);
 
+    private static void Expand(ReadOnlySpan<byte> element, Span<byte> lanes)
+    {
+        if (element.Length <= Blake3Xof.MaxInputBytes)
+        {
+            Blake3Xof.Hash(element, lanes);
+            return;
+        }
+
+        var hasher = _hasher ??= Hasher.New();
+        hasher.Reset();
+        hasher.Update(element);
+        hasher.Finalize(lanes);
+    }
+
     private void Change(byte table, ReadOnlySpan<byte> bytes, bool isRemoval)
     {
         Span<byte> lanes = stackalloc byte[Bytes];
-        var hasher = _hasher ??= Hasher.New();
         var element = ArrayPool<byte>.Shared.Rent(1 + bytes.Length); // one Update hashes a long element twice as fast
         element[0] = table;
         bytes.CopyTo(element.AsSpan(1));
-        hasher.Reset();
-        hasher.Update(element.AsSpan(0, 1 + bytes.Length));
+        Expand(element.AsSpan(0, 1 + bytes.Length), lanes);
         ArrayPool<byte>.Shared.Return(element);
-        hasher.Finalize(lanes);
         Combine(lanes, isRemoval);
         HashedByThisThread = (HashedByThisThread.Elements + 1, HashedByThisThread.Bytes + 1 + bytes.Length);
     }

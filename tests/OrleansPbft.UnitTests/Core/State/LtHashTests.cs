@@ -47,6 +47,23 @@ public sealed class LtHashTests
         Assert.NotEqual(Of("c").Checksum, hash.Checksum);
     }
 
+    [Fact]
+    public void An_element_of_any_length_has_the_output_of_the_Blake3_package()
+    {
+        var (random, expected) = (new Random(1), new byte[LtHash.Bytes]);
+        for (var length = 1; length <= Blake3Xof.MaxInputBytes + 2; length++)
+        {
+            var element = new byte[length];
+            random.NextBytes(element);
+            Blake3.Hasher.Hash(element, expected);
+
+            var hash = new LtHash();
+            hash.Add(element[0], element.AsSpan(1));
+
+            Assert.Equal(expected, hash.Encoded);
+        }
+    }
+
     private static LtHash Of(params string[] elements)
     {
         var hash = new LtHash();
