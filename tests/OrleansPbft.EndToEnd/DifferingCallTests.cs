@@ -28,7 +28,7 @@ public sealed class DifferingCallTests : IDisposable
     public void Dispose() => _builds.Delete(recursive: true);
 
     [Fact]
-    public async Task The_operator_sees_the_difference_members_see_the_call_and_strangers_see_nothing()
+    public async Task The_operator_sees_the_difference_members_see_the_call_and_strangers_see_no_name()
     {
         var program = await SiloBuild.BuildAsync(_builds, "vault", Source, "1.0.0");
         await using var federation = await Federation.CreateAsync(["--service", "Grains"], program: program);
@@ -48,7 +48,8 @@ public sealed class DifferingCallTests : IDisposable
         Assert.DoesNotContain("confidential", forMember.Output, StringComparison.Ordinal);
 
         var forStranger = await federation.StatusAsync();
-        Assert.Empty(forStranger.Replicas[1].Health!.CallProblems);
+        var problem = Assert.Single(forStranger.Replicas[1].Health!.CallProblems);
+        Assert.DoesNotMatch("Vault|confidential", $"{problem}");
 
         // A restart executes the failed call's batch again, which is no new problem.
         await federation.KillAsync(1);

@@ -68,7 +68,7 @@ public sealed record ReplicaHealthDocument
 
     /// <summary>
     /// The newest problem of each <see cref="CallProblemDocument.Kind"/> in the last hour. A restart or a new epoch
-    /// empties the list. Only members of the cluster get its entries.
+    /// empties the list. Only members of the cluster get the names of the calls.
     /// </summary>
     public IReadOnlyList<CallProblemDocument> CallProblems
     {

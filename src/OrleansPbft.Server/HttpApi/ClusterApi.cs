@@ -120,7 +120,16 @@ internal static class ClusterApi
                 Health = health with
                 {
                     Divergence = health.Divergence is { } found ? found with { Names = null } : null,
-                    CallProblems = [],
+                    CallProblems =
+                    [
+                        .. health.CallProblems.Select(static problem =>
+                            problem with
+                            {
+                                Call = "a call whose name only members can see",
+                                Cause = null,
+                            }
+                        ),
+                    ],
                     Peers = [.. health.Peers.Select(static peer => peer with { LinkProblem = null })],
                 },
             };
