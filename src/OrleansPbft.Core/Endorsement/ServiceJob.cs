@@ -1,3 +1,5 @@
+using System.Diagnostics;
+
 namespace OrleansPbft.Core;
 
 /// <summary>
@@ -34,7 +36,10 @@ internal abstract class ServiceJob(ServiceSandbox sandbox)
         {
             // The application can override Message with code that throws, which would end the process here.
             var type = failure.GetType();
-            var hasSafeMessage = type.Assembly == typeof(ServiceJob).Assembly || type == typeof(OutOfMemoryException);
+            var hasSafeMessage =
+                type.Assembly == typeof(ServiceJob).Assembly
+                || type == typeof(OutOfMemoryException)
+                || type == typeof(UnreachableException);
             Abandon(hasSafeMessage ? $"{type.Name}: {failure.Message}" : type.Name);
         }
     }

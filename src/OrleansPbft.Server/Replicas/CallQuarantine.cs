@@ -2,6 +2,7 @@ using System.Collections.Immutable;
 using System.Text.Json;
 using System.Text.Json.Serialization;
 using OrleansPbft.Core;
+using OrleansPbft.Security;
 
 namespace OrleansPbft.Server;
 
@@ -136,7 +137,7 @@ internal sealed class CallQuarantine(TimeProvider time, ILogger<CallQuarantine> 
     private void Save()
     {
         if (_file is var (path, program))
-            File.WriteAllText(path, JsonSerializer.Serialize(new Saved(program.Value, _byMethod)));
+            FileSync.Replace(path, file => JsonSerializer.Serialize(file, new Saved(program.Value, _byMethod)));
     }
 
     /// <summary>Uses the files, and logs the first failure. The replicas work without these files.</summary>
