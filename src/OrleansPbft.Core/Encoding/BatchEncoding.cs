@@ -22,14 +22,19 @@ internal static class BatchEncoding
     /// <summary>The null batch: it has no requests, and executing it does nothing.</summary>
     public static Batch Null { get; } = Encode(new Instant(0), []);
 
-    /// <summary>Encodes and digests a batch.</summary>
-    public static Batch Encode(Instant timestamp, ImmutableArray<Request> requests)
+    /// <summary>The size of a batch's encoding without its outcome.</summary>
+    public static int DraftBytes(ImmutableArray<Request> requests)
     {
         var length = HeaderBytes;
         foreach (var request in requests)
             length += RequestHeaderBytes + request.Envelope.Length;
+        return length;
+    }
 
-        var encoding = new byte[length];
+    /// <summary>Encodes and digests a batch.</summary>
+    public static Batch Encode(Instant timestamp, ImmutableArray<Request> requests)
+    {
+        var encoding = new byte[DraftBytes(requests)];
         var writer = new WireWriter(encoding);
         writer.WriteInt64(timestamp.Microseconds);
         writer.WriteLength(requests.Length);

@@ -55,9 +55,8 @@ internal sealed record RequestOutcome(
     }
 
     /// <summary>Writes the rows, which end an outcome.</summary>
-    public static void WriteRows(ArrayBufferWriter<byte> outcome, IEnumerable<RowChange> changes)
+    public static void WriteRows(ArrayBufferWriter<byte> outcome, RowChange[] rows)
     {
-        RowChange[] rows = [.. changes];
         var (source, places) = Concatenate(Array.ConvertAll(rows, static row => row.Before.Value));
         var encoder = new ValueDelta(source);
         var delta = new ArrayBufferWriter<byte>();

@@ -17,8 +17,8 @@ internal sealed record TriedRequest(ReadOnlyMemory<byte> Outcome, Digest Chain, 
 /// </summary>
 /// <remarks>
 /// A request is skipped if the batch will not admit it, if its client has reached the limit on work, or if the batch
-/// has no room for its outcome. Correct replicas decide that alike. When the batch executes, a skipped request is
-/// refused, answered from its session, or deferred to a later batch.
+/// has no room for its outcome. When the batch executes, a skipped request is refused, answered from its session, or
+/// deferred to a later batch.
 /// </remarks>
 /// <param name="admitted">For each request that is tried, whether the batch will execute it.</param>
 /// <param name="start">The context of the batch's first operation, without client and seed.</param>
@@ -90,7 +90,7 @@ internal sealed class Trial(
     {
         monitor?.OnRequest(request.Id);
         var service = Sandbox.Open(request.Operations[0].Span);
-        var before = service.State.Fork();
+        var header = service.State.Header; // a table never changes its header in place
         var (limit, work) = (request.Operations.Length, 0L);
         while (true)
         {
@@ -113,10 +113,19 @@ internal sealed class Trial(
 
             // Usually the last operation is to blame. If it was not, only the first operation runs again, because
             // each attempt may take all the steps of a request.
-            var isRestored = service.Restore(before.Fork());
-            Invariant.Require(isRestored, "a runner can restore the state that it has just had");
+            Undo(service, header);
             limit = limit == request.Operations.Length ? count - 1 : Math.Min(1, count - 1);
         }
+    }
+
+    /// <summary>Takes back the recorded changes, and resets what the service has derived from them.</summary>
+    private static void Undo(IEndorsedService service, ReadOnlySpan<byte> header)
+    {
+        var table = service.State;
+        foreach (var change in table.Recorder!.CollectChanges())
+            table.Apply(change.Before);
+        table.SetHeader(header);
+        Invariant.Require(service.Restore(table), "a runner can restore the state that it has just had");
     }
 
     /// <summary>
@@ -139,7 +148,7 @@ internal sealed class Trial(
             if (recorder.BytesWritten + _notes.WrittenCount > measureAt)
             {
                 _outcome.ResetWrittenCount();
-                RequestOutcome.WriteRows(_outcome, recorder.Changes);
+                RequestOutcome.WriteRows(_outcome, recorder.CollectChanges());
                 if (_outcome.WrittenCount + _notes.WrittenCount > options.MaxOutcomeBytes / 2)
                     return index;
                 measureAt = 3 * (recorder.BytesWritten + _notes.WrittenCount) / 2;
@@ -213,7 +222,7 @@ internal sealed class Trial(
 
         _outcome.ResetWrittenCount();
         RequestOutcome.Write(_outcome, Sandbox.Runner.End(out var work), table.Header, operations, _notes.WrittenSpan);
-        RequestOutcome.WriteRows(_outcome, table.Recorder!.Changes);
+        RequestOutcome.WriteRows(_outcome, table.Recorder!.CollectChanges());
         return work;
     }
 }

@@ -26,9 +26,7 @@ public sealed class StateTable
     /// <summary>The most bytes a header takes.</summary>
     public const int MaxHeaderBytes = 1024;
 
-    private static readonly ImmutableSortedSet<Row> NoChanges = ImmutableSortedSet.Create(Row.ByKey);
-
-    private ImmutableSortedSet<Row>.Builder _changes = NoChanges.ToBuilder(); // only what differs from _committed
+    private PendingChanges _changes = new(); // only what differs from _committed
     private ImmutableArray<byte> _header = [];
     private TableBuffer? _committed;
     private EmptyRanges _empty = EmptyRanges.None; // runs of removals in _changes that scans can skip
@@ -138,7 +136,7 @@ public sealed class StateTable
         new()
         {
             _committed = _committed,
-            _changes = _changes.ToImmutable().ToBuilder(),
+            _changes = _changes.Fork(),
             _empty = _empty,
             _lease = _lease,
             _header = _header,
@@ -151,7 +149,7 @@ public sealed class StateTable
     internal Row? Get(ReadOnlySpan<byte> key) =>
         Visit(
             key.Length > StateEntry.MaxKeyBytes ? null
-            : _changes.Count > 0 && _changes.TryGetValue(Row.Removal(key), out var change) ? change.Result
+            : _changes.Find(key) is { } change ? change.Result
             : _committed?.Get(key, _lease)
         );
 
@@ -159,10 +157,11 @@ public sealed class StateTable
     internal Row? Apply(Row change)
     {
         var committed = _committed?.Get(change.KeySpan, _lease);
-        var before =
-            _changes.TryGetValue(change, out var earlier) && _changes.Remove(change) ? earlier.Result : committed;
+        var before = _changes.Find(change.KeySpan) is { } earlier ? earlier.Result : committed;
         if (change.IsRemoval ? committed is not null : !change.IsSameAs(committed))
-            _changes.Add(change);
+            _changes.Set(change);
+        else
+            _changes.Remove(change);
         if (before is null && !change.IsRemoval)
         {
             _empty = _empty.SplitAt(change.KeySpan);
@@ -198,7 +197,7 @@ public sealed class StateTable
     /// </summary>
     internal bool TryMoveTo(TableBuffer buffer)
     {
-        if (!Header.SequenceEqual(buffer.Header.AsSpan()) || ChangesTo(buffer).Count > 0)
+        if (!Header.SequenceEqual(buffer.Header.AsSpan()) || !ChangesTo(buffer).IsEmpty)
             return false;
         Rebase(buffer);
         return true;
@@ -208,9 +207,9 @@ public sealed class StateTable
     /// <inheritdoc cref="IRowReader.Get"/>
     internal void CommitTo(TableBuffer buffer)
     {
-        if (_committed != buffer || _changes.Count > 0)
+        if (_committed != buffer || !_changes.IsEmpty)
         {
-            foreach (var change in ChangesTo(buffer))
+            foreach (var change in ChangesTo(buffer).ToArray())
                 buffer.Apply(change);
         }
 
@@ -253,7 +252,7 @@ public sealed class StateTable
         }
     }
 
-    private ImmutableSortedSet<Row>.Builder ChangesTo(TableBuffer buffer)
+    private PendingChanges ChangesTo(TableBuffer buffer)
     {
         if (_committed == buffer)
             return _changes;

@@ -1,5 +1,4 @@
 using System.Collections.Immutable;
-using System.Runtime.InteropServices;
 
 namespace OrleansPbft.Core;
 
@@ -294,10 +293,7 @@ internal sealed class TableBuffer
 
         public int GetHashCode(Slot slot) => GetHashCode(slot.Row.KeySpan);
 
-        // Clients choose the keys, and could provoke hash collisions. .NET's string hash is designed to resist that
-        // attack, so hash the bytes as characters.
-        public int GetHashCode(ReadOnlySpan<byte> key) =>
-            string.GetHashCode(MemoryMarshal.Cast<byte, char>(key)) + (key.Length % 2 == 0 ? 0 : key[^1] + 1);
+        public int GetHashCode(ReadOnlySpan<byte> key) => Row.ByKey.GetHashCode(key);
 
         public Slot Create(ReadOnlySpan<byte> key) => new(Row.Removal(key));
     }

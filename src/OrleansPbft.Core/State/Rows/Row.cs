@@ -1,4 +1,5 @@
 using System.Buffers.Binary;
+using System.Runtime.InteropServices;
 
 namespace OrleansPbft.Core;
 
@@ -33,7 +34,7 @@ internal readonly struct Row
 
     private Row(byte[] encoded) => _bytes = encoded;
 
-    public static IComparer<Row> ByKey { get; } = new KeyComparer();
+    public static KeyComparer ByKey { get; } = new();
 
     public ReadOnlySpan<byte> Encoded => _bytes;
 
@@ -125,8 +126,24 @@ internal readonly struct Row
 
     public bool IsSameAs(Row? other) => other is { } row && Encoded.SequenceEqual(row.Encoded);
 
-    private sealed class KeyComparer : IComparer<Row>
+    internal sealed class KeyComparer
+        : IComparer<Row>,
+            IEqualityComparer<Row>,
+            IAlternateEqualityComparer<ReadOnlySpan<byte>, Row>
     {
         public int Compare(Row left, Row right) => left.KeySpan.SequenceCompareTo(right.KeySpan);
+
+        public bool Equals(Row left, Row right) => Equals(left.KeySpan, right);
+
+        public bool Equals(ReadOnlySpan<byte> key, Row row) => key.SequenceEqual(row.KeySpan);
+
+        public int GetHashCode(Row row) => GetHashCode(row.KeySpan);
+
+        // Clients choose the keys, and could provoke hash collisions. .NET's string hash is designed to resist that
+        // attack, so hash the bytes as characters.
+        public int GetHashCode(ReadOnlySpan<byte> key) =>
+            string.GetHashCode(MemoryMarshal.Cast<byte, char>(key)) + (key.Length % 2 == 0 ? 0 : key[^1] + 1);
+
+        public Row Create(ReadOnlySpan<byte> key) => Removal(key);
     }
 }
