@@ -77,6 +77,6 @@ active proctype endorse() {
         receive(x, chain(z, y));
         replicas++; x = 0; y = 0; z = 0 }
     :: d_step { replicas < N -> replicas++ } /* its endorsement is late, lost or withheld, or the primary leaves it out */
-    :: d_step { replicas == N -> check(); skip }; break
+    :: d_step { replicas == N -> check(); skip } /* leaving the loop would triple the number of states */
     od
 }
