@@ -61,7 +61,7 @@ public sealed class JepsenTests(ITestOutputHelper output)
         [
             .. RegisterLoad.Check(operations),
             .. TransferLoad.Check(operations),
-            .. TransferLoad.CheckAgreement(operations, interruptions),
+            .. TransferLoad.CheckAgreement(operations, interruptions.Concat(nemesis.Quarantines)),
             .. probeChecker.Check(),
         ];
         Dictionary<string, long> occurred = new(

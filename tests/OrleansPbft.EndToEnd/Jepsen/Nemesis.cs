@@ -20,8 +20,12 @@ internal sealed partial class Nemesis(Testbed testbed, History history, Workload
     /// <summary>How often replicas have logged that they repaired their states.</summary>
     public long Repairs { get; private set; }
 
+    /// <summary>The rounds in which a silo refused a grain method, because two kills had hit that method.</summary>
+    public List<(TimeSpan Began, TimeSpan Ended)> Quarantines { get; } = [];
+
     public async Task RunAsync(Round round)
     {
+        var roundBegan = history.Now;
         var epoch = testbed.Newest().Current.Epoch;
         int? liar = round.Liar is { } member ? testbed.ReplicaOf(member) : null;
         foreach (var newcomer in round.Faults.Select(static fault => fault.Newcomer).OfType<int>())
@@ -45,7 +49,7 @@ internal sealed partial class Nemesis(Testbed testbed, History history, Workload
 
         await RecoverAsync();
         await SleepAsync(Rest);
-        await CheckLogsAsync(liar);
+        await CheckLogsAsync(liar, roundBegan);
 
         async Task OverlapAsync(Fault fault)
         {
@@ -302,12 +306,17 @@ internal sealed partial class Nemesis(Testbed testbed, History history, Workload
     }
 
     /// <summary>No replica may diverge, and only the liar may be accused. Both can happen unseen by clients.</summary>
-    private async Task CheckLogsAsync(int? liar)
+    private async Task CheckLogsAsync(int? liar, TimeSpan roundBegan)
     {
         foreach (var node in testbed.Nodes)
         {
+            var faults = Spans.Count(span =>
+                span.Fault.Kind.OccupiesNode() && span.Fault.Targets.Contains(node.Member)
+            );
             foreach (var line in await node.ReadLogAsync())
             {
+                if (faults >= 2 && line.Contains("is in quarantine", StringComparison.Ordinal))
+                    Quarantines.Add((roundBegan, history.Now));
                 Repairs += line.Contains("has repaired its state", StringComparison.Ordinal) ? 1 : 0;
                 var isWronglyAccused =
                     Accusation().Match(line) is { Success: true } match && match.Groups[1].Value != $"{liar}";

@@ -127,7 +127,7 @@ internal sealed class TransferLoad(Federation cluster, History history, TimeSpan
     /// Finds deterministic calls on which the replicas did not agree. That may happen only if a correct replica could
     /// not finish the call.
     /// </summary>
-    /// <param name="interruptions">The periods in which silos were killed or paused.</param>
+    /// <param name="interruptions">The periods in which silos were killed or paused, or had a quarantine.</param>
     public static IEnumerable<string> CheckAgreement(
         Operation[] history,
         IEnumerable<(TimeSpan Began, TimeSpan Ended)> interruptions
