@@ -23,6 +23,7 @@ Func<string> scenario = args[0] switch
     "client-give-up" => ClientScenarios.GiveUp,
     "client-epoch" => ClientScenarios.ChangeEpoch,
     "client-dispose" => ClientScenarios.Dispose,
+    "table-abandon" => TableScenarios.Abandon,
     var unknown => throw new ArgumentException($"There is no scenario '{unknown}'."),
 };
 Unlocked = args.ElementAtOrDefault(3);

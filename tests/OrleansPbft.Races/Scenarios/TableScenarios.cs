@@ -1,0 +1,61 @@
+using System.Buffers;
+using OrleansPbft.Core;
+
+namespace OrleansPbft.Races;
+
+/// <summary>A <see cref="TableBuffer"/> between the replica's thread and a <see cref="ServiceJob"/>.</summary>
+internal static class TableScenarios
+{
+    private const byte OldValue = 1;
+    private const byte NewValue = 2;
+
+    /// <summary>
+    /// A job reads a table through its lease, while the replica abandons the job and then changes the table. The job
+    /// must never see the change, and must have no result if it was refused a row.
+    /// </summary>
+    public static string Abandon()
+    {
+        List<byte> seen = [];
+        var service = new EndorsedStateMachine(new Reader(seen), () => new Reader(seen));
+        var buffer = new StateBuffer(StateSnapshot.Empty(["", service.Name], new MemoryStateStorage()));
+        var sandbox = new ServiceSandbox(new() { Cluster = new(4) }, [service], buffer, static (_, _) => { });
+        var job = new ReadJob(sandbox, new(client: default, number: 1, [new byte[1]], envelope: default));
+        var table = buffer.Tables[1];
+        table.Apply(RowWith(OldValue));
+
+        Start(() => job.Run(monitor: null));
+        job.Abandon("The call hangs.");
+        table.Apply(RowWith(NewValue));
+        JoinAll();
+
+        Assert(!seen.Contains(NewValue), "An abandoned job has read a later change.");
+        Assert(job.Results is null || seen.Count == 2, "A job has a result, although it could not read its rows.");
+        return $"{seen.Count} rows read";
+    }
+
+    private static Row RowWith(byte value) => new("key"u8, version: 0, new[] { value });
+
+    /// <summary>A service whose query reads the only row twice: by its key, and in a scan.</summary>
+    private sealed class Reader(List<byte> seen) : IStateMachine
+    {
+        public string Name => "Reader";
+
+        public StateTable State { get; private set; } = new();
+
+        public void Apply(ReadOnlySpan<byte> operation, in OperationContext context, IBufferWriter<byte> result) =>
+            throw new NotSupportedException();
+
+        public void Query(ReadOnlySpan<byte> operation, IBufferWriter<byte> result)
+        {
+            seen.Add(State.Find("key"u8)!.Value[0]);
+            foreach (var entry in State.Entries)
+                seen.Add(entry.Value[0]);
+        }
+
+        public bool Restore(StateTable state)
+        {
+            State = state;
+            return true;
+        }
+    }
+}
