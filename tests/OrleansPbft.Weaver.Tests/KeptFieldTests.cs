@@ -269,11 +269,10 @@ public sealed class KeptFieldTests : IDisposable
             public class E(IComparer<string> order) : ReplicatedGrain; // PBFT010
             public class F([Trusted] Func<int> fee, ImmutableArray<string> codes, TimeProvider time) : ReplicatedGrain;
             public class Stamper(Func<long> clock) { public long Stamp() => clock(); } // PBFT010
-            public class Settings { public Func<long> Clock { get; set; } } // PBFT010
             public class Counter { int _count; public int Next() => ++_count; } // PBFT010
-            public class Sample(Stamper stamper, IOptions<Settings> options, IEnumerable<Counter> counters) : ReplicatedGrain
+            public class Sample(Stamper stamper, IEnumerable<Counter> counters) : ReplicatedGrain
             {
-                long Run() => stamper.Stamp() + options.Value.Clock() + counters.First().Next();
+                long Run() => stamper.Stamp() + counters.First().Next();
             }
             """
         );

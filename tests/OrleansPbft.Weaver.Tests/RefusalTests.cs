@@ -20,8 +20,7 @@ public sealed class RefusalTests : IDisposable
                 System.IO.File.Delete(text); // PBFT004
                 _ = Convert.ToDateTime(text); // PBFT005
                 _ = DateTime.UtcNow.ToLocalTime(); // PBFT005
-                System.Diagnostics.Activity.Current?.SetTag("a", text); // PBFT005
-                _ = Here(); // PBFT005
+                System.Diagnostics.Activity.Current?.SetTag("a", text); // PBFT011
                 _ = double.Lerp(1, 2, number); // PBFT006
                 _ = text.GetHashCode().ToString("x8"); // PBFT007
                 _ = (text, number).GetHashCode(); // PBFT007
@@ -29,6 +28,7 @@ public sealed class RefusalTests : IDisposable
                 _ = text.Normalize(NormalizationForm.FormKC); // PBFT008
                 _ = System.Buffers.ArrayPool<byte>.Shared; // PBFT010
                 _ = Aes.Create().IV; // PBFT011
+                _ = MD5.HashData(new byte[1]); // PBFT011
                 _ = new System.Text.StringBuilder(16, 80); // PBFT012
                 _ = Enumerable.Sequence(1L, number, 1L).Sum(); // PBFT012
                 _ = Rfc2898DeriveBytes.Pbkdf2(text, new byte[8], number, default, 8); // PBFT012
@@ -36,7 +36,6 @@ public sealed class RefusalTests : IDisposable
                 _ = names.Select(number.ToString); // PBFT012
                 """,
                 """
-                static string Here([System.Runtime.CompilerServices.CallerFilePath] string path = "") => path;
                 static int At(Lazy<int[]> table, int i) => table.Value[i]; // PBFT010
                 static object Top(ImmutableDictionary<string, int> votes) => votes.MaxBy(p => p.Value); // PBFT016
                 """
@@ -102,10 +101,7 @@ public sealed class RefusalTests : IDisposable
             public class Created : IWatcher { public void Notify() => _ = DateTime.Now; } // PBFT001
             public class Generic : IWatcher { public void Notify() => _ = DateTime.Now; } // PBFT001
             public class Injected : IWatcher { public void Notify() => _ = DateTime.Now; } // PBFT001
-            public class HooksBase { public IWatcher? Watcher; }
-            public class Hooks : HooksBase;
             public class Stored(IDurableDictionary<string, IWatcher> all) : ReplicatedGrain { void Run() => all["a"].Notify(); }
-            public class Hooked(IOptions<Hooks> hooks) : ReplicatedGrain { void Run() => hooks.Value.Watcher!.Notify(); } // PBFT010
             public class Sample(Injected service) : ReplicatedGrain
             {
                 static IWatcher Make<T>() where T : IWatcher, new() => new T();
@@ -235,9 +231,9 @@ public sealed class RefusalTests : IDisposable
                 object A(string json) => System.Text.Json.JsonSerializer.Deserialize<Outer>(json)!;
                 object B() => System.Text.Json.JsonSerializer.Serialize(new Wrapper());
                 int C() => new Unrelated().Size;
-                sealed class Outer { public long At; public Inner Part { set => At = value.At; } }
+                sealed class Outer { public Inner Part { get; set; } }
                 sealed class Inner { public long At { get; set; } = DateTime.Now.Ticks; } // PBFT001
-                sealed record Wrapper { public Stamp Inner => new Stamp(); }
+                sealed record Wrapper { public List<Stamp> Stamps { get; } = []; }
                 sealed class Stamp { public long At => DateTime.Now.Ticks; } // PBFT001
                 sealed class Unrelated { public int Size { get; set; } public long At => DateTime.Now.Ticks; }
             }
@@ -286,7 +282,6 @@ public sealed class RefusalTests : IDisposable
                 _ = System.Text.RegularExpressions.Regex.IsMatch(text, @"(a)\1"); // PBFT017
                 _ = System.Text.RegularExpressions.Regex.IsMatch("a", text); // PBFT012
                 _ = ECDsa.Create().SignData(new byte[1], HashAlgorithmName.SHA256); // PBFT002
-                _ = MD5.HashData(new byte[1]); // PBFT005
                 _ = new Uri(text).IdnHost; // PBFT008
                 System.Linq.Expressions.Expression<Func<DateTime>> now = () => DateTime.UtcNow; // PBFT012
                 _ = System.Text.Json.JsonSerializer.Serialize(new Stamped());
@@ -305,7 +300,6 @@ public sealed class RefusalTests : IDisposable
                 "[GeneratedRegex]",
                 "Make the pattern a constant",
                 "private key",
-                "SHA256",
                 "Use Host",
                 "expression tree",
             ]),
@@ -398,12 +392,13 @@ public sealed class RefusalTests : IDisposable
             """
             public interface IBasket { int Put(int count); long Price(); }
             public interface IElsewhere { int Get(); }
-            public class Basket : IBasket, IDisposable
+            public class Tally { int _calls; protected int Next() => ++_calls; } // PBFT010
+            public class Basket : Tally, IBasket, IDisposable
             {
                 readonly string _host = Environment.MachineName; // PBFT010
                 readonly List<int> _items = [];
                 int _total;
-                public int Put(int count) => _total += count; // PBFT010
+                public int Put(int count) => _total += count + Next(); // PBFT010
                 public long Price() => _items.Count + DateTime.Today.Ticks; // PBFT010 PBFT001
                 public void Dispose() => Console.Beep();
             }

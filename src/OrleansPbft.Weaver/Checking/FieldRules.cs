@@ -5,13 +5,12 @@ namespace OrleansPbft.Weaver;
 
 /// <summary>
 /// Finds static fields and fields of injected services that can carry data from one grain call to the next. Such data
-/// lives in one process and not in the replicated state, so it can differ between replicas.
+/// lives in one process and not in the replicated state, so a restart loses the data, even if all replicas agree.
 /// </summary>
 internal sealed class FieldRules(TypeHierarchy types)
 {
     private readonly FieldChanges _changes = new(types);
     private readonly Dictionary<FieldDefinition, Violation?> _statics = [];
-    private readonly HashSet<TypeDefinition> _injected = []; // services and options, with all that they hold
 
     /// <summary>The classes of the injected services, each with a grain that needs it.</summary>
     public Dictionary<TypeDefinition, TypeDefinition> Services { get; } = [];
@@ -21,16 +20,17 @@ internal sealed class FieldRules(TypeHierarchy types)
     /// </summary>
     public void AddServicesOf(TypeDefinition consumer, TypeDefinition grain)
     {
-        var parameters = consumer.InjectedParameters().Select(static parameter => parameter.ParameterType).ToList();
-        _injected.UnionWith(types.HeldBy(parameters.Where(static type => !StoredFieldRules.IsFacet(type))));
-        foreach (var service in parameters.Select(ServiceOf).SelectMany(ImplementationsOf))
+        var injected = consumer.InjectedParameters().Select(static parameter => ServiceOf(parameter.ParameterType));
+        foreach (var service in injected.SelectMany(ImplementationsOf))
         {
             if (Services.TryAdd(service, grain))
                 AddServicesOf(service, grain);
         }
     }
 
-    public bool IsInjected(TypeDefinition type) => Services.ContainsKey(type) || _injected.Contains(type);
+    /// <summary>True for the class of an injected service, and for its base classes and interfaces.</summary>
+    public bool IsPartOfService(TypeDefinition type) =>
+        Services.Keys.Any(service => types.AncestorsOf(service).Contains(type));
 
     public bool IsService(TypeReference type) => type.Resolve() is { } definition && Services.ContainsKey(definition);
 
@@ -47,7 +47,7 @@ internal sealed class FieldRules(TypeHierarchy types)
                 && type.Name != nameof(TimeProvider)
                 && AllowList.IsKnown(ListedMembers.TypeOf(type))
             );
-        var isUnchecked = (HoldsCode(type) && !StoredFieldRules.IsFacet(type)) || (isUsable && !IsImmutable(type, []));
+        var isUnchecked = HoldsDelegate(type) || (isUsable && !IsImmutable(type, []));
         return isUnchecked && !parameter.IsMarkedTrusted()
             ? new(
                 Rules.ProcessState,
@@ -68,9 +68,7 @@ internal sealed class FieldRules(TypeHierarchy types)
         if (field.IsStatic && !_statics.ContainsKey(field))
             _statics[field] = CheckStatic(field);
         return field.IsStatic ? _statics[field]
-            : HoldsCode(field.FieldType) && types.DescendantsOf(field.DeclaringType).Any(_injected.Contains)
-                ? RefuseCode(field)
-            : Services.ContainsKey(field.DeclaringType) ? CheckService(access, field)
+            : IsPartOfService(field.DeclaringType) ? CheckService(access, field)
             : null;
     }
 
@@ -144,6 +142,12 @@ internal sealed class FieldRules(TypeHierarchy types)
 
     private static Violation? CheckService(Instruction access, FieldDefinition field)
     {
+        if (HoldsDelegate(field.FieldType))
+            return new(
+                Rules.ProcessState,
+                $"'{Rules.NameOf(field)}' of an injected service holds code that the build may neither check nor count. "
+                    + $"Use a method or an interface of your own, or mark {field.DeclaringType.PlainName()} [Trusted]."
+            );
         var isAssigned = access.OpCode == OpCodes.Stfld && !field.IsInitOnly;
         var isMutableData =
             field.FieldType.IsArray
@@ -160,22 +164,8 @@ internal sealed class FieldRules(TypeHierarchy types)
             : null;
     }
 
-    private static Violation RefuseCode(FieldDefinition field) =>
-        new(
-            Rules.ProcessState,
-            $"'{Rules.NameOf(field)}' of an injected object holds code that the build cannot see, so it may differ between replicas. "
-                + $"Use a method or an interface of your own, or mark {field.DeclaringType.PlainName()} [Trusted]."
-        );
-
-    private bool HoldsCode(TypeReference type) =>
-        type.Parts()
-            .Any(part =>
-                (part.Resolve() is { } known && (known.IsDelegate() || (known.IsInterface && types.IsObserver(known))))
-                || (
-                    part.Namespace == "System.Collections.Generic"
-                    && part.PlainName().EndsWith("Comparer", StringComparison.Ordinal)
-                )
-            );
+    private static bool HoldsDelegate(TypeReference type) =>
+        type.Parts().Any(static part => part.Resolve()?.IsDelegate() == true);
 
     /// <summary>
     /// Unwraps <c>IEnumerable&lt;T&gt;</c>, for which dependency injection supplies all services of type T.

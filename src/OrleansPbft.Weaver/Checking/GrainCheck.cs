@@ -177,7 +177,7 @@ internal sealed class GrainCheck(
         // observer itself, AddInstance adds its methods.
         if (isDispatched && !called.IsStatic && _userCalls.IsObserverCall(called))
             targets = targets.Where(target =>
-                target.DeclaringType.IsInterface || types.DescendantsOf(target.DeclaringType).Any(_fields.IsInjected)
+                target.DeclaringType.IsInterface || _fields.IsPartOfService(target.DeclaringType)
             );
         foreach (var target in targets)
             Follow(user, target, origin);

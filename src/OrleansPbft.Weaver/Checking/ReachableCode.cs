@@ -12,7 +12,6 @@ internal sealed class ReachableCode(TypeHierarchy types)
     private readonly Queue<MethodDefinition> _pending = [];
     private readonly HashSet<TypeDefinition> _instantiated = [];
     private readonly HashSet<TypeDefinition> _deserialized = [];
-    private readonly HashSet<TypeDefinition> _serialized = [];
 
     public IReadOnlyDictionary<MethodDefinition, Origin> Methods => _methods;
 
@@ -109,23 +108,8 @@ internal sealed class ReachableCode(TypeHierarchy types)
             ? member.DeclaringType.Methods.FirstOrDefault(static method => method.IsStaticConstructor())
             : null;
 
-    /// <summary>
-    /// Adds the members that System.Text.Json calls on a type, and on the declared types of its fields and properties.
-    /// </summary>
-    public void AddJsonType(TypeReference data, Origin origin)
-    {
-        foreach (var type in types.HeldBy([data]).SelectMany(types.ClassesOf).Where(_serialized.Add))
-        {
-            foreach (var method in type.Methods.Where(IsCalledBySerializer))
-                Add(method, origin);
-            var fields = type.InstanceFields().Select(static field => field.FieldType);
-            var properties = type
-                .Properties.Where(static property => property.HasThis)
-                .Select(static property => property.PropertyType);
-            foreach (var member in fields.Concat(properties).Concat(type.BaseType.TypeArguments()))
-                AddJsonType(member, origin);
-        }
-    }
+    /// <summary>Adds the members that System.Text.Json calls on a type, and on the types of its fields.</summary>
+    public void AddJsonType(TypeReference data, Origin origin) => AddReflected(data, IsCalledBySerializer, origin);
 
     /// <summary>
     /// True for a constructor that the deserializer may run to get defaults for members that its input lacks. Each

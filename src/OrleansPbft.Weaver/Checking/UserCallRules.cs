@@ -21,12 +21,6 @@ internal sealed class UserCallRules(TypeHierarchy types)
     public Violation? Check(MethodDefinition user, MethodDefinition called)
     {
         var type = called.DeclaringType;
-        if (called.Parameters.Any(static parameter => parameter.Has("CallerFilePathAttribute")))
-            return Rules.Refuse(
-                Rules.Machine,
-                called,
-                "[CallerFilePath] is a folder of the machine that builds. Remove it."
-            );
         if (type.IsDelegate() || IsGrainCall(called) || IsObserverCall(called))
             return null;
         if (types.Inherits(type, "Orleans.Runtime.IAddressable") && type.IsInterface)
