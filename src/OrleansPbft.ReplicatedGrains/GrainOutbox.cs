@@ -202,7 +202,8 @@ public sealed class GrainOutbox
                 members,
                 needed,
                 [],
-                timeout is { } time ? transaction.Timestamp.Plus(time).Microseconds : null
+                timeout is { } time ? transaction.Timestamp.Plus(time).Microseconds : null,
+                transaction.Origin
             )
         );
         transaction.Ordered.HasChangedOutbox = true;

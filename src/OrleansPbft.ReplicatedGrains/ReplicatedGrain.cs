@@ -154,7 +154,9 @@ public abstract class ReplicatedGrain : IGrainBase
                 $"{GetType().Name} registers a reminder, so it must implement {nameof(IRemindable)}."
             );
         var reminder = Reminder.Create(Activation.Path, reminderName, Transaction.Timestamp, dueTime, period);
-        Transaction.ChangeReminders(Key.Length + reminderName.Length).Set(reminder);
+        Transaction
+            .ChangeReminders(Key.Length + reminderName.Length)
+            .Set(reminder with { Origin = Transaction.Origin });
         return Task.FromResult<IGrainReminder>(new ReminderHandle(reminderName));
     }
 

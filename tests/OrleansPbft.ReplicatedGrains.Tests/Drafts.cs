@@ -5,10 +5,10 @@ namespace OrleansPbft.ReplicatedGrains.Tests;
 /// <summary>Turns drafts into batches as a primary does, but without messages and signatures.</summary>
 internal static class Drafts
 {
-    public static EndorsedTrial Try(ReplicatedState state, Batch draft, ReplicaId replica)
+    public static EndorsedTrial Try(ReplicatedState state, Batch draft, ReplicaId replica, ICallMonitor? monitor = null)
     {
         var trial = state.TryCreateTrial(draft)!;
-        trial.Run(monitor: null);
+        trial.Run(monitor);
         return EndorsedTrial.Of(trial, replica);
     }
 

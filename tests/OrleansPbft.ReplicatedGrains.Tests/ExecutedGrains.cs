@@ -42,6 +42,9 @@ internal sealed class ExecutedGrains
     /// <summary>The size of the outcomes in the last batch.</summary>
     public int OutcomeBytes { get; private set; }
 
+    /// <summary>Is told of the calls that the replicas try; null for none.</summary>
+    public ICallMonitor? Monitor { get; set; }
+
     /// <summary>Makes a call of the grain with the key "a".</summary>
     public static GrainCall CallOf<TGrain>(string method, params object[] arguments) =>
         new(
@@ -78,7 +81,7 @@ internal sealed class ExecutedGrains
     public ImmutableArray<OperationResult>[] Execute(params ImmutableArray<Core.Request> requests)
     {
         var draft = BatchEncoding.Encode(Now, requests);
-        EndorsedTrial[] trials = [.. _states.Select((state, index) => Drafts.Try(state, draft, new(index)))];
+        EndorsedTrial[] trials = [.. _states.Select((state, index) => Drafts.Try(state, draft, new(index), Monitor))];
         var batch = Drafts.Decide(trials);
         OutcomeBytes = batch.Outcome!.Outcomes.Sum(static outcome => outcome.Length);
         Assert.InRange(OutcomeBytes, 0, _states[0].Options.MaxOutcomeBytes);

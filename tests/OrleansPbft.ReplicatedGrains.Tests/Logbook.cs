@@ -19,6 +19,9 @@ public interface ILogbook : IReplicatedGrain, IGrainWithStringKey
     /// </summary>
     Task NoteLater(string kind, string line);
 
+    /// <summary>Sends a line to a logbook in a one-way call.</summary>
+    Task Send(string logbook, string line);
+
     /// <summary>Subscribes to the items of a logbook.</summary>
     Task Follow(string logbook);
 
@@ -79,6 +82,8 @@ public sealed class Logbook(Func<long> machineClock) : ReplicatedGrain, ILogbook
             _ => StreamOf(Key).OnNextAsync(line),
         };
 
+    public Task Send(string logbook, string line) => GrainFactory.GetGrain<ILogbook>(logbook).NoteOneWay(line);
+
     public Task Follow(string logbook) => StreamOf(logbook).SubscribeAsync(OnItem, OnError);
 
     public async Task CancelReminder(string line) => await UnregisterReminder((await GetReminder(line))!);
@@ -109,7 +114,9 @@ public sealed class Logbook(Func<long> machineClock) : ReplicatedGrain, ILogbook
 
     public Task<long> ReadClock() => Task.FromResult(machineClock());
 
-    public Task ReceiveReminder(string reminderName, TickStatus status) => Note(reminderName);
+    /// <summary>A reminder such as "then call" schedules work of that kind. Any other reminder adds its name.</summary>
+    public Task ReceiveReminder(string reminderName, TickStatus status) =>
+        reminderName.Split(' ') is ["then", var kind] ? NoteLater(kind, kind) : Note(reminderName);
 
     private IAsyncStream<string> StreamOf(string logbook) =>
         this.GetStreamProvider("any").GetStream<string>("logbooks", logbook);

@@ -101,7 +101,7 @@ public sealed class NotAgreedTests : LogbookRig
         Grains.RunScheduled();
         Grains.Now = Grains.Now.Plus(TimeSpan.FromSeconds(10));
         for (var i = 0; i < 20; i++)
-            Schedule("a", "call");
+            Grains.Call(CallOf("a", nameof(ILogbook.NoteLater), "call", "call"), new(3));
 
         for (var i = 0; i < 6; i++)
             Grains.Submit(new(2), Poll);
@@ -111,11 +111,11 @@ public sealed class NotAgreedTests : LogbookRig
     }
 
     [Fact]
-    public void Sound_work_waits_few_polls_behind_many_items_that_differ_and_reports_name_those_items()
+    public void A_call_waits_few_polls_behind_many_differing_calls_of_its_sender_and_reports_name_those_calls()
     {
         for (var i = 0; i < 200; i++)
-            Schedule("fickle", "call");
-        Schedule("a", "call");
+            Call("sender", nameof(ILogbook.Send), "fickle", "call");
+        Grains.Call(CallOf("sender", nameof(ILogbook.Send), "a", "call"), new(3));
 
         for (var i = 0; i < 12; i++)
             Grains.Submit(new(2), Poll);

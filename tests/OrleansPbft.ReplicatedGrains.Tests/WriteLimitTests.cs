@@ -116,7 +116,7 @@ public sealed class WriteLimitTests : LogbookRig
 
         Call("a", nameof(ILogbook.NoteLater), "item", new string('x', 16_000));
 
-        Assert.InRange(Grains.OutcomeBytes, 32_000, 33_000); // for the log, and for all deliveries
+        Assert.InRange(Grains.OutcomeBytes, 32_000, 34_000); // for the log, and for all deliveries
     }
 
     [Fact]

@@ -20,7 +20,7 @@ internal interface ICallMonitor
 /// request, so that a caller cannot reach the same code under ever new names.
 /// </param>
 /// <param name="Key">The key of the grain.</param>
-/// <param name="Caller">The client that has caused the call; zero if there is none, as for a reminder.</param>
+/// <param name="Caller">The client that has caused the call; zero if that client is unknown.</param>
 internal readonly record struct CallName(string Method, string Key, ClientId Caller);
 
 /// <summary>Ends the code of an abandoned <see cref="ServiceJob"/>. Services must let this exception pass.</summary>

@@ -34,6 +34,7 @@ internal sealed class GrainTransaction : GrainFactoryBase, IDisposable
     private readonly int _thread = Environment.CurrentManagedThreadId;
     private IServiceScope? _scope;
     private Func<ClientInfo?>? _findCaller;
+    private ScheduledWork? _work;
     private bool _isOver;
 
     /// <summary>Begins a transaction on this thread.</summary>
@@ -71,6 +72,12 @@ internal sealed class GrainTransaction : GrainFactoryBase, IDisposable
 
     /// <summary>The client that signed the call; null if there is none, as in a reminder.</summary>
     public ClientId? Caller { get; private set; }
+
+    /// <summary>
+    /// The id of the client that has caused the work, directly or through other scheduled work; null if an import names
+    /// none. The origin counts for taking turns and for the quarantine. It gives no rights.
+    /// </summary>
+    public string? Origin => _work is null ? Caller?.ToString() : _work.Origin;
 
     /// <summary>
     /// The user on whose behalf the client calls, with only the roles that the client may grant; null if the client
@@ -167,7 +174,13 @@ internal sealed class GrainTransaction : GrainFactoryBase, IDisposable
 
     /// <inheritdoc cref="ICallMonitor.OnCall"/>
     public void Announce(GrainPath grain, string method) =>
-        Monitor?.OnCall(new($"{grain.Name}.{method}", grain.Key, Caller ?? default));
+        Monitor?.OnCall(
+            new(
+                $"{grain.Name}.{method}",
+                grain.Key,
+                ClientId.TryParse(_work?.Origin, out var origin) ? origin : Caller ?? default
+            )
+        );
 
     /// <summary>Runs the top-level call of the transaction, and returns its result as JSON.</summary>
     /// <param name="sender">The grain that sent a one-way call; null for a call from a client.</param>
@@ -191,6 +204,7 @@ internal sealed class GrainTransaction : GrainFactoryBase, IDisposable
     public ReadOnlyMemory<byte> Run(ScheduledWork work)
     {
         Invariant.Require(Caller is null, "scheduled work does not get the rights of the client that polls for it");
+        _work = work;
         var sender = work is QueuedWork { Sender: { } name } ? GrainPath.Parse(name) : null;
         if (work is OneWayCall call)
         {
@@ -219,16 +233,7 @@ internal sealed class GrainTransaction : GrainFactoryBase, IDisposable
             }
         }
 
-        // A reminder's name is data, and does not select the method that runs.
-        Announce(
-            path,
-            work switch
-            {
-                Reminder => nameof(IRemindable.ReceiveReminder),
-                StreamItem => nameof(IAsyncObserver<>.OnNextAsync),
-                _ => work.Name,
-            }
-        );
+        Announce(path, work.Method);
         _calls.Run(
             new CallbackInvocation(
                 grain,
@@ -432,6 +437,9 @@ internal sealed class GrainTransaction : GrainFactoryBase, IDisposable
                 StoredCaller,
                 arguments
             )
+            {
+                Origin = Origin,
+            }
         );
         return Task.FromResult<object?>(null);
     }

@@ -1,5 +1,6 @@
 using System.Buffers;
 using System.Collections.Immutable;
+using System.Runtime.InteropServices;
 using System.Text;
 using System.Text.Json;
 using OrleansPbft.Client;
@@ -46,7 +47,7 @@ internal sealed class ReplicatedGrainService(GrainClasses classes, ReminderClock
     private const int MaxRecordedOperations = 256;
     private const int MaxRecordedInBatch = 16;
     private const int MaxChangedTopics = 100_000;
-    private const int MaxPostponedBytes = 1 << 20; // that one failed poll reads and writes
+    private const int MaxPostponedBytes = 1 << 20; // of the arguments that one failed poll moves
 
     private static readonly byte[] EncodedRemind = GrainCall.Remind.Encode();
 
@@ -259,11 +260,9 @@ internal sealed class ReplicatedGrainService(GrainClasses classes, ReminderClock
     {
         if (!IsPoll(operation))
             return;
-        if (TakeBlamedWork(context.Timestamp) is { } work)
+        if (Blame(context.Timestamp) is { } work)
         {
-            new Reminders(Values).Add(work.Postponed(context.Timestamp));
-            if (work.Postponements == 0)
-                PostponeSimilar(work, context.Timestamp);
+            Postpone(work, context.Timestamp);
             _lastPostponed = $"{work.Path}.{work.Name}";
             ReportFailed(
                 work,
@@ -279,8 +278,9 @@ internal sealed class ReplicatedGrainService(GrainClasses classes, ReminderClock
     {
         if (!IsPoll(operation))
             return;
-        if (TakeBlamedWork(context.Timestamp) is { } work)
-            Fail(work, context.Timestamp, new($"{work.Path}.{work.Name} writes too much. {reason}"));
+        var now = context.Timestamp;
+        if (Blame(now) is { } work)
+            Fail(Dequeue(work, now), now, new($"{work.Path}.{work.Name} writes too much. {reason}"));
         _notes = OperationNotes.OfFailedPoll;
     }
 
@@ -554,19 +554,24 @@ internal sealed class ReplicatedGrainService(GrainClasses classes, ReminderClock
         var scheduled = new Reminders(Values);
         var poll = scheduled.Poll;
         var suspect = scheduled.FindSuspect(operation.Context.Timestamp, HasOrphans);
+        var isSuspectLane = suspect is not null && scheduled.Lanes.IsSuspect(Lane.Of(suspect));
         if (suspect is not null)
+        {
+            scheduled.Lanes.EndTurn(Lane.Of(suspect), operation.Context.Timestamp);
             RunScheduled(operation, scheduled, suspect);
+        }
+
         operation.ScheduledRuns = suspect is null ? RunRegularWork(operation, scheduled, poll.Limit) : 1;
-        if (suspect?.Postponements > 0)
-            scheduled.Poll = poll with { HasRetried = true };
+        if (isSuspectLane)
+            scheduled.Poll = poll with { WasSuspect = true };
         else if (operation.ScheduledRuns > 0)
-            scheduled.Poll = new(Math.Min(2 * poll.Limit, PollState.MaxLimit), HasRetried: false);
+            scheduled.Poll = new(Math.Min(2 * poll.Limit, PollState.MaxLimit), WasSuspect: false);
         var next = HasOrphans ? 0 : scheduled.FirstDue;
         Meter.ChargeAccesses();
         return new(next);
     }
 
-    /// <summary>Runs up to <paramref name="limit"/> items that were not postponed, and returns their number.</summary>
+    /// <summary>Runs up to <paramref name="limit"/> items that are not suspect, and returns their number.</summary>
     private int RunRegularWork(GrainOperation operation, Reminders scheduled, int limit)
     {
         var now = operation.Context.Timestamp;
@@ -577,11 +582,13 @@ internal sealed class ReplicatedGrainService(GrainClasses classes, ReminderClock
             operation.HasChangedOutbox = true;
         }
 
-        for (; HasRoom(limit) && scheduled.FindDue(now) is { } work; done++)
+        for (var items = 0; HasRoom(limit) && scheduled.FindDue(now) is { } work; items++, done++)
         {
             var savepoint = Values.Save();
             try
             {
+                if (items % WorkLanes.ItemsPerTurn == 0) // includes the first item, so that every poll ends a turn
+                    scheduled.Lanes.EndTurn(Lane.Of(work), now);
                 RunScheduled(operation, scheduled, work);
             }
             // The request has run out of steps. The work stays due, and runs first in the next poll, with a full
@@ -608,7 +615,7 @@ internal sealed class ReplicatedGrainService(GrainClasses classes, ReminderClock
     /// </summary>
     private void RunScheduled(GrainOperation operation, Reminders scheduled, ScheduledWork work)
     {
-        work = Dequeue(work);
+        work = Dequeue(work, operation.Context.Timestamp);
         operation.HasChangedOutbox |= work is OutboxCallback { Status: OutboxStatus.Expired };
         var (savepoint, now) = (Values.Save(), operation.Context.Timestamp);
         if ((work as Reminder)?.AfterSuccess(now) is { } next)
@@ -629,10 +636,10 @@ internal sealed class ReplicatedGrainService(GrainClasses classes, ReminderClock
     }
 
     /// <summary>
-    /// After a poll has failed as a whole, dequeues the work that the poll ran alone. If the poll may have run several
+    /// After a poll has failed as a whole, returns the work that the poll ran alone. If the poll may have run several
     /// items, returns null, and makes the next poll run only one.
     /// </summary>
-    private ScheduledWork? TakeBlamedWork(Instant now)
+    private ScheduledWork? Blame(Instant now)
     {
         var scheduled = new Reminders(Values);
         if (scheduled.FindSuspect(now, HasOrphans) is not { } work)
@@ -641,56 +648,54 @@ internal sealed class ReplicatedGrainService(GrainClasses classes, ReminderClock
             return null;
         }
 
-        scheduled.Poll = scheduled.Poll with { HasRetried = work.Postponements > 0 };
-        return Dequeue(work);
+        scheduled.Poll = scheduled.Poll with { WasSuspect = scheduled.Lanes.IsSuspect(Lane.Of(work)) };
+        scheduled.Lanes.EndTurn(Lane.Of(work), now);
+        return work;
     }
 
-    /// <summary>
-    /// When items keep failing, also postpones the next items for the same method from the same sender, without trying
-    /// them. Their number doubles with each failure.
-    /// </summary>
+    /// <summary>Postpones work on which the replicas did not agree, and puts its lane on probation.</summary>
     /// <remarks>
-    /// A failure takes a whole poll. Otherwise work would wait a hundred times as long behind a thousand items that
-    /// differ as behind a thousand sound items.
+    /// A grain's one-way calls run in order, so taking turns does not help the later calls of the same sender. When
+    /// calls keep failing, the sender's next calls in that lane are therefore postponed too, without being tried. Their
+    /// number doubles with each failure.
     /// </remarks>
-    private void PostponeSimilar(ScheduledWork failed, Instant now)
+    private void Postpone(ScheduledWork failed, Instant now)
     {
-        var scheduled = new Reminders(Values);
-        var poll = scheduled.Poll;
-        var (count, byteLimit) = (0, _store.BytesVisited + MaxPostponedBytes);
+        var (scheduled, lane) = (new Reminders(Values), Lane.Of(failed));
+        var failures = scheduled.Lanes.FailuresIn(lane);
+        scheduled.Add(Dequeue(failed, now).Postponed(now));
+        if (lane.IsPostponed)
+            return;
+        var (count, bytes) = (0, 0);
         while (
-            count < poll.Failures
-            && _store.BytesVisited < byteLimit
-            && scheduled.FindDue(now) is { } next
-            && KindOf(next) == KindOf(failed)
+            count < failures
+            && bytes < MaxPostponedBytes
+            && scheduled.FindFirstInChannelOf(failed) is OneWayCall next
+            && Lane.Of(next) == lane
         )
         {
-            scheduled.Add(Dequeue(next).Postponed(now));
+            scheduled.Add(Dequeue(next, now).Postponed(now));
+            bytes += next.Args.Sum(static argument => JsonMarshal.GetRawUtf8Value(argument).Length);
             count++;
         }
 
-        scheduled.Poll = poll with { Failures = Math.Min(poll.Failures + count + 1, PollState.MaxLimit) };
-
-        static (string Grain, string Name, string? Sender) KindOf(ScheduledWork work) =>
-            (work.Grain, work.Name, (work as QueuedWork)?.Sender);
+        scheduled.Lanes.BeginProbation(lane, Math.Min(failures + count + 1, PollState.MaxLimit));
     }
 
     /// <summary>Removes work from its queue, with the effects that last whether or not the work succeeds.</summary>
     /// <returns>The work in the form in which it may be scheduled again.</returns>
-    private ScheduledWork Dequeue(ScheduledWork work)
+    private ScheduledWork Dequeue(ScheduledWork work, Instant now)
     {
         var (scheduled, outbox) = (new Reminders(Values), new OutboxStore(Values));
-        scheduled.Remove(work);
+        if (work is StreamItem item && new Subscriptions(Values).NextDelivery(item) is { } next)
+            scheduled.Add(next, now);
+        scheduled.Take(work, now);
 
         // Answered outbox requests are removed at once. So if this callback's request still exists, the callback is due
         // because the request has timed out. No late answer may be accepted, even if the callback fails.
         if (work is OutboxCallback callback && outbox.Find(callback.Id) is { } expired)
             outbox.Remove(expired);
-        if (work is not StreamItem item)
-            return work;
-        if (new Subscriptions(Values).NextDelivery(item) is { } next)
-            scheduled.Add(next);
-        return item with { SubscribersAsOf = null };
+        return work is StreamItem delivery ? delivery with { SubscribersAsOf = null } : work;
     }
 
     /// <summary>
@@ -703,7 +708,7 @@ internal sealed class ReplicatedGrainService(GrainClasses classes, ReminderClock
             GrainOperation.MaxTracedErrorChars
         );
         if (work.AfterFailure(now, error) is { } retry)
-            new Reminders(Values).Add(retry with { Postponements = 0 });
+            new Reminders(Values).Add(retry with { Postponements = 0 }, now);
         ReportFailed(work, failure);
     }
 

@@ -29,6 +29,7 @@ internal sealed class GrainImport(GrainClasses classes, OrderedStore store, Prot
         "~old/",
         "~feed",
         Reminders.PollKey,
+        WorkLanes.Prefix,
     ];
     private static readonly string[] History = ["~event/", "~call/"];
 

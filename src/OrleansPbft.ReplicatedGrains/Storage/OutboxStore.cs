@@ -40,6 +40,7 @@ internal sealed record MemberKeys(ImmutableArray<string> Names, ImmutableArray<P
 /// <param name="Deadline">
 /// When the request expires, in microseconds of the time that the replicas agree on; null for never.
 /// </param>
+/// <param name="Origin">The <see cref="ScheduledWork.Origin"/> of the callback.</param>
 internal sealed record OutboxRequest(
     Guid Id,
     string Grain,
@@ -51,11 +52,12 @@ internal sealed record OutboxRequest(
     string[] Waiting,
     int Needed,
     MemberAnswer[] Answers,
-    long? Deadline
+    long? Deadline,
+    string? Origin
 )
 {
     public OutboxCallback End(long due, OutboxStatus status, MemberAnswer[] answers) =>
-        new(Grain, Key, Callback, due, Position, Id, status, answers);
+        new(Grain, Key, Callback, due, Position, Id, status, answers) { Origin = Origin };
 }
 
 /// <summary>
@@ -179,7 +181,7 @@ internal sealed class OutboxStore(ServiceState state)
         Remove(request);
         var scheduled = new Reminders(state);
         if (request.Deadline is { } deadline)
-            scheduled.Remove(request.End(deadline, OutboxStatus.Expired, []));
+            scheduled.Cancel(request.End(deadline, OutboxStatus.Expired, []));
         scheduled.Add(
             most.Length >= request.Needed
                 ? request.End(

@@ -1,6 +1,9 @@
-using System.Globalization;
+using System.Security.Cryptography;
+using System.Text;
 using System.Text.Json;
 using System.Text.Json.Serialization;
+using Orleans.Streams;
+using OrleansPbft.Core;
 using OrleansPbft.Services;
 
 namespace OrleansPbft.ReplicatedGrains;
@@ -20,6 +23,19 @@ internal abstract record ScheduledWork(string Grain, string Key, string Name, lo
 {
     [JsonIgnore]
     public GrainPath Path => new(Grain, Key);
+
+    /// <summary>The method that runs. The name of a reminder or a stream is data, and selects no method.</summary>
+    [JsonIgnore]
+    public string Method =>
+        this switch
+        {
+            Reminder => nameof(IRemindable.ReceiveReminder),
+            StreamItem => nameof(IAsyncObserver<>.OnNextAsync),
+            _ => Name,
+        };
+
+    /// <inheritdoc cref="GrainTransaction.Origin"/>
+    public string? Origin { get; init; }
 
     /// <summary>How often in a row the replicas did not agree on the outcome of this work.</summary>
     public int Postponements { get; init; }
@@ -73,6 +89,7 @@ internal sealed record Reminder(
         Name.Length is > 0 and <= MaxNameChars
         && Failures >= 0
         && Postponements >= 0
+        && (Origin is null || ClientId.TryParse(Origin, out _))
         && First >= 0
         && Due >= First
         && Due < (DateTimeOffset.MaxValue - DateTimeOffset.UnixEpoch).TotalMicroseconds / 2
@@ -228,19 +245,19 @@ internal sealed record OutboxCallback(
 /// How many work items the poll may run. The limit falls to 1 when a poll fails as a whole, in order to find the item
 /// to blame. It doubles with each poll that succeeds.
 /// </param>
-/// <param name="HasRetried">True if the last poll was for postponed work, so that other work has the next turn.</param>
-/// <param name="Failures">How many items in a row were postponed at their first attempt, up to <see cref="MaxLimit"/>.</param>
-internal sealed record PollState(int Limit, bool HasRetried, int Failures = 0)
+/// <param name="WasSuspect">True if the last poll was for a suspect lane, so that other work has the next poll.</param>
+internal sealed record PollState(int Limit, bool WasSuspect)
 {
     public const int MaxLimit = 100;
 
-    public static PollState Normal { get; } = new(MaxLimit, HasRetried: false);
+    public static PollState Normal { get; } = new(MaxLimit, WasSuspect: false);
 }
 
 /// <summary>Stores all <see cref="ScheduledWork"/> of the grains in the replicated state.</summary>
 /// <remarks>
-/// Work on which the replicas did not agree is postponed into a second queue. That queue gets at most every other poll
-/// while regular work is due, so no amount of postponed work holds up the rest.
+/// Work that must stay in order waits in a FIFO channel. Each sending grain has a channel for its one-way calls, and
+/// each stream has a channel for its items. The first item of each channel, and all other work, is listed in
+/// <see cref="WorkLanes"/>, which decides what runs next (ADR 0065).
 /// </remarks>
 internal sealed class Reminders(ServiceState state)
 {
@@ -248,8 +265,9 @@ internal sealed class Reminders(ServiceState state)
 
     public const string PollKey = "~poll";
 
-    private const string PostponedByTime = ByTime + "postponed/";
-    private const string AfterDigits = ":";
+    private const string Channels = ByTime + "channel/";
+
+    public WorkLanes Lanes { get; } = new(state);
 
     public PollState Poll
     {
@@ -263,63 +281,78 @@ internal sealed class Reminders(ServiceState state)
         }
     }
 
-    /// <summary>When the first work is due, in microseconds; null if there is none.</summary>
-    public long? FirstDue => new[] { FirstDueIn(ByTime), FirstDueIn(PostponedByTime) }.Min();
+    /// <summary>When the work that runs next is due, in microseconds; null if there is none.</summary>
+    public long? FirstDue => new[] { Lanes.NextRegular?.Due, Lanes.NextSuspect?.Due }.Min();
 
-    /// <summary>The regular work and then the postponed work, each sorted by due time.</summary>
     public IEnumerable<ScheduledWork> All => state.Range<ScheduledWork>(ByTime).Select(static entry => entry.Value);
 
-    /// <summary>Returns the first regular work if it is due; otherwise null.</summary>
-    public ScheduledWork? FindDue(Instant now) => FirstDueIn(ByTime) <= now.Microseconds ? All.First() : null;
+    /// <summary>Returns the next work of the lanes that are not suspect if it is due; otherwise null.</summary>
+    public ScheduledWork? FindDue(Instant now) => LoadIfDue(Lanes.NextRegular, now);
+
+    /// <summary>Returns the first item in the channel of some work; null if there is none.</summary>
+    public ScheduledWork? FindFirstInChannelOf(ScheduledWork work) => FindFirst(PrefixOf(work));
 
     /// <summary>
     /// Returns the work that a poll at this time must run alone, and that is to blame if the poll fails. Null if the
     /// poll may run several items.
     /// </summary>
-    /// <param name="hasOtherWork">True if the poll has something to do that is in neither queue.</param>
+    /// <param name="hasOtherWork">True if the poll has something to do that is in no lane.</param>
     public ScheduledWork? FindSuspect(Instant now, bool hasOtherWork)
     {
         var poll = Poll;
-        var isRegularTurn = poll.HasRetried && (hasOtherWork || FirstDueIn(ByTime) <= now.Microseconds);
-        if (!isRegularTurn && FirstDueIn(PostponedByTime) <= now.Microseconds)
-            return state.Range<ScheduledWork>(PostponedByTime).First().Value;
+        var isRegularTurn = poll.WasSuspect && (hasOtherWork || Lanes.NextRegular?.Due <= now.Microseconds);
+        if (!isRegularTurn && LoadIfDue(Lanes.NextSuspect, now) is { } suspect)
+            return suspect;
         return poll.Limit == 1 ? FindDue(now) : null;
     }
 
     /// <summary>Stores a reminder, replacing the grain's reminder of the same name.</summary>
-    public void Set(Reminder reminder)
-    {
-        var id = IdOf(reminder.Path, reminder.Name);
-        Cancel(reminder.Path, reminder.Name);
-        state.Put(id, reminder.Due);
-        state.Put<ScheduledWork>(DueKey(reminder, id), reminder);
-    }
+    public void Set(Reminder reminder) => Add(reminder);
 
-    public void Add(ScheduledWork work)
+    /// <param name="now">The agreed time. It is needed only if the work is overdue, so that it jumps no queue.</param>
+    public void Add(ScheduledWork work, Instant now = default)
     {
-        if (work is QueuedWork queued)
-            state.Put(DueKey(work, queued.Position.ToSortable()), work);
-        else
-            Set((Reminder)work);
-    }
-
-    public void Remove(ScheduledWork work)
-    {
-        if (work is QueuedWork queued)
-            state.Delete(DueKey(work, queued.Position.ToSortable()));
-        else
+        if (work is Reminder)
+        {
             Cancel(work.Path, work.Name);
+            state.Put(IdOf(work.Path, work.Name), work.Due);
+        }
+
+        var (prefix, id) = (PrefixOf(work), IdOf(work));
+        if (prefix == ByTime || !state.Keys(prefix, to: id, isDescending: true).Any())
+        {
+            Lanes.Add(Lane.Of(work), prefix, id, now);
+            // The delivery of an error takes the place of the failed item, at the front of its channel.
+            if (FindFirst(prefix) is { } displaced)
+                Unlist(displaced);
+        }
+
+        state.Put(prefix + id, work);
+    }
+
+    /// <summary>Removes work that has its turn, and lists the next item of its channel.</summary>
+    public void Take(ScheduledWork work, Instant now)
+    {
+        var prefix = PrefixOf(work);
+        Delete(prefix, work);
+        if (FindFirst(prefix) is { } next)
+            Lanes.Add(Lane.Of(next), prefix, IdOf(next), now);
+        Lanes.Take(Lane.Of(work), IdOf(work));
+    }
+
+    /// <summary>Removes a reminder or a callback before its turn.</summary>
+    public void Cancel(ScheduledWork work)
+    {
+        Invariant.Require(PrefixOf(work) == ByTime, "work in a channel is never cancelled");
+        Delete(ByTime, work);
+        Unlist(work);
     }
 
     public void Cancel(GrainPath grain, string name)
     {
         var id = IdOf(grain, name);
-        if (!state.Contains(id))
-            return;
-        var due = state.Get<long>(id);
-        if (!state.Delete(DueKey(ByTime, due, id)))
-            state.Delete(DueKey(PostponedByTime, due, id));
-        state.Delete(id);
+        if (state.Contains(id))
+            Cancel(state.Get<ScheduledWork>(ByTime + WorkLanes.IdOf(state.Get<long>(id), id))!);
     }
 
     public bool Has(GrainPath grain, string name) => state.Contains(IdOf(grain, name));
@@ -336,15 +369,34 @@ internal sealed class Reminders(ServiceState state)
 
     private static string IdOf(GrainPath grain, string name) => $"~reminder/{grain.Prefix}{name}";
 
-    private static string DueKey(ScheduledWork work, string id) =>
-        DueKey(work.Postponements > 0 ? PostponedByTime : ByTime, work.Due, id);
+    private static string IdOf(ScheduledWork work) =>
+        WorkLanes.IdOf(work.Due, work is QueuedWork queued ? queued.Position.ToSortable() : IdOf(work.Path, work.Name));
 
-    private static string DueKey(string queue, long due, string id) =>
-        string.Create(CultureInfo.InvariantCulture, $"{queue}{due:D20}/{id}");
+    /// <summary>The prefix of the work's channel, or <see cref="ByTime"/> if the work has no channel.</summary>
+    private static string PrefixOf(ScheduledWork work) =>
+        work switch
+        {
+            OneWayCall { Postponements: 0 } call => ChannelOf($"grain {call.Sender}"),
+            StreamItem { Postponements: 0 } item => ChannelOf($"stream {item.Name}"),
+            _ => ByTime,
+        };
 
-    /// <remarks>Only the key is parsed, because the arguments of a one-way call can be large.</remarks>
-    private long? FirstDueIn(string queue) =>
-        state.Keys(queue, to: AfterDigits).FirstOrDefault() is { } key
-            ? long.Parse(key.AsSpan(0, key.IndexOf('/')), CultureInfo.InvariantCulture)
-            : null;
+    /// <remarks>The name is hashed, because it can be long and is repeated in several rows.</remarks>
+    private static string ChannelOf(string name) =>
+        $"{Channels}{Convert.ToHexStringLower(SHA256.HashData(Encoding.UTF8.GetBytes(name)).AsSpan(0, 16))}/";
+
+    private ScheduledWork? FindFirst(string prefix) =>
+        prefix == ByTime ? null : state.Range<ScheduledWork>(prefix).FirstOrDefault().Value;
+
+    private ScheduledWork? LoadIfDue(LaneHead? head, Instant now) =>
+        head?.Due <= now.Microseconds ? state.Get<ScheduledWork>(head.Key) : null;
+
+    private void Delete(string prefix, ScheduledWork work)
+    {
+        state.Delete(prefix + IdOf(work));
+        if (work is Reminder)
+            state.Delete(IdOf(work.Path, work.Name));
+    }
+
+    private void Unlist(ScheduledWork work) => Lanes.Remove(Lane.Of(work), IdOf(work));
 }

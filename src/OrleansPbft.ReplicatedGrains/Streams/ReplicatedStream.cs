@@ -69,6 +69,7 @@ internal sealed class ReplicatedStream<T>(StreamPath path) : AsyncStream<T>(path
                     json
                 )
                 {
+                    Origin = transaction.Origin,
                     SubscribersAsOf = isExplicit ? transaction.State.Revision : null,
                 }
             );

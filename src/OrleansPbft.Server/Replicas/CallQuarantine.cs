@@ -13,7 +13,7 @@ namespace OrleansPbft.Server;
 /// <remarks>
 /// <para>Each hang or crash is an incident of the method that was running. A method's quarantine covers the narrowest
 /// <see cref="CallPattern"/> that fits all its incidents, so one client cannot get the calls of other clients refused.
-/// All reminders, stream items and callbacks count as one client.
+/// Scheduled work counts for the client that has caused it.
 /// A pattern can widen only twice, so a replica leaves at most three hanging threads behind for each method.</para>
 /// <para>The quarantine cannot change a result. A replica that refuses a call still applies the outcome on which the
 /// other replicas agree.</para>

@@ -1,0 +1,168 @@
+using System.Globalization;
+using OrleansPbft.Services;
+
+namespace OrleansPbft.ReplicatedGrains;
+
+/// <summary>The unit of fairness for scheduled work: the items that one client has caused for one method.</summary>
+/// <param name="Name">Identifies the client, the grain class and the method.</param>
+/// <param name="IsPostponed">True for the separate lane of the items on which the replicas did not agree.</param>
+internal readonly record struct Lane(string Name, bool IsPostponed)
+{
+    public static Lane Of(ScheduledWork work) =>
+        new($"{work.Origin}/{work.Grain}/{Uri.EscapeDataString(work.Method)}", work.Postponements > 0);
+
+    public override string ToString() => $"{Name}/{(IsPostponed ? "postponed" : "regular")}";
+}
+
+/// <summary>The first item of a <see cref="Lane"/>.</summary>
+/// <param name="Due">When the item is due, in microseconds of agreed time.</param>
+/// <param name="Key">The key under which the item is stored.</param>
+internal sealed record LaneHead(long Due, string Key);
+
+/// <summary>
+/// A fair queue of scheduled work in the replicated state (ADR 0065). Lanes with due work take turns.
+/// The queue holds only the items' keys, and no operation takes longer with the length of a lane.
+/// </summary>
+/// <remarks>
+/// An item on which the replicas differ fails its whole poll. So suspect lanes wait in a rotation of their own, and
+/// their items run alone. A lane is suspect if it holds postponed items, or is on probation after such a failure.
+/// </remarks>
+internal sealed class WorkLanes(ServiceState state)
+{
+    public const string Prefix = "~lane/";
+
+    /// <summary>The replicas must agree on this many items in a row before a lane shares polls again.</summary>
+    public const int ProbationItems = 16;
+
+    /// <summary>The length of a turn. Shorter turns would spend more time on moving lanes.</summary>
+    public const int ItemsPerTurn = 10;
+
+    private const string Items = Prefix + "item/"; // lane and id -> the part of the item's key before the id
+    private const string Places = Prefix + "place/"; // lane -> Place
+    private const string Probations = Prefix + "probation/"; // lane -> Probation
+    private const string RegularTurns = Prefix + "regular/"; // time and ticket -> lane
+    private const string SuspectTurns = Prefix + "suspect/"; // likewise
+
+    /// <summary>The item that runs next among the lanes that are not suspect. It may not be due yet.</summary>
+    public LaneHead? NextRegular => FindNext(RegularTurns);
+
+    /// <summary>The item that runs next among the suspect lanes. It may not be due yet.</summary>
+    public LaneHead? NextSuspect => FindNext(SuspectTurns);
+
+    /// <summary>Returns an item's id, which sorts by the due time and then by the unique name.</summary>
+    public static string IdOf(long due, string name) =>
+        string.Create(CultureInfo.InvariantCulture, $"{due:D20}/{name}");
+
+    public bool IsSuspect(Lane lane) => lane.IsPostponed || state.Contains(Probations + lane);
+
+    /// <summary>How many regular items of a lane were postponed in a row.</summary>
+    public int FailuresIn(Lane lane) => state.Get<Probation>(Probations + lane)?.Failures ?? 0;
+
+    /// <summary>
+    /// Adds the item whose key is <paramref name="prefix"/> and <paramref name="id"/>. A new lane goes behind the lanes
+    /// that are due now.
+    /// </summary>
+    public void Add(Lane lane, string prefix, string id, Instant now)
+    {
+        state.Put($"{Items}{lane}/{id}", prefix);
+        var due = DueOf(id);
+        if (state.Get<Place>(Places + lane) is not { } place)
+            Move(lane, from: null, new Place(now.Microseconds, state.Revision, IsSuspect(lane)).For(due));
+        else if (due < place.Time)
+            Move(lane, place, place.For(due));
+    }
+
+    public void Remove(Lane lane, string id)
+    {
+        state.Delete($"{Items}{lane}/{id}");
+        Update(lane);
+    }
+
+    /// <summary>Moves a lane behind the other lanes that are due.</summary>
+    public void EndTurn(Lane lane, Instant now)
+    {
+        if (state.Get<Place>(Places + lane) is { } place)
+            Move(lane, place, new Place(now.Microseconds, state.Revision, place.IsSuspect).For(place.Time));
+    }
+
+    /// <summary>Removes an item that has its turn, and counts the item towards the end of a probation.</summary>
+    public void Take(Lane lane, string id)
+    {
+        var probation = state.Get<Probation>(Probations + lane);
+        if (probation is { ItemsLeft: > 1 })
+            state.Put(Probations + lane, new Probation(probation.ItemsLeft - 1, Failures: 0));
+        else if (probation is not null)
+            state.Delete(Probations + lane);
+        Remove(lane, id);
+    }
+
+    /// <summary>Makes a lane suspect, after <paramref name="failures"/> of its items were postponed in a row.</summary>
+    public void BeginProbation(Lane lane, int failures)
+    {
+        state.Put(Probations + lane, new Probation(ProbationItems, failures));
+        Update(lane);
+    }
+
+    private static long DueOf(string id) => long.Parse(id.AsSpan(0, id.IndexOf('/')), CultureInfo.InvariantCulture);
+
+    private static string TurnOf(Place place) =>
+        string.Create(
+            CultureInfo.InvariantCulture,
+            $"{(place.IsSuspect ? SuspectTurns : RegularTurns)}{place.Time:D20}/{place.Ticket:D20}"
+        );
+
+    /// <summary>Fits a lane's place to its first item and its probation.</summary>
+    private void Update(Lane lane)
+    {
+        if (state.Get<Place>(Places + lane) is not { } place)
+            return;
+        if (FindHead($"{lane}") is { } head)
+        {
+            Move(lane, place, place.For(head.Due) with { IsSuspect = IsSuspect(lane) });
+            return;
+        }
+
+        state.Delete(TurnOf(place));
+        state.Delete(Places + lane);
+
+        // A probation outlasts its empty lane, because differing items may arrive one by one. The probation ends with
+        // the last postponed item, so that no row stays for good.
+        var regular = lane with { IsPostponed = false };
+        if (lane.IsPostponed && state.Delete(Probations + regular))
+            Update(regular);
+    }
+
+    private void Move(Lane lane, Place? from, Place to)
+    {
+        if (from == to)
+            return;
+        if (from is not null)
+            state.Delete(TurnOf(from));
+        state.Put(TurnOf(to), $"{lane}");
+        state.Put(Places + lane, to);
+    }
+
+    private LaneHead? FindNext(string turns) =>
+        state.Range<string>(turns).FirstOrDefault().Value is { } lane ? FindHead(lane) : null;
+
+    private LaneHead? FindHead(string lane)
+    {
+        var items = $"{Items}{lane}/";
+        if (state.Range<string>(items).FirstOrDefault() is not ({ } key, var prefix))
+            return null;
+        var id = key[items.Length..];
+        return new(DueOf(id), prefix + id);
+    }
+
+    /// <summary>A lane's place in its rotation. Times are in microseconds of agreed time.</summary>
+    /// <param name="Since">When the lane last went to the back.</param>
+    /// <param name="Ticket">The state's revision at that moment. It orders lanes with the same time.</param>
+    /// <param name="Time">When the lane begins to wait for its turn.</param>
+    private sealed record Place(long Since, long Ticket, bool IsSuspect, long Time = 0)
+    {
+        /// <summary>Returns the place for a first item that is due at this time.</summary>
+        public Place For(long due) => this with { Time = Math.Max(Since, due) };
+    }
+
+    private sealed record Probation(int ItemsLeft, int Failures);
+}

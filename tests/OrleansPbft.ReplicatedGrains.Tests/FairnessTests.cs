@@ -1,0 +1,150 @@
+using OrleansPbft.Client;
+using OrleansPbft.Core;
+
+namespace OrleansPbft.ReplicatedGrains.Tests;
+
+/// <summary>Scheduled work takes turns between clients and methods, and keeps its promised order (ADR 0065).</summary>
+public sealed class FairnessTests : LogbookRig
+{
+    private const int PollsPerLane = 3;
+
+    private static readonly ClientId Flooder = new(7);
+    private static readonly ClientId Other = new(8);
+
+    [Fact]
+    public void Thousands_of_differing_items_delay_other_clients_and_methods_by_three_polls_for_each_lane()
+    {
+        Submit(Flooder, 5000, static i => Later($"fickle {i}", i % 2 == 0 ? "call" : "reminder"));
+        Call("same client", nameof(ILogbook.Follow), "same client");
+
+        for (var round = 1; round <= 3; round++)
+        {
+            Grains.Now = Grains.Now.Plus(TimeSpan.FromSeconds(10)); // postponed items fall due too
+            Grains.Call(Later("same client", "item"), Flooder);
+            Grains.Call(Later("same method", "call"), Other);
+
+            Poll(PollsPerLane * 4);
+
+            Assert.Equal((round, round), (CountLines("same client"), CountLines("same method")));
+        }
+
+        Assert.Equal(5000, Scheduled.Count());
+    }
+
+    [Fact]
+    public void Sound_work_gets_every_other_poll_in_full_beside_a_lane_that_keeps_differing()
+    {
+        Submit(Flooder, 100, static i => Later($"fickle {i}", "call"));
+        Submit(Other, 400, static _ => Later("a", "call"));
+
+        Poll(2 + (2 * 9));
+
+        Assert.Equal(1 + 2 + 4 + 8 + 16 + 32 + 64 + 100 + 100, CountLines("a"));
+    }
+
+    [Fact]
+    public void A_lane_shares_polls_again_after_its_probation()
+    {
+        Grains.Call(Later("fickle", "call"), Other);
+        Grains.RunScheduled();
+        Submit(Other, WorkLanes.ProbationItems + 1 + 2 + 4 + 8, static _ => Later("a", "call"));
+
+        Assert.Equal(WorkLanes.ProbationItems + 4, Grains.RunScheduled());
+    }
+
+    [Fact]
+    public void A_backlog_of_sound_work_does_not_delay_another_client()
+    {
+        Submit(Flooder, 30, static i => CallOf($"subscriber {i}", nameof(ILogbook.Follow), "source"));
+        Submit(Flooder, 30, static _ => Later("source", "item"));
+        Grains.Call(Later("a", "callback"), Other);
+        Grains.Now = Grains.Now.Plus(TimeSpan.FromSeconds(2));
+
+        Poll(1);
+
+        Assert.Equal("callback", Read("a"));
+    }
+
+    [Theory]
+    [InlineData("call")]
+    [InlineData("item")]
+    public void A_sender_and_a_stream_keep_their_order_across_lanes_and_leave_no_rows(string kind)
+    {
+        Call("a", nameof(ILogbook.Follow), "a");
+        Call("fickle", nameof(ILogbook.Follow), "fickle");
+        Submit(Flooder, 5, _ => Later("fickle", kind));
+        for (var i = 0; i < 12; i++)
+            Grains.Call(Later("a", kind, $"{i}"), i % 3 == 0 ? Flooder : Other);
+
+        Grains.RunScheduled();
+        Assert.Equal(string.Join(' ', Enumerable.Range(0, 12)), Read("a"));
+
+        Clock.IsStopped = true;
+        RunScheduledAfter(seconds: 10);
+        Assert.Equal(5, CountLines("fickle"));
+        Assert.Empty(Grains.Service.Values.Keys(WorkLanes.Prefix));
+    }
+
+    [Fact]
+    public void The_error_of_an_item_comes_before_the_next_item_of_another_client()
+    {
+        Clock.IsStopped = true;
+        Call("a", nameof(ILogbook.Follow), "a");
+        Grains.Call(Later("a", "item", "throw"), Flooder);
+        Grains.Call(Later("a", "item", "next"), Other);
+
+        Grains.RunScheduled();
+
+        Assert.Matches("will not get it again.* next$", Read("a"));
+    }
+
+    [Theory]
+    [InlineData("reminder")]
+    [InlineData("call")]
+    [InlineData("item")]
+    [InlineData("callback")]
+    public void The_quarantine_sees_the_client_that_has_caused_work_through_other_work(string kind)
+    {
+        foreach (var client in new[] { Flooder, Other })
+        {
+            Call($"{client}", nameof(ILogbook.Follow), $"{client}");
+            Grains.Call(Later($"{client}", "reminder", $"then {kind}"), client);
+        }
+
+        var monitor = new RecordingMonitor();
+        Grains.Monitor = monitor;
+        Grains.RunScheduled();
+        RunScheduledAfter(seconds: 2);
+
+        Assert.Equal(2 * 2 * 3, monitor.Calls.Count); // clients, items and replicas
+        Assert.All(monitor.Calls, static call => Assert.Equal(call.Key, $"{call.Caller}"));
+    }
+
+    private static GrainCall Later(string key, string kind, string line = "x") =>
+        CallOf(key, nameof(ILogbook.NoteLater), kind, line);
+
+    private int CountLines(string key) => Read(key).Split(' ', StringSplitOptions.RemoveEmptyEntries).Length;
+
+    private void Submit(ClientId client, int count, Func<int, GrainCall> createCall)
+    {
+        foreach (var calls in Enumerable.Range(0, count).Select(i => createCall(i).Encode()).Chunk(50))
+            Assert.All(Grains.Submit(client, calls), static result =>
+                Assert.Equal(OperationStatus.Done, result.Status)
+            );
+    }
+
+    private void Poll(int count)
+    {
+        for (var i = 0; i < count; i++)
+            Grains.Submit(new(2), GrainCall.Remind.Encode());
+    }
+
+    private sealed class RecordingMonitor : ICallMonitor
+    {
+        public List<CallName> Calls { get; } = [];
+
+        public void OnRequest(RequestId request) { }
+
+        public void OnCall(in CallName call) => Calls.Add(call);
+    }
+}
