@@ -122,6 +122,38 @@ public sealed class HangingCallTests : IDisposable
         }
     }
 
+    [Theory]
+    [InlineData(999, false)]
+    [InlineData(1000, true)]
+    public async Task After_a_second_a_trial_skips_its_further_requests(int milliseconds, bool skips)
+    {
+        var trial = TrialOfAll(RequestOf(1, Sleep("a")), RequestOf(2, Sleep("b", hangs: false)));
+        var slow = await HangAsync(trial);
+
+        _time.Advance(TimeSpan.FromMilliseconds(milliseconds));
+        slow.Released.SetResult();
+
+        Assert.Null(await slow.Ended.InTime());
+        Assert.Equal([false, skips], trial.Finished.Select(static request => request.Outcome.IsEmpty));
+    }
+
+    [Fact]
+    public async Task Calls_that_are_too_slow_only_together_cause_no_incident()
+    {
+        var first = await HangAsync(TrialOfAll(RequestOf(1, Sleep("a"), Sleep("b"), Sleep("c"))));
+        var second = _trap = new();
+        _traps.Add(second);
+
+        _time.Advance(ServiceThread.MaxRequestSeconds * Second);
+        first.Released.SetResult();
+        await second.Entered.Task.InTime();
+        _time.Advance(ServiceThread.MaxSeconds * Second);
+        second.Released.SetResult();
+
+        Assert.Contains("together", await first.Ended.InTime(), StringComparison.Ordinal);
+        Assert.Equal(0, _log.Collector.Count);
+    }
+
     [Fact]
     public async Task Under_a_debugger_neither_a_breakpoint_nor_the_stop_button_counts()
     {
@@ -264,12 +296,15 @@ public sealed class HangingCallTests : IDisposable
             : TrialOf(way == Way.Poll ? GrainCall.Remind : Sleep("a"));
     }
 
-    private Trial TrialOf(GrainCall call, uint client = 1)
+    private static Core.Request RequestOf(uint client, params GrainCall[] calls)
     {
         var session = SessionId.Create(new Instant(0).Plus(TimeSpan.FromMinutes(5)), 1);
-        var request = new Core.Request(new(new(client), session, 1), [call.Encode()], new byte[1]);
-        return _state.TryCreateTrial(BatchEncoding.Encode(new(1), [request]))!;
+        return new(new(new(client), session, 1), [.. calls.Select(static call => call.Encode())], new byte[1]);
     }
+
+    private Trial TrialOf(GrainCall call, uint client = 1) => TrialOfAll(RequestOf(client, call));
+
+    private Trial TrialOfAll(params Core.Request[] requests) => _state.TryCreateTrial(BatchEncoding.Encode(new(1), [.. requests]))!;
 
     /// <summary>Runs a job, and returns its problem.</summary>
     private Task<string?> RunAsync(ServiceJob job) => Start(job).InTime();

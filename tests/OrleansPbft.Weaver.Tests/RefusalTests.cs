@@ -36,7 +36,7 @@ public sealed class RefusalTests : IDisposable
                 _ = names.Select(number.ToString); // PBFT012
                 """,
                 """
-                static int At(Lazy<int[]> table, int i) => table.Value[i]; // PBFT010
+                static int At(Lazy<int[]> table, int i) => table.Value[i]; // PBFT009
                 static object Top(ImmutableDictionary<string, int> votes) => votes.MaxBy(p => p.Value); // PBFT016
                 """
             )

@@ -121,7 +121,8 @@ internal sealed class Endorser(ReplicaContext context, ReplicatedState state, Se
                     .Requests.Zip(agreed.Outcomes)
                     .TakeWhile(static pair => pair.First.Outcome.Span.SequenceEqual(pair.Second.Span))
                     .Count();
-        if (equal == own.Requests.Length)
+        // A faster replica may run a request that a slower replica skips, which says nothing about the request.
+        if (equal == own.Requests.Length || own.Requests[equal].Outcome.IsEmpty || (equal < accepted && agreed.Outcomes[equal].IsEmpty))
             return;
         if (equal < accepted)
             ReportCall(

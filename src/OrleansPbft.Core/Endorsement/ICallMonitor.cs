@@ -6,6 +6,9 @@ namespace OrleansPbft.Core;
 /// </summary>
 internal interface ICallMonitor
 {
+    /// <summary>True once the job has taken so long that it should begin no further request.</summary>
+    bool IsOverdue => false;
+
     /// <summary>The job begins a request or a read, which lasts until the next request or the job's end.</summary>
     void OnRequest(RequestId request);
 

@@ -16,9 +16,10 @@ internal sealed record TriedRequest(ReadOnlyMemory<byte> Outcome, Digest Chain, 
 /// writes (the outcome) of each request (ADR 0063).
 /// </summary>
 /// <remarks>
-/// A request is skipped if the batch will not admit it, if its client has reached the limit on work, or if the batch
-/// has no room for its outcome. When the batch executes, a skipped request is refused, answered from its session, or
-/// deferred to a later batch.
+/// A request is skipped if the batch will not admit it, if its client has reached the limit on work, if the batch has
+/// no room for its outcome, or if earlier requests have taken too long. Replicas need not decide that alike (see
+/// <see cref="Verdict.ProvesFailure"/>). When the batch executes, a skipped request is refused, answered from its
+/// session, or deferred to a later batch.
 /// </remarks>
 /// <param name="admitted">For each request that is tried, whether the batch will execute it.</param>
 /// <param name="start">The context of the batch's first operation, without client and seed.</param>
@@ -55,13 +56,14 @@ internal sealed class Trial(
         Dictionary<ClientId, long> workByClient = [];
         var (chain, context) = (basis, start);
         var room = options.MaxOutcomeBytes;
+var isOverdue = false;
         foreach (var (request, isAdmitted) in draft.Requests.Zip(admitted))
         {
             var client = request.Id.Client;
             var tried = new TriedRequest(default, default, [], 0);
             if (
                 isAdmitted
-                && room > 0
+                && !isOverdue && room > 0
                 && _weight < options.MaxTrialWeight
                 && workByClient.GetValueOrDefault(client) < options.MaxClientWork
             )
@@ -69,6 +71,7 @@ internal sealed class Trial(
                 if (Try(request, context with { Client = client }, monitor) is not { } result)
                     return;
                 workByClient[client] = workByClient.GetValueOrDefault(client) + result.Work;
+isOverdue = monitor?.IsOverdue == true;
 
                 // If the outcome does not fit, all later requests are skipped too, because they would see its writes.
                 if ((room -= result.Outcome.Length) >= 0)

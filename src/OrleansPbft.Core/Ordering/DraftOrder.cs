@@ -45,14 +45,15 @@ internal sealed class DraftOrder
         }
         else if (outcomes is [.., { IsEmpty: true }])
         {
-            // The trial has skipped the last requests, usually because earlier requests had used up the batch's room.
+            // The trial has skipped the last requests, usually because earlier requests had used up the room or time.
             var (index, largest) = outcomes.Index().MaxBy(static outcome => outcome.Item.Length);
             if (!largest.IsEmpty)
                 Demote(batch.Requests[index].Id.Client);
         }
     }
 
-    private void Demote(ClientId client)
+    /// <summary>Puts a client's requests behind those of all other clients.</summary>
+public void Demote(ClientId client)
     {
         if (_lastDeferral.Count == MaxClients)
             _lastDeferral.Clear();

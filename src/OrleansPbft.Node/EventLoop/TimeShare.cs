@@ -10,8 +10,8 @@ namespace OrleansPbft.Node;
 /// </remarks>
 /// <param name="burst">How much processing time an idle party may use at once without waiting.</param>
 /// <param name="maxWait">
-/// The longest wait that one charge can cause. The limit is needed because a pause of the whole process is measured as
-/// part of some party's work.
+/// The longest wait that one charge usually causes. The limit is needed because a pause of the whole process is
+/// measured as part of some party's work.
 /// </param>
 internal sealed class TimeShare(TimeSpan burst, TimeSpan maxWait)
 {
@@ -20,6 +20,12 @@ internal sealed class TimeShare(TimeSpan burst, TimeSpan maxWait)
     /// party could submit many costly requests before the first is charged, and wait only once for all of them.
     /// </summary>
     private const int MaxWaits = 4;
+
+    /// <summary>
+    /// Up to this duration, the wait may always be as long as the work, so that the party gets at most half of the
+    /// time. The watchdog ends grain calls sooner, so a longer measurement must include a pause.
+    /// </summary>
+    private static readonly TimeSpan LongestWork = TimeSpan.FromSeconds(20);
 
     /// <summary>The party is not served before this time. It is in the past while the party has credit.</summary>
     public Instant ThrottledUntil { get; private set; } = new(long.MinValue / 2);
@@ -30,7 +36,8 @@ internal sealed class TimeShare(TimeSpan burst, TimeSpan maxWait)
     public void Charge(Instant now, TimeSpan cost, double fraction, TimeSpan surcharge = default)
     {
         var paidUntil = Instant.Max(ThrottledUntil, now.Plus(-cost - (burst / fraction)));
-        var latest = Instant.Min(Instant.Max(ThrottledUntil, now).Plus(maxWait), now.Plus(MaxWaits * maxWait));
+        var wait = cost <= LongestWork ? TimeSpans.Max(maxWait, cost) : maxWait;
+var latest = Instant.Min(Instant.Max(ThrottledUntil, now).Plus(wait), now.Plus(MaxWaits * maxWait));
         ThrottledUntil = Instant.Min(paidUntil.Plus((cost + surcharge) / fraction), latest);
     }
 }

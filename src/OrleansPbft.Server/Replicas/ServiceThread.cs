@@ -13,8 +13,14 @@ namespace OrleansPbft.Server;
 /// </remarks>
 internal sealed class ServiceThread(ReplicaId replica, CallQuarantine quarantine, TimeProvider time) : IServiceHost
 {
-    /// <summary>How many seconds the calls of one request may take together.</summary>
+    /// <summary>A call that takes more seconds than this is taken to hang.</summary>
     public const int MaxSeconds = 10;
+
+    /// <summary>
+    /// After this many seconds, a request begins no further call, and is abandoned. Its calls then come again in smaller
+    /// requests.
+    /// </summary>
+    public const int MaxRequestSeconds = 5;
 
     private static readonly TimeSpan Second = TimeSpan.FromSeconds(1);
     private static readonly TimeSpan IdleTime = TimeSpan.FromSeconds(30);
@@ -34,7 +40,7 @@ internal sealed class ServiceThread(ReplicaId replica, CallQuarantine quarantine
     {
         lock (_gate)
         {
-            _next = new(this, job, monitor, onEnded);
+            _next = new(this, job, monitor, time, onEnded);
             if (!_hasThread)
                 new Thread(Run, GrainStack.ThreadBytes) { IsBackground = true, Name = "pbft grains" }.UnsafeStart();
             _hasThread = true;
@@ -45,7 +51,7 @@ internal sealed class ServiceThread(ReplicaId replica, CallQuarantine quarantine
     private void Run()
     {
         WatchedJob? running = null;
-        using var watchdog = time.CreateTimer(_ => Volatile.Read(ref running)?.OnTick(time), null, Second, Second);
+        using var watchdog = time.CreateTimer(_ => Volatile.Read(ref running)?.OnTick(), null, Second, Second);
         do Volatile.Write(ref running, Take());
         while (running?.Run() == true);
     }
@@ -69,14 +75,17 @@ internal sealed class ServiceThread(ReplicaId replica, CallQuarantine quarantine
     }
 
     /// <summary>One job. Either its thread or the watchdog reports its end, whichever comes first.</summary>
-    private sealed class WatchedJob(ServiceThread owner, ServiceJob job, ICallMonitor monitor, Action onEnded)
-        : ICallMonitor
+    private sealed class WatchedJob(ServiceThread owner, ServiceJob job, ICallMonitor monitor, TimeProvider time, Action onEnded) : ICallMonitor
     {
-        private readonly Lock _gate = new(); // guards all fields
+        private readonly long _beganAt = time.GetTimestamp();
+private readonly Lock _gate = new(); // guards all further fields
         private CallName? _call; // the last call that has begun; null once the job has ended in time
-        private int _ticks; // during the current request
+        private int _callTicks;
+private int _requestTicks;
         private long _tickedAt;
         private bool _hasTimedOut;
+
+public bool IsOverdue => time.GetElapsedTime(_beganAt) >= Second;
 
         /// <summary>Runs the job. Returns false if the watchdog has left this thread behind.</summary>
         public bool Run()
@@ -102,7 +111,7 @@ internal sealed class ServiceThread(ReplicaId replica, CallQuarantine quarantine
         public void OnRequest(RequestId request)
         {
             lock (_gate)
-                _ticks = 0;
+                _requestTicks = _callTicks = 0;
             monitor.OnRequest(request);
         }
 
@@ -112,19 +121,20 @@ internal sealed class ServiceThread(ReplicaId replica, CallQuarantine quarantine
                 job.Abandon(refusal);
             lock (_gate)
             {
+                if (_requestTicks > MaxRequestSeconds)
+                    job.Abandon($"The calls of one request took more than {MaxRequestSeconds} s together.");
                 if (job.Problem is not null)
                     throw new CallAbandonedException();
                 if (call != _call && !owner.IsDebugged())
                     owner._quarantine.SetRunning(owner._replica, call);
-                _call = call;
-            }
+                (_call, _callTicks) = (call, 0); }
         }
 
         /// <remarks>
         /// The watchdog counts its timer's ticks, and not the time that has passed. So a pause of the whole process
         /// counts as one second, however long it lasts. So do ticks that have queued up in a starved thread pool.
         /// </remarks>
-        public void OnTick(TimeProvider time)
+        public void OnTick()
         {
             lock (_gate)
             {
@@ -136,7 +146,8 @@ internal sealed class ServiceThread(ReplicaId replica, CallQuarantine quarantine
                 )
                     return;
                 _tickedAt = time.GetTimestamp();
-                if (++_ticks <= MaxSeconds)
+                _requestTicks++;
+if (++_callTicks <= MaxSeconds)
                     return;
                 _hasTimedOut = true;
                 job.Abandon($"{call.Method} was still running after {MaxSeconds} s.");

@@ -8,7 +8,7 @@ namespace OrleansPbft.Simulator.Endorsements;
 /// Runs one replica's trials of the <see cref="ScriptedService"/> in virtual time. It decides what each call computes
 /// there, how long the call takes, and whether it is abandoned.
 /// </summary>
-internal sealed class ScriptedHost : IServiceHost
+internal sealed class ScriptedHost : IServiceHost, ICallMonitor
 {
     /// <summary>All Byzantine replicas forge the same outcome, so that their endorsements agree.</summary>
     private const long ForgedNoise = -1;
@@ -39,13 +39,18 @@ internal sealed class ScriptedHost : IServiceHost
     /// <summary>True while the replica computes outcomes that no correct replica computes.</summary>
     public bool Forges { get; set; }
 
+    /// <summary>One slow call makes some replicas skip the rest of the draft, and two such calls make all do so.</summary>
+    public bool IsOverdue => _duration > TimeLimit * 0.85;
+
+    public void OnRequest(RequestId request) { }
+
     public void Start(ServiceJob job, ICallMonitor monitor, Action onEnded)
     {
         _job = job;
         _duration = TimeSpan.Zero;
         After(_run.Random.Between(TimeSpan.Zero, TimeSpan.FromMilliseconds(3)), () =>
         {
-            job.Run(monitor: null);
+            job.Run(this);
             After(_duration, () =>
             {
                 _job = null;

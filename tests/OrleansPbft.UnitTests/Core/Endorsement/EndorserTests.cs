@@ -118,6 +118,18 @@ public sealed class EndorserTests : DraftTestBase
     }
 
     [Fact]
+    public void A_replica_is_not_outvoted_by_slower_replicas_that_have_skipped_a_request()
+    {
+        _backup.Step(DraftOf(1, Call(1), Call(2)));
+        var own = LastTrialOf(_backup);
+
+        _backup.Execute(ProposalOf(own with { Requests = [own.Requests[0], own.Requests[1] with { Outcome = default }] }));
+
+        Assert.Empty(_backup.Events(ProtocolEventKind.Outvoted));
+        Assert.Equal([Call(2).Id], _backup.State.Deferred);
+    }
+
+    [Fact]
     public void Only_the_request_after_the_accepted_outcomes_fails()
     {
         var trial = Try(DraftOf(1, Call(1), Call(2), Call(3)), self: 2);

@@ -209,6 +209,14 @@ public sealed class TimeShareTests
     }
 
     [Fact]
+    public void A_client_waits_at_least_as_long_as_its_slow_call_took()
+    {
+        Clients.Charge(Make.Client(1), TimeSpan.Zero);
+
+        Assert.Equal(9, Clients.Charge(Make.Client(2), TimeSpan.FromSeconds(9)).TotalSeconds);
+    }
+
+    [Fact]
     public void Scheduled_work_is_charged_to_a_poller_only_if_the_poll_comes_too_early()
     {
         Commit(
