@@ -105,7 +105,7 @@ internal interface IReplicaState
     /// <summary>True if the replicated access list admits the client.</summary>
     bool IsAllowed(ClientId client);
 
-    // ServiceWorker and Endorser
+    // ServiceJobTracker and Endorser
 
     /// <summary>The job that reads the tables now, so that nothing may change them; null if there is none.</summary>
     ServiceJob? RunningJob { get; }

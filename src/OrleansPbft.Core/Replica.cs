@@ -24,7 +24,7 @@ internal sealed class Replica : IReplicaState
     private readonly BatchFetcher _batchFetcher;
     private readonly StateTransfer _stateTransfer;
     private readonly StateDonor _donor;
-    private readonly ServiceWorker _worker;
+    private readonly ServiceJobTracker _jobs;
     private readonly Endorser _endorser;
     private readonly EndorsementCollector _collector;
     private readonly ReplicaComponent[] _components;
@@ -53,7 +53,7 @@ internal sealed class Replica : IReplicaState
         // The components that run grain code come last, because no batch can be executed while that code runs.
         _components =
         [
-            _worker = new(_context),
+            _jobs = new(_context),
             _executor = new(_context, state),
             _checkpointer = new(_context, state.Store),
             _stateTransfer = new(_context, state),
@@ -67,8 +67,8 @@ internal sealed class Replica : IReplicaState
             _viewChanger,
             _donor = new(_context, state),
             new Scrubber(_context, state.Store.Storage),
-            _endorser = new(_context, state, _worker),
-            _reads = new(_context, state, _worker),
+            _endorser = new(_context, state, _jobs),
+            _reads = new(_context, state, _jobs),
         ];
     }
 
@@ -152,9 +152,9 @@ internal sealed class Replica : IReplicaState
 
     bool IReplicaState.HasPendingRequests => Pending > 0;
 
-    ServiceJob? IReplicaState.RunningJob => _worker.Job;
+    ServiceJob? IReplicaState.RunningJob => _jobs.Job;
 
-    bool IReplicaState.MayStartJob => _worker.Job is null && !_checkpointer.NeedsState && _executor.IsIdle;
+    bool IReplicaState.MayStartJob => _jobs.Job is null && !_checkpointer.NeedsState && _executor.IsIdle;
 
     EndorsedTrial? IReplicaState.LastTrial => _endorser.LastTrial;
 
@@ -472,7 +472,7 @@ internal sealed class Replica : IReplicaState
             case ReplicaEvent.StateRestored restored:
                 _checkpointer.OnStateRestored(restored.Snapshot);
                 _donor.OnStateRestored();
-                _worker.DiscardResult();
+                _jobs.DiscardResult();
                 _agreement.Resume();
                 _viewChanger.Resume();
                 _synchronizer.ResetBackOff();

@@ -59,7 +59,7 @@ internal sealed class ReplicaHost : IDisposable
             Faults = Wire.Faults,
             Observer = Observers,
             Wake = resources.Wake,
-            ServiceHost = resources.ServiceHost,
+            ServiceThread = resources.ServiceThread,
             RunInBackground = resources.RunInBackground,
             EnvelopesPerIteration = resources.EnvelopesPerIteration,
             VerifiesInParallel = resources.VerifiesInParallel,

@@ -20,7 +20,7 @@ internal sealed record ReplicaResources
     public Action<Action> RunInBackground { get; init; } = static job => job();
 
     /// <summary>Runs trials and reads of grains; null to run them like other jobs, with no time limit.</summary>
-    public IServiceHost? ServiceHost { get; init; }
+    public IServiceThread? ServiceThread { get; init; }
 
     /// <summary>Makes the observer, once the replica has recovered.</summary>
     public required Func<Replica, ILoopObserver> Observe { get; init; }

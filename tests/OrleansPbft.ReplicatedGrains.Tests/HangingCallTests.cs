@@ -304,7 +304,8 @@ public sealed class HangingCallTests : IDisposable
 
     private Trial TrialOf(GrainCall call, uint client = 1) => TrialOfAll(RequestOf(client, call));
 
-    private Trial TrialOfAll(params Core.Request[] requests) => _state.TryCreateTrial(BatchEncoding.Encode(new(1), [.. requests]))!;
+    private Trial TrialOfAll(params Core.Request[] requests) =>
+        _state.TryCreateTrial(BatchEncoding.Encode(new(1), [.. requests]))!;
 
     /// <summary>Runs a job, and returns its problem.</summary>
     private Task<string?> RunAsync(ServiceJob job) => Start(job).InTime();

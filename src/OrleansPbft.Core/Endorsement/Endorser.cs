@@ -10,7 +10,7 @@ namespace OrleansPbft.Core;
 /// Such a <em>trial</em> changes no state, and an endorsement only says what a correct replica may compute. So nothing
 /// is journaled, and a replica that endorses another outcome after a restart does no harm.
 /// </remarks>
-internal sealed class Endorser(ReplicaContext context, ReplicatedState state, ServiceWorker worker)
+internal sealed class Endorser(ReplicaContext context, ReplicatedState state, ServiceJobTracker jobs)
     : ReplicaComponent(context)
 {
     private readonly List<Draft> _drafts = []; // of one view, in ascending order, and not executed yet
@@ -77,7 +77,7 @@ internal sealed class Endorser(ReplicaContext context, ReplicatedState state, Se
             return;
         Report(ProtocolEventKind.TrialStarted, draft.Sequence, draft.Batch.Digest, batch: draft.Batch);
         Raise(new ReplicaEvent.TrialStarted());
-        worker.Start(trial);
+        jobs.Start(trial);
     }
 
     /// <summary>
@@ -122,7 +122,11 @@ internal sealed class Endorser(ReplicaContext context, ReplicatedState state, Se
                     .TakeWhile(static pair => pair.First.Outcome.Span.SequenceEqual(pair.Second.Span))
                     .Count();
         // A faster replica may run a request that a slower replica skips, which says nothing about the request.
-        if (equal == own.Requests.Length || own.Requests[equal].Outcome.IsEmpty || (equal < accepted && agreed.Outcomes[equal].IsEmpty))
+        if (
+            equal == own.Requests.Length
+            || own.Requests[equal].Outcome.IsEmpty
+            || (equal < accepted && agreed.Outcomes[equal].IsEmpty)
+        )
             return;
         if (equal < accepted)
             ReportCall(

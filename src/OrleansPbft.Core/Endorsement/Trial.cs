@@ -56,14 +56,15 @@ internal sealed class Trial(
         Dictionary<ClientId, long> workByClient = [];
         var (chain, context) = (basis, start);
         var room = options.MaxOutcomeBytes;
-var isOverdue = false;
+        var isOverdue = false;
         foreach (var (request, isAdmitted) in draft.Requests.Zip(admitted))
         {
             var client = request.Id.Client;
             var tried = new TriedRequest(default, default, [], 0);
             if (
                 isAdmitted
-                && !isOverdue && room > 0
+                && !isOverdue
+                && room > 0
                 && _weight < options.MaxTrialWeight
                 && workByClient.GetValueOrDefault(client) < options.MaxClientWork
             )
@@ -71,7 +72,7 @@ var isOverdue = false;
                 if (Try(request, context with { Client = client }, monitor) is not { } result)
                     return;
                 workByClient[client] = workByClient.GetValueOrDefault(client) + result.Work;
-isOverdue = monitor?.IsOverdue == true;
+                isOverdue = monitor?.IsOverdue == true;
 
                 // If the outcome does not fit, all later requests are skipped too, because they would see its writes.
                 if ((room -= result.Outcome.Length) >= 0)

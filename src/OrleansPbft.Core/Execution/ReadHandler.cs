@@ -5,11 +5,11 @@ namespace OrleansPbft.Core;
 /// Reads do not depend on the view, so they continue during a view change. Each answer names the last executed batch,
 /// so the client can tell that a replica is behind.
 /// </remarks>
-internal sealed class ReadHandler(ReplicaContext context, ReplicatedState state, ServiceWorker worker)
+internal sealed class ReadHandler(ReplicaContext context, ReplicatedState state, ServiceJobTracker jobs)
     : ReplicaComponent(context)
 {
     private readonly Queue<(Read Read, SequenceNumber Prepared)> _waiting = [];
-    private readonly ReadQueue _forWorker = new();
+    private readonly ReadQueue _awaitingJob = new();
     private readonly LongPolls _polls = new(context.Options.MaxPendingRequests);
     private readonly IWatchedService? _watched = state.Services.OfType<IWatchedService>().FirstOrDefault();
     private readonly Dictionary<ClientId, long> _waitingByClient = []; // in the units of RoomOf
@@ -20,7 +20,7 @@ internal sealed class ReadHandler(ReplicaContext context, ReplicatedState state,
     /// event announces the end of that wait, so the handler checks again soon.
     /// </summary>
     public override Instant NextDue =>
-        !_forWorker.IsEmpty && Replica.MayStartJob ? Now.Plus(Options.BusyRetryAfter / 5) : Instant.Never;
+        !_awaitingJob.IsEmpty && Replica.MayStartJob ? Now.Plus(Options.BusyRetryAfter / 5) : Instant.Never;
 
     /// <summary>
     /// False while the state differs from the certified state, is unusable after a storage error, or is not durable.
@@ -89,15 +89,15 @@ internal sealed class ReadHandler(ReplicaContext context, ReplicatedState state,
 
         // Reads of grains run the application's code, so each is a job on another thread.
         while (
-            !_forWorker.IsEmpty
+            !_awaitingJob.IsEmpty
             && Context.Events.Count == 0
             && Replica.MayStartJob
-            && _forWorker.Take(Context.Scheduler) is { } next
+            && _awaitingJob.Take(Context.Scheduler) is { } next
         )
         {
             UseRoom(next.Client, -RoomOf(next));
             if (CanAnswer && Replica.IsAllowed(next.Client))
-                worker.Start(new ReadJob(state.OpenSandbox(), next));
+                jobs.Start(new ReadJob(state.OpenSandbox(), next));
         }
     }
 
@@ -173,7 +173,7 @@ internal sealed class ReadHandler(ReplicaContext context, ReplicatedState state,
         if (state.IsProgramAgreed && state.Endorsed.Find(read.Operations[0].Span) is not null)
         {
             if (TryUseRoom(read, prepared))
-                _forWorker.Add(read.AfterWaitingFor(prepared));
+                _awaitingJob.Add(read.AfterWaitingFor(prepared));
         }
         else if (state.Query(read, out _) is { } results)
         {

@@ -1,7 +1,7 @@
 namespace OrleansPbft.Core;
 
 /// <summary>
-/// The reads that wait for the <see cref="ServiceWorker"/>. Clients take turns, within their shares of the time.
+/// The reads that wait for the <see cref="ServiceJobTracker"/>. Clients take turns, within their shares of the time.
 /// </summary>
 internal sealed class ReadQueue
 {

@@ -53,7 +53,7 @@ internal sealed class DraftOrder
     }
 
     /// <summary>Puts a client's requests behind those of all other clients.</summary>
-public void Demote(ClientId client)
+    public void Demote(ClientId client)
     {
         if (_lastDeferral.Count == MaxClients)
             _lastDeferral.Clear();

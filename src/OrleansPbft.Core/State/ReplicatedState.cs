@@ -33,7 +33,7 @@ internal sealed class ReplicatedState
     private long _uncommittedWork;
     private readonly Dictionary<ClientId, long> _workInBatch = [];
     private readonly HashSet<RequestId> _deferred = []; // in the last batch
-    private readonly OperationExecutor _executor;
+    private readonly RequestExecutor _executor;
 
     // Reads have their own builder. They differ between replicas, so they must not influence ordered execution.
     private readonly OperationRunner _reads;

@@ -32,7 +32,7 @@ internal sealed record LoopContext
     public Action<Action> RunInBackground { get; init; } = static job => job();
 
     /// <summary>Runs the code of grains; null to run that code like other jobs, with no time limit.</summary>
-    public IServiceHost? ServiceHost { get; init; }
+    public IServiceThread? ServiceThread { get; init; }
 
     /// <summary>
     /// The Diffie-Hellman keys from which MAC keys are derived. The loop announces the public key to its peers when it

@@ -189,7 +189,7 @@ internal sealed class LoopScheduler(LoopContext context, Inbox inbox, TimeShares
     public void Start(ServiceJob job)
     {
         var stopwatch = new JobStopwatch(_time);
-        if (context.ServiceHost is { } host)
+        if (context.ServiceThread is { } host)
         {
             host.Start(job, stopwatch, OnEnded);
             return;

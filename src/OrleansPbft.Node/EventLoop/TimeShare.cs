@@ -1,3 +1,5 @@
+using OrleansPbft.Core;
+
 namespace OrleansPbft.Node;
 
 /// <summary>
@@ -37,7 +39,7 @@ internal sealed class TimeShare(TimeSpan burst, TimeSpan maxWait)
     {
         var paidUntil = Instant.Max(ThrottledUntil, now.Plus(-cost - (burst / fraction)));
         var wait = cost <= LongestWork ? TimeSpans.Max(maxWait, cost) : maxWait;
-var latest = Instant.Min(Instant.Max(ThrottledUntil, now).Plus(wait), now.Plus(MaxWaits * maxWait));
+        var latest = Instant.Min(Instant.Max(ThrottledUntil, now).Plus(wait), now.Plus(MaxWaits * maxWait));
         ThrottledUntil = Instant.Min(paidUntil.Plus((cost + surcharge) / fraction), latest);
     }
 }

@@ -44,7 +44,7 @@ internal sealed class ReplicaFactory(
             // sockets and timers.
             RunInBackground = static job =>
                 new Thread(job.Invoke) { IsBackground = true, Name = "pbft job" }.UnsafeStart(),
-            ServiceHost = new ServiceThread(id, quarantine, clock.Time),
+            ServiceThread = new ServiceThread(id, quarantine, clock.Time),
             Observe = Observe,
             Log = log,
             SessionKeys = new() { Lifetime = _options.SessionKeyLifetime },

@@ -11,7 +11,7 @@ namespace OrleansPbft.Server;
 /// every platform. .NET cannot stop a thread that hangs, so the watchdog abandons the job and leaves the thread behind.
 /// The next job gets a new thread, and the <see cref="CallQuarantine"/> keeps such threads from piling up.
 /// </remarks>
-internal sealed class ServiceThread(ReplicaId replica, CallQuarantine quarantine, TimeProvider time) : IServiceHost
+internal sealed class ServiceThread(ReplicaId replica, CallQuarantine quarantine, TimeProvider time) : IServiceThread
 {
     /// <summary>A call that takes more seconds than this is taken to hang.</summary>
     public const int MaxSeconds = 10;
@@ -75,17 +75,23 @@ internal sealed class ServiceThread(ReplicaId replica, CallQuarantine quarantine
     }
 
     /// <summary>One job. Either its thread or the watchdog reports its end, whichever comes first.</summary>
-    private sealed class WatchedJob(ServiceThread owner, ServiceJob job, ICallMonitor monitor, TimeProvider time, Action onEnded) : ICallMonitor
+    private sealed class WatchedJob(
+        ServiceThread owner,
+        ServiceJob job,
+        ICallMonitor monitor,
+        TimeProvider time,
+        Action onEnded
+    ) : ICallMonitor
     {
         private readonly long _beganAt = time.GetTimestamp();
-private readonly Lock _gate = new(); // guards all further fields
+        private readonly Lock _gate = new(); // guards all further fields
         private CallName? _call; // the last call that has begun; null once the job has ended in time
         private int _callTicks;
-private int _requestTicks;
+        private int _requestTicks;
         private long _tickedAt;
         private bool _hasTimedOut;
 
-public bool IsOverdue => time.GetElapsedTime(_beganAt) >= Second;
+        public bool IsOverdue => time.GetElapsedTime(_beganAt) >= Second;
 
         /// <summary>Runs the job. Returns false if the watchdog has left this thread behind.</summary>
         public bool Run()
@@ -127,7 +133,8 @@ public bool IsOverdue => time.GetElapsedTime(_beganAt) >= Second;
                     throw new CallAbandonedException();
                 if (call != _call && !owner.IsDebugged())
                     owner._quarantine.SetRunning(owner._replica, call);
-                (_call, _callTicks) = (call, 0); }
+                (_call, _callTicks) = (call, 0);
+            }
         }
 
         /// <remarks>
@@ -147,7 +154,7 @@ public bool IsOverdue => time.GetElapsedTime(_beganAt) >= Second;
                     return;
                 _tickedAt = time.GetTimestamp();
                 _requestTicks++;
-if (++_callTicks <= MaxSeconds)
+                if (++_callTicks <= MaxSeconds)
                     return;
                 _hasTimedOut = true;
                 job.Abandon($"{call.Method} was still running after {MaxSeconds} s.");

@@ -46,7 +46,7 @@ internal static class Rules
             "Use StringComparison.Ordinal or StringComparer.Ordinal."
         ),
         [StaticState] = ("changes data that outlasts the call, and cannot be rolled back", "Keep the data in State."),
-[ProcessState] = ("keeps data from call to call that the replicas do not share", "Keep the data in State."),
+        [ProcessState] = ("keeps data from call to call that the replicas do not share", "Keep the data in State."),
         [Unknown] = ("is not on the allow-list, so the build neither knows its result nor counts its work", Trust),
         [Uncounted] = ("has a cost that cannot be counted", Trust),
         [Orleans] = ("would act outside of the transaction", "Let the caller do it."),

@@ -8,7 +8,7 @@ namespace OrleansPbft.Simulator.Endorsements;
 /// Runs one replica's trials of the <see cref="ScriptedService"/> in virtual time. It decides what each call computes
 /// there, how long the call takes, and whether it is abandoned.
 /// </summary>
-internal sealed class ScriptedHost : IServiceHost, ICallMonitor
+internal sealed class ScriptedHost : IServiceThread, ICallMonitor
 {
     /// <summary>All Byzantine replicas forge the same outcome, so that their endorsements agree.</summary>
     private const long ForgedNoise = -1;

@@ -93,7 +93,7 @@ internal sealed class SimulatedProcess : INodeEnvironment, ILogger
             RunInBackground = _driver.RunInBackground,
             Observe = machine => probe.Observe(machine, journal),
             AllowsFaults = true,
-            ServiceHost = probe.Trials,
+            ServiceThread = probe.Trials,
         };
         return probe.Host = new(cluster, probe.Id, probe.Services, ReplicaStorage.Of(journal), resources);
     }

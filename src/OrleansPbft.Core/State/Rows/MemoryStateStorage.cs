@@ -25,7 +25,7 @@ internal sealed class MemoryStateStorage : IStateStorage
 /// <summary>Rows in immutable sorted sets. Each version shares most of its memory with the previous version.</summary>
 internal sealed class MemoryRows(ImmutableDictionary<byte, ImmutableSortedSet<Row>> spaces) : IRowReader
 {
-    private static readonly ImmutableSortedSet<Row> NoRows = ImmutableSortedSet.Create(Row.ByKey);
+    private static readonly ImmutableSortedSet<Row> NoRows = ImmutableSortedSet.Create<Row>(Row.ByKey);
 
     public static MemoryRows Empty { get; } = new([]);
 

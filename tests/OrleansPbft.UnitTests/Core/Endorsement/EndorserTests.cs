@@ -123,7 +123,9 @@ public sealed class EndorserTests : DraftTestBase
         _backup.Step(DraftOf(1, Call(1), Call(2)));
         var own = LastTrialOf(_backup);
 
-        _backup.Execute(ProposalOf(own with { Requests = [own.Requests[0], own.Requests[1] with { Outcome = default }] }));
+        _backup.Execute(
+            ProposalOf(own with { Requests = [own.Requests[0], own.Requests[1] with { Outcome = default }] })
+        );
 
         Assert.Empty(_backup.Events(ProtocolEventKind.Outvoted));
         Assert.Equal([Call(2).Id], _backup.State.Deferred);

@@ -5,7 +5,7 @@ namespace OrleansPbft.Core;
 /// Call <see cref="Begin"/>, then <see cref="Run"/> or <see cref="Apply"/>, and then <see cref="End"/>.
 /// </summary>
 /// <param name="requireState">Throws if a damaged row was read, so that no wrong result is recorded.</param>
-internal sealed class OperationExecutor(
+internal sealed class RequestExecutor(
     ProtocolOptions options,
     IStateMachine[] services,
     OperationFailureHandler onFailed,

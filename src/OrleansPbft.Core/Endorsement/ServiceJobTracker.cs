@@ -1,7 +1,7 @@
 namespace OrleansPbft.Core;
 
 /// <summary>Has the host run one <see cref="ServiceJob"/> at a time, and reports when it has ended.</summary>
-internal sealed class ServiceWorker(ReplicaContext context) : ReplicaComponent(context)
+internal sealed class ServiceJobTracker(ReplicaContext context) : ReplicaComponent(context)
 {
     private bool _isStale; // the state that the job reads is wrong or was replaced
 

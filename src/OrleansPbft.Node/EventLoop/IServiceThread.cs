@@ -3,7 +3,7 @@ using OrleansPbft.Core;
 namespace OrleansPbft.Node;
 
 /// <summary>Runs the application's code for one replica, beside that replica's loop.</summary>
-internal interface IServiceHost
+internal interface IServiceThread
 {
     /// <summary>
     /// Starts a job, and does not wait for it. The replica starts no other job before this one has ended.
