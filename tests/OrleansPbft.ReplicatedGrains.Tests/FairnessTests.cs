@@ -98,6 +98,20 @@ public sealed class FairnessTests : LogbookRig
         Assert.Matches("will not get it again.* next$", Read("a"));
     }
 
+    [Fact]
+    public void A_lane_stays_on_probation_while_its_only_postponed_item_keeps_differing()
+    {
+        Grains.Call(Later("fickle", "call"), Flooder);
+        Grains.RunScheduled();
+
+        RunScheduledAfter(seconds: 10);
+
+        var scheduled = new Reminders(Grains.Service.Values);
+        var item = Assert.Single(scheduled.All);
+        Assert.Equal(2, item.Postponements);
+        Assert.True(scheduled.Lanes.IsSuspect(Lane.Of(item with { Postponements = 0 })));
+    }
+
     [Theory]
     [InlineData("reminder")]
     [InlineData("call")]

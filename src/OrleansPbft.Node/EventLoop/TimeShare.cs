@@ -25,9 +25,9 @@ internal sealed class TimeShare(TimeSpan burst, TimeSpan maxWait)
 
     /// <summary>
     /// Up to this duration, the wait may always be as long as the work, so that the party gets at most half of the
-    /// time. The watchdog ends grain calls sooner, so a longer measurement must include a pause.
+    /// time. The watchdog ends a grain call sooner, so a longer measurement probably includes a pause.
     /// </summary>
-    private static readonly TimeSpan LongestWork = TimeSpan.FromSeconds(20);
+    private static readonly TimeSpan LongestWork = TimeSpan.FromSeconds(12);
 
     /// <summary>The party is not served before this time. It is in the past while the party has credit.</summary>
     public Instant ThrottledUntil { get; private set; } = new(long.MinValue / 2);

@@ -661,11 +661,18 @@ internal sealed class ReplicatedGrainService(GrainClasses classes, ReminderClock
     /// </remarks>
     private void Postpone(ScheduledWork failed, Instant now)
     {
-        var (scheduled, lane) = (new Reminders(Values), Lane.Of(failed));
-        var failures = scheduled.Lanes.FailuresIn(lane);
+        var (scheduled, lane) = (new Reminders(Values), Lane.Of(failed) with { IsPostponed = false });
+        var probation = scheduled.Lanes.ProbationOf(lane);
         scheduled.Add(Dequeue(failed, now).Postponed(now));
-        if (lane.IsPostponed)
+        if (failed.Postponements > 0)
+        {
+            // Dequeuing the only postponed item has ended the probation, but that item is postponed again.
+            if (probation is not null)
+                scheduled.Lanes.SetProbation(lane, probation);
             return;
+        }
+
+        var failures = probation?.Failures ?? 0;
         var (count, bytes) = (0, 0);
         while (
             count < failures
@@ -679,7 +686,10 @@ internal sealed class ReplicatedGrainService(GrainClasses classes, ReminderClock
             count++;
         }
 
-        scheduled.Lanes.BeginProbation(lane, Math.Min(failures + count + 1, PollState.MaxLimit));
+        scheduled.Lanes.SetProbation(
+            lane,
+            new(WorkLanes.ProbationItems, Math.Min(failures + count + 1, PollState.MaxLimit))
+        );
     }
 
     /// <summary>Removes work from its queue, with the effects that last whether or not the work succeeds.</summary>

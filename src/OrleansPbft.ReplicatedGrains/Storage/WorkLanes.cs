@@ -55,8 +55,8 @@ internal sealed class WorkLanes(ServiceState state)
 
     public bool IsSuspect(Lane lane) => lane.IsPostponed || state.Contains(Probations + lane);
 
-    /// <summary>How many regular items of a lane were postponed in a row.</summary>
-    public int FailuresIn(Lane lane) => state.Get<Probation>(Probations + lane)?.Failures ?? 0;
+    /// <summary>Returns the probation of a regular lane; null if there is none.</summary>
+    public Probation? ProbationOf(Lane lane) => state.Get<Probation>(Probations + lane);
 
     /// <summary>
     /// Adds the item whose key is <paramref name="prefix"/> and <paramref name="id"/>. A new lane goes behind the lanes
@@ -88,7 +88,7 @@ internal sealed class WorkLanes(ServiceState state)
     /// <summary>Removes an item that has its turn, and counts the item towards the end of a probation.</summary>
     public void Take(Lane lane, string id)
     {
-        var probation = state.Get<Probation>(Probations + lane);
+        var probation = ProbationOf(lane);
         if (probation is { ItemsLeft: > 1 })
             state.Put(Probations + lane, new Probation(probation.ItemsLeft - 1, Failures: 0));
         else if (probation is not null)
@@ -96,10 +96,10 @@ internal sealed class WorkLanes(ServiceState state)
         Remove(lane, id);
     }
 
-    /// <summary>Makes a lane suspect, after <paramref name="failures"/> of its items were postponed in a row.</summary>
-    public void BeginProbation(Lane lane, int failures)
+    /// <summary>Makes a regular lane suspect.</summary>
+    public void SetProbation(Lane lane, Probation probation)
     {
-        state.Put(Probations + lane, new Probation(ProbationItems, failures));
+        state.Put(Probations + lane, probation);
         Update(lane);
     }
 
@@ -164,5 +164,7 @@ internal sealed class WorkLanes(ServiceState state)
         public Place For(long due) => this with { Time = Math.Max(Since, due) };
     }
 
-    private sealed record Probation(int ItemsLeft, int Failures);
+    /// <param name="ItemsLeft">On how many more items the replicas must agree.</param>
+    /// <param name="Failures">How many items in a row were postponed.</param>
+    internal sealed record Probation(int ItemsLeft, int Failures);
 }
