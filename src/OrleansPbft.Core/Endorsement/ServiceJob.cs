@@ -40,7 +40,7 @@ internal abstract class ServiceJob(ServiceSandbox sandbox)
                 type.Assembly == typeof(ServiceJob).Assembly
                 || type == typeof(OutOfMemoryException)
                 || type == typeof(UnreachableException);
-            Abandon(hasSafeMessage ? $"{type.Name}: {failure.Message}" : type.Name);
+            Abandon(hasSafeMessage ? $"{type.Name}: {failure.Message}" : $"{type.Name} was thrown.");
         }
     }
 

@@ -11,6 +11,9 @@ internal sealed class DraftOrder
 {
     private const int MaxClients = 1024;
 
+    /// <summary>A smaller outcome is unlikely to be the reason why a batch has no more room.</summary>
+    private const int LargeOutcomeBytes = 4096;
+
     private readonly Dictionary<ClientId, long> _lastDeferral = []; // the value of _deferrals at that time
     private long _deferrals;
     private RequestId? _undecided;
@@ -45,15 +48,19 @@ internal sealed class DraftOrder
         }
         else if (outcomes is [.., { IsEmpty: true }])
         {
-            // The trial has skipped the last requests, usually because earlier requests had used up the room or time.
-            var (index, largest) = outcomes.Index().MaxBy(static outcome => outcome.Item.Length);
-            if (!largest.IsEmpty)
+            // The trial has skipped the last requests. Either the largest outcome has used up the batch's room, or the
+            // last request that ran has used up the trial's time.
+            var (index, costliest) = outcomes
+                .Index()
+                .MaxBy(static outcome =>
+                    (outcome.Item.Length / LargeOutcomeBytes, !outcome.Item.IsEmpty, outcome.Index)
+                );
+            if (!costliest.IsEmpty)
                 Demote(batch.Requests[index].Id.Client);
         }
     }
 
-    /// <summary>Puts a client's requests behind those of all other clients.</summary>
-    public void Demote(ClientId client)
+    private void Demote(ClientId client)
     {
         if (_lastDeferral.Count == MaxClients)
             _lastDeferral.Clear();

@@ -83,7 +83,6 @@ internal sealed class Leader(ReplicaId self, ProtocolOptions options)
                 break;
             case LeaderInputKind.Throttle:
                 _queue.Pause(input.Throttled.Client, input.Throttled.Until);
-                _draftOrder.Demote(input.Throttled.Client);
                 break;
         }
     }

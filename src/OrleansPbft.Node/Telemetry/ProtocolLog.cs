@@ -165,7 +165,7 @@ internal static partial class ProtocolLog
     [LoggerMessage(
         2083,
         LogLevel.Warning,
-        "{Replica} could not finish {Call}: {Cause}. Similar entries left out: {Suppressed}"
+        "{Replica} could not finish {Call}: {Cause} Similar entries left out: {Suppressed}"
     )]
     private static partial void CallAbandoned(
         this ILogger log,

@@ -20,7 +20,7 @@ internal sealed class ServiceThread(ReplicaId replica, CallQuarantine quarantine
     /// After this many seconds, a request begins no further call, and is abandoned. Its calls then come again in smaller
     /// requests.
     /// </summary>
-    public const int MaxRequestSeconds = 5;
+    public const int MaxRequestSeconds = 3;
 
     private static readonly TimeSpan Second = TimeSpan.FromSeconds(1);
     private static readonly TimeSpan IdleTime = TimeSpan.FromSeconds(30);

@@ -2,17 +2,27 @@ namespace OrleansPbft.Core.Tests;
 
 public sealed class DraftOrderTests
 {
-    [Fact]
-    public void A_client_whose_outcome_has_left_no_room_for_later_requests_comes_last_in_the_next_draft()
+    [Theory]
+    [InlineData(100_000, 1)]
+    [InlineData(100, 2)]
+    public void The_client_that_has_used_up_the_room_or_else_the_time_comes_last_in_the_next_draft(
+        int firstBytes,
+        uint last
+    )
     {
         var (order, services) = (new DraftOrder(), new EndorsedServices(Mask: 1, Count: 1));
         var draft = BatchEncoding.Encode(new Instant(1), [RequestOf(1), RequestOf(2), RequestOf(3)]);
-        var outcome = new BatchOutcome(Digest.Zero, [new byte[1000], new byte[10], default], FailsNext: false, []);
+        var outcome = new BatchOutcome(
+            Digest.Zero,
+            [new byte[firstBytes], new byte[10], default],
+            FailsNext: false,
+            []
+        );
 
         order.OnEndorsed(BatchEncoding.Encode(draft, outcome), services);
 
         Assert.Equal(
-            [new(2), new(3), new ClientId(1)],
+            [new(3 - last), new(3), new ClientId(last)],
             order.Sort(draft.Requests, services).Select(static request => request.Id.Client)
         );
     }
