@@ -101,7 +101,9 @@ internal sealed class JournalTarget : ITarget
             var end = fits ? (int)RecordHead.FrameBytesOf(length) : rest.Length;
             if (fits && length > RecordCodec.HeadBytes)
                 RepairBatchDigests(rest.Slice(RecordHead.Bytes, length));
-            var checksum = Repair.IsWanted(record[4..]) ? Crc32C.Of(record[RecordHead.Bytes..end]) : 0;
+            var checksum = Repair.IsWanted(record[4..])
+                ? Crc32C.Of(record[RecordHead.Bytes..end])
+                : BinaryPrimitives.ReadUInt32LittleEndian(record[4..]);
             var durable = BinaryPrimitives.ReadInt64LittleEndian(record[24..]);
             if (Repair.IsWanted(record))
                 new RecordHead(record[12], length, checksum, number, durable).Write(record, head.Nonce);
