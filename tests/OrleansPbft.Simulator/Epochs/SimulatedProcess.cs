@@ -141,9 +141,16 @@ internal sealed class SimulatedProcess : INodeEnvironment, ILogger
         if (exception is not null)
             OnFailed(exception);
         else if (_run.Plan.HasSlips && eventId.Id == NotReady)
-            _run.Report.Count(Slip.ValueNotReady);
+            CountNotReady(formatter(state, exception));
         else if (Alarms.Contains(eventId.Id))
             OnFailed(new SimulationFailedException($"Log: {_silo.Name} says: {formatter(state, exception)}"));
+    }
+
+    /// <summary>A silo is also not ready if it lacks a proposed identity key, which is another check.</summary>
+    private void CountNotReady(string message)
+    {
+        if (!message.Contains("identity key", StringComparison.Ordinal))
+            _run.Report.Count(Slip.ValueNotReady);
     }
 
     private static NotSupportedException NoUpgrades() => new("No plan changes the program.");
