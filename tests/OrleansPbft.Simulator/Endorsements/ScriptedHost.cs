@@ -39,7 +39,7 @@ internal sealed class ScriptedHost : IServiceThread, ICallMonitor
     /// <summary>True while the replica computes outcomes that no correct replica computes.</summary>
     public bool Forges { get; set; }
 
-    /// <summary>One slow call makes some replicas skip the rest of the draft, and two such calls make all do so.</summary>
+    /// <summary>After one slow call some replicas skip the rest of the draft, and after two all do.</summary>
     public bool IsOverdue => _duration > TimeLimit * 0.85;
 
     public void OnRequest(RequestId request) { }

@@ -146,10 +146,13 @@ internal sealed class SimulatedProcess : INodeEnvironment, ILogger
             OnFailed(new SimulationFailedException($"Log: {_silo.Name} says: {formatter(state, exception)}"));
     }
 
-    /// <summary>A silo is also not ready if it lacks a proposed identity key, which is another check.</summary>
+    /// <summary>A silo is also not ready if it lacks a proposed identity key or program. Those are other checks.</summary>
     private void CountNotReady(string message)
     {
-        if (!message.Contains("identity key", StringComparison.Ordinal))
+        if (
+            !message.Contains("identity key", StringComparison.Ordinal)
+            && !message.Contains("proposed program", StringComparison.Ordinal)
+        )
             _run.Report.Count(Slip.ValueNotReady);
     }
 

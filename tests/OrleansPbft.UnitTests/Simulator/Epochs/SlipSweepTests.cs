@@ -15,7 +15,7 @@ public sealed class SlipSweepTests(ITestOutputHelper output)
         var total = new EpochReport();
 
         for (
-            var seed = 1000UL;
+            var seed = 1002UL;
             !total.Slips.ContainsKey(Slip.ValueNotReady) || !total.Slips.ContainsKey(Slip.OthersDirectory);
             seed++
         )
