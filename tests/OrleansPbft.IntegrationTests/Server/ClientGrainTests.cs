@@ -79,13 +79,17 @@ public sealed class ClientGrainTests
         await using var silo = await TestSilo.StartAsync();
         var client = silo.Grains.GetPbftClient("one");
         await client.SubmitAsync([Operation], TestContext.Current.CancellationToken);
-        var before = (await silo.StatusOfAll()).Max(static status => status.LastExecuted);
+        var before = 0L;
 
-        var outcomes = await Task.WhenAll(
-            Enumerable
-                .Range(0, 50)
-                .Select(_ => client.QueryAsync([Operation, Operation], TestContext.Current.CancellationToken))
-        );
+        var outcomes = await ReadUntilUnorderedAsync(async () =>
+        {
+            before = (await silo.StatusOfAll()).Max(static status => status.LastExecuted);
+            return await Task.WhenAll(
+                Enumerable
+                    .Range(0, 50)
+                    .Select(_ => client.QueryAsync([Operation, Operation], TestContext.Current.CancellationToken))
+            );
+        });
 
         Assert.All(outcomes, static outcome => Assert.Equal(AnswerPath.Quorum, outcome.Path));
         Assert.All(outcomes, static outcome =>
@@ -125,9 +129,11 @@ public sealed class ClientGrainTests
         await client.SubmitAsync([Operation], TestContext.Current.CancellationToken);
         silo.Peers.Silent = ReplicaSet.Empty.With(new(3));
 
-        var outcome = await client.QueryAsync([Operation], TestContext.Current.CancellationToken);
+        var outcomes = await ReadUntilUnorderedAsync(async () =>
+            [await client.QueryAsync([Operation], TestContext.Current.CancellationToken)]
+        );
 
-        Assert.Equal(AnswerPath.Quorum, outcome.Path);
+        Assert.Equal(AnswerPath.Quorum, outcomes.Single().Path);
     }
 
     [Fact]
@@ -151,5 +157,17 @@ public sealed class ClientGrainTests
 
         await Assert.ThrowsAsync<ArgumentException>(() => client.QueryAsync([], TestContext.Current.CancellationToken));
         Assert.Contains("1 to 2 operations", none.Message, StringComparison.Ordinal);
+    }
+
+    /// <summary>
+    /// Repeats reads a few times while any of them is ordered, and returns the last outcomes. A client rightly orders a
+    /// read that has waited for half a second, and a busy machine can pause this process for so long.
+    /// </summary>
+    private static async Task<BundleOutcome[]> ReadUntilUnorderedAsync(Func<Task<BundleOutcome[]>> read)
+    {
+        var outcomes = await read();
+        for (var left = 4; left > 0 && outcomes.Any(static outcome => outcome.Path == AnswerPath.Ordered); left--)
+            outcomes = await read();
+        return outcomes;
     }
 }
