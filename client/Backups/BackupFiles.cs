@@ -1,4 +1,3 @@
-using System.Text.Json;
 using OrleansPbft.Client;
 using OrleansPbft.Core;
 using OrleansPbft.Security;
@@ -74,22 +73,19 @@ internal static class BackupFiles
 
     /// <summary>Writes a line of JSON for each entry of the services, and verifies them on the way.</summary>
     /// <inheritdoc cref="Verify"/>
-    public static BackupSummary Export(string path, Stream output, ConsoleIo io)
+    public static BackupSummary Export(string path, FileStream output, ConsoleIo io)
     {
-        using var json = new Utf8JsonWriter(output, new() { Encoder = ConsoleJson.OneLine.Encoder });
-        return Read(path, io, (service, entry) =>
-        {
-            new ExportedEntry(service, entry).WriteTo(json);
-            json.Flush();
-            json.Reset();
-            output.WriteByte((byte)'\n');
-        });
+        using var spool = CreatePrivate($"{output.Name}.{Guid.NewGuid():N}", FileOptions.DeleteOnClose);
+        using var lines = new ExportWriter(output, spool, ConsoleJson.OneLine.Encoder);
+        var summary = Read(path, io, lines.Write);
+        lines.Complete();
+        return summary;
     }
 
     /// <summary>Makes a new file that only its owner can read.</summary>
-    public static FileStream CreatePrivate(string path)
+    public static FileStream CreatePrivate(string path, FileOptions flags = FileOptions.None)
     {
-        var options = new FileStreamOptions { Mode = FileMode.CreateNew, Access = FileAccess.Write };
+        var options = new FileStreamOptions { Mode = FileMode.CreateNew, Access = FileAccess.ReadWrite, Options = flags };
         if (!OperatingSystem.IsWindows())
             options.UnixCreateMode = UnixFileMode.UserRead | UnixFileMode.UserWrite;
         return new(path, options);

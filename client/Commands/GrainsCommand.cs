@@ -85,7 +85,7 @@ internal static class GrainsCommand
                     foreach (var published in page.Events)
                         await context.Io.Output.WriteLineAsync(
                             context.Options.IsJson(parse)
-                                ? JsonSerializer.Serialize(published, GrainClient.Json)
+                                ? JsonSerializer.Serialize(published with { Stored = null }, GrainClient.Json)
                                 : LineOf(published)
                         );
                     if (parse.GetValue(once) && !page.HasMore)

@@ -61,7 +61,7 @@ internal sealed class Mapping<TValue, TRow>(string grain, string member, Codec c
         {
             var (hash, id) = (
                 HashOf(record.Grain.Key),
-                record.Find(_source.Member) is { } header ? CollectionHeader.Parse(header.Span).Id : 0
+                record.Find(_source.Member) is { } header ? CollectionHeader.Parse(header).Id : 0
             );
             await Rows(database)
                 .Where(row => row.GrainHash == hash && (row.CollectionId < id || row.CollectionId > id))
@@ -95,8 +95,8 @@ internal sealed class Mapping<TValue, TRow>(string grain, string member, Codec c
         try
         {
             return
-                change.Json is not null && (_collection is null ? change.Find(_source.Member) : change.Json) is { } json
-                ? map(change.Grain.Key, (TValue)reader.ReadAll(codec, json.Span, "The value")!)
+                change.Bytes is not null && (_collection is null ? change.Find(_source.Member) : change.Bytes) is { } bytes
+                ? map(change.Grain.Key, (TValue)reader.ReadStored(codec, bytes, ValueUse.Feed, "The value")!)
                 : null;
         }
         catch (Exception failure)

@@ -29,7 +29,7 @@ public sealed class GrainEvent
     /// <summary>The <c>[Alias]</c> of the event's class, or else the name of that class.</summary>
     public string Name => _event.Name;
 
-    /// <summary>The event as JSON, with the names of its members.</summary>
+    /// <summary>The event as JSON, with the names that its members had when it was published.</summary>
     public JsonElement Data => _event.Data;
 
     /// <summary>
@@ -43,8 +43,8 @@ public sealed class GrainEvent
     public bool TryGet<T>([NotNullWhen(true)] out T? value)
     {
         var codecs = Codecs.For(typeof(T).Assembly);
-        var type = Array.Find(Candidates<T>.Types, candidate => IsOf(candidate, _event));
-        value = type is null ? default : (T)_reader.ReadAll(codecs.Of(type), Data, "The event")!;
+        var type = Array.Find(Candidates<T>.Types, candidate => IsOf(candidate, Name, _event.Namespace));
+        value = type is null ? default : (T)_reader.ReadPayload(codecs.Of(type), Payload.Of(_event), "The event")!;
         return type is not null;
     }
 
@@ -59,8 +59,7 @@ public sealed class GrainEvent
         : type.DeclaringType is { } outer ? outer.FullName
         : type.Namespace;
 
-    internal static bool IsOf(Type type, GrainEventDocument published) =>
-        NameOf(type) == published.Name && NamespaceOf(type) == published.Namespace;
+    internal static bool IsOf(Type type, string name, string? @namespace) => NameOf(type) == name && NamespaceOf(type) == @namespace;
 
     private static class Candidates<T>
     {

@@ -1,14 +1,13 @@
 using System.Diagnostics.CodeAnalysis;
-using System.Text;
 using OrleansPbft.ReplicatedGrains;
 
 namespace OrleansPbft;
 
 /// <summary>
-/// A request from a grain to a member of the cluster (an organisation that runs one replica), of up to 16 KiB as JSON.
+/// A request from a grain to a member of the cluster (an organisation that runs one replica), of up to 16 KiB.
 /// The handler is chosen by the <c>[Alias]</c> of the request's class, or else by the full name of that class.
 /// </summary>
-/// <typeparam name="TAnswer">The type of the member's answer, which is also limited to 16 KiB as JSON.</typeparam>
+/// <typeparam name="TAnswer">The type of the member's answer, which is also limited to 16 KiB.</typeparam>
 [SuppressMessage("Design", "CA1040", Justification = "It names the type of the answer.")]
 public interface IOutboxRequest<TAnswer>;
 
@@ -76,7 +75,7 @@ public sealed class GrainOutbox
 
     /// <summary>Sends a request to one member. No other member checks the answer, so a faulty member can lie.</summary>
     /// <param name="member">One of <see cref="Members"/>.</param>
-    /// <param name="request">The request for the member's handler, of up to 16 KiB as JSON.</param>
+    /// <param name="request">The request for the member's handler, of up to 16 KiB.</param>
     /// <param name="callback">
     /// Receives the outcome. It is stored by name, so it must be an instance method of the grain that is not a lambda,
     /// generic or overloaded. A callback that throws is retried with a backoff from 1 s to 1 h.
@@ -123,7 +122,7 @@ public sealed class GrainOutbox
     /// members is correct.
     /// </summary>
     /// <param name="request">
-    /// The request, of up to 16 KiB as JSON. Every member handles it, so it should have no side effects.
+    /// The request, of up to 16 KiB. Every member handles it, so it should have no side effects.
     /// </param>
     /// <param name="callback">
     /// Receives the outcome. It is stored by name, so it must be an instance method of the grain that is not a lambda,
@@ -147,8 +146,7 @@ public sealed class GrainOutbox
         var grain = instance.Activation;
         var (method, codec) = OutboxStore.CallbackOf(grain.Class, callback.Name);
         var first = callback.Answers.FirstOrDefault();
-        var answer = first?.Json is { } json
-            ? grain.Transaction.Reader.ReadAll(codec, Encoding.UTF8.GetBytes(json), "The answer")
+        var answer = first is { Error: null } ? grain.Transaction.Reader.ReadPayload(codec, first.Value, "The answer")
             : null;
         string[] members = [.. callback.Answers.Select(static reply => reply.Member)];
         return GrainCallbacks.Invoke(
@@ -186,7 +184,7 @@ public sealed class GrainOutbox
             (var path, { } unsupported)
         )
             throw new OperationRejectedException($"{path} {unsupported.Problem}");
-        var data = ValueWriter.ToElement(_grain.Class.Codecs.Of(type), request, "The request");
+        var data = ValueWriter.ToPayload(_grain.Class.Codecs.Of(type), request, "The request");
         foreach (var member in members)
             transaction.ChangeReminders(member.Length);
         var id = GrainEnvironment.NewGuid();

@@ -76,14 +76,14 @@ internal sealed record OutboxHandler(
             try
             {
                 var answer = await handler(
-                    (TRequest)reader.ReadAll(codecs.Of(typeof(TRequest)), request.Data, "The request")!,
+                    (TRequest)reader.ReadPayload(codecs.Of(typeof(TRequest)), request.Data, "The request")!,
                     context
                 );
                 var json = ValueWriter.ToBytes(codecs.Of(typeof(TAnswer)), answer, "The answer");
-                return json.Length <= OutboxStore.MaxJsonBytes
+                return json.Length <= OutboxStore.MaxValueBytes
                     ? new(context.Member, Encoding.UTF8.GetString(json.Span), Error: null)
                     : throw new InvalidOperationException(
-                        $"The answer takes {json.Length} bytes, and the limit is {OutboxStore.MaxJsonBytes}."
+                        $"The answer takes {json.Length} bytes, and the limit is {OutboxStore.MaxValueBytes}."
                     );
             }
             catch (OutboxRefusedException refusal)

@@ -35,8 +35,8 @@ public sealed class RetiredStateAttribute(string name) : Attribute
 }
 
 /// <summary>
-/// Allows an upgrade even though the new version cannot deserialize the published events with this name that the
-/// replicas still keep for subscribers.
+/// Allows an upgrade even though the new version cannot deserialize the published events or stream items with this
+/// name that the replicas still keep for subscribers.
 /// </summary>
 /// <param name="name">The <see cref="GrainEvent.Name"/> of events that the grain has published.</param>
 [AttributeUsage(AttributeTargets.Class, AllowMultiple = true)]

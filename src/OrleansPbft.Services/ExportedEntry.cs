@@ -12,6 +12,30 @@ namespace OrleansPbft.Services;
 /// <param name="Service">The name of the service's table that has the row.</param>
 internal readonly record struct ExportedEntry(string Service, Row Entry)
 {
+    /// <summary>The table whose values are in the <see cref="StoredForm"/>, and in an export are JSON.</summary>
+    public const string GrainsTable = "ReplicatedGrains/4";
+
+    /// <summary>
+    /// True if the value is still text: a part of a grain's large JSON value, as 1.0.0-rc.1 has exported those. See
+    /// <see cref="JoinFragments"/>.
+    /// </summary>
+    public bool IsFragment { get; private init; }
+
+    /// <summary>Converts a value to the stored form, once all its fragments are in the state.</summary>
+    /// <exception cref="InvalidDataException">A fragment is missing or damaged.</exception>
+    public static void JoinFragments(ServiceState state, string key)
+    {
+        try
+        {
+            if (state.FindJson(key) is { } json) // otherwise its collection was cleared
+                state.PutJson(key, StoredForm.FromJson(json.Span));
+        }
+        catch (Exception problem) when (problem is JsonException or InvalidOperationException or OperationRejectedException)
+        {
+            throw new InvalidDataException($"The lines with the parts of {key} do not give a value. {problem.Message}", problem);
+        }
+    }
+
     /// <exception cref="InvalidDataException">The line is malformed, or the row is too large.</exception>
     public static ExportedEntry Parse(string line)
     {
@@ -19,9 +43,13 @@ internal readonly record struct ExportedEntry(string Service, Row Entry)
         {
             var json = JsonElement.Parse(line, new() { AllowDuplicateProperties = false });
             var key = ReadBytes(json, "key");
-            var value = json.TryGetProperty("json", out var raw)
-                ? JsonSerializer.SerializeToUtf8Bytes(raw)
-                : ReadBytes(json, "value");
+            var service = json.GetProperty("service").GetString() ?? "";
+            var isJson = json.TryGetProperty("json", out var raw);
+            var value = isJson ? JsonSerializer.SerializeToUtf8Bytes(raw) : ReadBytes(json, "value");
+            var isOfGrain = service == GrainsTable && key is not [OrderedStore.HiddenMark, ..];
+            var isFragment = isOfGrain && (key is [ServiceState.FurtherPart, ..] || (!isJson && value.Length == ServiceState.PartBytes));
+            if (isOfGrain && !isFragment)
+                value = StoredForm.FromJson(value);
             // A grain's value of up to ServiceState.MaxBytes is split into several rows, so it need not fit in one row.
             StateEntry.RequireFit(key, value.Length <= ServiceState.MaxBytes ? [] : value);
             if (
@@ -44,7 +72,7 @@ internal readonly record struct ExportedEntry(string Service, Row Entry)
             var version = json.TryGetProperty("version", out var given) ? given.GetInt64() : 1;
             ArgumentOutOfRangeException.ThrowIfNegative(version);
             ArgumentOutOfRangeException.ThrowIfGreaterThan(version, WireLimits.MaxNumber);
-            return new(json.GetProperty("service").GetString() ?? "", new(key, version, value));
+            return new(service, new(key, version, value)) { IsFragment = isFragment };
         }
         catch (Exception problem)
             when (problem
@@ -71,7 +99,7 @@ internal readonly record struct ExportedEntry(string Service, Row Entry)
         // The values of the key-value store are bytes, even if they look like JSON.
         if (
             !Service.StartsWith(nameof(KeyValueStore), StringComparison.Ordinal)
-            && TryParse(Entry.Value.Span) is { } value
+            && TryParse(Service == GrainsTable ? StoredForm.TryToJson(Entry.Value) : Entry.Value.Span) is { } value
         )
         {
             json.WritePropertyName("json");

@@ -13,14 +13,9 @@ internal static class ServiceJson
 {
     public const int MaxDepth = 32;
 
-    /// <summary>The options for operations, results and the records that services store.</summary>
+    /// <summary>The options for operations, results and the records of the built-in services.</summary>
     public static JsonSerializerOptions Options { get; } = CreateOptions();
 
-    /// <summary>
-    /// The options for single numbers and dates inside the values of grains. These options also allow NaN and infinity.
-    /// </summary>
-    public static JsonSerializerOptions Scalars { get; } =
-        new(Options) { NumberHandling = JsonNumberHandling.AllowNamedFloatingPointLiterals };
 
     public static byte[] Encode<T>(T value) => JsonSerializer.SerializeToUtf8Bytes(value, Options);
 
@@ -30,28 +25,6 @@ internal static class ServiceJson
         JsonSerializer.Serialize(writer, value, Options);
     }
 
-    /// <summary>
-    /// Encodes a record for the replicated state, and checks that the record can be decoded. An unreadable record would
-    /// otherwise stay in the state for good.
-    /// </summary>
-    /// <exception cref="OperationRejectedException">
-    /// Raw JSON in the record has duplicate property names, or is nested too deeply.
-    /// </exception>
-    public static byte[] EncodeRecord<T>(T value)
-    {
-        try
-        {
-            var json = Encode(value);
-            Decode<T>(json);
-            return json;
-        }
-        catch (JsonException)
-        {
-            throw new OperationRejectedException(
-                $"A value cannot be stored, because it has two equal names or more than {MaxDepth} levels."
-            );
-        }
-    }
 
     /// <summary>Decodes trusted JSON that a correct replica has written: a result, or a stored record.</summary>
     public static T Decode<T>(ReadOnlySpan<byte> json) => JsonSerializer.Deserialize<T>(json, Options)!;

@@ -5,7 +5,8 @@ using OrleansPbft.Core;
 namespace OrleansPbft.Services;
 
 /// <summary>
-/// The storage of replicated grains: a map from text keys to JSON values, sorted by the keys' UTF-8 bytes.
+/// The storage of replicated grains: a map from text keys to values in the <see cref="StoredForm"/>, sorted by the
+/// keys' UTF-8 bytes.
 /// </summary>
 /// <param name="onUnseenBytes">
 /// Called with the size of each value that is loaded but not returned. The caller limits the work that an operation may
@@ -19,7 +20,7 @@ internal sealed class ServiceState(OrderedStore store, Action<long>? onUnseenByt
     // A large value is split into several rows (key-value pairs) of the underlying store, because the size of a row is
     // limited. Every part but the last has PartBytes. The first part is stored under the value's key. The keys of the
     // other parts start with the byte FurtherPart, which never occurs in valid UTF-8.
-    private const int PartBytes = 128 << 10;
+    public const int PartBytes = 128 << 10;
     public const byte FurtherPart = 0xFF;
 
     // The key of a further part ends with the byte FirstPartByte + part number. That is a UTF-8 continuation byte,
@@ -39,8 +40,6 @@ internal sealed class ServiceState(OrderedStore store, Action<long>? onUnseenByt
     /// </summary>
     public long Cost => store.BytesVisited + _recordCost;
 
-    /// <summary>The value at <paramref name="key"/>; the default if there is none.</summary>
-    public T? Get<T>(string key) => FindJson(key) is { } json ? Decode<T>(json) : default;
 
     public bool Contains(string key)
     {
@@ -49,23 +48,18 @@ internal sealed class ServiceState(OrderedStore store, Action<long>? onUnseenByt
         return entry is not null;
     }
 
-    /// <inheritdoc cref="PutJson"/>
-    public void Put<T>(string key, T value) => PutJson(key, CountRecord(ServiceJson.EncodeRecord(value)).Span);
 
-    /// <summary>Decodes a value of <see cref="FindJson"/>, and counts that in <see cref="Cost"/>.</summary>
-    public T Decode<T>(ReadOnlyMemory<byte> json) => ServiceJson.Decode<T>(CountRecord(json).Span);
+    /// <summary>Adds the encoding or decoding of a record to <see cref="Cost"/>.</summary>
+    public void CountRecord(int bytes) => _recordCost += CostOfRecord + ((long)CostOfRecordByte * bytes);
 
     /// <summary>
     /// Deletes a value with all its parts. Returns false if there is no value at <paramref name="key"/>.
     /// </summary>
     public bool Delete(string key) => DeleteParts(BytesOf(key), 0);
 
-    /// <summary>Enumerates the keys with a prefix, and their values. The state must not change meanwhile.</summary>
-    public IEnumerable<(string Key, T Value)> Range<T>(string prefix) =>
-        RangeJson(prefix).Select(entry => (entry.Key, Decode<T>(entry.Json)));
 
-    /// <inheritdoc cref="Range"/>
-    public IEnumerable<(string Key, ReadOnlyMemory<byte> Json)> RangeJson(string prefix) =>
+    /// <summary>Enumerates the keys with a prefix, and their values. The state must not change meanwhile.</summary>
+    public IEnumerable<(string Key, ReadOnlyMemory<byte> Bytes)> RangeJson(string prefix) =>
         Entries(prefix, from: "").Select(entry => (Encoding.UTF8.GetString(entry.Key.Span), JsonOf(entry)));
 
     /// <summary>Enumerates the keys with a prefix, without that prefix, from <paramref name="from"/> on.</summary>
@@ -181,11 +175,6 @@ internal sealed class ServiceState(OrderedStore store, Action<long>? onUnseenByt
     private static byte[] PartKey(byte[] key, int part) =>
         part == 0 ? key : [FurtherPart, .. key, (byte)(FirstPartByte + part)];
 
-    private ReadOnlyMemory<byte> CountRecord(ReadOnlyMemory<byte> json)
-    {
-        _recordCost += CostOfRecord + ((long)CostOfRecordByte * json.Length);
-        return json;
-    }
 
     private ReadOnlyMemory<byte> JsonOf(Row first)
     {

@@ -18,7 +18,7 @@ internal sealed class GrainTarget : ITarget
 {
     private const int MaxCalls = 3;
 
-    private const string Calls = """
+    public const string Calls = """
         Numbers {"byte":1,"int":-2}
         Numbers {"wide":3,"big":"45"}
         Numbers {"decimal":4.5}

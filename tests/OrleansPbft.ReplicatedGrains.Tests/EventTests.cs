@@ -68,7 +68,7 @@ public sealed class EventTests
         var state = new Services.ServiceState(new());
         var position = new EventPosition(7, 0, 0);
         new EventLog(state, "Gong").Append(
-            new(position, default, "a", "Rung", System.Text.Json.JsonElement.Parse("0")),
+            new(position, default, "a", "Rung", Payload.Null),
             []
         );
 

@@ -1,3 +1,4 @@
+using System.Text.Json;
 using Microsoft.Extensions.DependencyInjection;
 using OrleansPbft.Core;
 using OrleansPbft.Server;
@@ -58,6 +59,40 @@ public sealed class ImportTests : IDisposable
             (await grains.GetGrain<ILarder>("b").LabelLength(), await grains.GetGrain<IListener>("ada").Heard())
         );
         Assert.Contains("~client-name/ada", grains.Export(), StringComparison.Ordinal);
+    }
+
+    /// <param name="extra">By how many bytes the stored value exceeds one row.</param>
+    [Theory]
+    [InlineData(0)]
+    [InlineData(1)]
+    [InlineData(200_000)]
+    public async Task A_large_value_is_exported_as_one_line_of_json(int extra)
+    {
+        var old = new ReplicatedGrainTester(Grains);
+        var label = new string('x', Services.ServiceState.PartBytes - 28 + extra);
+        foreach (var key in (string[])["a", "ab", "a\u00E9"])
+            await old.GetGrain<ILarder>(key).Label(label);
+
+        var lines = Export(Import(old.Export())).Split('\n');
+
+        Assert.Equal(3, lines.Count(line => line.Contains($$"""json":{"state":{"label":"{{label}}",""", StringComparison.Ordinal)));
+    }
+
+    [Fact]
+    public void The_fragments_in_which_rc1_has_exported_a_large_value_are_joined()
+    {
+        const int Cut = Services.ServiceState.PartBytes;
+        var json = $$$"""{"state":{"label":"{{{new string('x', 200_000)}}}"}}""";
+        var service = ReplicatedGrainService.TableName;
+        var first = JsonSerializer.Serialize(new { service, key = "Larder/a", value = json[..Cut] });
+        var rest = JsonSerializer.Serialize(new { service, keyBase64 = (byte[])[0xFF, .. "Larder/a"u8, 0x80], value = json[Cut..] });
+        var tester = new ReplicatedGrainTester(Grains);
+
+        tester.Import($"{first}\n{rest}");
+
+        Assert.Contains(json, tester.Export(), StringComparison.Ordinal);
+        Assert.Contains(json, Export(Import($"{rest}\n{first}")), StringComparison.Ordinal);
+        Assert.Contains("the parts of Larder/a", Assert.Throws<InvalidDataException>(() => Import(first)).Message);
     }
 
     [Theory]

@@ -57,14 +57,14 @@ internal interface IOutboxCounts
 }
 
 /// <summary>
-/// One value of the replicated state, as it is stored now: either a grain's record (its fields and states), or one
-/// element of a grain's durable collection.
+/// A grain's record (its fields and states), or one element of a durable collection, as the grain's class reads it now.
+/// The bytes are in the stored form, with the names of all members.
 /// </summary>
 /// <param name="Location">The value's key in the replicated state.</param>
-/// <param name="Json">The value's bytes, or a part of a large value. Null if the value does not exist.</param>
+/// <param name="Bytes">The value's bytes, or a part of a large value. Null if the value does not exist.</param>
 /// <param name="Length">The length of the whole value, in bytes.</param>
 /// <param name="Digest">The SHA-256 of the whole value. Set only in the first part of a large value.</param>
-internal sealed record StoredValue(string Location, byte[]? Json, int Length, string? Digest);
+internal sealed record StoredValue(string Location, byte[]? Bytes, int Length, string? Digest);
 
 /// <summary>
 /// One page of the values that changed up to an event position. The page has the current contents of each value, which
@@ -94,6 +94,13 @@ internal sealed record GrainEventDocument(
     /// <summary>For an event of a stream, the type of the publishing grain.</summary>
     [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingNull)]
     public string? Publisher { get; init; }
+
+    /// <summary>
+    /// The data in the stored form, if that has the ids of members beside their names. With the ids, a class can read
+    /// an event although its members have been renamed.
+    /// </summary>
+    [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingNull)]
+    public byte[]? Stored { get; init; }
 }
 
 /// <summary>The next events for a subscriber.</summary>

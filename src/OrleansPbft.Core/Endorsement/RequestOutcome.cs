@@ -100,13 +100,14 @@ internal sealed record RequestOutcome(
     /// Says for an operator how another replica's outcome differs from ours. The other replica may be faulty, so its
     /// outcome may be malformed.
     /// </summary>
-    public static string DescribeDifference(ReadOnlyMemory<byte> ours, ReadOnlyMemory<byte> theirs)
+    /// <param name="replaced">The rows that our outcome has replaced. Without them, only new bytes are shown.</param>
+public static string DescribeDifference(ReadOnlyMemory<byte> ours, ReadOnlyMemory<byte> theirs, ReplacedRows? replaced = null)
     {
         try
         {
             return string.Join(
                 "; ",
-                Differences(Read(ours, MaxComparedRows), Read(theirs, MaxComparedRows))
+                Differences(Read(ours, MaxComparedRows), Read(theirs, MaxComparedRows), replaced)
                     .Take(MaxNamed)
                     .DefaultIfEmpty("the number or order of the writes differs")
             );
@@ -155,7 +156,7 @@ internal sealed record RequestOutcome(
         return (source, places);
     }
 
-    private static IEnumerable<string> Differences(RequestOutcome ours, RequestOutcome theirs)
+    private static IEnumerable<string> Differences(RequestOutcome ours, RequestOutcome theirs, ReplacedRows? replaced)
     {
         if (
             OperationResults.FindDifference(ours.Results, theirs.Results) is { } index
@@ -166,23 +167,26 @@ internal sealed record RequestOutcome(
             yield return $"the result {Contrast(here[index].Data.Span, there[index].Data.Span)}";
 
         var (own, other) = (ours.Writes.ToLookup(NameOf), theirs.Writes.ToLookup(NameOf));
-        foreach (var key in own.Concat(other).Select(static writes => writes.Key).Distinct())
+        var hasSameRows = ours.Writes.Count == theirs.Writes.Count && ours.Writes.Zip(theirs.Writes).All(static pair => pair.First.Key.Span.SequenceEqual(pair.Second.Key.Span));
+foreach (var key in own.Concat(other).Select(static writes => writes.Key).Distinct())
         {
             if (!own.Contains(key) || !other.Contains(key))
                 yield return $"{key} is written only {(own.Contains(key) ? "here" : "there")}";
             else if (!own[key].First().Delta.Span.SequenceEqual(other[key].First().Delta.Span))
-                yield return $"{key} {Contrast(own[key].First(), other[key].First())}";
+                yield return $"{key} {Contrast(own[key].First(), other[key].First(), replaced, hasSameRows)}";
         }
 
         static string NameOf(RowWrite write) =>
             Printable(write.Key.Span[..Math.Min(8 * ExcerptBytes, write.Key.Length)]);
     }
 
-    private static string Contrast(RowWrite here, RowWrite there)
+    private static string Contrast(RowWrite here, RowWrite there, ReplacedRows? replaced, bool hasSameRows)
     {
         if (here.Delta.IsEmpty || there.Delta.IsEmpty)
             return $"is removed only {(here.Delta.IsEmpty ? "here" : "there")}";
-        var (ours, theirs) = (ValueDelta.Outline(here.Delta), ValueDelta.Outline(there.Delta));
+        if (replaced?.ToText(here.Delta, hasSameSource: true) is { } ourText && replaced.ToText(there.Delta, hasSameRows) is { } theirText && !ourText.AsSpan().SequenceEqual(theirText))
+ return Contrast(ourText, theirText);
+var (ours, theirs) = (ValueDelta.Outline(here.Delta), ValueDelta.Outline(there.Delta));
         return ours.AsSpan().SequenceEqual(theirs) ? "is changed in different places" : Contrast(ours, theirs);
     }
 
@@ -194,6 +198,17 @@ internal sealed record RequestOutcome(
         static string Excerpt(ReadOnlySpan<byte> bytes) => Printable(bytes[..Math.Min(2 * ExcerptBytes, bytes.Length)]);
     }
 
-    private static string Printable(ReadOnlySpan<byte> bytes) =>
-        string.Concat(Encoding.UTF8.GetString(bytes).Select(static letter => char.IsControl(letter) ? '.' : letter));
+    /// <summary>Shows text as it is, and other bytes in hexadecimal, as in <c>\xCD</c>.</summary>
+    private static string Printable(ReadOnlySpan<byte> bytes)
+    {
+        var text = new StringBuilder();
+        while (!bytes.IsEmpty)
+        {
+            var isText = Rune.DecodeFromUtf8(bytes, out var letter, out var length) == System.Buffers.OperationStatus.Done && !Rune.IsControl(letter);
+            text.Append(isText ? letter.ToString() : @"\x" + Convert.ToHexString(bytes[..1]));
+            bytes = bytes[(isText ? length : 1)..];
+        }
+
+        return text.ToString();
+    }
 }

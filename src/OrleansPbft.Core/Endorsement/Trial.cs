@@ -9,7 +9,11 @@ namespace OrleansPbft.Core;
 /// <param name="Chain">The digest of this outcome and all earlier outcomes.</param>
 /// <param name="Traces">For each operation, what <see cref="IEndorsedService.TakeNotes"/> has returned.</param>
 /// <param name="Work">The <see cref="Core.Work"/> of the request.</param>
-internal sealed record TriedRequest(ReadOnlyMemory<byte> Outcome, Digest Chain, object?[] Traces, long Work);
+internal sealed record TriedRequest(ReadOnlyMemory<byte> Outcome, Digest Chain, object?[] Traces, long Work)
+{
+    /// <summary>Null if the request was skipped.</summary>
+    public ReplacedRows? Replaced { get; init; }
+}
 
 /// <summary>
 /// Runs the requests of a batch that is not ordered yet (a draft) on a fork of the state, and computes the results and
@@ -108,11 +112,11 @@ internal sealed class Trial(
                     : RunOperations(service, request.Operations[..limit], context, traces, monitor);
             if (Problem is not null)
                 return null;
-            work += Encode(service.State, request.Operations.Length, count);
+            work += Encode(service.State, request.Operations.Length, count, out var rows);
             if (_outcome.WrittenCount <= options.MaxOutcomeBytes || limit == 0)
             {
                 _weight += recorder.Weight;
-                return new(_outcome.WrittenSpan.ToArray(), default, traces, work);
+                return new(_outcome.WrittenSpan.ToArray(), default, traces, work) { Replaced = new(service, Array.ConvertAll(rows, static row => row.Before.Value)) };
             }
 
             // Usually the last operation is to blame. If it was not, only the first operation runs again, because
@@ -216,7 +220,7 @@ internal sealed class Trial(
     /// Encodes the outcome, with <see cref="OperationStatus.ResultTooLarge"/> for each operation that has not run.
     /// Returns the request's work.
     /// </summary>
-    private long Encode(StateTable table, int operations, int haveRun)
+    private long Encode(StateTable table, int operations, int haveRun, out RowChange[] rows)
     {
         for (var i = haveRun; i < operations; i++)
         {
@@ -226,7 +230,8 @@ internal sealed class Trial(
 
         _outcome.ResetWrittenCount();
         RequestOutcome.Write(_outcome, Sandbox.Runner.End(out var work), table.Header, operations, _notes.WrittenSpan);
-        RequestOutcome.WriteRows(_outcome, table.Recorder!.CollectChanges());
+        rows = table.Recorder!.CollectChanges();
+RequestOutcome.WriteRows(_outcome, rows);
         return work;
     }
 }

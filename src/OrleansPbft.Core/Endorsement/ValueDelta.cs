@@ -44,6 +44,21 @@ internal sealed class ValueDelta(ReadOnlyMemory<byte> source)
         }
     }
 
+    /// <summary>True if a delta copies only from within its source, and at most so many bytes in all.</summary>
+    /// <exception cref="FormatException">The bytes are no delta.</exception>
+    public static bool Fits(ReadOnlyMemory<byte> delta, int sourceBytes, long maxCopiedBytes)
+    {
+        var reader = new WireReader(delta);
+        for (reader.ReadPrefixed(); reader.Remaining > 0; reader.ReadPrefixed())
+        {
+            var (length, offset) = (reader.ReadVarint(), reader.ReadVarint());
+            if (length < 0 || offset < 0 || length > sourceBytes - offset || (maxCopiedBytes -= length) < 0)
+                return false;
+        }
+
+        return true;
+    }
+
     /// <summary>Returns the new bytes of a delta for people to read, with three dots in place of each copy.</summary>
     /// <exception cref="FormatException">The bytes are no delta.</exception>
     public static byte[] Outline(ReadOnlyMemory<byte> delta)

@@ -3,12 +3,12 @@ using OrleansPbft.Client;
 namespace OrleansPbft.ReplicatedGrains;
 
 /// <summary>
-/// A grain's record (the JSON object with its fields and states), or one entry of a grain's collection, as read by a
+/// A grain's record (the map with its fields and states), or one entry of a grain's collection, as read by a
 /// client that copies grain data into a database.
 /// </summary>
 /// <param name="Location">The key of the record or entry in the replicated state.</param>
-/// <param name="Json">The current value; null if the value does not exist.</param>
-internal sealed record GrainChange(string Location, byte[]? Json)
+/// <param name="Bytes">The current value; null if the value does not exist.</param>
+internal sealed record GrainChange(string Location, byte[]? Bytes)
 {
     public GrainPath Grain { get; } = ChangeFeed.OwnerOf(Location)!.Value;
 
@@ -16,8 +16,8 @@ internal sealed record GrainChange(string Location, byte[]? Json)
     public (string Name, long Id)? Collection { get; } =
         CollectionHeader.Locate(Location) is var (_, name, id, _) ? (name, id) : null;
 
-    /// <summary>Gets one JSON property of the grain's record; null if the record has no such property.</summary>
-    public ReadOnlyMemory<byte>? Find(string member) => Json is null ? null : new GrainRecord(Json).Find(member);
+    /// <summary>Gets one member of the grain's record; null if the record has no such member.</summary>
+    public ReadOnlyMemory<byte>? Find(string member) => Bytes is null ? null : new GrainRecord(Bytes).Find(member);
 }
 
 /// <summary>
@@ -33,8 +33,8 @@ internal sealed class ChangeReader(IPbftClient client, string[] sources)
 
     private readonly GrainClient _grains = new(client);
 
-    /// <summary>Reads values into types that may have only some of their members.</summary>
-    public ValueReader Values { get; } = new(new ClientGrainFactory(client)) { SkipsUnknown = true };
+    /// <summary>Reads the values, which are encoded for <see cref="ValueUse.Feed"/>.</summary>
+    public ValueReader Values { get; } = new(new ClientGrainFactory(client)) ;
 
     public Task<EventPosition> GetLatestAsync(CancellationToken cancellationToken) =>
         AskAsync<EventPosition>(GrainCall.LatestEvent(EventLog.Changes), cancellationToken);
@@ -88,17 +88,17 @@ internal sealed class ChangeReader(IPbftClient client, string[] sources)
                 throw new InvalidOperationException(
                     $"{first.Location} has {first.Length} bytes, and changes faster than it can be read. Keep what grows in a durable collection."
                 );
-            var step = first.Json!.Length;
+            var step = first.Bytes!.Length;
             var rest = await Task.WhenAll(
                 Enumerable.Range(1, (first.Length - 1) / step).Select(i => ReadAsync(i * step))
             );
-            byte[] whole = [.. first.Json, .. rest.SelectMany(static part => part.Json ?? [])];
+            byte[] whole = [.. first.Bytes, .. rest.SelectMany(static part => part.Bytes ?? [])];
             if (Digest.Of(whole).ToHex() == first.Digest)
                 return whole;
             first = await ReadAsync(0);
         }
 
-        return first.Json;
+        return first.Bytes;
 
         Task<StoredValue> ReadAsync(int offset) =>
             AskAsync<StoredValue>(GrainCall.ReadValue(first.Location, offset), cancellationToken);

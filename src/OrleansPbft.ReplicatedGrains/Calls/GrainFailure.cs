@@ -124,7 +124,7 @@ internal static class GrainFailure
         // An overridden Message or a parameter name adds text that the received message already contains. A trial
         // exception with a placeholder reveals that text, which is then stripped so that it does not appear twice.
         const string Placeholder = "\u0001";
-        var fields = (object?[])reader.ReadAll(FieldsOf(type), details.Fields, "The exception")!;
+        var fields = reader.ReadAll(FieldsOf(type), details.Fields, "The exception")!;
         return
             Create(Placeholder, details.Parameter).Message?.Split(Placeholder) is [var before, var after]
             && message.Length >= before.Length + after.Length
@@ -140,7 +140,7 @@ internal static class GrainFailure
                 InitializeArgument.Invoke(exception, [text, parameter, inner]);
             else
                 Initialize.Invoke(exception, [text, inner]);
-            FieldsOf(type).Members.Assign(exception, fields);
+            FieldsOf(type).Assign(exception, fields);
             return exception;
         }
     }

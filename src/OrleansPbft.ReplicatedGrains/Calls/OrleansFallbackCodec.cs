@@ -35,7 +35,7 @@ internal sealed class OrleansFallbackCodec(IServiceProvider services)
             .SelectMany(static root => Codecs.Walk("", root.Codec))
             .Select(static part => part.Codec)
             .Where(static codec =>
-                codec is ObjectCodec or NodaTimeCodec
+                (codec is IObjectCodec || NodaTimeCodec.IsFor(codec.Type))
                 && codec is { Type.IsAbstract: false, Problem: null }
                 && !TypeNames.IsOfPlatform(codec.Type)
             )

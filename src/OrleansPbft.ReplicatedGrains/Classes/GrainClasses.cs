@@ -47,6 +47,9 @@ internal sealed class GrainClasses
     /// </summary>
     public string[] Fed { get; }
 
+    /// <summary>The names in <see cref="Fed"/>, each with a digest of the types that its class stores.</summary>
+    public string[] FedShapes => field ??= Array.ConvertAll(Fed, name => $"{name} {Get(name).StoredShape.ToHex()}");
+
     /// <summary>
     /// The names of the grain types whose code runs without limits, because the build did not insert the work counters
     /// of <see cref="GrainMeter"/> into their assembly.

@@ -5,8 +5,8 @@ using Orleans.Transactions.Abstractions;
 namespace OrleansPbft.ReplicatedGrains;
 
 /// <summary>
-/// Describes one persistent state or durable collection of a grain class. Each is a property of the grain's record, the
-/// JSON object that is stored for the grain.
+/// Describes one persistent state or durable collection of a grain class. Each is a member of the grain's record, the
+/// map that is stored for the grain.
 /// </summary>
 /// <param name="Codec">The codec of the state, or of one entry of the collection.</param>
 /// <param name="Create">Makes the object that a grain uses for one call.</param>
@@ -49,7 +49,7 @@ internal sealed record GrainFacet(string Name, Codec Codec, Func<GrainActivation
     public static GrainFacet OfJournal(Type state, Type @event, Codecs codecs)
     {
         var applied = ApplyMethods.EventTypesOf(state).Where(static type => !TypeNames.IsOfPlatform(type)).ToArray();
-        var codec = @event == typeof(object) ? new ObjectCodec(@event, codecs, applied) : codecs.Of(@event);
+        var codec = @event == typeof(object) ? new ObjectCodec<object>( codecs, applied) : codecs.Of(@event);
         return new(Journal, codec, CreatorOf(typeof(EventJournal<>), @event))
         {
             IsCollection = true,

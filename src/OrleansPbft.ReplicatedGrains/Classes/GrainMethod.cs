@@ -79,7 +79,7 @@ internal sealed class GrainMethod
     public bool TakesObservers =>
         _takesObservers ??= _arguments
             .SelectMany(static codec => Codecs.Walk("", codec))
-            .Any(static part => part.Codec is ObserverCodec);
+            .Any(static part => part.Codec.Type.IsAssignableTo(typeof(IGrainObserver)));
 
     /// <summary>Its parameters, without a cancellation token.</summary>
     public IEnumerable<(ParameterInfo Parameter, Codec Codec)> Parameters => _parameters.Zip(_arguments);
@@ -153,9 +153,21 @@ internal sealed class GrainMethod
         return new(grain.Name, grain.Key, Name, written, id);
     }
 
+    /// <summary>Encodes the arguments of a call that is stored to run later.</summary>
+    /// <exception cref="OperationRejectedException">An argument cannot be serialized.</exception>
+    public Payload[] StoreArguments(object?[]? arguments) =>
+        [.. _arguments.Select((codec, i) => ValueWriter.ToPayload(codec, arguments![i], "An argument"))];
+
     /// <summary>Deserializes the arguments of a call. Trailing optional arguments may be omitted.</summary>
     /// <exception cref="OperationRejectedException">The arguments do not match the method's parameters.</exception>
-    public object?[] ReadArguments(JsonElement[] arguments, ValueReader reader)
+    public object?[] ReadArguments(JsonElement[] arguments, ValueReader reader) =>
+        ReadArguments(arguments, reader, static (reader, codec, json) => reader.DecodeJson(codec, JsonMarshal.GetRawUtf8Value(json)));
+
+    /// <inheritdoc cref="ReadArguments(JsonElement[], ValueReader)"/>
+    public object?[] ReadArguments(Payload[] arguments, ValueReader reader) =>
+        ReadArguments(arguments, reader, static (reader, codec, stored) => reader.Decode(codec, stored.Bytes, ValueUse.Message));
+
+    private object?[] ReadArguments<T>(T[] arguments, ValueReader reader, Func<ValueReader, Codec, T, object?> decode)
     {
         var required = Array.FindLastIndex(_parameters, static parameter => !parameter.HasDefaultValue) + 1;
         if (arguments.Length < required || arguments.Length > _parameters.Length)
@@ -173,7 +185,7 @@ internal sealed class GrainMethod
             {
                 values[i] =
                     i < arguments.Length
-                        ? reader.Read(_arguments[i], JsonMarshal.GetRawUtf8Value(arguments[i]), step: "")
+                        ? decode(reader, _arguments[i], arguments[i])
                         : DefaultOf(_parameters[i]);
                 if (values[i] is null && _isNeverNull[i] && i < arguments.Length)
                     throw new CodecException("is null.");

@@ -1,5 +1,4 @@
 using System.Collections.Immutable;
-using System.Runtime.CompilerServices;
 using System.Text.Json;
 using OrleansPbft.Client;
 using OrleansPbft.Services;
@@ -42,15 +41,15 @@ internal sealed class BuiltInCalls(GrainTransaction transaction, ImmutableArray<
             nameof(GrainCall.Exists) => Write(
                 transaction.State.Contains(PathIn(call, RequireReadable(call, GrainData.Keys, hasKey: true)).ToString())
             ),
-            nameof(GrainCall.GetState) => GetState(call, RequireReadable(call, GrainData.State, hasKey: true)),
+            nameof(GrainCall.GetState) => GetState(call, RequireReadable(call, GrainData.State, hasKey: true), isOrdered),
             nameof(GrainCall.ReadEvents) => Write(ReadEvents(call)),
             nameof(GrainCall.WaitForEvents) => WaitForEvents(call),
             nameof(GrainCall.LatestEvent) => Write(
                 LogOf(Required<string>(call, 0), key: null, isForPosition: true).Log.Latest
             ),
-            nameof(GrainCall.ReadChanges) => Write(Feed.Read(RequireSources(call), Argument<EventPosition>(call, 1))),
-            nameof(GrainCall.ScanValues) => Write(Feed.Scan(RequireSources(call), Required<string>(call, 1))),
-            nameof(GrainCall.ReadValue) => Write(Feed.ReadPart(RequireLocation(call), Argument<int>(call, 1))),
+            nameof(GrainCall.ReadChanges) => Write(Feed.Read(new(transaction, isOrdered), RequireSources(call), Argument<EventPosition>(call, 1))),
+            nameof(GrainCall.ScanValues) => Write(Feed.Scan(new(transaction, isOrdered), RequireSources(call), Required<string>(call, 1))),
+            nameof(GrainCall.ReadValue) => Write(Feed.ReadPart(new(transaction, isOrdered), RequireLocation(call), Argument<int>(call, 1))),
             nameof(GrainCall.IsWaiting) => Write(
                 new OutboxStore(transaction.State)
                     .Find(Argument<Guid>(call, 0))
@@ -233,34 +232,9 @@ internal sealed class BuiltInCalls(GrainTransaction transaction, ImmutableArray<
     /// Returns a grain's stored fields and states as JSON, with member names in place of numeric ids, and only the
     /// count of each collection. Returns a JSON null if the grain does not exist.
     /// </summary>
-    private byte[] GetState(GrainCall call, GrainClass grain)
-    {
-        if (transaction.State.FindJson(PathIn(call, grain).ToString()) is not { } stored)
-            return Write<object?>(null);
-        transaction.Announce(PathIn(call, grain), nameof(GrainCall.GetState)); // the state's constructors will run
-        var members = new GrainRecord(stored)
-            .Members.Where(member => !grain.RetiredStates.Contains(member.Name.TrimEnd('/')))
-            .Select(member => (member.Name.TrimEnd('/'), WithNames(grain, member.Name, member.Json)));
-        return GrainRecord.ToJson([.. members]);
-    }
+    private byte[] GetState(GrainCall call, GrainClass grain, bool isOrdered) =>
+        PathIn(call, grain) is var path && transaction.State.FindJson(path.ToString()) is { } stored
+            ? new StateView(transaction, isOrdered).ToJson(grain, path, stored)
+            : Write<object?>(null);
 
-    private ReadOnlyMemory<byte> WithNames(GrainClass grain, string name, ReadOnlyMemory<byte> json)
-    {
-        var facet = Array.Find(grain.Facets, candidate => candidate.Member == name);
-        if (facet?.IsCollection == true)
-            return JsonSerializer.SerializeToUtf8Bytes(
-                new { CollectionHeader.Parse(json.Span).Count },
-                GrainClient.Json
-            );
-        var codec = facet?.Codec ?? grain.Fields;
-        var value = transaction.Reader.ReadAll(codec, json.Span, "The state");
-        if (facet is null)
-        {
-            var holder = RuntimeHelpers.GetUninitializedObject(grain.Type);
-            grain.Fields.Members.Assign(holder, (object?[])value!);
-            value = holder;
-        }
-
-        return ValueWriter.ToBytes(codec, value, "The state");
-    }
 }

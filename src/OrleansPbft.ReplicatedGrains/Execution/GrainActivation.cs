@@ -12,28 +12,25 @@ internal sealed class GrainActivation
     private readonly string _recordKey;
     private readonly IGrainStorage[] _facets;
     private readonly object?[] _injected; // the constructor's arguments
-    private bool _isReading;
     private bool _isDeactivated;
     private bool _isDeleted;
     private bool _isClosed;
 
     /// <summary>Loads a grain: runs its constructor, and gives its fields their stored values.</summary>
-    public GrainActivation(GrainTransaction transaction, GrainClass grain, GrainPath path)
+    /// <param name="isBlank">True to load nothing, so that the fields keep their defaults.</param>
+public GrainActivation(GrainTransaction transaction, GrainClass grain, GrainPath path, bool isBlank = false)
     {
         Transaction = transaction;
         Class = grain;
         Path = path;
         _recordKey = path.ToString();
-        Record = new(transaction.State.FindJson(_recordKey));
+        Record = new(isBlank ? null : transaction.State.FindJson(_recordKey));
         Exists = Record.Members.Count > 0;
         _facets = grain.Facets is [] ? [] : Array.ConvertAll(grain.Facets, facet => facet.Create(this, facet));
         _injected = grain.Constructor.Resolve(this);
         Instance = Construct();
-        if (Record.Find(GrainRecord.Fields) is { } json)
-            grain.Fields.Members.Assign(
-                Instance,
-                (object?[])transaction.Reader.ReadAll(grain.Fields, json.Span, StateName)!
-            );
+        if (Record.Find(GrainRecord.Fields) is { } fields)
+ transaction.Reader.ReadStored(grain.Fields, fields, ValueUse.State, StateName, target: Instance);
         else
             NeedsActivation = grain.HasActivation;
     }
@@ -53,6 +50,9 @@ internal sealed class GrainActivation
 
     /// <summary>True if the grain's <c>OnActivateAsync</c> must run before the call.</summary>
     public bool NeedsActivation { get; }
+
+    /// <summary>True while a read-only method of the grain runs.</summary>
+    public bool IsReading { get; private set; }
 
     /// <summary>
     /// True if a reentrant call of this grain was rolled back. That call's changes to the objects in memory cannot be
@@ -95,7 +95,7 @@ internal sealed class GrainActivation
 
     /// <summary>Makes a deep copy of a state or an event.</summary>
     public object? Copy(Codec codec, object? value) =>
-        Transaction.Reader.ReadAll(codec, ValueWriter.ToBytes(codec, value, StateName, new()).Span, StateName);
+        Transaction.Reader.ReadStored(codec, ValueWriter.Encode(codec, value, ValueUse.State, StateName), ValueUse.State, StateName);
 
     public void Deactivate()
     {
@@ -117,27 +117,27 @@ internal sealed class GrainActivation
     /// <returns>False if the method has changed a field, a state or a collection entry of the grain.</returns>
     public bool TryRead(Action read)
     {
-        if (_isReading)
+        if (IsReading)
         {
             read(); // the enclosing TryRead checks for changes
             return true;
         }
 
         var loaded = _facets.SelectMany(static facet => facet.Loaded);
-        var fields = HasFields ? WriteFields(new()) : default;
+        var fields = HasFields ? ValueSnapshot.Take(Class.Fields, Instance, StateName) : default;
         foreach (var value in loaded)
             value.Mark();
-        _isReading = true;
+        IsReading = true;
         try
         {
             read();
         }
         finally
         {
-            _isReading = false;
+            IsReading = false;
         }
 
-        return (!HasFields || WriteFields(new()).Span.SequenceEqual(fields.Span))
+        return (!HasFields || fields.Matches(Instance, StateName))
             && !loaded.Any(static value => value.HasChanged());
     }
 
@@ -164,7 +164,7 @@ internal sealed class GrainActivation
         if (_isDeactivated || !HasFields)
             Record.Remove(GrainRecord.Fields);
         else
-            Record.Set(GrainRecord.Fields, WriteFields(owners));
+            Record.Set(GrainRecord.Fields, ValueWriter.Encode(Class.Fields, Instance, ValueUse.State, StateName, owners));
         foreach (var facet in _facets)
         {
             if (_isDeleted)
@@ -187,8 +187,8 @@ internal sealed class GrainActivation
 
     private void DeleteRetired(string name)
     {
-        if (Record.Find(CollectionHeader.MemberOf(name)) is { } json)
-            CollectionHeader.Parse(json.Span).DeleteEntries(Transaction.State, Path, name);
+        if (Record.Find(CollectionHeader.MemberOf(name)) is { } header)
+ CollectionHeader.Parse(header).DeleteEntries(Transaction.State, Path, name);
         Record.Remove(CollectionHeader.MemberOf(name));
         Record.Remove(name);
     }
@@ -206,6 +206,4 @@ internal sealed class GrainActivation
         }
     }
 
-    private ReadOnlyMemory<byte> WriteFields(ObjectOwners owners) =>
-        ValueWriter.ToBytes(Class.Fields, Instance, StateName, owners);
 }

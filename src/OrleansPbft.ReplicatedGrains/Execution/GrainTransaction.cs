@@ -1,4 +1,3 @@
-using System.Text.Json;
 using Microsoft.Extensions.DependencyInjection;
 using Orleans.Streams;
 using OrleansPbft.Client;
@@ -183,14 +182,13 @@ internal sealed class GrainTransaction : GrainFactoryBase, IDisposable
         );
 
     /// <summary>Runs the top-level call of the transaction, and returns its result as JSON.</summary>
-    /// <param name="sender">The grain that sent a one-way call; null for a call from a client.</param>
     /// <exception cref="Exception">
     /// The call failed and was rolled back. The message is equal at all replicas.
     /// </exception>
-    public ReadOnlyMemory<byte> Run(GrainCall call, GrainPath? sender = null)
+    public ReadOnlyMemory<byte> Run(GrainCall call)
     {
         var (grain, path) = Classes.Resolve(new(call.Grain, call.Key));
-        var invocation = new RootInvocation(grain, path, call, sender);
+        var invocation = new RootInvocation(grain, path, call);
         Announce(path, invocation.Name);
         _calls.Run(invocation);
         return invocation.Result;
@@ -200,23 +198,26 @@ internal sealed class GrainTransaction : GrainFactoryBase, IDisposable
     /// Runs a reminder, a one-way call, a stream delivery or the callback for an external system's answer
     /// (<see cref="GrainOutbox"/>).
     /// </summary>
-    /// <inheritdoc cref="Run(GrainCall, GrainPath?)"/>
+    /// <inheritdoc cref="Run(GrainCall)"/>
     public ReadOnlyMemory<byte> Run(ScheduledWork work)
     {
         Invariant.Require(Caller is null, "scheduled work does not get the rights of the client that polls for it");
         _work = work;
         var sender = work is QueuedWork { Sender: { } name } ? GrainPath.Parse(name) : null;
-        if (work is OneWayCall call)
+        var (grain, path) = Classes.Resolve(work.Path);
+if (work is OneWayCall call)
         {
             // The client that caused this one-way call may have lost its access since. The call then still runs, but
             // without a caller and so without that client's rights. Dropping the call could leave work half done, such
             // as a transfer that has debited one account but not credited the other.
             if (new ClientDirectory(State).Readmit(call.Caller, ListedClients) is { } caller)
                 (Caller, User) = caller;
-            return Run(new(call.Grain, call.Key, call.Name, call.Args), sender);
+            var invocation = new OneWayInvocation(grain, path, call, sender);
+Announce(path, invocation.Name);
+_calls.Run(invocation);
+return default;
         }
 
-        var (grain, path) = Classes.Resolve(work.Path);
         if (
             work is StreamItem waiting
             && StreamPath.Parse(waiting.Name) is var stream
@@ -282,7 +283,7 @@ internal sealed class GrainTransaction : GrainFactoryBase, IDisposable
                 RequireWriter($"call {grain.Name}.{method.Name}, which is not");
             var call = new NestedInvocation(Classes.Get(grain.Name), grain, method.Name, sender);
             if (method.IsOneWay)
-                return Schedule(call, method.CreateCall(grain, arguments, id: null).Args);
+                return Schedule(call, method.StoreArguments(arguments));
             RequireJoinable(call);
             call.Arguments = method.CopyArguments(arguments, Reader);
             _calls.Run(call);
@@ -353,7 +354,7 @@ internal sealed class GrainTransaction : GrainFactoryBase, IDisposable
     public void Publish(GrainActivation publisher, object @event)
     {
         var type = @event.GetType();
-        var data = ValueWriter.ToElement(publisher.Class.Codecs.Of(type), @event, "The event");
+        var data = ValueWriter.ToPayload(publisher.Class.Codecs.Of(type), @event, "The event");
         Append(
             publisher.Path.Name,
             new(default, default, publisher.Path.Key, GrainEvent.NameOf(type), data, GrainEvent.NamespaceOf(type))
@@ -364,7 +365,7 @@ internal sealed class GrainTransaction : GrainFactoryBase, IDisposable
     /// Appends an event to the named log of events that clients read. The event gets the agreed time and the next
     /// position in the order of all events. Returns that position.
     /// </summary>
-    public EventPosition Append(string log, GrainEventDocument @event)
+    public EventPosition Append(string log, StoredEvent @event)
     {
         RequireWriter("publish an event, or call an observer");
         _budget.Charge(StepsPerRecord);
@@ -421,10 +422,11 @@ internal sealed class GrainTransaction : GrainFactoryBase, IDisposable
             : $"The caller that made the subscription may not read the events of {publisherName}. That class needs an [AllowRead(GrainData.Events)] for the caller, or [AllowSubscribers(typeof({subscriber.Interface.Type.Name}))].";
     }
 
-    private Task<object?> Schedule(NestedInvocation call, JsonElement[] arguments)
+    private Task<object?> Schedule(NestedInvocation call, Payload[] arguments)
     {
         Authorize(call); // fail now, while the sender can still see the error
         var (grain, key) = call.Path;
+ServiceState.RequireUnicode(key, "The key of a grain");
         var scheduled = ChangeReminders(key.Length);
         scheduled.Add(
             new OneWayCall(

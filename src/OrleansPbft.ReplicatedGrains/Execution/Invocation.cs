@@ -74,8 +74,8 @@ internal abstract class MethodInvocation(
 /// The outermost grain call of a transaction, which consists of this call and all its nested calls. The arguments and
 /// the result are JSON.
 /// </summary>
-internal sealed class RootInvocation(GrainClass grain, GrainPath path, GrainCall call, GrainPath? sender)
-    : MethodInvocation(grain, path, grain.Get(call.Call), sender)
+internal sealed class RootInvocation(GrainClass grain, GrainPath path, GrainCall call)
+ : MethodInvocation(grain, path, grain.Get(call.Call), sender: null)
 {
     public ReadOnlyMemory<byte> Result { get; private set; }
 
@@ -84,7 +84,7 @@ internal sealed class RootInvocation(GrainClass grain, GrainPath path, GrainCall
         base.Prepare(transaction);
         Arguments = Method.ReadArguments(
             call.Args,
-            Sender is null && Method.TakesObservers
+             Method.TakesObservers
                 ? transaction.Reader with
                 {
                     Signer = transaction.Caller,
@@ -94,6 +94,17 @@ internal sealed class RootInvocation(GrainClass grain, GrainPath path, GrainCall
     }
 
     public override void Complete(Task done) => Result = Method.WriteResult(done);
+}
+
+/// <summary>A stored one-way call, which is the outermost call of its transaction.</summary>
+internal sealed class OneWayInvocation(GrainClass grain, GrainPath path, OneWayCall call, GrainPath? sender)
+    : MethodInvocation(grain, path, grain.Get(call.Name), sender)
+{
+    public override void Prepare(GrainTransaction transaction)
+    {
+        base.Prepare(transaction);
+        Arguments = Method.ReadArguments(call.Args, transaction.Reader);
+    }
 }
 
 /// <summary>A call between grains. Its arguments and its result are copies.</summary>

@@ -1,6 +1,5 @@
 using System.Buffers;
 using System.Collections.Immutable;
-using System.Runtime.InteropServices;
 using System.Text;
 using System.Text.Json;
 using OrleansPbft.Client;
@@ -42,7 +41,7 @@ internal sealed class ReplicatedGrainService(GrainClasses classes, ReminderClock
         IWatchedService,
         IOutboxCounts
 {
-    public const string TableName = "ReplicatedGrains/4";
+    public const string TableName = ExportedEntry.GrainsTable;
 
     private const int MaxRecordedOperations = 256;
     private const int MaxRecordedInBatch = 16;
@@ -288,6 +287,8 @@ internal sealed class ReplicatedGrainService(GrainClasses classes, ReminderClock
         _lastPostponed is not null && IsPoll(operation)
             ? $"scheduled work (last postponed: {_lastPostponed})"
             : GrainCall.NameIn(operation) ?? "a malformed call";
+
+    public byte[]? ToText(ReadOnlyMemory<byte> value) => StoredForm.TryToJson(value);
 
     public void Query(ReadOnlySpan<byte> operation, IBufferWriter<byte> result) =>
         Query(operation, client: default, result);
@@ -682,7 +683,7 @@ internal sealed class ReplicatedGrainService(GrainClasses classes, ReminderClock
         )
         {
             scheduled.Add(Dequeue(next, now).Postponed(now));
-            bytes += next.Args.Sum(static argument => JsonMarshal.GetRawUtf8Value(argument).Length);
+            bytes += next.Args.Sum(static argument => argument.Bytes.Length);
             count++;
         }
 

@@ -1,13 +1,15 @@
 using System.Reflection;
 using System.Runtime.CompilerServices;
 using System.Text.Json;
+using MessagePack;
 
 namespace OrleansPbft.ReplicatedGrains;
 
 /// <summary>
-/// Writes and reads the values of one declared type as JSON (ADR 0040). Equal contents have equal bytes at every
-/// replica, and a value is kept or refused, never changed.
+/// Writes, reads and copies the values of one declared type (ADR 0040, ADR 0066). Equal contents have equal bytes at
+/// every replica, and a value is kept or refused, never changed.
 /// </summary>
+/// <remarks>Only a whole value passes these untyped methods. Its parts use those of <see cref="Codec{T}"/>.</remarks>
 internal abstract class Codec(Type type)
 {
     /// <summary>What reading any value is charged, as bytes of memory.</summary>
@@ -30,19 +32,24 @@ internal abstract class Codec(Type type)
     /// <summary>String or Number if every value is one, and so can be a property name; otherwise Undefined.</summary>
     public virtual JsonValueKind Token => JsonValueKind.Undefined;
 
-    /// <summary>Writes a value that is not null.</summary>
-    /// <exception cref="CodecException">It would be read back as something else.</exception>
-    public abstract void Write(ValueWriter writer, object value);
+    /// <summary>True if a state may hold each value in only one place.</summary>
+    public virtual bool IsOwned => false;
 
-    /// <summary>True if a value cannot change, and would be read back as it is. It then needs no copy.</summary>
-    public virtual bool CanShare(object value) => false;
+    /// <inheritdoc cref="Codec{T}.Write"/>
+    public abstract void WriteObject(ref ValueEncoder encoder, object? value);
 
-    /// <summary>Reads a value that is not null.</summary>
-    /// <param name="json">It begins at the value's first token, and ends at its last.</param>
-    /// <exception cref="CodecException">It is not a value of this type.</exception>
-    public abstract object Read(ValueReader reader, ref Utf8JsonReader json);
+    /// <inheritdoc cref="Codec{T}.Read"/>
+    public abstract object? ReadObject(ref ValueDecoder decoder);
+
+    /// <inheritdoc cref="Codec{T}.Copy"/>
+    public abstract object? CopyObject(ref ValueCopier copier, object? value);
+
+    /// <inheritdoc cref="Codec{T}.Matches"/>
+    public abstract bool MatchesObject(object? snapshot, object? value);
 
     protected CodecException Mismatch() => new($"is not a valid {TypeNames.Describe(Type)}.");
+
+    protected CodecException Changed() => new($"would be changed by the type {TypeNames.Describe(Type)}.");
 
     protected void Require(bool isValid)
     {
@@ -51,14 +58,76 @@ internal abstract class Codec(Type type)
     }
 }
 
-/// <summary>Stands for a type whose values cannot be kept.</summary>
-internal sealed class UnsupportedCodec(Type type, string remedy) : Codec(type)
+/// <inheritdoc/>
+/// <param name="type">The declared type, if that is not <typeparamref name="T"/>.</param>
+internal abstract class Codec<T>(Type? type = null) : Codec(type ?? typeof(T))
+{
+    /// <summary>Writes a value, which may be null.</summary>
+    /// <exception cref="CodecException">The value would be read back as something else.</exception>
+    [MethodImpl(MethodImplOptions.AggressiveInlining)]
+    public void Write(ref ValueEncoder encoder, T? value)
+    {
+        encoder.RequireMemory(value is null ? TokenBytes : TokenBytes + Bytes);
+        if (value is null)
+            encoder.Pack.WriteNil();
+        else
+            WriteValue(ref encoder, value);
+    }
+
+    /// <summary>Reads a value, which may be null.</summary>
+    /// <exception cref="CodecException">The next value is not of this type.</exception>
+    [MethodImpl(MethodImplOptions.AggressiveInlining)]
+    public T? Read(ref ValueDecoder decoder)
+    {
+        if (decoder.Peek() == MessagePackType.Nil)
+            return ReadNull(ref decoder);
+        decoder.Allocate(TokenBytes + Bytes);
+        return ReadValue(ref decoder);
+    }
+
+    /// <summary>Makes a deep copy. The result is meaningless if the copier has given up.</summary>
+    public abstract T? Copy(ref ValueCopier copier, T? value);
+
+    /// <summary>True only if a value would be written like its snapshot. False proves no difference.</summary>
+    public abstract bool Matches(T? snapshot, T? value);
+
+    public sealed override void WriteObject(ref ValueEncoder encoder, object? value) => Write(ref encoder, (T?)value);
+
+    public sealed override object? ReadObject(ref ValueDecoder decoder) => Read(ref decoder);
+
+    public sealed override object? CopyObject(ref ValueCopier copier, object? value) => Copy(ref copier, (T?)value);
+
+    public sealed override bool MatchesObject(object? snapshot, object? value) => Matches((T?)snapshot, (T?)value);
+
+    /// <summary>Writes a value that is not null.</summary>
+    public abstract void WriteValue(ref ValueEncoder encoder, T value);
+
+    /// <summary>Reads a value that is not null, after <see cref="ValueDecoder.Peek"/>.</summary>
+    public abstract T ReadValue(ref ValueDecoder decoder);
+
+    protected virtual T? ReadNull(ref ValueDecoder decoder)
+    {
+        decoder.Allocate(TokenBytes);
+        decoder.Pack.ReadNil();
+        return default(T) is null ? default : throw new CodecException("is null.");
+    }
+}
+
+/// <summary>Marks the codec of a type whose values cannot be kept.</summary>
+internal interface IUnsupportedCodec;
+
+/// <typeparam name="T">The type, or <see cref="object"/> for a type such as a pointer that is no type argument.</typeparam>
+internal sealed class UnsupportedCodec<T>(Type type, string remedy) : Codec<T>(type), IUnsupportedCodec
 {
     public override string Problem => $"is of the type {TypeNames.Describe(Type)}, which cannot be kept. {remedy}";
 
-    public override void Write(ValueWriter writer, object value) => throw new CodecException(Problem);
+    public override void WriteValue(ref ValueEncoder encoder, T value) => throw new CodecException(Problem);
 
-    public override object Read(ValueReader reader, ref Utf8JsonReader json) => throw new CodecException(Problem);
+    public override T ReadValue(ref ValueDecoder decoder) => throw new CodecException(Problem);
+
+    public override T? Copy(ref ValueCopier copier, T? value) => copier.GiveUp<T>();
+
+    public override bool Matches(T? snapshot, T? value) => false;
 }
 
 /// <summary>A value cannot be written or read. The text is the same at every replica.</summary>

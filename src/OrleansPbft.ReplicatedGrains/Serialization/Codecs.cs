@@ -2,7 +2,6 @@ using System.Collections.Concurrent;
 using System.Collections.Immutable;
 using System.Reflection;
 using System.Runtime.CompilerServices;
-using System.Text.Json;
 using System.Text.Json.Serialization;
 using Orleans.Streams;
 
@@ -16,26 +15,26 @@ internal sealed class Codecs
 
     private static readonly Dictionary<Type, Codec> Scalars = new Codec[]
     {
-        Number<byte>(),
-        Number<sbyte>(),
-        Number<short>(),
-        Number<ushort>(),
-        Number<int>(),
-        Number<uint>(),
-        Number<long>(),
-        Number<ulong>(),
-        Number<Int128>(),
-        Number<UInt128>(),
-        Number<decimal>(),
-        new JsonCodec<bool>(JsonValueKind.Undefined),
-        new JsonCodec<float>(JsonValueKind.Undefined),
-        new JsonCodec<double>(JsonValueKind.Undefined),
-        new JsonCodec<byte[]>(JsonValueKind.Undefined),
-        Text<Guid>(),
-        Text<TimeSpan>(),
-        Text<DateTimeOffset>(),
-        Text<DateOnly>(),
-        Text<TimeOnly>(),
+        new IntegerCodec<byte>(),
+        new IntegerCodec<sbyte>(),
+        new IntegerCodec<short>(),
+        new IntegerCodec<ushort>(),
+        new IntegerCodec<int>(),
+        new IntegerCodec<uint>(),
+        new IntegerCodec<long>(),
+        new IntegerCodec<ulong>(),
+        new IntegerCodec<Int128>(),
+        new IntegerCodec<UInt128>(),
+        new FloatCodec<float>(),
+        new FloatCodec<double>(),
+        new DecimalCodec(),
+        new BooleanCodec(),
+        new BytesCodec(),
+        new GuidCodec(),
+        new TimeSpanCodec(),
+        new DateTimeOffsetCodec(),
+        new DateOnlyCodec(),
+        new TimeOnlyCodec(),
         new UriCodec(),
         new StringCodec(),
         new CharCodec(),
@@ -78,6 +77,10 @@ internal sealed class Codecs
     private Codecs(Assembly assembly, bool dropsMembers = false) =>
         (_assembly, _dropsMembers) = (assembly, dropsMembers);
 
+    /// <summary>The codecs of this library's own records.</summary>
+    public static Codecs ForRecords { get; } =
+        new(typeof(Codecs).Assembly) { _codecs = { [typeof(Payload)] = new PayloadCodec(), [typeof(EventPosition)] = new PositionCodec() } };
+
     /// <summary>Gets the codecs that also know the derived types which this assembly declares.</summary>
     public static Codecs For(Assembly assembly) => ByAssembly.GetValue(assembly, static assembly => new(assembly));
 
@@ -90,10 +93,13 @@ internal sealed class Codecs
 
     /// <summary>The type, unless it is abstract, and those that are <see cref="DerivedFrom"/> it.</summary>
     public IEnumerable<Type> ClassesFor(Type type) =>
-        DerivedFrom(type).Prepend(type).Where(one => !one.IsAbstract && Of(one) is ObjectCodec);
+        DerivedFrom(type).Prepend(type).Where(one => !one.IsAbstract && Of(one) is IObjectCodec);
 
     /// <summary>Gets the codec of a type. If its values cannot be kept, <see cref="Codec.Problem"/> says why.</summary>
     public Codec Of(Type type) => _codecs.GetOrAdd(type, static (type, codecs) => codecs.Create(type), this);
+
+    /// <inheritdoc cref="Of(Type)"/>
+    public Codec<T> Of<T>() => (Codec<T>)Of(typeof(T));
 
     /// <summary>Lists a codec and all codecs below it, each once, with the path that first leads to it.</summary>
     public static IEnumerable<(string Path, Codec Codec)> Walk(string path, Codec root)
@@ -121,57 +127,63 @@ internal sealed class Codecs
                     one != type
                     && one is { IsAbstract: false, ContainsGenericParameters: false }
                     && one.IsAssignableTo(type)
-                    && Of(one) is ObjectCodec
+                    && Of(one) is IObjectCodec
                 )
                 .OrderBy(static one => one.FullName, StringComparer.Ordinal);
 
-    private static JsonCodec<T> Number<T>() => new(JsonValueKind.Number);
+    public static bool CanBeTypeArgument(Type type) =>
+        !(type.IsPointer || type.IsFunctionPointer || type.IsByRef || type.IsByRefLike || type.ContainsGenericParameters);
 
-    private static JsonCodec<T> Text<T>() => new(JsonValueKind.String);
+    public static Codec Unsupported(Type type, string remedy) =>
+        Make(typeof(UnsupportedCodec<>), [CanBeTypeArgument(type) ? type : typeof(object)], type, remedy);
+
+    /// <summary>Creates an instance of a generic codec.</summary>
+    public static Codec Make(Type codec, Type[] arguments, params object?[] parameters) =>
+        (Codec)Activator.CreateInstance(codec.MakeGenericType(arguments), parameters)!;
 
     private Codec Create(Type type)
     {
         if (Scalars.TryGetValue(type, out var scalar))
             return scalar;
-        if (type.Assembly.GetName().Name == NodaTimeCodec.Library && !type.IsEnum && !type.IsArray)
+        if (!CanBeTypeArgument(type))
+            return Unsupported(type, FindRemedy(type)!);
+        if (NodaTimeCodec.IsFor(type))
             return NodaTimeCodec.Create(type);
         if (type.IsEnum)
         {
-            var codec = new EnumCodec(type);
-            return codec.RepeatedName is { } name
-                ? new UnsupportedCodec(type, $"Two of its members have the name '{name}' in JSON. Rename one.")
+            var codec = Make(typeof(EnumCodec<>), [type]);
+            return ((IEnumCodec)codec).Names.CountBy(static name => name).FirstOrDefault(static count => count.Value > 1).Key is { } repeated
+                ? Unsupported(type, $"Two of its members have the name '{repeated}' in JSON. Rename one.")
                 : codec;
         }
 
         if (Nullable.GetUnderlyingType(type) is { } value)
-            return new NullableCodec(type, Of(value));
+            return Make(typeof(NullableCodec<>), [value], Of(value));
         if (type.IsInterface && type.IsAssignableTo(typeof(IReplicatedGrain)))
-            return new ReferenceCodec(type);
+            return Make(typeof(ReferenceCodec<>), [type]);
         if (type.IsInterface && type.IsAssignableTo(typeof(IGrainObserver)))
-            return new ObserverCodec(type);
+            return Make(typeof(ObserverCodec<>), [type]);
         if (
             type.IsConstructedGenericType
             && type.GetGenericTypeDefinition() is var kind
             && (kind == typeof(IAsyncStream<>) || kind == typeof(StreamSubscriptionHandle<>))
         )
-            return Make(typeof(StreamCodec<>), type.GenericTypeArguments, type);
-        if (type.IsArray && type.GetElementType() is { IsPointer: false } element)
+            return Make(typeof(StreamCodec<,>), [type, .. type.GenericTypeArguments]);
+        if (type.IsArray && type.GetElementType() is { } element && CanBeTypeArgument(element))
             return type.IsSZArray
-                ? Make(typeof(SequenceCodec<>), [element], type, type, this)
-                : Make(typeof(MultidimensionalArrayCodec<>), [element], type, this);
+                ? Make(typeof(SequenceCodec<,>), [type, element], type, this)
+                : Make(typeof(MultidimensionalArrayCodec<,>), [type, element], this);
         if (type.IsConstructedGenericType && Collections.TryGetValue(type.GetGenericTypeDefinition(), out var created))
         {
             var arguments = type.GenericTypeArguments;
             return Make(
-                arguments.Length == 1 ? typeof(SequenceCodec<>) : typeof(DictionaryCodec<,>),
-                arguments,
-                type,
+                arguments.Length == 1 ? typeof(SequenceCodec<,>) : typeof(DictionaryCodec<,,>), [type, .. arguments],
                 created.MakeGenericType(arguments),
                 this
             );
         }
 
-        return FindRemedy(type) is { } remedy ? new UnsupportedCodec(type, remedy) : new ObjectCodec(type, this);
+        return FindRemedy(type) is { } remedy ? Unsupported(type, remedy) : Make(typeof(ObjectCodec<>), [type], this, null);
     }
 
     /// <summary>It does not look into classes, which drop their own members.</summary>
@@ -179,11 +191,9 @@ internal sealed class Codecs
         type.IsArray ? CanKeep(type.GetElementType()!)
         : !type.GenericTypeArguments.All(CanKeep) ? false
         : TypeNames.IsOfPlatform(type) || type.Assembly.GetName().Name == NodaTimeCodec.Library
-            ? Of(type) is not UnsupportedCodec
+            ? Of(type) is not IUnsupportedCodec
         : FindRemedy(type) is null && !type.IsAbstract;
 
-    private static Codec Make(Type codec, Type[] arguments, params object[] parameters) =>
-        (Codec)Activator.CreateInstance(codec.MakeGenericType(arguments), parameters)!;
 
     /// <summary>Advises what to use instead of an unsupported type; null if its fields can be stored.</summary>
     private static string? FindRemedy(Type type)
@@ -201,11 +211,7 @@ internal sealed class Codecs
             return "Use this.RegisterOrUpdateReminder.";
         if (type.Name == "Stopwatch")
             return "Keep a DateTimeOffset from Now.";
-        if (
-            type.IsPointer
-            || type.IsByRef
-            || type.IsByRefLike
-            || type.ContainsGenericParameters
+        if (!CanBeTypeArgument(type)
             || type.IsAssignableTo(typeof(Delegate))
         )
             return $"Use a plain value. {NotKept}";

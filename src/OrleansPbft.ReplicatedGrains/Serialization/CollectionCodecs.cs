@@ -1,30 +1,79 @@
 using System.Collections.Immutable;
 using System.Reflection;
 using System.Runtime.CompilerServices;
-using System.Text;
+using System.Runtime.InteropServices;
 using System.Text.Json;
+using MessagePack;
 using OrleansPbft.ReplicatedGrains.CompilerServices;
+using OrleansPbft.Services;
 
 namespace OrleansPbft.ReplicatedGrains;
 
 /// <summary>A collection of .NET, which is nothing but its elements in their order.</summary>
-/// <param name="created">The type that it is read back as.</param>
+/// <param name="created">The type that the collection is read back as.</param>
+/// <typeparam name="TCollection">The declared type.</typeparam>
 /// <typeparam name="TKey">What its comparer compares, if it has one.</typeparam>
-internal abstract class CollectionCodec<TKey>(Type type, Type created) : Codec(type)
+internal abstract class CollectionCodec<TCollection, TKey>(Type created) : Codec<TCollection>
 {
+    private readonly Type _created = created;
+    private readonly bool _isImmutable = IsImmutable(created);
     private readonly bool _isView =
-        type.IsInterface
-        && (
-            type.Name.StartsWith("IReadOnly", StringComparison.Ordinal)
-            || type.Name.StartsWith("IEnumerable", StringComparison.Ordinal)
-        );
-    private readonly PropertyInfo? _comparer = ComparerOf(created);
+        typeof(TCollection) is { IsInterface: true, Name: var name }
+        && (name.StartsWith("IReadOnly", StringComparison.Ordinal) || name.StartsWith("IEnumerable", StringComparison.Ordinal));
+
+    // Comparing such keys may run code of the application. Keys that were changed in place may have become equal.
+    private readonly bool _comparesObjects =
+        FindComparer(created) is not null
+        && typeof(TKey) is { IsPrimitive: false, IsEnum: false } key
+        && key != typeof(string)
+        && key != typeof(Guid);
 
     /// <summary>The order of a sorted collection. Strings are ordinal, as they are everywhere in a grain.</summary>
     protected static IComparer<TKey> Order => OrdinalComparer<TKey>.Simplest;
 
+    /// <summary>The name of a generic collection without its type arguments; empty for an array.</summary>
+    protected static string KindOf(Type collection) => collection.IsArray ? "" : collection.Name.Split('`')[0];
+
+    protected static CodecException Duplicate() => new("has two equal keys.");
+
+    /// <summary>The comparer of a collection of the type that is read back; null if that type has none.</summary>
+    protected abstract object? ComparerOf(object collection);
+
+    /// <summary>True if a collection can be copied and compared without running code of the application.</summary>
+    protected bool IsPlain(object collection) =>
+        collection.GetType() == _created && !_comparesObjects && IsDefault(ComparerOf(collection), isStored: true);
+
     /// <summary>Refuses a collection that would behave otherwise when it is read back.</summary>
-    protected void Check(ValueWriter writer, object value)
+    protected void Check(ref ValueEncoder encoder, object value)
+    {
+        var (actual, isStored) = (value.GetType(), encoder.Use == ValueUse.State);
+        var isSubstitute = actual != _created;
+        if (isSubstitute)
+            CheckSubstitute(value, isStored);
+        if (!IsDefault(isSubstitute ? FindComparer(actual)?.GetValue(value) : ComparerOf(value), isStored))
+            throw new CodecException(
+                "has a comparer, which is not kept. Use the default comparer, and normalize the keys."
+            );
+        encoder.ReadingRunsCode |= _comparesObjects;
+        if (isStored && value is not Array { Length: 0 } && !(isSubstitute ? IsImmutable(actual) : _isImmutable))
+            encoder.Own(value, isWritable: !_isView);
+    }
+
+    private static bool IsImmutable(Type type) => !type.IsArray && type.Namespace == typeof(ImmutableList).Namespace;
+
+    private static PropertyInfo? FindComparer(Type type) =>
+        Array.Find(type.GetProperties(), static property => property.Name is "Comparer" or "KeyComparer");
+
+    // A client's code is not woven, so an argument may have the default, culture-dependent comparer.
+    private static bool IsDefault(object? comparer, bool isStored) =>
+        comparer is null
+        || comparer == EqualityComparer<TKey>.Default
+        || comparer == Order
+        || comparer == OrdinalComparer<TKey>.Instance
+        || (comparer == Comparer<TKey>.Default && (!isStored || typeof(TKey) != typeof(string)));
+
+    /// <summary>Checks a collection that would be read back as another type.</summary>
+    private void CheckSubstitute(object value, bool isStored)
     {
         var actual = value.GetType();
         var isDurable = actual.Assembly == typeof(EntryTable).Assembly;
@@ -33,12 +82,12 @@ internal abstract class CollectionCodec<TKey>(Type type, Type created) : Codec(t
             || isDurable
             || TypeNames.IsOfPlatform(actual)
             || actual.IsDefined(typeof(CompilerGeneratedAttribute));
-        if (actual != created && !(_isView ? isPlain : Type.IsInterface && actual.IsArray))
+        if (!(_isView ? isPlain : Type.IsInterface && actual.IsArray))
             throw new CodecException(
-                $"is a {TypeNames.Describe(actual)}, and would be read back as a {TypeNames.Describe(created)}. Use that type."
+                $"is a {TypeNames.Describe(actual)}, and would be read back as a {TypeNames.Describe(_created)}. Use that type."
             );
         if (
-            writer.IsStored
+            isStored
             && (
                 isDurable
                 || value is System.Collections.IEnumerator
@@ -49,34 +98,17 @@ internal abstract class CollectionCodec<TKey>(Type type, Type created) : Codec(t
             throw new CodecException(
                 "is a query or a view of another collection, and would be read back as a copy. Compute it in a property, or keep ToList()."
             );
-        // A client's code is not woven, so an argument may have the default, culture-dependent comparer.
-        var comparer = (actual == created ? _comparer : ComparerOf(actual))?.GetValue(value);
-        if (comparer is not null && !IsDefault(comparer, writer.IsStored))
-            throw new CodecException(
-                "has a comparer, which is not kept. Use the default comparer, and normalize the keys."
-            );
-        // Keys that were changed in place may have become equal.
-        writer.ReadingRunsCode |= _comparer is not null && typeof(TKey) != typeof(string) && !typeof(TKey).IsPrimitive;
-        if (value is not Array { Length: 0 } && actual.Namespace != typeof(ImmutableList).Namespace)
-            writer.Own(value, isWritable: !_isView);
     }
-
-    protected static CodecException Duplicate() => new("has two equal keys.");
-
-    private static PropertyInfo? ComparerOf(Type type) =>
-        Array.Find(type.GetProperties(), static one => one.Name is "Comparer" or "KeyComparer");
-
-    private static bool IsDefault(object comparer, bool isStored) =>
-        comparer == EqualityComparer<TKey>.Default
-        || comparer == Order
-        || comparer == OrdinalComparer<TKey>.Instance
-        || (comparer == Comparer<TKey>.Default && (!isStored || typeof(TKey) != typeof(string)));
 }
 
-/// <summary>A list, a set, a queue or the like, as a JSON array.</summary>
-internal sealed class SequenceCodec<T>(Type type, Type created, Codecs codecs) : CollectionCodec<T>(type, created)
+/// <summary>A list, a set, a queue or the like, as an array.</summary>
+internal sealed class SequenceCodec<TCollection, T>(Type created, Codecs codecs) : CollectionCodec<TCollection, T>(created)
+    where TCollection : IEnumerable<T>
 {
-    private readonly Func<List<T>, IReadOnlyCollection<T>> _create = created.Name.Split('`')[0] switch
+    /// <summary>A damaged header may claim more elements than there are.</summary>
+    private const int MaxReservedBytes = 8 << 10;
+
+    private readonly Func<List<T>, IReadOnlyCollection<T>> _create = KindOf(created) switch
     {
         nameof(List<>) => static items => items,
         nameof(HashSet<>) => static items => items.Aggregate(new HashSet<T>(), Added),
@@ -90,53 +122,143 @@ internal sealed class SequenceCodec<T>(Type type, Type created, Codecs codecs) :
     };
 
     private readonly long _elementBytes =
-        created.IsArray
-        || created.Name.Split('`')[0] is nameof(List<>) or nameof(Queue<>) or nameof(Stack<>) or nameof(ImmutableArray)
+        KindOf(created) is "" or nameof(List<>) or nameof(Queue<>) or nameof(Stack<>) or nameof(ImmutableArray)
             ? MemorySize.InList(MemorySize.OfValue(typeof(T)))
             : MemorySize.InNode(MemorySize.OfValue(typeof(T)));
 
-    private Codec Element => field ??= codecs.Of(typeof(T));
+    private Codec<T> Element => field ??= codecs.Of<T>();
 
     public override IEnumerable<(string Step, Codec Codec)> Children => [("[]", Element)];
 
-    public override void Write(ValueWriter writer, object value)
+    public override void WriteValue(ref ValueEncoder encoder, TCollection value)
     {
-        if (value is ImmutableArray<T> { IsDefault: true })
+        IEnumerable<T> items = value;
+        if (IsUnassigned(items))
             throw new CodecException("is an ImmutableArray that was never assigned. Initialize it with [].");
-        Check(writer, value);
-        writer.Json.WriteStartArray();
-        foreach (var element in (IEnumerable<T>)value)
+        Check(ref encoder, items);
+        try
         {
-            writer.RequireMemory(_elementBytes);
-            writer.Write(Element, element, "[]");
+            if (items is List<T> or T[])
+                WriteSpan(ref encoder, SpanOf(items));
+            else
+                WriteEnumerated(ref encoder, items);
         }
-
-        writer.Json.WriteEndArray();
+        catch (CodecException loss) when (loss.Prepend("[]"))
+        {
+            throw;
+        }
     }
 
-    public override object Read(ValueReader reader, ref Utf8JsonReader json)
+    public override TCollection ReadValue(ref ValueDecoder decoder)
     {
-        Require(json.TokenType == JsonTokenType.StartArray);
-        List<T> items = [];
-        while (json.Read() && json.TokenType != JsonTokenType.EndArray)
+        Require(decoder.Next == MessagePackType.Array);
+        var (element, count) = (Element, decoder.Pack.ReadArrayHeader());
+        var items = new List<T>((int)Math.Min(count, MaxReservedBytes / _elementBytes));
+        decoder.Enter();
+        try
         {
-            GrainMeter.Allocate(_elementBytes);
-            items.Add((T)reader.Read(Element, ref json, "[]")!);
+            while (items.Count < count)
+            {
+                decoder.Allocate(_elementBytes);
+                items.Add(element.Read(ref decoder)!);
+            }
+        }
+        catch (CodecException mismatch) when (mismatch.Prepend("[]"))
+        {
+            throw;
         }
 
-        return _create(items);
+        decoder.Leave();
+        return (TCollection)_create(items);
     }
+
+    public override TCollection? Copy(ref ValueCopier copier, TCollection? value)
+    {
+        if (value is not IEnumerable<T> items)
+            return value;
+        if (!IsPlain(items) || IsUnassigned(items) || !copier.TryEnter(Bytes + (items.Count() * _elementBytes)))
+            return copier.GiveUp<TCollection>();
+        var (element, copies) = (Element, items.ToList());
+        foreach (ref var item in CollectionsMarshal.AsSpan(copies))
+            item = element.Copy(ref copier, item)!;
+        copier.Leave();
+        return copier.HasGivenUp ? default : (TCollection)_create(copies);
+    }
+
+    public override bool Matches(TCollection? snapshot, TCollection? value)
+    {
+        if (snapshot is not IEnumerable<T> copies || value is not IEnumerable<T> items)
+            return snapshot is null && value is null;
+        if (!IsPlain(items) || IsUnassigned(items) || items.Count() != copies.Count())
+            return false;
+        var element = Element;
+        var before = SpanOf(copies);
+        var now = SpanOf(items);
+        for (var i = 0; i < before.Length; i++)
+        {
+            if (!element.Matches(before[i], now[i]))
+                return false;
+        }
+
+        return true;
+    }
+
+    protected override object? ComparerOf(object collection) =>
+        collection switch
+        {
+            HashSet<T> set => set.Comparer,
+            SortedSet<T> set => set.Comparer,
+            _ => null,
+        };
+
+    private static bool IsUnassigned(IEnumerable<T> items) => items is ImmutableArray<T> { IsDefault: true };
+
+    private static ReadOnlySpan<T> SpanOf(IEnumerable<T> items) =>
+        items is List<T> list ? CollectionsMarshal.AsSpan(list) : new ReadOnlySpan<T>(items as T[] ?? [.. items]);
 
     private static TSet Added<TSet>(TSet set, T item)
         where TSet : ISet<T> => set.Add(item) ? set : throw Duplicate();
+
+    private void WriteSpan(ref ValueEncoder encoder, ReadOnlySpan<T> items)
+    {
+        encoder.Pack.WriteArrayHeader(items.Length);
+        encoder.RequireMemory(items.Length * _elementBytes);
+        if (Element.IsOwned)
+            encoder.Owners?.Expect(items.Length);
+        foreach (var item in items)
+            WriteElement(ref encoder, item);
+    }
+
+    /// <summary>A query runs only once, and may have no end, so it is not counted first.</summary>
+    private void WriteEnumerated(ref ValueEncoder encoder, IEnumerable<T> items)
+    {
+        var (start, count) = (encoder.Flush(), 0);
+        foreach (var item in items)
+        {
+            encoder.RequireMemory(_elementBytes);
+            WriteElement(ref encoder, item);
+            count++;
+        }
+
+        encoder.InsertHeader(start, count, isMap: false);
+    }
+
+    private void WriteElement(ref ValueEncoder encoder, T item)
+    {
+        encoder.Enter();
+        encoder.RequireSize(1);
+        Element.Write(ref encoder, item);
+        encoder.Leave();
+    }
 }
 
-/// <summary>A dictionary: a JSON object if its keys are strings or numbers, and otherwise an array of pairs.</summary>
-internal sealed class DictionaryCodec<TKey, TValue>(Type type, Type created, Codecs codecs)
-    : CollectionCodec<TKey>(type, created)
+/// <summary>A dictionary: a map if its keys are strings or numbers, and otherwise an array of pairs.</summary>
+internal sealed class DictionaryCodec<TCollection, TKey, TValue>(Type created, Codecs codecs)
+    : CollectionCodec<TCollection, TKey>(created)
+    where TCollection : class, IEnumerable<KeyValuePair<TKey, TValue>>
     where TKey : notnull
 {
-    private readonly Func<IDictionary<TKey, TValue>> _create = created.Name.Split('`')[0] switch
+    private readonly Func<IDictionary<TKey, TValue>> _create = KindOf(created) switch
     {
         nameof(SortedDictionary<,>) => static () => new SortedDictionary<TKey, TValue>(Order),
         nameof(SortedList<,>) => static () => new SortedList<TKey, TValue>(Order),
@@ -145,132 +267,158 @@ internal sealed class DictionaryCodec<TKey, TValue>(Type type, Type created, Cod
 
     private readonly long _entryBytes = MemorySize.InNode(MemorySize.OfValue(typeof(KeyValuePair<TKey, TValue>)));
 
-    private Codec Key => field ??= codecs.Of(typeof(TKey));
+    private Codec<TKey> Key => field ??= codecs.Of<TKey>();
 
-    private Codec Value => field ??= codecs.Of(typeof(TValue));
+    private Codec<TValue> Value => field ??= codecs.Of<TValue>();
 
-    private Codec Pair => field ??= codecs.Of(typeof(KeyValuePair<TKey, TValue>));
+    private Codec<KeyValuePair<TKey, TValue>> Pair => field ??= codecs.Of<KeyValuePair<TKey, TValue>>();
+
+    /// <summary>The codec of the keys if the dictionary is a map; otherwise null.</summary>
+    private ScalarCodec<TKey>? MapKey => Key.Token == JsonValueKind.Undefined ? null : (ScalarCodec<TKey>)Key;
 
     public override IEnumerable<(string Step, Codec Codec)> Children => [("[key]", Key), ("[]", Value)];
 
-    public override void Write(ValueWriter writer, object value)
+    public override void WriteValue(ref ValueEncoder encoder, TCollection value)
     {
-        Check(writer, value);
-        var entries = (IEnumerable<KeyValuePair<TKey, TValue>>)value;
-        if (Key.Token == JsonValueKind.Undefined)
+        Check(ref encoder, value);
+        var keys = MapKey;
+        // In other dictionaries, different keys may be written alike, and could then not be read.
+        var names = keys is null || (IsPlain(value) && !typeof(TKey).IsEnum) ? null : new HashSet<string>(StringComparer.Ordinal);
+        var (start, count) = (encoder.Flush(), 0);
+        foreach (var entry in value)
         {
-            writer.Json.WriteStartArray();
-            foreach (var entry in entries)
+            encoder.Enter();
+            encoder.RequireMemory(_entryBytes);
+            if (keys is not null)
+                WriteKey(ref encoder, keys.Format(entry.Key), names);
+            try
             {
-                writer.RequireMemory(_entryBytes);
-                writer.Write(Pair, entry, "[]");
+                if (keys is null)
+                    Pair.Write(ref encoder, entry);
+                else
+                    Value.Write(ref encoder, entry.Value);
+            }
+            catch (CodecException loss) when (loss.Prepend("[]"))
+            {
+                throw;
             }
 
-            writer.Json.WriteEndArray();
-            return;
+            encoder.Leave();
+            count++;
         }
 
-        // Different keys of other types than string may be written alike, and could then not be read.
-        var names = typeof(TKey) == typeof(string) ? null : new HashSet<string>(StringComparer.Ordinal);
-        writer.Json.WriteStartObject();
-        foreach (var (key, element) in entries)
-        {
-            var name = NameOf(key);
-            if (names?.Add(name) == false)
-                throw Duplicate();
-            writer.RequireSize(name.Length);
-            writer.RequireMemory(_entryBytes + (key is string ? 0 : TokenBytes + Key.Bytes));
-            writer.Json.WritePropertyName(name);
-            writer.Write(Value, element, "[]");
-        }
-
-        writer.Json.WriteEndObject();
+        encoder.InsertHeader(start, count, isMap: keys is not null);
     }
 
-    public override object Read(ValueReader reader, ref Utf8JsonReader json)
+    public override TCollection ReadValue(ref ValueDecoder decoder)
     {
-        var hasPairs = Key.Token == JsonValueKind.Undefined;
-        Require(json.TokenType == (hasPairs ? JsonTokenType.StartArray : JsonTokenType.StartObject));
-        var dictionary = _create();
-        while (json.Read() && json.TokenType is not (JsonTokenType.EndArray or JsonTokenType.EndObject))
+        var (keys, dictionary) = (MapKey, _create());
+        Require(decoder.Next == (keys is null ? MessagePackType.Array : MessagePackType.Map));
+        decoder.Enter();
+        for (var left = keys is null ? decoder.Pack.ReadArrayHeader() : decoder.Pack.ReadMapHeader(); left > 0; left--)
         {
-            var (key, value) = hasPairs
-                ? (KeyValuePair<TKey, TValue>)reader.Read(Pair, ref json, "[]")!
-                : ReadProperty(reader, ref json);
-            GrainMeter.Allocate(_entryBytes);
+            decoder.Allocate(_entryBytes);
+            var (key, value) = ReadEntry(ref decoder, keys);
             if (key is null)
                 throw new CodecException("has a key that is null.");
             if (!dictionary.TryAdd(key, value))
                 throw Duplicate();
         }
 
-        return dictionary;
+        decoder.Leave();
+        return (TCollection)dictionary;
     }
 
-    private KeyValuePair<TKey, TValue> ReadProperty(ValueReader reader, ref Utf8JsonReader json)
+    public override TCollection? Copy(ref ValueCopier copier, TCollection? value)
     {
-        var key = KeyOf(reader, ValueReader.Text(ref json));
-        json.Read();
-        return new(key, (TValue)reader.Read(Value, ref json, "[]")!);
+        if (value is null)
+            return null;
+        if (!IsPlain(value) || !copier.TryEnter(Bytes + (value.Count() * _entryBytes)))
+            return copier.GiveUp<TCollection>();
+        var copy = _create();
+        foreach (var entry in value)
+        {
+            var key = Key.Copy(ref copier, entry.Key);
+            if (copier.HasGivenUp)
+                return null;
+            copy.Add(key!, Value.Copy(ref copier, entry.Value)!);
+        }
+
+        copier.Leave();
+        return (TCollection)copy;
     }
 
-    private string NameOf(TKey key)
+    public override bool Matches(TCollection? snapshot, TCollection? value) =>
+        snapshot is null || value is null
+            ? snapshot == value
+            : IsPlain(value)
+                && snapshot.Count() == value.Count()
+                && snapshot.Zip(value).All(pair => Key.Matches(pair.First.Key, pair.Second.Key) && Value.Matches(pair.First.Value, pair.Second.Value));
+
+    protected override object? ComparerOf(object collection) =>
+        collection switch
+        {
+            SortedDictionary<TKey, TValue> sorted => sorted.Comparer,
+            SortedList<TKey, TValue> sorted => sorted.Comparer,
+            _ => ((Dictionary<TKey, TValue>)collection).Comparer,
+        };
+
+    private static void WriteKey(ref ValueEncoder encoder, string name, HashSet<string>? earlier)
     {
-        if (key is not string name)
-            return JsonElement.Parse(ValueWriter.ToBytes(Key, key, "A key").Span).ToString();
-        return Services.ServiceState.IsUnicode(name)
-            ? name
-            : throw new CodecException(
-                "has a key that is not valid Unicode, perhaps because a surrogate pair was cut."
-            );
+        if (earlier?.Add(name) == false)
+            throw Duplicate();
+        if (!ServiceState.IsUnicode(name))
+            throw new CodecException("has a key that is not valid Unicode, perhaps because a surrogate pair was cut.");
+        encoder.WriteString(encoder.Use is ValueUse.Message or ValueUse.Feed ? Member.Escape(name) : name);
     }
 
-    private TKey KeyOf(ValueReader reader, string name)
+    private KeyValuePair<TKey, TValue> ReadEntry(ref ValueDecoder decoder, ScalarCodec<TKey>? keys)
     {
-        if (name is TKey text)
-            return text;
+        var isInKey = keys is not null;
         try
         {
-            var isString = Key.Token == JsonValueKind.String;
-            var json = isString ? JsonSerializer.SerializeToUtf8Bytes(name) : Encoding.UTF8.GetBytes(name);
-            return (TKey)reader.Read(Key, json, "[key]")!;
+            if (keys is null)
+                return Pair.Read(ref decoder);
+            var name = decoder.ReadUtf8();
+            var key = keys.Parse(decoder.Reader, ValueDecoder.ToText(decoder.HasLabels ? StoredForm.WithoutLabel(name) : name));
+            isInKey = false;
+            return new(key, Value.Read(ref decoder)!);
         }
-        catch (JsonException)
+        catch (CodecException mismatch) when (mismatch.Prepend(isInKey ? "[key]" : "[]"))
         {
-            throw new CodecException("has a key that is not a number.");
+            throw;
         }
     }
 }
 
 /// <summary>An array with several dimensions: its lengths and its rows, as in <c>[[2,3],[1,2,3,4,5,6]]</c>.</summary>
-internal sealed class MultidimensionalArrayCodec<T>(Type type, Codecs codecs) : Codec(type)
+internal sealed class MultidimensionalArrayCodec<TArray, T>(Codecs codecs) : Codec<TArray>
+    where TArray : class
 {
-    private Codec Lengths => field ??= codecs.Of(typeof(List<int>));
+    private Codec<List<int>> Lengths => field ??= codecs.Of<List<int>>();
 
-    private Codec Elements => field ??= codecs.Of(typeof(List<T>));
+    private Codec<List<T>> Elements => field ??= codecs.Of<List<T>>();
 
     public override IEnumerable<(string Step, Codec Codec)> Children => [("", Elements)];
 
-    public override void Write(ValueWriter writer, object value)
+    public override void WriteValue(ref ValueEncoder encoder, TArray value)
     {
-        var array = (Array)value;
-        writer.Own(array);
-        writer.RequireSize(array.Length);
-        writer.Json.WriteStartArray();
-        writer.Write(Lengths, Enumerable.Range(0, array.Rank).Select(array.GetLength).ToList(), "");
-        writer.Write(Elements, array.Cast<T>().ToList(), "");
-        writer.Json.WriteEndArray();
+        var array = (Array)(object)value;
+        encoder.Own(array);
+        encoder.Pack.WriteArrayHeader(2);
+        encoder.Enter();
+        Lengths.Write(ref encoder, [.. Enumerable.Range(0, array.Rank).Select(array.GetLength)]);
+        Elements.Write(ref encoder, [.. ElementsOf(array)]);
+        encoder.Leave();
     }
 
-    public override object Read(ValueReader reader, ref Utf8JsonReader json)
+    public override TArray ReadValue(ref ValueDecoder decoder)
     {
         if (
-            json.TokenType != JsonTokenType.StartArray
-            || !HasElement(ref json)
-            || reader.Read(Lengths, ref json, "") is not List<int> lengths
-            || !HasElement(ref json)
-            || reader.Read(Elements, ref json, "") is not List<T> elements
-            || HasElement(ref json)
+            decoder.Next != MessagePackType.Array
+            || decoder.Pack.ReadArrayHeader() != 2
+            || Lengths.Read(ref decoder) is not { } lengths
+            || Elements.Read(ref decoder) is not { } elements
             || lengths.Count != Type.GetArrayRank()
             || lengths.Exists(static length => length < 0)
             || lengths.Aggregate(1.0, static (product, length) => product * length) != elements.Count
@@ -281,17 +429,15 @@ internal sealed class MultidimensionalArrayCodec<T>(Type type, Codecs codecs) : 
         }
 
         var array = Array.CreateInstanceFromArrayType(Type, [.. lengths]);
-        var indices = new int[lengths.Count];
-        foreach (var element in elements)
-        {
-            array.SetValue(element, indices);
-            // The last index varies fastest.
-            for (var i = indices.Length - 1; i >= 0 && ++indices[i] == lengths[i]; i--)
-                indices[i] = 0;
-        }
-
-        return array;
+        elements.CopyTo(ElementsOf(array));
+        return (TArray)(object)array;
     }
 
-    private static bool HasElement(ref Utf8JsonReader json) => json.Read() && json.TokenType != JsonTokenType.EndArray;
+    public override TArray? Copy(ref ValueCopier copier, TArray? value) => value is null ? null : copier.GiveUp<TArray>();
+
+    public override bool Matches(TArray? snapshot, TArray? value) => snapshot is null && value is null;
+
+    /// <summary>The elements as they lie in memory, where the last index varies fastest.</summary>
+    private static Span<T> ElementsOf(Array array) =>
+        MemoryMarshal.CreateSpan(ref Unsafe.As<byte, T>(ref MemoryMarshal.GetArrayDataReference(array)), array.Length);
 }

@@ -1,10 +1,12 @@
-using System.Reflection;
 using System.Runtime.CompilerServices;
 
 namespace OrleansPbft.ReplicatedGrains;
 
-/// <summary>A value of NodaTime, in its pattern for ISO 8601. It uses reflection, so that nobody else needs that package.</summary>
-internal sealed class NodaTimeCodec : TextCodec
+/// <summary>
+/// Makes the codecs of NodaTime, which use its patterns for ISO 8601. The patterns are found by reflection, so that
+/// nobody else needs that package.
+/// </summary>
+internal static class NodaTimeCodec
 {
     public const string Library = "NodaTime";
 
@@ -26,31 +28,17 @@ internal sealed class NodaTimeCodec : TextCodec
         ["YearMonth"] = "Iso",
     };
 
-    private readonly object _pattern;
-    private readonly MethodInvoker _format;
-    private readonly MethodInvoker _parse;
-    private readonly PropertyInfo _success;
-    private readonly PropertyInfo _value;
-
-    private NodaTimeCodec(Type type, string name)
-        : base(type)
-    {
-        var pattern = type.Assembly.GetType($"{Library}.Text.{type.Name}Pattern", throwOnError: true)!;
-        var parse = pattern.GetMethod("Parse", [typeof(string)])!;
-        _pattern = pattern.GetProperty(name)!.GetValue(null)!;
-        (_format, _parse) = (MethodInvoker.Create(pattern.GetMethod("Format", [type])!), MethodInvoker.Create(parse));
-        (_success, _value) = (parse.ReturnType.GetProperty("Success")!, parse.ReturnType.GetProperty("Value")!);
-    }
-
     public static Codec Create(Type type) =>
         Known.GetValue(type, static type =>
             Patterns.TryGetValue(type.Name, out var name)
-                ? new NodaTimeCodec(type, name)
-                : new UnsupportedCodec(
+                ? Codecs.Make(typeof(PatternCodec<,>), [type, type.Assembly.GetType($"{Library}.Text.ParseResult`1", throwOnError: true)!.MakeGenericType(type)], name)
+                : Codecs.Unsupported(
                     type,
                     $"Keep its parts instead, such as the id of a zone. These types of NodaTime can be kept: {string.Join(", ", Patterns.Keys)}."
                 )
         );
+
+    public static bool IsFor(Type type) => type.Assembly.GetName().Name == Library && !type.IsEnum && !type.IsArray;
 
     /// <summary>True for the types whose texts are in the order of their values, from the year 0 on.</summary>
     public static bool IsOrdered(Type type) =>
@@ -58,28 +46,52 @@ internal sealed class NodaTimeCodec : TextCodec
 
     /// <summary>Without the Z, a time sorts before those that add a fraction to it.</summary>
     public static string ToOrderedText(object value) =>
-        ((NodaTimeCodec)Create(value.GetType())).Print(value).TrimEnd('Z');
+        ((IPrinter)Create(value.GetType())).Print(value).TrimEnd('Z');
 
-    protected override string Format(object value)
+    private interface IPrinter
     {
-        var text = Print(value);
-        return value.Equals(Parse(text))
-            ? text
-            : throw new CodecException("would be read back as another value. Use the ISO calendar.");
+        string Print(object value);
     }
 
-    protected override object? Parse(ValueReader reader, string text) => Parse(text);
-
-    private string Print(object value)
+    /// <typeparam name="T">The type of NodaTime.</typeparam>
+    /// <typeparam name="TResult">NodaTime's <c>ParseResult</c> of that type.</typeparam>
+    private sealed class PatternCodec<T, TResult> : ScalarCodec<T>, IPrinter
     {
-        GrainMeter.Charge(StepsPerText);
-        return (string)_format.Invoke(_pattern, value)!;
-    }
+        private readonly Func<T, string> _format;
+        private readonly Func<string, TResult> _parse;
+        private readonly Func<TResult, bool> _isSuccess = GetterOf<bool>("Success");
+        private readonly Func<TResult, T> _valueOf = GetterOf<T>("Value");
 
-    private object? Parse(string text)
-    {
-        GrainMeter.Charge(StepsPerText);
-        var result = _parse.Invoke(_pattern, text);
-        return _success.GetValue(result) is true ? _value.GetValue(result) : null;
+        public PatternCodec(string name)
+        {
+            var patterns = Type.Assembly.GetType($"{Library}.Text.{Type.Name}Pattern", throwOnError: true)!;
+            var pattern = patterns.GetProperty(name)!.GetValue(null);
+            _format = patterns.GetMethod("Format", [Type])!.CreateDelegate<Func<T, string>>(pattern);
+            _parse = patterns.GetMethod("Parse", [typeof(string)])!.CreateDelegate<Func<string, TResult>>(pattern);
+        }
+
+        public override string Format(T value)
+        {
+            GrainMeter.Charge(2 * StepsPerText);
+            var text = _format(value);
+            return _parse(text) is var result && _isSuccess(result) && EqualityComparer<T>.Default.Equals(_valueOf(result), value)
+                ? text
+                : throw new CodecException("would be read back as another value. Use the ISO calendar.");
+        }
+
+        public override T Parse(ValueReader reader, string text)
+        {
+            GrainMeter.Charge(StepsPerText);
+            return _parse(text) is var result && _isSuccess(result) ? _valueOf(result) : throw Mismatch();
+        }
+
+        public string Print(object value)
+        {
+            GrainMeter.Charge(StepsPerText);
+            return _format((T)value);
+        }
+
+        private static Func<TResult, TValue> GetterOf<TValue>(string property) =>
+            typeof(TResult).GetProperty(property)!.GetMethod!.CreateDelegate<Func<TResult, TValue>>();
     }
 }

@@ -1,25 +1,45 @@
 using System.Reflection;
 using System.Runtime.CompilerServices;
-using System.Text.Json;
+using System.Text;
 using System.Text.Json.Serialization;
+using MessagePack;
+using OrleansPbft.Services;
 
 namespace OrleansPbft.ReplicatedGrains;
 
-/// <summary>A class, record, struct or tuple, by its fields. A derived type also writes its name.</summary>
-internal sealed class ObjectCodec : Codec
+/// <summary>An <see cref="ObjectCodec{T}"/>, as the codec of a base type sees it.</summary>
+internal interface IObjectCodec
 {
-    private readonly MemberSet _members;
-    private readonly Lazy<(string Name, ObjectCodec Codec)[]> _derived;
+    Type Type { get; }
+
+    MemberSet Members { get; }
+
+    /// <summary>The types that can stand for this type, each with its discriminator.</summary>
+    IReadOnlyList<(string Name, IObjectCodec Codec)> Derived { get; }
+
+    void WriteDerived(ref ValueEncoder encoder, object value, string discriminator);
+
+    object ReadDerived(ref ValueDecoder decoder);
+
+    object? CopyObject(ref ValueCopier copier, object? value);
+
+    bool MatchesObject(object? snapshot, object? value);
+}
+
+/// <summary>A class, record, struct or tuple, by its fields. A derived type also writes its name.</summary>
+internal sealed class ObjectCodec<T> : Codec<T>, IObjectCodec
+{
+    private readonly MemberSet<T> _members;
+    private readonly Lazy<(string Name, IObjectCodec Codec)[]> _derived;
     private readonly ConstructorInfo? _constructor;
     private readonly bool _hasIgnored;
-    private readonly bool _isMutable;
+    private readonly bool _isAbstract;
     private readonly bool _isImmutable;
-    private readonly bool _hasIdentity;
 
     /// <param name="bases">The types that stand for it, with their derived ones; null for the type itself.</param>
-    public ObjectCodec(Type type, Codecs codecs, Type[]? bases = null)
-        : base(type)
+    public ObjectCodec(Codecs codecs, Type[]? bases)
     {
+        var type = Type;
         var all = Member.Of(type, static owner => owner == typeof(object)).ToArray();
         _members = new(
             all.Where(codecs.Keeps),
@@ -27,13 +47,15 @@ internal sealed class ObjectCodec : Codec
             Member.RetiredBy(type, static owner => owner == typeof(object))
         );
         _hasIgnored = all.Length > _members.Members.Length;
-        _isMutable = !type.IsValueType && _members.Members.Any(static member => !member.Field.IsInitOnly);
-        _hasIdentity = !type.IsValueType && !TypeNames.IsOfPlatform(type) && !ValueEquality.HoldsFor(type);
+        _isAbstract = type.IsAbstract;
+        var isMutable = !type.IsValueType && _members.Members.Any(static member => !member.Field.IsInitOnly);
+        var hasIdentity = !type.IsValueType && !TypeNames.IsOfPlatform(type) && !ValueEquality.HoldsFor(type);
         _isImmutable = type.IsDefined(typeof(ImmutableAttribute), inherit: false);
+        IsOwned = !_isImmutable && (isMutable || hasIdentity);
         _constructor = type.GetConstructors(Member.AnyInstance)
-            .Where(one => one.GetParameters().All(parameter => IndexOf(parameter) >= 0 || parameter.HasDefaultValue))
-            .OrderBy(static one => one.GetParameters().Length)
-            .ThenBy(static one => one.MetadataToken)
+            .Where(constructor => constructor.GetParameters().All(parameter => IndexOf(parameter) >= 0 || parameter.HasDefaultValue))
+            .OrderBy(static constructor => constructor.GetParameters().Length)
+            .ThenBy(static constructor => constructor.MetadataToken)
             .FirstOrDefault();
         _derived = new(() =>
             [
@@ -41,24 +63,25 @@ internal sealed class ObjectCodec : Codec
                     bases
                         ?.SelectMany(codecs.ClassesFor)
                         .Distinct()
-                        .OrderBy(static one => one.FullName, StringComparer.Ordinal)
+                        .OrderBy(static derived => derived.FullName, StringComparer.Ordinal)
                     ?? codecs.DerivedFrom(type)
-                ).Select(one => (NameOf(one), (ObjectCodec)codecs.Of(one))),
+                ).Select(derived => (NameOf(derived), (IObjectCodec)codecs.Of(derived))),
             ]
         );
     }
 
     public MemberSet Members => _members;
 
-    /// <summary>The types that can stand for it, each with its discriminator.</summary>
-    public IReadOnlyList<(string Name, ObjectCodec Codec)> Derived => _derived.Value;
+    public IReadOnlyList<(string Name, IObjectCodec Codec)> Derived => _derived.Value;
+
+    public override bool IsOwned { get; }
 
     public override string? Problem =>
         _members.Problem
         ?? _derived
-            .Value.CountBy(static one => one.Name)
-            .Where(static one => one.Value > 1)
-            .Select(static one => $"has two derived types {one.Key}. Give one of them an [Alias].")
+            .Value.CountBy(static derived => derived.Name)
+            .Where(static derived => derived.Value > 1)
+            .Select(static derived => $"has two derived types {derived.Key}. Give one of them an [Alias].")
             .FirstOrDefault()
         ?? (
             Type.IsAbstract && _derived.Value.Length == 0
@@ -67,88 +90,155 @@ internal sealed class ObjectCodec : Codec
         );
 
     public override IEnumerable<(string Step, Codec Codec)> Children =>
-        _members.Children.Concat(_derived.Value.Select(static one => ($" ({one.Name})", (Codec)one.Codec)));
+        _members.Children.Concat(_derived.Value.Select(static derived => ($" ({derived.Name})", (Codec)derived.Codec)));
 
     public override string? Shape =>
         TypeNames.IsOfPlatform(Type)
             ? null
-            : $"{TypeNames.Describe(Type)} {_members.Shape}{string.Concat(_derived.Value.Select(static one => $" or {one.Name}: {one.Codec.Type.Name}"))}";
+            : $"{TypeNames.Describe(Type)} {_members.Shape}{string.Concat(_derived.Value.Select(static derived => $" or {derived.Name}: {derived.Codec.Type.Name}"))}";
 
-    public override void Write(ValueWriter writer, object value)
+    private ConstructorInvoker Invoker => field ??= ConstructorInvoker.Create(_constructor!);
+
+    /// <summary>The constructor's parameters, each with the index of its member, or -1.</summary>
+    private (ParameterInfo Parameter, int Index)[] Parameters =>
+        field ??= Array.ConvertAll(_constructor!.GetParameters(), parameter => (parameter, IndexOf(parameter)));
+
+    public override void WriteValue(ref ValueEncoder encoder, T value)
     {
-        var (name, codec) = value.GetType() == Type ? (null, this) : FindDerived(value.GetType());
-        if (codec is null)
-        {
-            throw new CodecException(
-                $"is a {TypeNames.Describe(value.GetType())}, which could not be found again. Declare that class beside {TypeNames.Describe(Type)} or beside the grain, without type parameters."
-            );
-        }
-
-        writer.RequireMemory(codec == this ? 0 : MemorySize.OfObject(codec.Type));
-        writer.ReadingRunsCode |= codec._hasIgnored;
-        if (!codec._isImmutable && (codec._isMutable || codec._hasIdentity))
-            writer.Own(value);
-        writer.ImmutableDepth += codec._isImmutable ? 1 : 0;
-        codec._members.Write(writer, value, name);
-        writer.ImmutableDepth -= codec._isImmutable ? 1 : 0;
+        if (IsDeclared(value))
+            WriteMembers(ref encoder, value, discriminator: null);
+        else if (FindDerived(value) is (var name, { } codec))
+            codec.WriteDerived(ref encoder, value!, name);
+        else
+            throw Unknown(value!.GetType());
     }
 
-    public override object Read(ValueReader reader, ref Utf8JsonReader json)
+    public void WriteDerived(ref ValueEncoder encoder, object value, string discriminator)
     {
-        Require(json.TokenType == JsonTokenType.StartObject);
-        var codec = _derived.Value.Length > 0 ? FindCodec(json) : this;
-        if (codec is null or { Type.IsAbstract: true })
+        encoder.RequireMemory(MemorySize.OfObject(Type));
+        WriteMembers(ref encoder, (T)value, discriminator);
+    }
+
+    public override T ReadValue(ref ValueDecoder decoder)
+    {
+        Require(decoder.Next == MessagePackType.Map);
+        if (_derived.Value.Length > 0 && FindDerived(ref decoder) is { } codec)
+            return (T)codec.ReadDerived(ref decoder);
+        return _isAbstract ? throw NeedsDiscriminator() : ReadMembers(ref decoder, isDerived: false);
+    }
+
+    public object ReadDerived(ref ValueDecoder decoder)
+    {
+        decoder.Allocate(MemorySize.OfObject(Type));
+        return ReadMembers(ref decoder, isDerived: true)!;
+    }
+
+    public override T? Copy(ref ValueCopier copier, T? value)
+    {
+        if (value is null)
+            return value;
+        if (!IsDeclared(value))
+            return FindDerived(value).Codec is { } codec ? (T?)codec.CopyObject(ref copier, value) : copier.GiveUp<T>();
+        return _hasIgnored && !copier.IsSnapshot
+            ? copier.GiveUp<T>()
+            : _members.Copy(ref copier, value, CreateBlank(), TokenBytes + Bytes);
+    }
+
+    public override bool Matches(T? snapshot, T? value)
+    {
+        if (snapshot is null || value is null)
+            return snapshot is null && value is null;
+        if (!typeof(T).IsValueType && snapshot.GetType() != value.GetType())
+            return false;
+        return IsDeclared(snapshot)
+            ? _members.Access.Matches(ref snapshot, ref value)
+            : FindDerived(snapshot).Codec.MatchesObject(snapshot, value);
+    }
+
+    private static bool IsDeclared(T value) => typeof(T).IsValueType || value!.GetType() == typeof(T);
+
+    private T CreateBlank() => typeof(T).IsValueType ? default! : (T)RuntimeHelpers.GetUninitializedObject(Type);
+
+    private void WriteMembers(ref ValueEncoder encoder, T value, string? discriminator)
+    {
+        encoder.ReadingRunsCode |= _hasIgnored;
+        if (IsOwned)
+            encoder.Own(value!);
+        encoder.ImmutableDepth += _isImmutable ? 1 : 0;
+        _members.Write(ref encoder, ref value, discriminator);
+        encoder.ImmutableDepth -= _isImmutable ? 1 : 0;
+    }
+
+    private T ReadMembers(ref ValueDecoder decoder, bool isDerived)
+    {
+        var value = CreateBlank();
+        var isRead = _members.Read(ref decoder, ref value, isDerived);
+        return isRead is null && !_hasIgnored ? value : Construct(ref decoder, value, isRead);
+    }
+
+    /// <summary>Looks ahead for the name of a derived type. Returns null if the map has none.</summary>
+    private IObjectCodec? FindDerived(ref ValueDecoder decoder)
+    {
+        var ahead = decoder.Pack.CreatePeekReader();
+        for (var left = ahead.ReadMapHeader(); left > 0; left--)
+        {
+            if (!Ascii.Equals(StoredForm.ReadUtf8(ref ahead), MemberSet.Discriminator))
+            {
+                StoredForm.Skip(ref ahead);
+                continue;
+            }
+
+            var name = ahead.NextMessagePackType == MessagePackType.String ? ValueDecoder.ToText(StoredForm.ReadUtf8(ref ahead)) : null;
+            return Array.Find(_derived.Value, derived => derived.Name == name).Codec ?? throw NeedsDiscriminator();
+        }
+
+        return null;
+    }
+
+    private (string Name, IObjectCodec Codec) FindDerived(T value)
+    {
+        foreach (var derived in _derived.Value)
+        {
+            if (derived.Codec.Type == value!.GetType())
+                return derived;
+        }
+
+        return default;
+    }
+
+    /// <summary>Runs a constructor, only to give defaults to the fields that have no value.</summary>
+    /// <param name="isRead">Which members of <paramref name="stored"/> have a value; null if all have.</param>
+    private T Construct(ref ValueDecoder decoder, T stored, bool[]? isRead)
+    {
+        var missing = isRead is null ? null : _members.Members[Array.IndexOf(isRead, false)].Name;
+        // The feed has every member of the grain's class, so a default would stand for a value that the grain lacks.
+        if (missing is not null && decoder.Use == ValueUse.Feed)
             throw new CodecException(
-                $"needs a {MemberSet.Discriminator} that is one of: {string.Join(", ", _derived.Value.Select(static one => one.Name))}."
+                $"has no member '{missing}' in the grain's class. Correct that name in {TypeNames.Describe(Type)}, or remove the member."
             );
-        GrainMeter.Allocate(codec == this ? 0 : MemorySize.OfObject(codec.Type));
-        var values = codec._members.Read(reader, ref json, isDerived: codec != this);
-        var created = codec.Create(values);
-        codec._members.Assign(created, values);
+        if (_constructor is null)
+            return missing is null || typeof(T).IsValueType ? stored : throw Lacks(missing);
+        var arguments = Parameters is [] ? [] : new object?[Parameters.Length];
+        foreach (var (parameter, index) in Parameters)
+        {
+            arguments[parameter.Position] =
+                index >= 0 && isRead?[index] != false ? _members.Members[index].Field.GetValue(stored)
+                : parameter.HasDefaultValue ? parameter.DefaultValue
+                : throw Lacks(_members.Members[index].Name);
+        }
+
+        decoder.IsConstructing = true;
+        var created = (T)Invoker.Invoke(arguments.AsSpan());
+        decoder.IsConstructing = false;
+        _members.Move(ref stored, ref created, isRead);
         return created;
     }
 
-    /// <summary>Looks ahead for the name of a derived type. Returns null if that is unknown.</summary>
-    private ObjectCodec? FindCodec(Utf8JsonReader json)
-    {
-        while (json.Read() && json.TokenType == JsonTokenType.PropertyName)
-        {
-            var isDiscriminator = ValueReader.Text(ref json) == MemberSet.Discriminator;
-            json.Skip();
-            if (!isDiscriminator)
-                continue;
-            var name = json.TokenType == JsonTokenType.String ? ValueReader.Text(ref json) : null;
-            return Array.Find(_derived.Value, one => one.Name == name).Codec;
-        }
+    private CodecException Unknown(Type derived) =>
+        new($"is a {TypeNames.Describe(derived)}, which could not be found again. Declare that class beside {TypeNames.Describe(Type)} or beside the grain, without type parameters.");
 
-        return this;
-    }
-
-    private (string Name, ObjectCodec Codec) FindDerived(Type type) =>
-        Array.Find(_derived.Value, one => one.Codec.Type == type);
-
-    /// <summary>A constructor runs only to give defaults to the fields that have no value.</summary>
-    private object Create(object?[] values)
-    {
-        var missing = Array.FindIndex(values, static value => value is Missing);
-        return missing < 0 && !_hasIgnored ? RuntimeHelpers.GetUninitializedObject(Type) : Construct(values, missing);
-    }
-
-    private object Construct(object?[] values, int missing)
-    {
-        if (_constructor is null)
-            return missing < 0 || Type.IsValueType
-                ? RuntimeHelpers.GetUninitializedObject(Type)
-                : throw Lacks(_members.Members[missing].Name);
-        var arguments = Array.ConvertAll(_constructor.GetParameters(), parameter =>
-        {
-            var index = IndexOf(parameter);
-            if (index >= 0 && values[index] is not Missing)
-                return values[index];
-            return parameter.HasDefaultValue ? parameter.DefaultValue : throw Lacks(_members.Members[index].Name);
-        });
-        return _constructor.Invoke(BindingFlags.DoNotWrapExceptions, binder: null, arguments, culture: null);
-    }
+    private CodecException NeedsDiscriminator() =>
+        new($"needs a {MemberSet.Discriminator} that is one of: {string.Join(", ", _derived.Value.Select(static derived => derived.Name))}.");
 
     private static CodecException Lacks(string member) => new($"lacks the member '{member}', which has no default.");
 
@@ -160,7 +250,7 @@ internal sealed class ObjectCodec : Codec
 
     private string NameOf(Type derived) =>
         Type.GetCustomAttributes<JsonDerivedTypeAttribute>()
-            .FirstOrDefault(one => one.DerivedType == derived)
+            .FirstOrDefault(attribute => attribute.DerivedType == derived)
             ?.TypeDiscriminator?.ToString()
         ?? TypeNames.AliasOf(derived)
         ?? derived.Name;

@@ -1,258 +1,267 @@
+using System.Buffers.Text;
 using System.Globalization;
 using System.Numerics;
 using System.Reflection;
 using System.Text;
 using System.Text.Json;
 using System.Text.Json.Serialization;
-using System.Text.Json.Serialization.Metadata;
+using MessagePack;
 using OrleansPbft.ReplicatedGrains.CompilerServices;
 using OrleansPbft.Services;
 
 namespace OrleansPbft.ReplicatedGrains;
 
-/// <summary>A number, a date or the like, as System.Text.Json writes it.</summary>
-internal sealed class JsonCodec<T>(JsonValueKind token) : Codec(typeof(T))
-{
-    private readonly JsonTypeInfo<T> _json = (JsonTypeInfo<T>)ServiceJson.Scalars.GetTypeInfo(typeof(T));
-
-    // Only the serializer knows the names of NaN and the infinities. Without it, a value takes a fraction of the time.
-    private JsonConverter<T>? Converter { get; } =
-        typeof(T) == typeof(float) || typeof(T) == typeof(double)
-            ? null
-            : (JsonConverter<T>)ServiceJson.Scalars.GetConverter(typeof(T));
-
-    public override JsonValueKind Token => token;
-
-    public override bool CanShare(object value) => typeof(T).IsValueType;
-
-    public override void Write(ValueWriter writer, object value)
-    {
-        if (value is byte[] { Length: > 0 } bytes)
-        {
-            writer.RequireSize(bytes.Length);
-            writer.Own(bytes);
-        }
-
-        if (Converter is null)
-            JsonSerializer.Serialize(writer.Json, (T)value, _json);
-        else
-            Converter.Write(writer.Json, (T)value, _json.Options);
-    }
-
-    public override object Read(ValueReader reader, ref Utf8JsonReader json)
-    {
-        T value;
-        try
-        {
-            value = (
-                Converter is null
-                    ? JsonSerializer.Deserialize(ref json, _json)
-                    : Converter.Read(ref json, Type, _json.Options)
-            )!;
-        }
-        // Their messages may differ between runtimes.
-        catch (Exception problem) when (problem is JsonException or InvalidOperationException or FormatException)
-        {
-            throw Mismatch();
-        }
-
-        return
-            !reader.IsExact
-            || JsonElement.DeepEquals(JsonElement.ParseValue(ref json), JsonSerializer.SerializeToElement(value, _json))
-            ? value
-            : throw new CodecException($"would be changed by the type {TypeNames.Describe(Type)}.");
-    }
-}
-
-/// <summary>A value that is written as a string.</summary>
-internal abstract class TextCodec(Type type) : Codec(type)
+/// <summary>An immutable value that has a text. By default, the value is written as a string with that text.</summary>
+internal abstract class ScalarCodec<T> : Codec<T>
 {
     public override JsonValueKind Token => JsonValueKind.String;
 
-    public sealed override void Write(ValueWriter writer, object value)
+    /// <summary>Returns the text of a value, which also serves as the key of a dictionary.</summary>
+    /// <exception cref="CodecException">The value would be read back as something else.</exception>
+    public abstract string Format(T value);
+
+    /// <exception cref="CodecException">The text is not a valid value.</exception>
+    public abstract T Parse(ValueReader reader, string text);
+
+    public override void WriteValue(ref ValueEncoder encoder, T value) => encoder.WriteString(Format(value));
+
+    public override T ReadValue(ref ValueDecoder decoder)
     {
-        var text = Format(value);
-        writer.RequireSize(text.Length);
-        if (!ServiceState.IsUnicode(text))
-            throw new CodecException("is not valid Unicode, perhaps because a surrogate pair was cut.");
-        writer.Json.WriteStringValue(text);
+        if (decoder.Next == MessagePackType.String)
+            return Parse(decoder.Reader, decoder.ReadString());
+        return AcceptsNumbers(decoder.Reader) && decoder.ReadNumber() is [_, ..] digits
+            ? Parse(decoder.Reader, Encoding.ASCII.GetString(digits))
+            : throw Mismatch();
     }
 
-    public sealed override object Read(ValueReader reader, ref Utf8JsonReader json)
-    {
-        var text = json.TokenType switch
-        {
-            JsonTokenType.String => ValueReader.Text(ref json),
-            JsonTokenType.Number when AcceptsNumbers(reader) => Encoding.UTF8.GetString(json.ValueSpan),
-            _ => throw Mismatch(),
-        };
-        return Parse(reader, text) ?? throw Mismatch();
-    }
+    /// <summary>By default only a snapshot shares the value, because writing or reading might refuse the value.</summary>
+    public override T? Copy(ref ValueCopier copier, T? value) => copier.IsSnapshot || value is null ? value : copier.GiveUp<T>();
+
+    public override bool Matches(T? snapshot, T? value) =>
+        typeof(T).IsValueType ? EqualityComparer<T>.Default.Equals(snapshot, value) : (object?)snapshot == (object?)value;
 
     protected virtual bool AcceptsNumbers(ValueReader reader) => false;
-
-    protected abstract string Format(object value);
-
-    /// <summary>Returns null if the text is not a valid value.</summary>
-    protected abstract object? Parse(ValueReader reader, string text);
 }
 
-internal sealed class StringCodec() : TextCodec(typeof(string))
+internal sealed class BooleanCodec : Codec<bool>
 {
-    private const int MaxSharedChars = 1024; // longer ones are charged, and may be too large
+    public override void WriteValue(ref ValueEncoder encoder, bool value) => encoder.Pack.Write(value);
 
-    public override bool CanShare(object value) =>
-        value is string { Length: <= MaxSharedChars } text && ServiceState.IsUnicode(text);
+    public override bool ReadValue(ref ValueDecoder decoder) =>
+        decoder.Next == MessagePackType.Boolean ? decoder.Pack.ReadBoolean() : throw Mismatch();
 
-    protected override string Format(object value) => (string)value;
+    public override bool Copy(ref ValueCopier copier, bool value) => value;
 
-    protected override object Parse(ValueReader reader, string text) => text;
+    public override bool Matches(bool snapshot, bool value) => snapshot == value;
 }
 
-internal sealed class CharCodec() : TextCodec(typeof(char))
+internal sealed class StringCodec : ScalarCodec<string>
 {
-    protected override string Format(object value) => ((char)value).ToString();
+    public override string Format(string value) => value;
 
-    protected override object? Parse(ValueReader reader, string text) => text is [var only] ? only : null;
+    public override string Parse(ValueReader reader, string text) => text;
+
+    public override void WriteValue(ref ValueEncoder encoder, string value) => encoder.WriteString(value);
+
+    public override string ReadValue(ref ValueDecoder decoder) =>
+        decoder.Next == MessagePackType.String ? decoder.ReadString() : throw Mismatch();
+
+    public override string? Copy(ref ValueCopier copier, string? value) =>
+        value is null || (copier.TryShare(value.Length) && (copier.IsSnapshot || ServiceState.IsUnicode(value)))
+            ? value
+            : copier.GiveUp<string>();
+
+    public override bool Matches(string? snapshot, string? value) => snapshot == value;
+}
+
+/// <summary>Base64 in a string, because an import could not tell bytes from text without the classes.</summary>
+internal sealed class BytesCodec : Codec<byte[]>
+{
+    public override void WriteValue(ref ValueEncoder encoder, byte[] value)
+    {
+        var length = Base64.GetMaxEncodedToUtf8Length(value.Length);
+        encoder.RequireSize(length);
+        encoder.Pack.WriteStringHeader(length);
+        if (length == 0)
+            return;
+        encoder.Own(value);
+        Base64.EncodeToUtf8(value, encoder.Pack.GetSpan(length), out _, out _);
+        encoder.Pack.Advance(length);
+    }
+
+    public override byte[] ReadValue(ref ValueDecoder decoder)
+    {
+        Require(decoder.Next == MessagePackType.String);
+        var text = decoder.ReadUtf8();
+        Require(Base64.IsValid(text, out var length));
+        var value = new byte[length];
+        Require(Base64.DecodeFromUtf8(text, value, out _, out _) == System.Buffers.OperationStatus.Done);
+        return !decoder.Reader.IsExact || Ascii.Equals(text, Convert.ToBase64String(value)) ? value : throw Changed();
+    }
+
+    public override byte[]? Copy(ref ValueCopier copier, byte[]? value)
+    {
+        if (value is null || !copier.TryEnter(Bytes + value.Length))
+            return null;
+        copier.Leave();
+        return (byte[])value.Clone();
+    }
+
+    public override bool Matches(byte[]? snapshot, byte[]? value) =>
+        snapshot is null == value is null && snapshot.AsSpan().SequenceEqual(value);
+}
+
+internal sealed class CharCodec : ScalarCodec<char>
+{
+    public override string Format(char value) => value.ToString();
+
+    public override char Parse(ValueReader reader, string text) => text is [var only] ? only : throw Mismatch();
 }
 
 /// <summary>A URI that every system reads alike.</summary>
-internal sealed class UriCodec() : TextCodec(typeof(Uri))
+internal sealed class UriCodec : ScalarCodec<Uri>
 {
-    protected override string Format(object value) =>
-        value.Equals(Parse(((Uri)value).OriginalString))
-            ? ((Uri)value).OriginalString
+    public override string Format(Uri value) =>
+        value.Equals(TryParse(value.OriginalString))
+            ? value.OriginalString
             : throw new CodecException("would be read back as another URI, or is that of a file.");
 
-    protected override object? Parse(ValueReader reader, string text) => Parse(text);
+    public override Uri Parse(ValueReader reader, string text) => TryParse(text) ?? throw Mismatch();
 
-    private static Uri? Parse(string text) =>
+    private static Uri? TryParse(string text) =>
         Uri.TryCreate(ArgumentFilters.Relative(text), UriKind.RelativeOrAbsolute, out var uri) ? uri : null;
 }
 
-internal sealed class ClientIdCodec() : TextCodec(typeof(ClientId))
+internal sealed class ClientIdCodec : ScalarCodec<ClientId>
 {
-    protected override string Format(object value) => $"{value}";
+    public override string Format(ClientId value) => $"{value}";
 
-    protected override object? Parse(ValueReader reader, string text) =>
-        ClientId.TryParse(text, out var id) ? id : null;
+    public override ClientId Parse(ValueReader reader, string text) => ClientId.TryParse(text, out var id) ? id : throw Mismatch();
+
+    public override ClientId Copy(ref ValueCopier copier, ClientId value) => value;
+}
+
+/// <summary>A position in the records of this library, such as <c>12.0.3</c>.</summary>
+internal sealed class PositionCodec : ScalarCodec<EventPosition>
+{
+    public override string Format(EventPosition value) => value.ToString();
+
+    public override EventPosition Parse(ValueReader reader, string text) =>
+        EventPosition.TryParse(text, out var position) ? position : throw Mismatch();
 }
 
 /// <summary>Digits in a string, because most readers of JSON round large numbers.</summary>
-internal sealed class BigIntegerCodec() : TextCodec(typeof(BigInteger))
+internal sealed class BigIntegerCodec : ScalarCodec<BigInteger>
 {
     private const int MaxBits = 4096; // conversion takes quadratic time
     private const int MaxChars = MaxBits / 3;
 
-    protected override bool AcceptsNumbers(ValueReader reader) => true;
-
-    protected override string Format(object value) =>
-        ((BigInteger)value).GetBitLength() <= MaxBits
-            ? ((BigInteger)value).ToString(CultureInfo.InvariantCulture)
+    public override string Format(BigInteger value) =>
+        value.GetBitLength() <= MaxBits
+            ? value.ToString(CultureInfo.InvariantCulture)
             : throw new CodecException($"has more than {MaxBits} bits.");
 
-    protected override object? Parse(ValueReader reader, string text) =>
+    public override BigInteger Parse(ValueReader reader, string text) =>
         text.Length <= MaxChars
         && BigInteger.TryParse(text, NumberStyles.AllowLeadingSign, CultureInfo.InvariantCulture, out var value)
             ? value
-            : null;
+            : throw Mismatch();
+
+    public override BigInteger Copy(ref ValueCopier copier, BigInteger value) =>
+        value.GetBitLength() is <= MaxBits and var bits && copier.TryShare((int)bits / 3) ? value : copier.GiveUp<BigInteger>();
+
+    protected override bool AcceptsNumbers(ValueReader reader) => true;
 }
 
-/// <summary>UTC, or a time without a zone. A local time would depend on the machine.</summary>
-internal sealed class DateTimeCodec() : TextCodec(typeof(DateTime))
+internal interface IEnumCodec
 {
-    private const string Pattern = "yyyy-MM-dd'T'HH:mm:ss.FFFFFFF";
-
-    protected override string Format(object value) =>
-        (DateTime)value is { Kind: not DateTimeKind.Local } time
-            ? time.ToString(Pattern + "K", CultureInfo.InvariantCulture)
-            : throw new CodecException("is a local time, which differs between machines. Use UTC, or DateTimeOffset.");
-
-    protected override object? Parse(ValueReader reader, string text) =>
-        DateTime.TryParseExact(
-            text.EndsWith('Z') ? text[..^1] : text,
-            Pattern,
-            CultureInfo.InvariantCulture,
-            DateTimeStyles.None,
-            out var time
-        )
-            ? DateTime.SpecifyKind(time, text.EndsWith('Z') ? DateTimeKind.Utc : DateTimeKind.Unspecified)
-            : null;
+    /// <summary>The stored names of the enum's members.</summary>
+    IEnumerable<string> Names { get; }
 }
 
 /// <summary>The names of the values, so that a new version can add and reorder them.</summary>
-internal sealed class EnumCodec(Type type) : TextCodec(type)
+internal sealed class EnumCodec<T> : ScalarCodec<T>, IEnumCodec
+    where T : struct, Enum
 {
-    private readonly (string Name, string Field, object Value)[] _members =
+    private readonly (string Name, string Field, T Value)[] _members =
     [
-        .. type.GetFields(BindingFlags.Public | BindingFlags.Static)
+        .. typeof(T).GetFields(BindingFlags.Public | BindingFlags.Static)
             .OrderBy(static field => field.MetadataToken)
             .Select(static field =>
                 (
                     field.GetCustomAttribute<JsonStringEnumMemberNameAttribute>()?.Name ?? field.Name,
                     field.Name,
-                    field.GetValue(null)!
+                    (T)field.GetValue(null)!
                 )
             ),
     ];
 
+    private readonly Dictionary<T, string> _names = [];
+    private readonly Dictionary<string, T> _values = new(StringComparer.Ordinal);
+    private readonly bool _isFlags = typeof(T).IsDefined(typeof(FlagsAttribute));
+
+    public EnumCodec()
+    {
+        foreach (var (name, _, value) in _members)
+        {
+            _names.TryAdd(value, name);
+            _values.TryAdd(name, value);
+        }
+    }
+
     public override string Shape =>
-        $"{Type.Name} {{ {string.Join(", ", _members.Select(static one => $"{one.Name} = {one.Value:D}"))} }}";
+        $"{Type.Name} {{ {string.Join(", ", _members.Select(static member => $"{member.Name} = {member.Value:D}"))} }}";
 
-    public IEnumerable<string> Names => _members.Select(static one => one.Name);
+    public IEnumerable<string> Names => _members.Select(static member => member.Name);
 
-    /// <summary>A name that several members have, which would all be read back as the first; null if there is none.</summary>
-    public string? RepeatedName =>
-        _members
-            .CountBy(static one => one.Name, StringComparer.Ordinal)
-            .FirstOrDefault(static one => one.Value > 1)
-            .Key;
+    public override T Copy(ref ValueCopier copier, T value) => value;
 
-    public override bool CanShare(object value) => true;
+    public override string Format(T value) =>
+        _names.GetValueOrDefault(value)
+        ?? string.Join(
+            ", ",
+            $"{value}".Split(", ").Select(flag => Array.Find(_members, member => member.Field == flag).Name ?? flag)
+        );
+
+    public override T Parse(ValueReader reader, string text)
+    {
+        if (_values.TryGetValue(text, out var value))
+            return value;
+        if (text is ['-' or (>= '0' and <= '9'), ..])
+            return Enum.TryParse(text, out value) ? value : throw Mismatch();
+        var fields = Array.ConvertAll(text.Split(", "), flag => Array.Find(_members, member => member.Name == flag).Field);
+        return fields.Contains(null) || !_isFlags ? throw Mismatch() : Enum.Parse<T>(string.Join(',', fields));
+    }
 
     // In a stored state, a number might mean another member in this version.
     protected override bool AcceptsNumbers(ValueReader reader) => !reader.IsExact;
-
-    protected override string Format(object value) =>
-        Array.Find(_members, one => one.Value.Equals(value)).Name
-        ?? string.Join(
-            ", ",
-            $"{value}".Split(", ").Select(flag => Array.Find(_members, one => one.Field == flag).Name ?? flag)
-        );
-
-    protected override object? Parse(ValueReader reader, string text)
-    {
-        if (Array.Find(_members, one => one.Name == text).Value is { } named)
-            return named;
-        if (text is ['-' or (>= '0' and <= '9'), ..])
-            return Enum.TryParse(Type, text, out var unnamed) ? unnamed : null;
-        var fields = Array.ConvertAll(text.Split(", "), flag => Array.Find(_members, one => one.Name == flag).Field);
-        return fields.Contains(null) || (fields.Length > 1 && !Type.IsDefined(typeof(FlagsAttribute)))
-            ? null
-            : Enum.Parse(Type, string.Join(',', fields));
-    }
 }
 
 /// <summary>A reference to a replicated grain, such as <c>"Account/alice"</c>.</summary>
-internal sealed class ReferenceCodec(Type type) : TextCodec(type)
+internal sealed class ReferenceCodec<T> : ScalarCodec<T>
+    where T : IAddressable
 {
-    protected override string Format(object value) => GrainPath.Of((IAddressable)value).ToString();
+    public override string Format(T value) => GrainPath.Of(value).ToString();
 
-    protected override object Parse(ValueReader reader, string text) =>
+    public override T Parse(ValueReader reader, string text) =>
         GrainPath.Parse(text) is { } grain
-            ? reader.References.CreateReference(Type, grain)
+            ? (T)reader.References!.CreateReference(Type, grain)
             : throw new CodecException(
                 $"is not a reference to a grain, such as \"{GrainInterface.Of(Type).Name}/KEY\"."
             );
 }
 
-internal sealed class NullableCodec(Type type, Codec inner) : Codec(type)
+internal sealed class NullableCodec<T>(Codec<T> inner) : Codec<T?>
+    where T : struct
 {
     public override IEnumerable<(string Step, Codec Codec)> Children => [("", inner)];
 
-    public override void Write(ValueWriter writer, object value) => inner.Write(writer, value);
+    public override void WriteValue(ref ValueEncoder encoder, T? value) => inner.WriteValue(ref encoder, value!.Value);
 
-    public override object Read(ValueReader reader, ref Utf8JsonReader json) => inner.Read(reader, ref json);
+    public override T? ReadValue(ref ValueDecoder decoder) => inner.ReadValue(ref decoder);
 
-    public override bool CanShare(object value) => inner.CanShare(value);
+    public override T? Copy(ref ValueCopier copier, T? value) => value is { } present ? inner.Copy(ref copier, present) : null;
+
+    public override bool Matches(T? snapshot, T? value) =>
+        snapshot is { } before && value is { } now ? inner.Matches(before, now) : snapshot.HasValue == value.HasValue;
 }

@@ -1,6 +1,6 @@
 using System.Runtime.InteropServices;
 using System.Text.Json;
-using OrleansPbft.ReplicatedGrains.CompilerServices;
+using OrleansPbft.Services;
 
 namespace OrleansPbft.ReplicatedGrains;
 
@@ -11,27 +11,44 @@ internal interface IGrainReferenceFactory
     object CreateReference(Type contract, GrainPath grain);
 }
 
-/// <summary>Reads values strictly: a member that the type lacks is an error.</summary>
+/// <summary>Reads whole values strictly: a member that the type lacks is an error.</summary>
+/// <param name="References">Null if the values have no references to grains.</param>
 /// <param name="IsExact">True to refuse a number that the type would round. That is slower.</param>
-internal sealed record ValueReader(IGrainReferenceFactory References, bool IsExact = false)
+internal sealed record ValueReader(IGrainReferenceFactory? References, bool IsExact = false)
 {
-    /// <summary>True to skip the members that a type lacks.</summary>
-    public bool SkipsUnknown { get; init; }
-
     /// <summary>For the arguments of a client, that client. They can have only its own observers.</summary>
     public ClientId? Signer { get; init; }
 
-    /// <summary>Reads a whole value.</summary>
-    /// <exception cref="OperationRejectedException">It is not a value of that type.</exception>
+    /// <summary>Reads a value in the stored form.</summary>
+    /// <param name="target">The <see cref="ValueDecoder.Target"/>.</param>
+    /// <exception cref="OperationRejectedException">The bytes are not a value of that type.</exception>
+    public object? ReadStored(Codec codec, ReadOnlyMemory<byte> bytes, ValueUse use, in ValueName what, object? target = null)
+    {
+        try
+        {
+            return Decode(codec, bytes, use, target);
+        }
+        catch (CodecException mismatch)
+        {
+            throw Refuse(what, mismatch);
+        }
+    }
+
+    /// <inheritdoc cref="ReadStored"/>
+    public object? ReadPayload(Codec codec, Payload payload, in ValueName what) =>
+        ReadStored(codec, payload.Bytes, ValueUse.Message, what);
+
+    /// <summary>Reads a value from JSON.</summary>
+    /// <exception cref="OperationRejectedException">The JSON is not a value of that type.</exception>
     public object? ReadAll(Codec codec, ReadOnlySpan<byte> json, in ValueName what)
     {
         try
         {
-            return Read(codec, json, step: "");
+            return DecodeJson(codec, json);
         }
         catch (CodecException mismatch)
         {
-            throw new OperationRejectedException($"{what} cannot be read: ${mismatch.Path} {mismatch.Message}");
+            throw Refuse(what, mismatch);
         }
     }
 
@@ -39,55 +56,47 @@ internal sealed record ValueReader(IGrainReferenceFactory References, bool IsExa
     public object? ReadAll(Codec codec, JsonElement json, in ValueName what) =>
         ReadAll(codec, JsonMarshal.GetRawUtf8Value(json), what);
 
-    /// <summary>Copies an argument or a result, unless nothing can change it.</summary>
-    /// <exception cref="OperationRejectedException">It is too large, or cannot be kept.</exception>
-    public object? Copy(Codec codec, object? value, in ValueName what)
-    {
-        if (value is null || codec.CanShare(value))
-            return value;
-        var json = ValueWriter.ToBytes(codec, value, what);
-        Costs.Text(json.Length);
-        return ReadAll(codec, json.Span, what);
-    }
+    /// <summary>Copies an argument or a result, as if it were written and read.</summary>
+    /// <exception cref="OperationRejectedException">The value is too large, or cannot be kept.</exception>
+    public object? Copy(Codec codec, object? value, in ValueName what) =>
+        ValueCopier.TryCopy(codec, value, isSnapshot: false, out var copy)
+            ? copy
+            : ReadPayload(codec, ValueWriter.ToPayload(codec, value, what), what);
 
-    /// <summary>Reads a text that is one value.</summary>
-    /// <exception cref="JsonException">It is not JSON.</exception>
-    public object? Read(Codec codec, ReadOnlySpan<byte> text, string step)
+    /// <exception cref="JsonException">The text is not JSON.</exception>
+    /// <exception cref="CodecException">The JSON is not a value of that type.</exception>
+    public object? DecodeJson(Codec codec, ReadOnlySpan<byte> json)
     {
-        var json = new Utf8JsonReader(text);
-        json.Read();
-        var value = Read(codec, ref json, step);
-        json.Read(); // it throws if more follows
-        return value;
-    }
-
-    /// <summary>Reads a member or an element.</summary>
-    /// <inheritdoc cref="Codec.Read" path="/param"/>
-    public object? Read(Codec codec, ref Utf8JsonReader json, string step)
-    {
+        using var buffer = PackBuffer.Rent();
         try
         {
-            GrainMeter.Allocate(Codec.TokenBytes + (json.TokenType == JsonTokenType.Null ? 0 : codec.Bytes));
-            if (json.TokenType != JsonTokenType.Null)
-                return codec.Read(this, ref json);
-            return codec.Type.IsValueType && codec is not NullableCodec ? throw new CodecException("is null.") : null;
-        }
-        catch (CodecException mismatch) when (mismatch.Prepend(step))
-        {
-            throw;
-        }
-    }
-
-    /// <summary>Reads a string or a name, whose escapes may stand for half a surrogate pair.</summary>
-    public static string Text(ref Utf8JsonReader json)
-    {
-        try
-        {
-            return json.GetString()!;
+            StoredForm.FromJson(json, buffer.Bytes);
         }
         catch (InvalidOperationException)
         {
             throw new CodecException("is not valid Unicode.");
         }
+
+        return Decode(codec, buffer.Bytes.WrittenMemory, ValueUse.Json);
     }
+
+    /// <exception cref="CodecException">The bytes are not a value of that type.</exception>
+    public object? Decode(Codec codec, ReadOnlyMemory<byte> bytes, ValueUse use, object? target = null)
+    {
+        var decoder = new ValueDecoder(this, bytes, use) { Target = target };
+        try
+        {
+            var value = codec.ReadObject(ref decoder);
+            decoder.Charge();
+            return decoder.Pack.End ? value : throw StoredForm.Damaged();
+        }
+        // The library's messages may differ between its versions.
+        catch (Exception failure) when (StoredForm.IsDamage(failure) && !decoder.IsConstructing)
+        {
+            throw new CodecException("is damaged: its bytes are not in the stored form.");
+        }
+    }
+
+    private static OperationRejectedException Refuse(in ValueName what, CodecException mismatch) =>
+        new($"{what} cannot be read: ${mismatch.Path} {mismatch.Message}");
 }

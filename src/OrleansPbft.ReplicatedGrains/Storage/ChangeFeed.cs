@@ -1,4 +1,3 @@
-using System.Text.Json;
 using OrleansPbft.Services;
 
 namespace OrleansPbft.ReplicatedGrains;
@@ -17,8 +16,8 @@ internal sealed class ChangeFeed(ServiceState state, GrainClasses classes)
     private const int StepsPerChange = 500;
     private const int PartBytes = 24 << 10;
     private const int MaxPageBytes = 48 << 10;
+    private const int MaxPageSteps = GrainMeter.MaxSteps / 20;
 
-    private static readonly JsonElement NoData = JsonElement.Parse("null");
 
     private readonly EventLog _log = new(state, EventLog.Changes);
 
@@ -29,14 +28,15 @@ internal sealed class ChangeFeed(ServiceState state, GrainClasses classes)
         location.StartsWith('~') ? CollectionHeader.OwnerOf(location) : GrainPath.Parse(location);
 
     /// <summary>
-    /// If an upgrade has changed which classes the feed covers, marks all earlier positions in the feed as expired.
-    /// Readers may have missed changes, and the expiry makes them copy all data again with <see cref="Scan"/>.
+    /// If an upgrade has changed which classes the feed covers, or the members that they store, marks all earlier
+    /// positions in the feed as expired. Readers may have missed changes or new defaults, and the expiry makes them copy
+    /// all data again with <see cref="Scan"/>.
     /// </summary>
     public void FollowClasses(GrainOperation operation)
     {
-        if ((state.Get<string[]>(ClassesKey) ?? []).SequenceEqual(classes.Fed))
+        if ((state.Get<string[]>(ClassesKey) ?? []).SequenceEqual(classes.FedShapes))
             return;
-        state.Put(ClassesKey, classes.Fed);
+        state.Put(ClassesKey, classes.FedShapes);
         _log.Expire(operation.NextPosition());
         operation.Topics.Add(EventLog.Changes);
     }
@@ -63,21 +63,21 @@ internal sealed class ChangeFeed(ServiceState state, GrainClasses classes)
                     operation.Context.Timestamp.ToDateTimeOffset(),
                     location,
                     Name: "",
-                    NoData
+                    Payload.Null
                 ),
                 operation.Topics
             );
     }
 
     /// <inheritdoc cref="Client.GrainCall.ReadChanges"/>
-    public ChangePage Read(string[] sources, EventPosition after)
+    public ChangePage Read(StateView view, string[] sources, EventPosition after)
     {
         var page = _log.Read(key: null, after);
         var changed = page
             .Events.DistinctBy(static change => change.Key)
             .Where(change => IsWanted(sources, change.Key))
             .ToArray();
-        var values = Page(changed.Select(static change => change.Key));
+        var values = Page(view, changed.Select(static change => change.Key));
         return values.Count < changed.Length
             ? new(
                 values,
@@ -89,7 +89,7 @@ internal sealed class ChangeFeed(ServiceState state, GrainClasses classes)
     }
 
     /// <inheritdoc cref="Client.GrainCall.ScanValues"/>
-    public List<StoredValue> Scan(string[] sources, string after)
+    public List<StoredValue> Scan(StateView view, string[] sources, string after)
     {
         var prefixes = sources
             .SelectMany(static source =>
@@ -104,7 +104,7 @@ internal sealed class ChangeFeed(ServiceState state, GrainClasses classes)
             .Distinct()
             .Order(StringComparer.Ordinal)
             .SkipWhile(prefix => after.Length > 0 && !after.StartsWith(prefix, StringComparison.Ordinal));
-        return Page(
+        return Page(view, 
             prefixes.SelectMany(prefix =>
                 state
                     .Keys(
@@ -118,18 +118,18 @@ internal sealed class ChangeFeed(ServiceState state, GrainClasses classes)
     }
 
     /// <inheritdoc cref="Client.GrainCall.ReadValue"/>
-    public StoredValue ReadPart(string location, int offset)
+    public StoredValue ReadPart(StateView view, string location, int offset)
     {
         GrainMeter.Charge(GrainTransaction.StepsPerEntry);
-        if (state.FindJson(location) is not { } json)
-            return new(location, Json: null, 0, Digest: null);
-        GrainMeter.Allocate(json.Length);
-        var part = json.Span[Math.Clamp(offset, 0, json.Length)..];
+        if (state.FindJson(location) is not { } stored || view.ToFeed(location, stored) is not { } bytes)
+            return new(location, Bytes: null, 0, Digest: null);
+        GrainMeter.Allocate(stored.Length);
+        var part = bytes.AsSpan(Math.Clamp(offset, 0, bytes.Length));
         return new(
             location,
             part[..Math.Min(PartBytes, part.Length)].ToArray(),
-            json.Length,
-            offset == 0 && json.Length > PartBytes ? Digest.Of(json.Span).ToHex() : null
+            bytes.Length,
+            offset == 0 && bytes.Length > PartBytes ? Digest.Of(bytes).ToHex() : null
         );
     }
 
@@ -146,17 +146,20 @@ internal sealed class ChangeFeed(ServiceState state, GrainClasses classes)
     /// Returns false for a location whose value is omitted. The location is still listed, so that the reader's scan
     /// advances.
     /// </param>
-    private List<StoredValue> Page(IEnumerable<string> locations, Func<string, bool>? isWanted = null)
+    private List<StoredValue> Page(StateView view, IEnumerable<string> locations, Func<string, bool>? isWanted = null)
     {
         var (values, bytes) = (new List<StoredValue>(), 0);
         foreach (var location in locations)
         {
             var value =
-                isWanted?.Invoke(location) == false ? new(location, null, 0, null) : ReadPart(location, offset: 0);
+                isWanted?.Invoke(location) == false ? new(location, null, 0, null) : ReadPart(view, location, offset: 0);
             bytes += ServiceJson.Encode(value).Length;
             if (bytes > MaxPageBytes && values.Count > 0)
                 break;
             values.Add(value);
+ // The next value may be of the largest size, and must not exceed the limits of the call.
+ if (GrainMeter.Current?.Steps > MaxPageSteps)
+ break;
         }
 
         return values;

@@ -1,13 +1,12 @@
 using System.Globalization;
-using System.Text;
-using System.Text.Json;
+using MessagePack;
 using OrleansPbft.Services;
 
 namespace OrleansPbft.ReplicatedGrains;
 
 /// <summary>
-/// Describes a non-empty durable collection in the grain's record, the JSON object that is stored for the grain. The
-/// collection's entries are stored under separate keys. The header's JSON form is <c>[id, count, head]</c>.
+/// Describes a non-empty durable collection in the grain's record, the map that is stored for the grain. The
+/// collection's entries are stored under separate keys. The header is stored as <c>[id, count, head]</c>.
 /// </summary>
 /// <param name="Id">
 /// The value of the replicated state's write counter at which the collection got its first entry. The id is part of the
@@ -25,13 +24,18 @@ internal readonly record struct CollectionHeader(long Id, int Count, long Head)
     /// </summary>
     private const int MaxDeletedAtOnce = 32;
 
-    public static CollectionHeader Parse(ReadOnlySpan<byte> json)
+    /// <exception cref="OperationRejectedException">The bytes are no header.</exception>
+    public static CollectionHeader Parse(ReadOnlyMemory<byte> bytes)
     {
-        var reader = new Utf8JsonReader(json);
-        reader.Read();
-        return new(Next(ref reader), (int)Next(ref reader), Next(ref reader));
-
-        static long Next(ref Utf8JsonReader reader) => reader.Read() ? reader.GetInt64() : 0;
+        var reader = new MessagePackReader(bytes);
+        try
+        {
+            return reader.ReadArrayHeader() == 3 ? new(reader.ReadInt64(), reader.ReadInt32(), reader.ReadInt64()) : throw StoredForm.Damaged();
+        }
+        catch (Exception failure) when (StoredForm.IsDamage(failure))
+        {
+            throw new OperationRejectedException("The header of a collection is not [id, count, head].");
+        }
     }
 
     /// <summary>
@@ -59,7 +63,17 @@ internal readonly record struct CollectionHeader(long Id, int Count, long Head)
     public string PrefixIn(GrainPath grain, string collection) =>
         FormattableString.Invariant($"{Entries}{grain.Prefix}{collection}/{Id}/");
 
-    public byte[] ToJson() => Encoding.ASCII.GetBytes(FormattableString.Invariant($"[{Id},{Count},{Head}]"));
+    public byte[] Encode()
+    {
+        using var buffer = PackBuffer.Rent();
+        var writer = new MessagePackWriter(buffer.Bytes);
+        writer.WriteArrayHeader(3);
+        writer.Write(Id);
+        writer.Write(Count);
+        writer.Write(Head);
+        writer.Flush();
+        return buffer.Bytes.WrittenSpan.ToArray();
+    }
 
     /// <summary>
     /// Deletes the collection's entries, and charges the call's work budget for at most <see cref="MaxDeletedAtOnce"/>

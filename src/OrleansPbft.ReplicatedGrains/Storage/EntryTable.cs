@@ -31,7 +31,7 @@ internal abstract class EntryTable(GrainActivation activation, GrainFacet facet)
         get
         {
             var record = activation.RequireLoaded().Record;
-            return _header ??= record.Find(facet.Member) is { } json ? CollectionHeader.Parse(json.Span) : default;
+            return _header ??= record.Find(facet.Member) is { } bytes ? CollectionHeader.Parse(bytes) : default;
         }
         set
         {
@@ -40,7 +40,7 @@ internal abstract class EntryTable(GrainActivation activation, GrainFacet facet)
             if (value.Count == 0)
                 activation.Record.Remove(facet.Member);
             else
-                activation.Record.Set(facet.Member, value.ToJson());
+                activation.Record.Set(facet.Member, value.Encode());
         }
     }
 

@@ -1,6 +1,26 @@
+using System.Text.Json;
 using OrleansPbft.Services;
 
 namespace OrleansPbft.ReplicatedGrains;
+
+/// <summary>An entry of an <see cref="EventLog"/>.</summary>
+/// <inheritdoc cref="GrainEventDocument" path="/param"/>
+internal sealed record StoredEvent(EventPosition Position, DateTimeOffset Time, string Key, string Name, Payload Data, string? Namespace = null)
+{
+    /// <inheritdoc cref="GrainEventDocument.Publisher"/>
+    public string? Publisher { get; init; }
+
+    /// <summary>For an item of a stream, the <see cref="KnownTypes.NameOf"/> of the stream's type argument.</summary>
+    public string? Class { get; init; }
+
+    /// <summary>Converts the event for a subscriber. That needs no class of the application.</summary>
+    public GrainEventDocument ToDocument()
+    {
+        var json = StoredForm.ToJson(Data.Bytes, dropsLabels: true);
+        var hasLabels = Data.Bytes.Contains((byte)StoredForm.LabelMark) && StoredForm.ToJson(Data.Bytes).Length > json.Length;
+        return new(Position, Time, Key, Name, JsonElement.Parse(json), Namespace) { Publisher = Publisher, Stored = hasLabels ? Data.Bytes : null };
+    }
+}
 
 /// <summary>
 /// A bounded log of the latest events, which is part of the replicated state (ADR 0048). There is a log for each grain
@@ -38,8 +58,7 @@ internal sealed class EventLog(ServiceState state, string log)
     public EventPosition Latest => Load().Latest;
 
     /// <summary>The events that are kept.</summary>
-    public IEnumerable<GrainEventDocument> All =>
-        state.Range<GrainEventDocument>(_prefix).Select(static entry => entry.Value);
+    public IEnumerable<StoredEvent> All => state.Range<StoredEvent>(_prefix).Select(static entry => entry.Value);
 
     /// <summary>The names of the logs that have ever had an event.</summary>
     public static IEnumerable<string> PublishersIn(ServiceState state) => state.Keys(HeaderPrefix);
@@ -58,21 +77,24 @@ internal sealed class EventLog(ServiceState state, string log)
     /// <summary>Appends an event, and drops the oldest ones that no longer fit.</summary>
     /// <param name="topics">Receives the topics whose readers must be woken.</param>
     /// <exception cref="OperationRejectedException">The event is too large.</exception>
-    public void Append(GrainEventDocument published, ICollection<string> topics)
+    public void Append(StoredEvent published, ICollection<string> topics)
     {
-        var json = ServiceJson.EncodeRecord(published);
-        if (json.Length > MaxEventBytes && log != Changes)
+        var stored = StoredRecords.Encode(published);
+        // A page must hold the event as JSON, where an escape takes six bytes.
+        var size = stored.Length is > MaxEventBytes / 8 and <= MaxEventBytes
+            ? ServiceJson.Encode(published.ToDocument() with { Stored = null }).Length : stored.Length;
+        if (size > MaxEventBytes && log != Changes)
             throw new OperationRejectedException(
-                $"The event {published.Name} takes {json.Length} bytes, and the limit is {MaxEventBytes}. Publish what has changed, and let subscribers read the rest."
+                $"The event {published.Name} takes {size} bytes, and the limit is {MaxEventBytes}. Publish what has changed, and let subscribers read the rest."
             );
         var (header, position) = (Load(), published.Position.ToSortable());
-        var bytes = header.Bytes + json.Length + OverheadBytes;
+        var bytes = header.Bytes + stored.Length + OverheadBytes;
         var dropped = header.Dropped;
-        var total = header.Total + json.Length + OverheadBytes;
-        state.PutJson($"{_prefix}{position}/{published.Key}", json);
+        var total = header.Total + stored.Length + OverheadBytes;
+        state.PutJson($"{_prefix}{position}/{published.Key}", stored);
         if (log != Changes)
         {
-            state.PutJson(IndexOf(published.Key) + position, "0"u8);
+            state.PutJson(IndexOf(published.Key) + position, [0]);
             topics.Add($"{log}/{published.Key}");
         }
 
@@ -127,9 +149,8 @@ internal sealed class EventLog(ServiceState state, string log)
             if (bytes > MaxPageBytes || events.Count == limit)
                 return new(events, events[^1].Position, HasMore: true, IsExpired: false);
             GrainMeter.Charge(GrainTransaction.StepsPerEntry);
-            var json = state.FindJson(_prefix + entry)!.Value;
-            events.Add(state.Decode<GrainEventDocument>(json));
-            bytes += json.Length;
+            events.Add(state.Get<StoredEvent>(_prefix + entry)!.ToDocument());
+ bytes += ServiceJson.Encode(events[^1]).Length;
         }
 
         return new(events, position > header.Latest ? position : header.Latest, HasMore: false, IsExpired: false);

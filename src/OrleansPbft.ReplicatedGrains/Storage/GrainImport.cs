@@ -1,6 +1,7 @@
 using System.Text;
 using System.Text.Json;
 using System.Text.Unicode;
+using MessagePack;
 using OrleansPbft.Core;
 using OrleansPbft.Services;
 
@@ -16,7 +17,9 @@ namespace OrleansPbft.ReplicatedGrains;
 /// </remarks>
 internal sealed class GrainImport(GrainClasses classes, OrderedStore store, ProtocolOptions options)
 {
-    private static readonly string[] Derived =
+    private const int JoinedPerSave = 8;
+
+private static readonly string[] Derived =
     [
         "~client-name/",
         "~reminder/",
@@ -35,6 +38,7 @@ internal sealed class GrainImport(GrainClasses classes, OrderedStore store, Prot
 
     private readonly ServiceState _state = new(store);
     private readonly List<byte[]> _hidden = [];
+    private readonly List<string> _fragmented = [];
 
     /// <summary>How many events and stored results of idempotent calls were left out.</summary>
     public long LeftOut { get; private set; }
@@ -46,8 +50,9 @@ internal sealed class GrainImport(GrainClasses classes, OrderedStore store, Prot
 
     /// <summary>The first pass: writes the key and value of one line to the store.</summary>
     /// <exception cref="InvalidDataException">The line cannot be imported.</exception>
-    public void Write(Row entry)
-    {
+    public void Write(ExportedEntry line)
+{
+ var entry = line.Entry;
         var text = Encoding.UTF8.GetString(entry.KeySpan);
         if (Derived.Any(prefix => text.StartsWith(prefix, StringComparison.Ordinal)))
             return; // derived data is rebuilt from the other lines
@@ -61,16 +66,30 @@ internal sealed class GrainImport(GrainClasses classes, OrderedStore store, Prot
             KeyOf(entry) is var key
             && (!key.StartsWith('~') || key.StartsWith(CollectionHeader.Entries, StringComparison.Ordinal))
         )
-            _state.PutJson(key, entry.Value.Span);
-        else
-            WriteReserved(key, entry.Value.Span);
+            {
+ _state.PutJson(key, entry.Value.Span);
+ if (line.IsFragment)
+ _fragmented.Add(key);
+ }
+ else
+ WriteReserved(key, line.IsFragment ? entry.Value.Span : StoredForm.ToJson(entry.Value));
     }
 
     /// <summary>
     /// Deletes the leftover entries of cleared collections. A large collection is deleted gradually, so an export can
-    /// still contain such entries.
+    /// still contain such entries. Then converts the values that came in fragments.
     /// </summary>
-    public void EndWriting() => _hidden.ForEach(prefix => store.DeletePrefix(prefix));
+    /// <param name="save">Moves the written rows out of memory.</param>
+    /// <inheritdoc cref="ExportedEntry.JoinFragments" path="/exception"/>
+    public void EndWriting(Action save)
+    {
+        _hidden.ForEach(prefix => store.DeletePrefix(prefix));
+        foreach (var keys in _fragmented.Chunk(JoinedPerSave))
+        {
+            Array.ForEach(keys, key => ExportedEntry.JoinFragments(_state, key));
+            save();
+        }
+    }
 
     /// <summary>The second pass: checks that the grain classes can read the data of a line.</summary>
     /// <inheritdoc cref="Write" path="/exception"/>
@@ -83,7 +102,7 @@ internal sealed class GrainImport(GrainClasses classes, OrderedStore store, Prot
         var check = new StoredStateCheck(transaction, options, remedy: "");
         var problem =
             key.StartsWith(Reminders.ByTime, StringComparison.Ordinal)
-                ? check.FindLoss(ServiceJson.Decode<ScheduledWork>(entry.Value.Span))
+                ? check.FindLoss(StoredRecords.Decode<ScheduledWork>(entry.Value))
             : key.StartsWith(Subscriptions.ByGrain, StringComparison.Ordinal)
             && Subscriptions.Parse(key) is var (grain, stream)
                 ? check.FindLoss(grain, new Subscriptions(_state).Find(stream, grain)!)
@@ -95,8 +114,8 @@ internal sealed class GrainImport(GrainClasses classes, OrderedStore store, Prot
                             "Its key must be a grain type, a slash and the grain's key, such as Account/alice."
                         )
                 )
-            : CollectionHeader.Locate(key) is var (owner, name, id, _) && _state.FindJson(key) is { } json
-                ? FindProblem(check, owner, name, id, key, json)
+            : CollectionHeader.Locate(key) is var (owner, name, id, _) && _state.FindJson(key) is { } bytes
+                ? FindProblem(check, owner, name, id, key, bytes)
             : null;
         if (problem is not null)
             throw new InvalidDataException($"{key} cannot be read: {problem}");
@@ -107,6 +126,10 @@ internal sealed class GrainImport(GrainClasses classes, OrderedStore store, Prot
             ? Encoding.UTF8.GetString(entry.KeySpan)
             : throw new InvalidDataException("Its key is not UTF-8.");
 
+    private static bool IsReminder(ReadOnlySpan<byte> json) =>
+        JsonElement.Parse(json).TryGetProperty(MemberSet.Discriminator, out var kind) && kind.ValueEquals("reminder");
+
+    /// <remarks>People write such lines, so they are read as strict JSON, which refuses a null for a name.</remarks>
     private void WriteReserved(string key, ReadOnlySpan<byte> json)
     {
         bool Begins(string prefix) => key.StartsWith(prefix, StringComparison.Ordinal);
@@ -124,7 +147,7 @@ internal sealed class GrainImport(GrainClasses classes, OrderedStore store, Prot
         }
         else if (Begins(Subscriptions.ByGrain) && Subscriptions.Parse(key) is var (grain, stream))
             new Subscriptions(_state).Set(stream, grain, ServiceJson.Decode<Subscription>(json));
-        else if (Begins(Reminders.ByTime) && ServiceJson.Decode<ScheduledWork>(json) is Reminder reminder)
+        else if (Begins(Reminders.ByTime) && IsReminder(json) && ServiceJson.Decode<ScheduledWork>(json) is Reminder reminder)
             new Reminders(_state).Set(
                 reminder.IsValid
                     ? reminder
@@ -142,17 +165,13 @@ internal sealed class GrainImport(GrainClasses classes, OrderedStore store, Prot
 
     private string? FindProblem(StoredStateCheck check, GrainPath path)
     {
-        var json = _state.FindJson($"{path}")!.Value;
-        if (
-            JsonElement.Parse(json.Span) is not { ValueKind: JsonValueKind.Object } members
-            || members.GetPropertyCount() == 0
-        )
+        var bytes = _state.FindJson($"{path}")!.Value;
+        if (MessagePackCode.ToMessagePackType(bytes.Span[0]) != MessagePackType.Map || new GrainRecord(bytes) is not { Members.Count: > 0 } record)
             return "its json must be an object with the grain's $fields, or its states by name.";
         Grains++;
-        var record = new GrainRecord(json);
         foreach (var (member, value) in record.Members.Where(static stored => stored.Name.EndsWith('/')))
         {
-            var header = CollectionHeader.Parse(value.Span);
+            var header = CollectionHeader.Parse(value);
             if (
                 header
                     is not { Id: > 0 and <= WireLimits.MaxNumber, Count: > 0, Head: >= 0 and <= WireLimits.MaxNumber }
@@ -173,11 +192,11 @@ internal sealed class GrainImport(GrainClasses classes, OrderedStore store, Prot
         string name,
         long id,
         string key,
-        ReadOnlyMemory<byte> json
+        ReadOnlyMemory<byte> bytes
     ) =>
         new GrainRecord(_state.FindJson($"{owner}")).Find(CollectionHeader.MemberOf(name)) is { } stored
-        && CollectionHeader.Parse(stored.Span) is var header
+        && CollectionHeader.Parse(stored) is var header
         && header.Id == id
-            ? check.FindLoss(owner, name, header, key, json)
+            ? check.FindLoss(owner, name, header, key, bytes)
             : $"the line of {owner} has no collection '{name}' with the id {id}.";
 }

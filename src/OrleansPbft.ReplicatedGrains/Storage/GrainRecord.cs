@@ -1,10 +1,10 @@
-using System.Text.Json;
+using MessagePack;
 using OrleansPbft.Services;
 
 namespace OrleansPbft.ReplicatedGrains;
 
 /// <summary>
-/// The JSON object that the replicated state stores for one grain, under a key such as <c>Account/alice</c>. Its
+/// The map that the replicated state stores for one grain, under a key such as <c>Account/alice</c>. Its
 /// members are the grain's fields, its persistent states, and a <see cref="CollectionHeader"/> for each collection,
 /// whose elements are stored separately. A grain exists if it has a record.
 /// </summary>
@@ -16,30 +16,36 @@ internal sealed class GrainRecord
     private const int MaxListedKeys = 1000;
     private const int MaxListedChars = 16_000; // so that a page fits into a result, even if every character is escaped
 
-    private readonly List<(string Name, ReadOnlyMemory<byte> Json)> _members = new(capacity: 1); // in the order of their names
+    private readonly List<(string Name, ReadOnlyMemory<byte> Bytes)> _members = new(capacity: 1); // in the order of their names
     private bool _hasChanged;
 
     public GrainRecord(ReadOnlyMemory<byte>? stored)
     {
-        if (stored is not { } json)
+        if (stored is not { } bytes)
             return;
-        GrainMeter.ChargeJson(json.Length);
-        var reader = new Utf8JsonReader(json.Span);
-        reader.Read();
-        while (reader.Read() && reader.TokenType == JsonTokenType.PropertyName)
+        GrainMeter.ChargeJson(bytes.Length);
+        var reader = new MessagePackReader(bytes);
+        try
         {
-            var (name, start) = (
-                reader.ValueTextEquals("$fields"u8) ? Fields : reader.GetString()!,
-                (int)reader.BytesConsumed
-            );
-            reader.Skip();
-            Set(name, json[start..(int)reader.BytesConsumed]);
+            for (var left = reader.ReadMapHeader(); left > 0; left--)
+            {
+                var name = StoredForm.ReadUtf8(ref reader);
+                var start = (int)reader.Consumed;
+                // Most records have one member. The last member ends with the record, which its codec will check.
+                if (left > 1)
+                    StoredForm.Skip(ref reader);
+                Set(name.SequenceEqual("$fields"u8) ? Fields : ValueDecoder.ToText(name), bytes[start..(left > 1 ? (int)reader.Consumed : bytes.Length)]);
+            }
+        }
+        catch (Exception failure) when (StoredForm.IsDamage(failure) || failure is CodecException)
+        {
+            throw new OperationRejectedException("A grain's record is damaged: its bytes are not in the stored form.");
         }
 
         _hasChanged = false;
     }
 
-    public IReadOnlyList<(string Name, ReadOnlyMemory<byte> Json)> Members => _members;
+    public IReadOnlyList<(string Name, ReadOnlyMemory<byte> Bytes)> Members => _members;
 
     /// <summary>Lists the grains of a class that exist.</summary>
     /// <exception cref="OperationRejectedException">The limit is out of range.</exception>
@@ -60,33 +66,25 @@ internal sealed class GrainRecord
         return new(keys, Next: null);
     }
 
-    /// <summary>Joins members that are JSON already into an object.</summary>
-    public static byte[] ToJson(List<(string Name, ReadOnlyMemory<byte> Json)> members)
+    /// <summary>Joins members that are encoded already into a map.</summary>
+    public static byte[] Join(List<(string Name, ReadOnlyMemory<byte> Bytes)> members)
     {
-        using var buffer = JsonBuffer.Rent();
-        buffer.Writer.WriteStartObject();
-        foreach (var (name, json) in members)
-        {
-            buffer.Writer.WritePropertyName(name);
-            buffer.Writer.WriteRawValue(json.Span, skipInputValidation: true);
-        }
-
-        buffer.Writer.WriteEndObject();
-        return buffer.Written.ToArray();
+        using var buffer = PackBuffer.Rent();
+        return Join(members, buffer).ToArray();
     }
 
     /// <summary>Gets a member as it is stored; null if there is none.</summary>
     public ReadOnlyMemory<byte>? Find(string name) =>
-        IndexOf(name) is >= 0 and var i ? _members[i].Json : default(ReadOnlyMemory<byte>?);
+        IndexOf(name) is >= 0 and var i ? _members[i].Bytes : default(ReadOnlyMemory<byte>?);
 
-    public void Set(string name, ReadOnlyMemory<byte> json)
+    public void Set(string name, ReadOnlyMemory<byte> bytes)
     {
         var i = IndexOf(name);
-        _hasChanged |= i < 0 || !_members[i].Json.Span.SequenceEqual(json.Span);
+        _hasChanged |= i < 0 || !_members[i].Bytes.Span.SequenceEqual(bytes.Span);
         if (i < 0)
-            _members.Insert(~i, (name, json));
+            _members.Insert(~i, (name, bytes));
         else
-            _members[i] = (name, json);
+            _members[i] = (name, bytes);
     }
 
     public void Remove(string name)
@@ -109,12 +107,27 @@ internal sealed class GrainRecord
             return;
         }
 
-        var json = ToJson(_members);
-        if (json.Length > ServiceState.MaxBytes)
+        using var buffer = PackBuffer.Rent();
+ var bytes = Join(_members, buffer);
+        if (bytes.Length > ServiceState.MaxBytes)
             throw new OperationRejectedException(
                 $"The state of {path} takes more than {ServiceState.MaxBytes} bytes. Keep large collections in an IDurableDictionary or IDurableList."
             );
-        state.PutJson(path, json);
+        state.PutJson(path, bytes);
+    }
+
+    private static ReadOnlySpan<byte> Join(List<(string Name, ReadOnlyMemory<byte> Bytes)> members, PackBuffer buffer)
+    {
+        var writer = new MessagePackWriter(buffer.Bytes);
+        writer.WriteMapHeader(members.Count);
+        foreach (var (name, bytes) in members)
+        {
+            writer.Write(name);
+            writer.WriteRaw(bytes.Span);
+        }
+
+        writer.Flush();
+        return buffer.Bytes.WrittenSpan;
     }
 
     /// <summary>

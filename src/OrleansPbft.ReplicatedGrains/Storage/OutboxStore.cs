@@ -1,8 +1,6 @@
 using System.Collections.Immutable;
 using System.Reflection;
-using System.Runtime.InteropServices;
 using System.Text;
-using System.Text.Json;
 using OrleansPbft.Core;
 using OrleansPbft.Services;
 
@@ -32,6 +30,10 @@ internal sealed record MemberKeys(ImmutableArray<string> Names, ImmutableArray<P
         && (Keys.IsEmpty || InputOf(request, answer).IsSignedBy(Keys[i], signature));
 }
 
+/// <summary>A <see cref="MemberAnswer"/> that the replicas have accepted.</summary>
+/// <param name="Error">The reason for a refusal; null if the member has answered with the value.</param>
+internal sealed record StoredAnswer(string Member, Payload Value, string? Error);
+
 /// <summary>A request of the outbox that waits for answers.</summary>
 /// <param name="Callback">The name of the grain method that receives the outcome.</param>
 /// <param name="Name">The name of the request's class.</param>
@@ -48,15 +50,15 @@ internal sealed record OutboxRequest(
     string Callback,
     EventPosition Position,
     string Name,
-    JsonElement Data,
+    Payload Data,
     string[] Waiting,
     int Needed,
-    MemberAnswer[] Answers,
+    StoredAnswer[] Answers,
     long? Deadline,
     string? Origin
 )
 {
-    public OutboxCallback End(long due, OutboxStatus status, MemberAnswer[] answers) =>
+    public OutboxCallback End(long due, OutboxStatus status, StoredAnswer[] answers) =>
         new(Grain, Key, Callback, due, Position, Id, status, answers) { Origin = Origin };
 }
 
@@ -68,7 +70,7 @@ internal sealed class OutboxStore(ServiceState state)
 {
     public const string ById = "~outbox/";
     public const int MaxWaiting = 10_000;
-    public const int MaxJsonBytes = 16 << 10;
+    public const int MaxValueBytes = 16 << 10;
 
     private const string ByMember = "~outbox-for/";
     private const string Counts = "~outbox-count/";
@@ -117,8 +119,8 @@ internal sealed class OutboxStore(ServiceState state)
     /// </exception>
     public void Add(OutboxRequest request)
     {
-        if (JsonMarshal.GetRawUtf8Value(request.Data).Length > MaxJsonBytes)
-            throw new OperationRejectedException($"The request {request.Name} takes more than {MaxJsonBytes} bytes.");
+        if (request.Data.Bytes.Length > MaxValueBytes)
+            throw new OperationRejectedException($"The request {request.Name} takes more than {MaxValueBytes} bytes.");
         // Skip members whose backlog is full, so that a member that is down does not block requests to all members. At
         // least 2f + 1 must remain, so that f + 1 correct members can answer.
         var members = Array.FindAll(request.Waiting, member => state.Get<int>(Counts + member) < MaxWaiting);
@@ -148,14 +150,13 @@ internal sealed class OutboxStore(ServiceState state)
         GrainMeter.Charge(StepsPerSignature);
         if (!transaction.Members.HasSigned(id, answer, signature))
             throw new OperationRejectedException($"The answer is not signed with the voting key of {answer.Member}.");
-        if (answer.Json is null == answer.Error is null || (answer.Json ?? answer.Error)!.Length > MaxJsonBytes)
+        if (answer.Json is null == answer.Error is null || (answer.Json ?? answer.Error)!.Length > MaxValueBytes)
             throw new OperationRejectedException(
-                $"A member gives an answer or a reason, of up to {MaxJsonBytes} bytes."
+                $"A member gives an answer or a reason, of up to {MaxValueBytes} bytes."
             );
-        if (answer.Json is not null)
-            answer = answer with { Json = Normalize(transaction, request, answer.Json) };
+        var answers = Normalize(transaction, request, answer);
         (transaction.Ordered.HasChangedOutbox, transaction.Ordered.HasScheduled) = (true, true);
-        StopWaiting(request with { Answers = [.. request.Answers, answer] }, answer.Member, transaction.Timestamp);
+        StopWaiting(request with { Answers = answers }, answer.Member, transaction.Timestamp);
         return true;
     }
 
@@ -167,9 +168,9 @@ internal sealed class OutboxStore(ServiceState state)
     {
         RemoveIndex(member, request);
         request = request with { Waiting = Array.FindAll(request.Waiting, name => name != member) };
-        MemberAnswer[] most =
+        StoredAnswer[] most =
         [
-            .. request.Answers.GroupBy(static answer => (answer.Json, answer.Error)).MaxBy(static same => same.Count())
+            .. request.Answers.GroupBy(static answer => (answer.Value, answer.Error)).MaxBy(static same => same.Count())
                 ?? Enumerable.Empty<MemberAnswer>(),
         ];
         if (most.Length < request.Needed && most.Length + request.Waiting.Length >= request.Needed)
@@ -186,7 +187,7 @@ internal sealed class OutboxStore(ServiceState state)
             most.Length >= request.Needed
                 ? request.End(
                     now.Microseconds,
-                    most[0].Json is null ? OutboxStatus.Refused : OutboxStatus.Answered,
+                    most[0].Error is not null ? OutboxStatus.Refused : OutboxStatus.Answered,
                     most
                 )
                 : request.End(now.Microseconds, most.Length == 0 ? OutboxStatus.Expired : OutboxStatus.Disagreed, [])
@@ -201,16 +202,20 @@ internal sealed class OutboxStore(ServiceState state)
     }
 
     /// <summary>
-    /// Deserializes and serializes an answer again. This gives equal values equal JSON, and proves that the grain can
-    /// read the answer.
+    /// Returns a request's answers with a new answer, each as the current class writes it. This gives equal values equal
+    /// bytes, also if an upgrade came between them, and proves that the grain can read the new answer.
     /// </summary>
-    private static string Normalize(GrainTransaction transaction, OutboxRequest request, string json)
+    private static StoredAnswer[] Normalize(GrainTransaction transaction, OutboxRequest request, MemberAnswer answer)
     {
-        var codec = CallbackOf(transaction.Classes.Get(request.Grain), request.Callback).Answer;
+        if (answer.Json is not { } json)
+ return [.. request.Answers, new(answer.Member, Payload.Null, answer.Error)];
+var codec = CallbackOf(transaction.Classes.Get(request.Grain), request.Callback).Answer;
         try
         {
             var value = transaction.Reader.ReadAll(codec, Encoding.UTF8.GetBytes(json), "The answer");
-            return Encoding.UTF8.GetString(ValueWriter.ToBytes(codec, value, "The answer").Span);
+            return [
+ .. request.Answers.Select(earlier => earlier.Error is null ? Store(earlier.Member, transaction.Reader.ReadPayload(codec, earlier.Value, "An earlier answer")) : earlier),
+ Store(answer.Member, value)];
         }
         catch (Exception failure)
             when (failure is not (OperationRejectedException or ResultTooLargeException)
@@ -222,6 +227,8 @@ internal sealed class OutboxStore(ServiceState state)
                 failure
             );
         }
+
+        StoredAnswer Store(string member, object? value) => new(member, ValueWriter.ToPayload(codec, value, "The answer"), Error: null);
     }
 
     private static string IndexOf(string member, OutboxRequest request) =>

@@ -50,8 +50,8 @@ internal class PersistentState<TState>(GrainActivation activation, GrainFacet fa
 
     public void Flush(ObjectOwners owners)
     {
-        if (_loaded?.WriteIfChanged(owners) is { } json)
-            activation.Record.Set(facet.Name, json);
+        if (_loaded?.WriteIfChanged(owners) is { } bytes)
+            activation.Record.Set(facet.Name, bytes);
     }
 
     public void Delete()
@@ -63,7 +63,7 @@ internal class PersistentState<TState>(GrainActivation activation, GrainFacet fa
     private TrackedValue Load()
     {
         var value = new TrackedValue(activation.RequireLoaded(), facet.Codec);
-        return activation.Record.Find(facet.Name) is { } json ? value.Load(json) : value.LoadDefault(CreateDefault);
+        return activation.Record.Find(facet.Name) is { } bytes ? value.Load(bytes) : value.LoadDefault(CreateDefault);
     }
 
     /// <summary>As in Orleans, a class without a parameterless constructor begins with zeroed fields.</summary>
@@ -71,7 +71,7 @@ internal class PersistentState<TState>(GrainActivation activation, GrainFacet fa
     {
         if (typeof(TState).GetConstructor(Member.AnyInstance, []) is { } constructor && !typeof(TState).IsAbstract)
             return constructor.Invoke(BindingFlags.DoNotWrapExceptions, binder: null, [], culture: null);
-        return facet.Codec is ObjectCodec { Type.IsAbstract: false }
+        return facet.Codec is IObjectCodec { Type.IsAbstract: false }
             ? RuntimeHelpers.GetUninitializedObject(typeof(TState))
             : default(TState);
     }

@@ -1,6 +1,5 @@
 using System.Security.Cryptography;
 using System.Text;
-using System.Text.Json;
 using System.Text.Json.Serialization;
 using Orleans.Streams;
 using OrleansPbft.Core;
@@ -169,7 +168,7 @@ internal sealed record OneWayCall(
     EventPosition Position,
     string Sender,
     StoredCaller? Caller,
-    JsonElement[] Args
+    Payload[] Args
 ) : QueuedWork(Grain, Key, Name, Due, Position, Sender)
 {
     public override string Describe() => "one-way call";
@@ -192,7 +191,7 @@ internal sealed record StreamItem(
     string Sender,
     EventPosition Published,
     string Type,
-    JsonElement Item,
+    Payload Item,
     string? Error = null
 ) : QueuedWork(Grain, Key, Name, Due, Position, Sender)
 {
@@ -201,7 +200,6 @@ internal sealed record StreamItem(
     /// at this revision of the state. Each is scheduled when its predecessor leaves the queue, at the next position. So
     /// the publisher writes the item once, however many grains subscribe.
     /// </summary>
-    [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingNull)]
     public long? SubscribersAsOf { get; init; }
 
     public override string Describe() => "delivery of a stream";
@@ -226,7 +224,7 @@ internal sealed record OutboxCallback(
     EventPosition Position,
     Guid Id,
     OutboxStatus Status,
-    MemberAnswer[] Answers,
+    StoredAnswer[] Answers,
     int Failures = 0
 ) : QueuedWork(Grain, Key, Name, Due, Position, null)
 {

@@ -1,6 +1,5 @@
 using System.Buffers;
 using System.Reflection;
-using System.Text;
 using OrleansPbft.Core;
 
 namespace OrleansPbft.ReplicatedGrains;
@@ -24,6 +23,7 @@ internal sealed class StoredStateCheck(
     private const int MinRewrittenBytes = 4 << 10;
 
     private readonly ValueReader _reader = new(transaction, IsExact: true);
+    private readonly Dictionary<GrainClass, KnownTypes> _types = [];
 
     // A quarter of a call's limit is left for the call's own changes and its result.
     private readonly int _maxRewriteBytes = (options ?? new() { Cluster = new(4) }).MaxOutcomeBytes / 4 * 3;
@@ -47,10 +47,10 @@ internal sealed class StoredStateCheck(
         var losses = new SortedDictionary<string, string>(StringComparer.Ordinal);
         // A grain's record holds its fields and states. All other data, such as reminders, has keys that begin with a
         // tilde.
-        foreach (var (key, json) in service.Values.RangeJson("").Where(static entry => !entry.Key.StartsWith('~')))
+        foreach (var (key, bytes) in service.Values.RangeJson("").Where(static entry => !entry.Key.StartsWith('~')))
         {
             var path = GrainPath.Parse(key)!.Value;
-            if (!losses.ContainsKey(path.Name) && check.FindLoss(path, new(json), readsEntries: true) is { } loss)
+            if (!losses.ContainsKey(path.Name) && check.FindLoss(path, new(bytes), readsEntries: true) is { } loss)
                 losses.Add(path.Name, $"{path}: {loss}");
         }
 
@@ -67,7 +67,7 @@ internal sealed class StoredStateCheck(
         {
             if (
                 check.FindLoss(new(request.Grain, request.Key), grain =>
-                    Passes(OutboxStore.CallbackOf(grain, request.Callback))
+                    check.FindLoss(grain, request)
                 ) is
                 { } loss
             )
@@ -83,10 +83,13 @@ internal sealed class StoredStateCheck(
                 losses.TryAdd(path.Name, $"{path} subscribes to {stream}, but {loss}");
         }
 
-        foreach (var grain in EventLog.PublishersIn(service.Values).Select(classes.Find).OfType<GrainClass>())
+        foreach (var log in EventLog.PublishersIn(service.Values).Except([EventLog.Observers, EventLog.Changes]))
         {
-            if (check.FindLoss(grain, new EventLog(service.Values, grain.Name)) is { } loss)
-                losses.TryAdd(grain.Name, loss);
+            foreach (var published in new EventLog(service.Values, log).All)
+            {
+                if (classes.Find(published.Publisher ?? log) is { } grain && !losses.ContainsKey(grain.Name) && check.FindLoss(grain, published) is { } loss)
+                    losses.Add(grain.Name, loss);
+            }
         }
 
         return [.. losses.Values];
@@ -124,7 +127,7 @@ internal sealed class StoredStateCheck(
         string collection,
         CollectionHeader header,
         string key,
-        ReadOnlyMemory<byte> json
+        ReadOnlyMemory<byte> bytes
     ) => FindLoss(path, grain =>
         {
             if (
@@ -132,7 +135,7 @@ internal sealed class StoredStateCheck(
                 is not { } facet
             )
                 return null; // the check of the grain's record reports a missing collection, unless it is retired
-            var (value, prefix) = (ReadEntry(facet, json), header.PrefixIn(path, collection));
+            var (value, prefix) = (ReadEntry(facet, bytes), header.PrefixIn(path, collection));
             var (first, last) = (
                 OrderedKey.Encode(facet.IsQueue ? header.Head : 0),
                 OrderedKey.Encode((facet.IsQueue ? header.Head : 0) + header.Count - 1)
@@ -178,11 +181,9 @@ internal sealed class StoredStateCheck(
     private string? FindLoss(GrainClass grain, ScheduledWork work)
     {
         if (work is OutboxCallback callback)
-        {
-            var codec = OutboxStore.CallbackOf(grain, callback.Name).Answer;
-            if (callback.Answers is [{ Json: { } answer }, ..])
-                Read(codec, Encoding.UTF8.GetBytes(answer), "answer");
-        }
+            ReadAnswers(grain, callback.Name, callback.Answers);
+        if (work is StreamItem { Error: null } item && TypeOf(grain, item) is { } type)
+            _reader.ReadPayload(grain.Codecs.Of(type), item.Item, "its item");
 
         if (work is OutboxCallback or StreamItem)
             return null;
@@ -194,10 +195,33 @@ internal sealed class StoredStateCheck(
         return null;
     }
 
+    /// <summary>The type as which a subscriber reads an item; null if only the subscriber's code could tell.</summary>
+    private Type? TypeOf(GrainClass subscriber, StreamItem item) =>
+        new Subscriptions(transaction.State).Find(StreamPath.Parse(item.Name), item.Path)?.OnNext is { } onNext
+            ? subscriber.Callbacks.Get(onNext, parameters: 2).GetParameters()[0].ParameterType
+            : StreamDelivery.ObserverFor(subscriber, item)?.GenericTypeArguments[0];
+
+    private string? FindLoss(GrainClass grain, OutboxRequest request)
+    {
+        ReadAnswers(grain, request.Callback, request.Answers);
+        if (TypesKnownTo(grain).Find(request) is { ContainsGenericParameters: false } type)
+            return Passes(_reader.ReadPayload(grain.Codecs.Of(type), request.Data, "that"));
+        return request.Name.AsSpan().ContainsAny('<', '`')
+            ? null // a generic class cannot be found by this name
+            : $"its class is gone. If the class was renamed, give it [Alias(\"{request.Name}\")].";
+    }
+
+    private void ReadAnswers(GrainClass grain, string callback, StoredAnswer[] answers)
+    {
+        var codec = OutboxStore.CallbackOf(grain, callback).Answer;
+        foreach (var answer in answers.Where(static answer => answer.Error is null))
+            _reader.ReadPayload(codec, answer.Value, "its answer");
+    }
+
     private string? FindLoss(GrainClass grain, GrainPath path, GrainRecord record, bool readsEntries)
     {
         var rewriteBytes = 0;
-        foreach (var (member, json) in record.Members)
+        foreach (var (member, bytes) in record.Members)
         {
             var (name, facet) = (
                 member.TrimEnd('/'),
@@ -208,8 +232,8 @@ internal sealed class StoredStateCheck(
             if (member != GrainRecord.Fields && facet is null)
                 return $"its class no longer has the {(name == member ? "state" : "collection")} '{name}'. Ask for it under that name, or drop it with [RetiredState(\"{name}\")].";
             if (facet?.IsCollection != true)
-                ReadStored(facet?.Codec ?? grain.Fields, json, name, ref rewriteBytes);
-            else if (readsEntries && !FindsAll(facet, path, CollectionHeader.Parse(json.Span)))
+                ReadStored(facet?.Codec ?? grain.Fields, bytes, name, ref rewriteBytes);
+            else if (readsEntries && !FindsAll(facet, path, CollectionHeader.Parse(bytes)))
                 return $"the entries of '{name}' would not be found. Keep the kind of collection and the type of its keys, and the numbers of an enum in them.";
         }
 
@@ -222,74 +246,45 @@ internal sealed class StoredStateCheck(
         return transaction
             .State.RangeJson(prefix)
             .All(entry =>
-                ReadEntry(facet, entry.Json) is var value
+                ReadEntry(facet, entry.Bytes) is var value
                 && entry.Key == prefix + (facet.KeyOfEntry?.Invoke(value!) ?? OrderedKey.Encode(index++))
             );
     }
 
-    /// <summary>Subscribers must still be able to read the events that are kept.</summary>
-    private string? FindLoss(GrainClass grain, EventLog events)
+    /// <summary>Subscribers must still be able to read the events and stream items that are kept.</summary>
+    private string? FindLoss(GrainClass grain, StoredEvent published)
     {
-        Dictionary<(string?, string), Type?> types = [];
-        var retired = grain
-            .Type.GetCustomAttributes<RetiredEventAttribute>(inherit: true)
-            .Select(static attribute => attribute.Name)
-            .ToArray();
-        foreach (var published in events.All.Where(stored => !retired.Contains(stored.Name)))
+        if (grain.Type.GetCustomAttributes<RetiredEventAttribute>(inherit: true).Any(retired => retired.Name == published.Name))
+            return null;
+        var kind = published.Publisher is null ? "event" : "stream item";
+        var retire = $"[RetiredEvent(\"{published.Name}\")] on {grain.Type.Name}";
+        if (TypesKnownTo(grain).Find(published) is not { } type)
         {
-            var (key, retire) = (
-                (published.Namespace, published.Name),
-                $"[RetiredEvent(\"{published.Name}\")] on {grain.Type.Name}"
-            );
-            if (!types.TryGetValue(key, out var type))
-                type = types[key] = TypesKnownTo(grain)
-                    .FirstOrDefault(candidate => GrainEvent.IsOf(candidate, published));
-            // Skip .NET types, generic types and anonymous types, which cannot be found in the application's assemblies
-            // by name.
-            if (
-                type is null
-                && (
-                    published.Namespace?.Split('.')[0] == "System"
-                    || published.Name.Contains('<', StringComparison.Ordinal)
-                )
-            )
-                continue;
-            if (type is null)
-                return $"{grain.Name} has kept events of the class {published.Namespace}.{published.Name}, which is gone. Keep it with its name and namespace, or put {retire}.";
-            try
-            {
-                _reader.ReadAll(
-                    grain.Codecs.Of(type),
-                    published.Data,
-                    $"{grain.Name} has a kept event {published.Name} that"
-                );
-            }
-            catch (Exception failure) when (!ReplicatedState.IsOfThisMachine(failure))
-            {
-                return $"{failure.Message} Keep its members, or name them in [Retired] on that class. To give up these events, put {retire}.";
-            }
+            if (published.Class is { } name)
+                return $"{grain.Name} has kept stream items of the class {name}, which is gone. Give a renamed class its old full name as an [Alias], or put {retire}.";
+            // An event of a .NET type, a generic type or an anonymous type cannot be found by its name. Nor can an item
+            // that 1.0.0-rc.1 has exported.
+            return published.Namespace?.Split('.')[0] == "System" || published.Name.Contains('<', StringComparison.Ordinal) || published.Publisher is not null
+                ? null
+                : $"{grain.Name} has kept events of the class {published.Namespace}.{published.Name}, which is gone. Keep it with its name and namespace, or put {retire}.";
         }
 
-        return null;
+        try
+        {
+            return Passes(_reader.ReadPayload(grain.Codecs.Of(type), published.Data, $"{grain.Name} has a kept {kind} {published.Name} that"));
+        }
+        catch (Exception failure) when (!ReplicatedState.IsOfThisMachine(failure))
+        {
+            return $"{failure.Message} Keep its members, or name them in [Retired] on that class. To give up these {kind}s, put {retire}.";
+        }
     }
 
-    private static IEnumerable<Type> TypesKnownTo(GrainClass grain) =>
-        GrainClass
-            .AncestorsOf(grain.Type)
-            .Select(static ancestor => ancestor.Assembly)
-            .Where(static assembly => !TypeNames.IsOfPlatform(assembly) && assembly != typeof(ReplicatedGrain).Assembly)
-            .SelectMany(static assembly => assembly.GetReferencedAssemblies().Select(Assembly.Load).Prepend(assembly))
-            .Distinct()
-            .Where(static assembly => !TypeNames.IsOfPlatform(assembly))
-            .SelectMany(static assembly => assembly.GetTypes());
+    private KnownTypes TypesKnownTo(GrainClass grain) => _types.TryGetValue(grain, out var known) ? known : _types[grain] = new(grain);
 
-    private object? Read(Codec codec, ReadOnlyMemory<byte> json, string name) =>
-        _reader.ReadAll(codec, json.Span, $"its {name.TrimStart('$')}");
-
-    private object? ReadEntry(GrainFacet facet, ReadOnlyMemory<byte> json)
+    private object? ReadEntry(GrainFacet facet, ReadOnlyMemory<byte> bytes)
     {
         var rewriteBytes = 0;
-        return ReadStored(facet.Codec, json, facet.Name, ref rewriteBytes);
+        return ReadStored(facet.Codec, bytes, facet.Name, ref rewriteBytes);
     }
 
     /// <summary>Reads a state or a collection entry, and checks that a call could write it back.</summary>
@@ -298,23 +293,19 @@ internal sealed class StoredStateCheck(
     /// element of a list. If those changes alone exceeded the limit of a call, no call could change the grain again.
     /// </remarks>
     /// <param name="rewriteBytes">Sums up the changes of the values that a call writes together.</param>
-    private object? ReadStored(Codec codec, ReadOnlyMemory<byte> json, string name, ref int rewriteBytes)
+    private object? ReadStored(Codec codec, ReadOnlyMemory<byte> bytes, string name, ref int rewriteBytes)
     {
-        var value = Read(codec, json, name);
-        if (json.Length < MinRewrittenBytes)
+        var what = $"its {name.TrimStart('$')}";
+ var value = _reader.ReadStored(codec, bytes, ValueUse.State, what);
+        if (bytes.Length < MinRewrittenBytes)
             return value;
-        var (encoder, delta) = (new ValueDelta(json), new ArrayBufferWriter<byte>());
-        var parts =
-            codec is FieldsCodec
-                ? codec.Children.Select(static child => child.Codec).Zip((object?[])value!)
-                : [(codec, value)];
-        foreach (var (partCodec, part) in parts.Where(static pair => pair.Item2 is not Missing))
-            encoder.Write(delta, ValueWriter.ToBytes(partCodec, part, $"its {name.TrimStart('$')}", new()).Span, ..);
+        var (encoder, delta) = (new ValueDelta(bytes), new ArrayBufferWriter<byte>());
+        encoder.Write(delta, ValueWriter.Encode(codec, value, ValueUse.State, what), ..);
         rewriteBytes += delta.WrittenCount;
         return rewriteBytes <= _maxRewriteBytes
             ? value
             : throw new RewriteTooLargeException(
-                $"storing its {name.TrimStart('$')} in the form of these classes would change {rewriteBytes} bytes in one call, and {_maxRewriteBytes} is the most. "
+                $"storing {what} in the form of these classes would change {rewriteBytes} bytes in one call, and {_maxRewriteBytes} is the most. "
                     + "Keep the stored form until the data has moved into a durable collection, or have MaxBatchBytes raised first."
             );
     }

@@ -7,21 +7,23 @@ namespace OrleansPbft.ReplicatedGrains;
 internal sealed class TrackedValue(GrainActivation activation, Codec codec)
 {
     private ReadOnlyMemory<byte> _clean;
-    private ReadOnlyMemory<byte>? _marked;
+    private ValueSnapshot? _marked;
 
     public object? Value { get; set; }
 
     private ValueName What => activation.StateName;
 
-    public TrackedValue Load(ReadOnlyMemory<byte> json)
+    public TrackedValue Load(ReadOnlyMemory<byte> bytes)
     {
         var reads = activation.Transaction.EnvironmentReads;
-        (Value, _clean) = (Read(json), json);
-        // A property that the stored JSON lacks may have been initialized from the clock or from random values. Take a
+        (Value, _clean) = (Read(bytes), bytes);
+        // A property that the stored value lacks may have been initialized from the clock or from random values. Take a
         // snapshot then, so that a read-only method is not blamed for that difference.
         if (activation.Transaction.OnLoaded(reads))
             Mark();
-        return this;
+ else if (activation.IsReading)
+ _marked = ValueSnapshot.TryCopy(codec, Value);
+ return this;
     }
 
     /// <summary>
@@ -40,7 +42,7 @@ internal sealed class TrackedValue(GrainActivation activation, Codec codec)
     }
 
     /// <summary>Serializes the value, which counts as unchanged from then on.</summary>
-    public ReadOnlyMemory<byte> Write(ObjectOwners owners) => _clean = ValueWriter.ToBytes(codec, Value, What, owners);
+    public ReadOnlyMemory<byte> Write(ObjectOwners owners) => _clean = ValueWriter.Encode(codec, Value, ValueUse.State, What, owners);
 
     /// <summary>
     /// Serializes the value, and returns the bytes if they differ from what was last loaded or written; otherwise
@@ -55,7 +57,7 @@ internal sealed class TrackedValue(GrainActivation activation, Codec codec)
     /// <summary>
     /// Takes a snapshot before a read-only method runs, so that <see cref="HasChanged"/> can detect a forbidden change.
     /// </summary>
-    public void Mark() => _marked = Snapshot(Value);
+    public void Mark() => _marked = ValueSnapshot.Take(codec, Value, What);
 
     /// <summary>
     /// True if the value differs from the snapshot of <see cref="Mark"/> or, if there is no snapshot, from the bytes
@@ -63,14 +65,15 @@ internal sealed class TrackedValue(GrainActivation activation, Codec codec)
     /// </summary>
     public bool HasChanged()
     {
-        var now = Snapshot(Value).Span;
+        if (_marked is { } snapshot)
+ return !snapshot.Matches(Value, What);
+ var now = Encode(Value).AsSpan();
         // An older version may have serialized the same value differently. So the stored bytes are deserialized and
         // serialized again before a difference counts.
-        return !now.SequenceEqual((_marked ?? _clean).Span)
-            && (_marked is not null || !now.SequenceEqual(Snapshot(Read(_clean)).Span));
+        return !now.SequenceEqual(_clean.Span) && !now.SequenceEqual(Encode(Read(_clean)));
     }
 
-    private ReadOnlyMemory<byte> Snapshot(object? value) => ValueWriter.ToBytes(codec, value, What, new());
+    private byte[] Encode(object? value) => ValueWriter.Encode(codec, value, ValueUse.State, What);
 
-    private object? Read(ReadOnlyMemory<byte> json) => activation.Transaction.Reader.ReadAll(codec, json.Span, What);
+    private object? Read(ReadOnlyMemory<byte> bytes) => activation.Transaction.Reader.ReadStored(codec, bytes, ValueUse.State, What);
 }

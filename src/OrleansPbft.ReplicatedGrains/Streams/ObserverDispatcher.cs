@@ -1,6 +1,5 @@
 using System.Collections.Concurrent;
 using System.Diagnostics;
-using System.Text.Json;
 using Microsoft.Extensions.Logging;
 using OrleansPbft.Client;
 
@@ -148,7 +147,7 @@ internal sealed partial class ObserverDispatcher(
     {
         try
         {
-            var call = published.Data.Deserialize<ObserverCall>(GrainClient.Json)!;
+            var call = StoredRecords.Decode<ObserverCall>(Payload.Of(published).Bytes);
             if (Find(call) is not var (observer, contract, reader))
                 return;
             var method = contract
@@ -190,12 +189,12 @@ internal sealed partial class ObserverDispatcher(
     {
         if (
             orleans is var (grains, reader)
-            && call.Observer.StartsWith(ObserverCodec.OfOrleans, StringComparison.Ordinal)
+            && call.Observer.StartsWith(ObserverProxy.OfOrleans, StringComparison.Ordinal)
         )
         {
             var contract = Type.GetType(call.Interface, throwOnError: true)!;
             return (
-                grains.GetGrain(GrainId.Parse(call.Observer[ObserverCodec.OfOrleans.Length..])).AsReference(contract),
+                grains.GetGrain(GrainId.Parse(call.Observer[ObserverProxy.OfOrleans.Length..])).AsReference(contract),
                 contract,
                 reader
             );

@@ -8,7 +8,7 @@ namespace OrleansPbft.ReplicatedGrains;
 /// <summary>A grain's call of a grain observer, as stored in the event log that the observer's client reads.</summary>
 /// <param name="Observer">The <see cref="ObserverProxy.Id"/>.</param>
 /// <param name="Interface">The full name of the interface that has the method, a comma, and the name of its assembly.</param>
-internal sealed record ObserverCall(string Observer, string Interface, JsonElement[] Args);
+internal sealed record ObserverCall(string Observer, string Interface, Payload[] Args);
 
 /// <summary>
 /// A reference to a client's grain observer. When a grain calls the reference, the call is stored as an event that the
@@ -16,6 +16,12 @@ internal sealed record ObserverCall(string Observer, string Interface, JsonEleme
 /// </summary>
 internal partial class ObserverProxy : DispatchProxy
 {
+    /// <summary>
+    /// The prefix of the id of an observer reference that Orleans has created. The reference's <see cref="GrainId"/>
+    /// follows.
+    /// </summary>
+    public const string OfOrleans = "orleans:";
+
     private const int MaxDepth = 28; // the limit on JSON nesting in the data of any event
 
     /// <summary>The client that hosts the observer; null in the reference that this client created itself.</summary>
@@ -40,16 +46,15 @@ internal partial class ObserverProxy : DispatchProxy
     protected override object? Invoke(MethodInfo? targetMethod, object?[]? args)
     {
         var (method, type) = (GrainMethod.Of(targetMethod!), targetMethod!.DeclaringType!);
-        var arguments = method.CreateCall(new("", ""), args, id: null).Args;
+        var arguments = method.StoreArguments(args);
         // Strip the assembly versions from the type name, which is stored and so must be equal at all replicas.
         // Replicas must run the same code, but their assemblies may have different version numbers.
-        var call = ServiceJson.EncodeRecord(
+        var call = StoredRecords.Encode(
             new ObserverCall(Id, Versions().Replace(type.AssemblyQualifiedName!, ""), arguments)
         );
-        JsonElement data;
         try
         {
-            data = JsonElement.Parse(call, new() { MaxDepth = MaxDepth });
+            _ = JsonElement.Parse(StoredForm.ToJson(call), new() { MaxDepth = MaxDepth });
         }
         catch (JsonException)
         {
@@ -58,7 +63,7 @@ internal partial class ObserverProxy : DispatchProxy
 
         GrainTransaction.Running.Transaction.Append(
             EventLog.Observers,
-            new(default, default, $"{Owner}", method.Name, data)
+            new(default, default, $"{Owner}", method.Name, new(call))
         );
         return method.ReturnType.ToCaller(Task.FromResult<object?>(null));
     }
@@ -71,13 +76,8 @@ internal partial class ObserverProxy : DispatchProxy
 /// Serializes an observer reference as <c>client/id</c>. The owning client leaves the first part empty, and the
 /// replicas fill in the signer of the call.
 /// </summary>
-internal sealed class ObserverCodec(Type type) : TextCodec(type)
+internal sealed class ObserverCodec<T> : ScalarCodec<T>
 {
-    /// <summary>
-    /// The prefix of the id of an observer reference that Orleans has created. The reference's <see cref="GrainId"/>
-    /// follows.
-    /// </summary>
-    public const string OfOrleans = "orleans:";
 
     private const int MaxIdChars = 200;
 
@@ -89,23 +89,23 @@ internal sealed class ObserverCodec(Type type) : TextCodec(type)
     private IEnumerable<MethodInfo> Methods =>
         Type.GetInterfaces().Append(Type).SelectMany(static contract => contract.GetMethods());
 
-    protected override string Format(object value) =>
+    public override string Format(T value) =>
         value switch
         {
             ObserverProxy proxy => $"{proxy}",
-            GrainReference reference => $"/{OfOrleans}{reference.GrainId}",
+            GrainReference reference => $"/{ObserverProxy.OfOrleans}{reference.GrainId}",
             _ => throw new CodecException("is not a reference to an observer. Get one from CreateObjectReference."),
         };
 
-    protected override object? Parse(ValueReader reader, string text)
+    public override T Parse(ValueReader reader, string text)
     {
         if (text.Split('/', 2) is not [var owner, { Length: > 0 and <= MaxIdChars } id])
-            return null;
+            throw Mismatch();
         GrainMeter.Charge(GrainTransaction.StepsPerEntry);
         if (reader.Signer is { } signer)
             return owner.Length == 0 || owner == $"{signer}"
-                ? ObserverProxy.Create(Type, signer, id)
+                ? (T)ObserverProxy.Create(Type, signer, id)
                 : throw new CodecException("is an observer of another client.");
-        return ClientId.TryParse(owner, out var client) ? ObserverProxy.Create(Type, client, id) : null;
+        return ClientId.TryParse(owner, out var client) ? (T)ObserverProxy.Create(Type, client, id) : throw Mismatch();
     }
 }

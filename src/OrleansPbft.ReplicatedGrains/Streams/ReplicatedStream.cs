@@ -1,4 +1,3 @@
-using System.Runtime.InteropServices;
 using Microsoft.Extensions.DependencyInjection;
 using Orleans.Streams;
 
@@ -40,18 +39,18 @@ internal sealed class ReplicatedStream<T>(StreamPath path) : AsyncStream<T>(path
     {
         var grain = GrainTransaction.Running;
         var (transaction, type) = (grain.Transaction, TypeNames.Describe(typeof(T)));
-        var json = ValueWriter.ToElement(grain.Class.Codecs.Of(typeof(T)), item, "The item");
+        var data = ValueWriter.ToPayload(grain.Class.Codecs.Of(typeof(T)), item, "The item");
         // Steps that can fail come before the first write, because the grain may catch the exception and continue.
         var subscribers = new Subscriptions(transaction.State).SubscribersOf(Path, transaction.Classes);
         var published = transaction.Append(
             Path.Log,
-            new(default, default, Path.Key, type, json) { Publisher = grain.Path.Name }
+            new(default, default, Path.Key, type, data) { Publisher = grain.Path.Name, Class = KnownTypes.NameOf(typeof(T)) }
         );
         foreach (var (index, (name, key)) in subscribers.Explicit.Concat(subscribers.Implicit).Index())
         {
             // The publisher pays for each delivery, and reserves a position for it. But among the explicit subscribers,
             // only the first has its delivery stored now.
-            var scheduled = transaction.ChangeReminders(key.Length + (JsonMarshal.GetRawUtf8Value(json).Length / 4));
+            var scheduled = transaction.ChangeReminders(key.Length + (data.Bytes.Length / 4));
             var position = transaction.Ordered.NextPosition();
             var isExplicit = index < subscribers.Explicit.Length;
             if (isExplicit && index > 0)
@@ -66,7 +65,7 @@ internal sealed class ReplicatedStream<T>(StreamPath path) : AsyncStream<T>(path
                     $"{grain.Path}",
                     published,
                     type,
-                    json
+                    data
                 )
                 {
                     Origin = transaction.Origin,
@@ -176,15 +175,13 @@ internal sealed class ReplicatedSubscription<T>(StreamPath path, Action<IAsyncOb
 }
 
 /// <summary>Serializes a stream or a subscription handle as its <see cref="StreamPath"/>.</summary>
-internal sealed class StreamCodec<T>(Type type) : TextCodec(type)
+internal sealed class StreamCodec<TDeclared, T> : ScalarCodec<TDeclared>
 {
-    protected override string Format(object value) =>
+    public override string Format(TDeclared value) =>
         value is AsyncStream<T> or ReplicatedSubscription<T>
             ? $"{value}"
             : throw new CodecException("is not of a stream of replicated grains.");
 
-    protected override object Parse(ValueReader reader, string text) =>
-        Type.IsInterface
-            ? new ReplicatedStream<T>(StreamPath.Parse(text))
-            : new ReplicatedSubscription<T>(StreamPath.Parse(text));
+    public override TDeclared Parse(ValueReader reader, string text) =>
+ (TDeclared)(Type.IsInterface ? new ReplicatedStream<T>(StreamPath.Parse(text)) : (object)new ReplicatedSubscription<T>(StreamPath.Parse(text)));
 }

@@ -28,6 +28,17 @@ internal sealed class StreamDelivery(ReplicatedGrain instance, StreamItem item) 
     public static Task DeliverAsync(ReplicatedGrain instance, StreamItem item) =>
         new StreamDelivery(instance, item).DeliverAsync();
 
+    /// <summary>Finds the <see cref="IAsyncObserver{T}"/> of a class that gets an item; null if there is none.</summary>
+    public static Type? ObserverFor(GrainClass grain, StreamItem item)
+    {
+        var observed = Array.FindAll(grain.Type.GetInterfaces(), static contract =>
+            contract.IsGenericType && contract.GetGenericTypeDefinition() == typeof(IAsyncObserver<>)
+        );
+        return observed is [var only]
+            ? only
+            : Array.Find(observed, contract => TypeNames.Describe(contract.GenericTypeArguments[0]) == item.Type);
+    }
+
     public StreamSubscriptionHandle<T> Create<T>() =>
         new ReplicatedSubscription<T>(_stream, observer => _resumed = () => DeliverTo(observer));
 
@@ -62,15 +73,7 @@ internal sealed class StreamDelivery(ReplicatedGrain instance, StreamItem item) 
 
     private Task DeliverToGrain()
     {
-        var observed = Array.FindAll(_grain.Class.Type.GetInterfaces(), static contract =>
-            contract.IsGenericType && contract.GetGenericTypeDefinition() == typeof(IAsyncObserver<>)
-        );
-        var chosen = (
-            observed is [var only]
-                ? only
-                : Array.Find(observed, contract => TypeNames.Describe(contract.GenericTypeArguments[0]) == item.Type)
-        )
-            ?? throw new OperationRejectedException(
+        var chosen = ObserverFor(_grain.Class, item) ?? throw new OperationRejectedException(
                 $"{_grain.Path} has no observer for the stream {_stream}. Let its class implement IAsyncObserver<{item.Type}> or IStreamSubscriptionObserver."
             );
         return item.Error is null
@@ -86,5 +89,5 @@ internal sealed class StreamDelivery(ReplicatedGrain instance, StreamItem item) 
     }
 
     private object? Read(Type type) =>
-        _grain.Transaction.Reader.ReadAll(_grain.Class.Codecs.Of(type), item.Item, "The item");
+        _grain.Transaction.Reader.ReadPayload(_grain.Class.Codecs.Of(type), item.Item, "The item");
 }

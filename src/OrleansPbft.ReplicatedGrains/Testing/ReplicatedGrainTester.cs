@@ -276,12 +276,12 @@ public sealed class ReplicatedGrainTester : IPbftClient, IFailureSource
         new GrainClient(this).AskAsync(call, isReadOnly, CancellationToken.None).GetAwaiter().GetResult().Value;
 
     /// <summary>Says how the trials or reads of two replicas differ; null if they are equal.</summary>
-    private static string? Compare(TestOutcome first, TestOutcome second, bool isOrdered)
+    private string? Compare(TestOutcome first, TestOutcome second, bool isOrdered)
     {
         if (first.Bytes.AsSpan().SequenceEqual(second.Bytes))
             return null;
         return isOrdered
-            ? RequestOutcome.DescribeDifference(first.Bytes, second.Bytes)
+            ? RequestOutcome.DescribeDifference(first.Bytes, second.Bytes, _first.LastReplaced)
             : $"one answers {first.Read()}, and the other {second.Read()}";
     }
 

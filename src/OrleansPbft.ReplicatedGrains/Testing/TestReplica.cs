@@ -1,7 +1,5 @@
-using System.Buffers;
 using System.Text;
 using System.Text.Encodings.Web;
-using System.Text.Json;
 using OrleansPbft.Core;
 using OrleansPbft.Services;
 
@@ -61,6 +59,9 @@ internal sealed class TestReplica : IGrainServiceObserver
     /// <summary>The last grain call that the latest trial began, not counting nested calls; null for none.</summary>
     public string? LastCall { get; private set; }
 
+    /// <summary>The rows that the latest trial has replaced.</summary>
+    public ReplacedRows? LastReplaced { get; private set; }
+
     public ProtocolOptions Options => _state.Options;
 
     public OutboxStore Outbox => new(_service.Values);
@@ -78,6 +79,7 @@ internal sealed class TestReplica : IGrainServiceObserver
     public StateTable Parse(string lines)
     {
         var (table, revision) = (new StateTable(), 0L);
+ List<ExportedEntry> large = [];
         foreach (
             var (index, line) in lines
                 .Split('\n', StringSplitOptions.TrimEntries)
@@ -87,14 +89,18 @@ internal sealed class TestReplica : IGrainServiceObserver
         {
             try
             {
-                var (service, entry) = ExportedEntry.Parse(line);
+                var parsed = ExportedEntry.Parse(line);
+ var (service, entry) = parsed;
                 if (service.Split('/')[0] != _service.Name.Split('/')[0])
                     continue;
                 if (service != _service.Name)
                     throw new InvalidDataException(
                         $"It has the format {service}, and this version reads {_service.Name}."
                     );
-                table.Apply(entry);
+                if (entry.Value.Length <= ServiceState.PartBytes)
+ table.Apply(entry);
+ if (entry.Value.Length >= ServiceState.PartBytes && entry.KeySpan is not [ServiceState.FurtherPart, ..])
+ large.Add(parsed);
                 revision = Math.Max(revision, entry.Version);
             }
             catch (InvalidDataException bad)
@@ -104,24 +110,30 @@ internal sealed class TestReplica : IGrainServiceObserver
         }
 
         table.SetHeader(BitConverter.GetBytes(revision));
-        return table;
+        var store = new OrderedStore();
+        store.Restore(table);
+        foreach (var value in large)
+        {
+            var key = Encoding.UTF8.GetString(value.Entry.KeySpan);
+            if (value.IsFragment)
+                ExportedEntry.JoinFragments(new(store), key);
+            else
+                new ServiceState(store).PutJson(key, value.Entry.Value.Span);
+        }
+
+        return store.State;
     }
 
     public string Export() => Export(_service.State);
 
     public static string Export(StateTable state)
     {
-        var lines = new ArrayBufferWriter<byte>();
-        using var json = new Utf8JsonWriter(lines, new() { Encoder = JavaScriptEncoder.UnsafeRelaxedJsonEscaping });
+        using MemoryStream lines = new(), spool = new();
+        using var writer = new ExportWriter(lines, spool, JavaScriptEncoder.UnsafeRelaxedJsonEscaping);
         foreach (var entry in state.Scan(KeyRange.All))
-        {
-            new ExportedEntry(ReplicatedGrainService.TableName, entry).WriteTo(json);
-            json.Flush();
-            json.Reset();
-            lines.Write("\n"u8);
-        }
-
-        return Encoding.UTF8.GetString(lines.WrittenSpan);
+            writer.Write(ReplicatedGrainService.TableName, entry);
+        writer.Complete();
+        return Encoding.UTF8.GetString(lines.ToArray());
     }
 
     public void OnFailed(string call, Exception failure) => Failure = failure;
@@ -156,6 +168,7 @@ internal sealed class TestReplica : IGrainServiceObserver
         if (operation.Agreed is { } outcome)
             return new(_state.ApplyAlone(operation.Operation, context, outcome));
         var tried = _state.TryAlone(operation.Operation, context);
+ LastReplaced = tried?.Replaced;
         if (tried?.Traces is [List<GrainCallTrace> calls] && calls.FindLast(static call => call.Depth == 0) is { } last)
             LastCall = $"{last.Grain}/{last.Key}.{last.Method}";
         return new(tried?.Outcome.ToArray() ?? []);

@@ -62,7 +62,7 @@ internal sealed class StateImport(ReplicatedState empty, IServiceProvider servic
             Save();
             unsaved = 0;
         });
-        _grains?.EndWriting();
+        _grains?.EndWriting(save: () => Save());
         Read(path, pass: 1, line => (IsOfGrains(line) ? _grains : null)?.Check(line.Entry));
         var (saved, options) = (Save(), empty.Options);
         if (saved.Header.Bytes >= options.MaxStateBytes)
@@ -156,7 +156,7 @@ internal sealed class StateImport(ReplicatedState empty, IServiceProvider servic
             );
         if (IsOfGrains(line))
         {
-            _grains!.Write(line.Entry);
+            _grains!.Write(line);
             return true;
         }
 

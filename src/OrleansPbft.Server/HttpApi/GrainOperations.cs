@@ -123,12 +123,13 @@ internal sealed partial class GrainOperations(OpenApiDocument document)
 
     private IOpenApiSchema SchemaOf(Codec codec, NullabilityInfo? declared)
     {
-        var children = codec is ObjectCodec ? [] : codec.Children.Select(static child => child.Codec).ToArray();
+        var children = codec is IObjectCodec ? [] : codec.Children.Select(static child => child.Codec).ToArray();
         var last = declared?.ElementType ?? declared?.GenericTypeArguments.LastOrDefault();
-        var schema = (codec, children) switch
+        var isNullable = Nullable.GetUnderlyingType(codec.Type) is not null;
+var schema = (codec, children) switch
         {
-            (NullableCodec, [var value]) => SchemaOf(value, declared: null),
-            (ObjectCodec or EnumCodec, _) => ReferenceTo(codec),
+            (_, [var value]) when isNullable => SchemaOf(value, declared: null),
+            (IObjectCodec or IEnumCodec, _) => ReferenceTo(codec),
             (_, [{ Token: JsonValueKind.Undefined } key, var value]) => new OpenApiSchema
             {
                 Type = JsonSchemaType.Array,
@@ -149,7 +150,7 @@ internal sealed partial class GrainOperations(OpenApiDocument document)
             _ => ScalarOf(codec),
         };
         return
-            codec is NullableCodec
+            isNullable
             || (
                 !codec.Type.IsValueType
                 && declared?.ReadState == NullabilityState.Nullable
@@ -170,7 +171,7 @@ internal sealed partial class GrainOperations(OpenApiDocument document)
                 : JsonSchemaType.String,
             Format = Formats.GetValueOrDefault(codec.Type),
             Description =
-                codec is ReferenceCodec ? $"A grain, such as {GrainInterface.Of(codec.Type).Name}/KEY." : null,
+                codec.Type.IsAssignableTo(typeof(IReplicatedGrain)) ? $"A grain, such as {GrainInterface.Of(codec.Type).Name}/KEY." : null,
         };
 
     /// <summary>
@@ -192,15 +193,15 @@ internal sealed partial class GrainOperations(OpenApiDocument document)
         schemas[name] = new OpenApiSchema();
         schemas[name] = codec switch
         {
-            EnumCodec names => new OpenApiSchema
+            IEnumCodec names => new OpenApiSchema
             {
                 Type = JsonSchemaType.String,
                 Enum = codec.Type.IsDefined(typeof(FlagsAttribute))
                     ? null
                     : [.. names.Names.Select(static constant => (JsonNode)constant)],
             },
-            ObjectCodec { Derived: [] } alone => MembersOf(alone, discriminator: null),
-            ObjectCodec parent => new OpenApiSchema
+            IObjectCodec { Derived: [] } alone => MembersOf(alone, discriminator: null),
+            IObjectCodec parent => new OpenApiSchema
             {
                 AnyOf =
                 [
@@ -213,7 +214,7 @@ internal sealed partial class GrainOperations(OpenApiDocument document)
         return new(name, document);
     }
 
-    private OpenApiSchema MembersOf(ObjectCodec codec, string? discriminator)
+    private OpenApiSchema MembersOf(IObjectCodec codec, string? discriminator)
     {
         var members = codec.Members.Members.Zip(codec.Members.Children, (member, child) =>
             (

@@ -140,7 +140,7 @@ internal static class GrainsApi
                 yield break;
             var page = pages.Current;
             foreach (var published in page.Events)
-                yield return new(JsonSerializer.Serialize(published, GrainClient.Json))
+                yield return new(JsonSerializer.Serialize(published with { Stored = null }, GrainClient.Json))
                 {
                     EventId = $"{after = published.Position}",
                 };

@@ -1,5 +1,4 @@
 using System.Runtime.InteropServices;
-using System.Text.Json;
 
 namespace OrleansPbft.Services.Tests;
 
@@ -12,19 +11,8 @@ public sealed class ServiceStateTests
 
     [Fact]
     public void A_key_with_half_a_character_is_refused_because_it_would_be_another_key_too() =>
-        Assert.Throws<OperationRejectedException>(() => _state.Put("\U0001F600"[..1], 1));
+        Assert.Throws<OperationRejectedException>(() => _state.PutJson("\U0001F600"[..1], [1]));
 
-    [Fact]
-    public void A_value_that_could_not_be_read_again_is_refused()
-    {
-        const int Depth = ServiceJson.MaxDepth + 1;
-        string[] unreadable = ["""{"a":1,"a":2}""", new string('[', Depth) + new string(']', Depth)];
-
-        foreach (var json in unreadable)
-            Assert.Throws<OperationRejectedException>(() => _state.Put("a", JsonElement.Parse(json)));
-
-        Assert.False(_state.Contains("a"));
-    }
 
     /// <summary>An entry must fit into a chunk, so a larger value is split.</summary>
     [Fact]
@@ -35,18 +23,17 @@ public sealed class ServiceStateTests
 
         Assert.Contains(
             $"takes more than {Most} bytes",
-            Assert.Throws<OperationRejectedException>(() => _state.Put("a", new string('x', Most - 1))).Message,
+            Assert.Throws<OperationRejectedException>(() => _state.PutJson("a", new byte[Most + 1])).Message,
             StringComparison.Ordinal
         );
         Assert.Equal(root, _store.State.Root);
 
-        // Subtract 2 bytes for the quotes around a JSON string.
-        foreach (var length in (int[])[Most - 2, 10, 300_000, (128 << 10) - 2, (256 << 10) - 2, 1])
-        {
-            _state.Put("a", new string('x', length));
-            Assert.Equal(length, _state.Get<string>("a")!.Length);
-            Assert.Equal(["a"], _state.Range<string>("").Select(static one => one.Key));
-            Assert.Equal((length + 2 + (128 << 10) - 1) / (128 << 10), _store.Count);
+        foreach (var length in (int[])[Most, 10, 300_000, 128 << 10, 256 << 10, 1])
+{
+_state.PutJson("a", new byte[length]);
+Assert.Equal(length, _state.FindJson("a")!.Value.Length);
+Assert.Equal(["a"], _state.RangeJson("").Select(static entry => entry.Key));
+Assert.Equal((length + (128 << 10) - 1) / (128 << 10), _store.Count);
         }
 
         Assert.Throws<ArgumentException>(static () =>

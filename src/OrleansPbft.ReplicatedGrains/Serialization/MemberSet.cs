@@ -1,0 +1,199 @@
+using System.Text;
+using OrleansPbft.Services;
+
+namespace OrleansPbft.ReplicatedGrains;
+
+/// <summary>The stored fields of a type, with their keys.</summary>
+internal abstract class MemberSet
+{
+    /// <summary>The member that names a derived type.</summary>
+    public const string Discriminator = "$type";
+
+    private readonly Dictionary<string, int> _indexes = new(StringComparer.Ordinal);
+    private readonly Lazy<Codec[]> _codecs;
+    private readonly byte[][]?[] _keys = new byte[Enum.GetValues<ValueUse>().Length][][];
+
+    /// <param name="retired">The names of members that are skipped.</param>
+    protected MemberSet(IEnumerable<Member> members, Codecs codecs, IEnumerable<string>? retired = null)
+    {
+        Retired = [.. (retired ?? []).Distinct().Order(StringComparer.Ordinal)];
+        Members = [.. members];
+        _codecs = new(() => Array.ConvertAll(Members, member => codecs.Of(member.Field.FieldType)));
+        foreach (var (index, member) in Members.Index())
+        {
+            // A state from before the member had an id has its name.
+            var clash = Register(member.Name, index) ?? Register(member.StoredName, index);
+            if (clash is not null)
+                Problem =
+                    $"has the members {clash.Field.Name} and {member.Field.Name} with the same name or id. Give one of them another [JsonPropertyName] or [Id].";
+            if (Retired.Contains(member.Name) || Retired.Contains(member.StoredName))
+                Problem =
+                    $"has the member {member.Name}, and also retires its name or id. To keep its values, remove [Retired]. To begin empty, give the new member another name and id.";
+        }
+    }
+
+    public Member[] Members { get; }
+
+    public string[] Retired { get; }
+
+    /// <inheritdoc cref="Codec.Problem"/>
+    public string? Problem { get; }
+
+    /// <inheritdoc cref="Codec.Children"/>
+    public IEnumerable<(string Step, Codec Codec)> Children =>
+        Members.Select(static member => member.Step).Zip(_codecs.Value);
+
+    /// <inheritdoc cref="Codec.Shape"/>
+    public string Shape =>
+        $"{{ {string.Join(", ", Members.Select(static one => $"{(one.StoredName == one.Name ? "" : $"[{one.StoredName}] ")}{one.Name}: {TypeNames.Describe(one.Field.FieldType)}"))} }}";
+
+    protected Codec[] FieldCodecs => _codecs.Value;
+
+    protected bool Has(string name) => _indexes.ContainsKey(name);
+
+    /// <summary>The keys of the members in UTF-8.</summary>
+    protected byte[][] KeysFor(ValueUse use) => _keys[(int)use] ??= EncodeKeys(use);
+
+    /// <summary>Finds the member of a key that is not the expected one. Returns -1 if its value is to be skipped.</summary>
+    protected int Find(in ValueDecoder decoder, ReadOnlySpan<byte> key, bool isDerived)
+    {
+        var name = ValueDecoder.ToText(key);
+        if (decoder.HasLabels && name.Split(':', 2) is [[StoredForm.LabelMark, .. var id], var labelled])
+            name = id.Length > 0 && (_indexes.ContainsKey(id) || Retired.Contains(id)) ? id : labelled;
+        if (isDerived && name == Discriminator)
+ return -1;
+if (_indexes.TryGetValue(name, out var index))
+            return index;
+        // The type of a projection has only the members that its table needs.
+        return Retired.Contains(name) || decoder.Use == ValueUse.Feed
+            ? -1
+            : throw new CodecException(
+                $"has no member '{GrainFailure.Shorten(name, 100)}', only: {string.Join(", ", Members.Select(static member => member.Name))}."
+            );
+    }
+
+    /// <summary>Makes a flag for each member, and sets the first flags.</summary>
+    protected bool[] FlagFirst(int count)
+    {
+        var flags = new bool[Members.Length];
+        flags.AsSpan(0, count).Fill(true);
+        return flags;
+    }
+
+    private byte[][] EncodeKeys(ValueUse use) => Array.ConvertAll(Members, member => Encoding.UTF8.GetBytes(member.KeyFor(use)));
+
+    /// <summary>Maps a name to a member. Returns the other member that has this name already, if any.</summary>
+    private Member? Register(string name, int index) =>
+        _indexes.TryAdd(name, index) || _indexes[name] == index ? null : Members[_indexes[name]];
+}
+
+/// <summary>Writes, reads and copies fields as the entries of a map. No getter or setter runs.</summary>
+/// <typeparam name="T">The type that has the fields, or a base type.</typeparam>
+internal sealed class MemberSet<T>(IEnumerable<Member> members, Codecs codecs, IEnumerable<string>? retired = null)
+    : MemberSet(members, codecs, retired)
+{
+    public FieldAccessors<T> Access => field ??= new(Members, FieldCodecs);
+
+    /// <param name="discriminator">The name of a derived type; null for the declared type.</param>
+    /// <param name="included">Which members to write; null for all.</param>
+    public void Write(ref ValueEncoder encoder, ref T owner, string? discriminator = null, bool[]? included = null)
+    {
+        if (Problem is not null)
+            throw new CodecException(Problem);
+        var keys = KeysFor(encoder.Use);
+        encoder.Pack.WriteMapHeader((included?.AsSpan().Count(true) ?? keys.Length) + (discriminator is null ? 0 : 1));
+        if (discriminator is not null)
+        {
+            if (Has(Discriminator))
+ throw new CodecException($"has a member {Discriminator}, but that key names the derived type.");
+encoder.WriteString(Discriminator);
+            encoder.WriteString(discriminator);
+        }
+
+        if (keys.Length == 0)
+            return;
+        encoder.Enter();
+        var (write, index) = (Access.Write, 0);
+        try
+        {
+            for (; index < keys.Length; index++)
+            {
+                if (included?[index] == false)
+                    continue;
+                encoder.WriteUtf8(keys[index]);
+                write(ref encoder, ref owner, index);
+            }
+        }
+        catch (CodecException loss) when (loss.Prepend(Members[index].Step))
+        {
+            throw;
+        }
+
+        encoder.Leave();
+    }
+
+    /// <summary>Sets the fields that the map has. The other fields keep their values.</summary>
+    /// <param name="isDerived">True if the map has a <see cref="MemberSet.Discriminator"/>.</param>
+    /// <returns>Which members were read; null if all were.</returns>
+    public bool[]? Read(ref ValueDecoder decoder, ref T owner, bool isDerived = false)
+    {
+        var (keys, read) = (KeysFor(decoder.Use), Access.Read);
+        bool[]? isRead = null; // not needed while the members come in their order
+        var next = 0;
+        decoder.Enter();
+        for (var left = decoder.Pack.ReadMapHeader(); left > 0; left--)
+        {
+            var key = decoder.ReadUtf8();
+            var index = next < keys.Length && key.SequenceEqual(keys[next]) ? next : Find(decoder, key, isDerived);
+            if (index < 0)
+            {
+                StoredForm.Skip(ref decoder.Pack);
+                continue;
+            }
+
+            if (index != next || isRead is not null)
+                Flag(isRead ??= FlagFirst(next), index);
+            next = index + 1;
+            try
+            {
+                read(ref decoder, ref owner, index);
+            }
+            catch (CodecException mismatch) when (mismatch.Prepend(Members[index].Step))
+            {
+                throw;
+            }
+        }
+
+        decoder.Leave();
+        if (isRead is null)
+            return next == keys.Length ? null : FlagFirst(next);
+        return isRead.AsSpan().Contains(false) ? isRead : null;
+    }
+
+    /// <summary>Gives the fields of <paramref name="copy"/> copies of the values in <paramref name="original"/>.</summary>
+    public T? Copy(ref ValueCopier copier, T original, T copy, long bytes)
+    {
+        if (Problem is not null || !copier.TryEnter(bytes))
+            return copier.GiveUp<T>();
+        Access.Copy(ref copier, ref original, ref copy);
+        copier.Leave();
+        return copy;
+    }
+
+    /// <param name="included">Which members to assign; null for all.</param>
+    public void Move(ref T source, ref T target, bool[]? included)
+    {
+        for (var index = 0; index < Members.Length; index++)
+        {
+            if (included?[index] != false)
+                Access.Move(ref source, ref target, index);
+        }
+    }
+
+    private void Flag(bool[] isRead, int index)
+    {
+        if (isRead[index])
+            throw new CodecException($"has the member '{Members[index].Name}' twice.");
+        isRead[index] = true;
+    }
+}

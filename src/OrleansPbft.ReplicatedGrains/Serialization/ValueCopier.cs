@@ -1,0 +1,84 @@
+namespace OrleansPbft.ReplicatedGrains;
+
+/// <summary>The limits while one value is copied from object to object.</summary>
+/// <remarks>
+/// Copying runs no code of the application, and refuses nothing. The copier gives up on a value that is unusual or near
+/// a limit, and its caller then encodes the value. So only the writer has the rules for what can be kept.
+/// </remarks>
+/// <param name="isSnapshot">True if no grain will see the copy, which is only compared or written.</param>
+internal struct ValueCopier(bool isSnapshot)
+{
+    private const int MaxDepth = (ValueEncoder.MaxDepth / 2) - 1; // a dictionary can take two levels when it is written
+    private const int MaxBytes = 1 << 20;
+    private const int BytesPerStep = 32;
+
+    private long _bytes;
+    private long _sharedChars;
+    private int _depth;
+
+    public readonly bool IsSnapshot => isSnapshot;
+
+    public bool HasGivenUp { get; private set; }
+
+    /// <summary>Copies a value, and charges the current call. Returns false if the value must be encoded.</summary>
+    public static bool TryCopy(Codec codec, object? value, bool isSnapshot, out object? copy)
+    {
+        var copier = new ValueCopier(isSnapshot);
+        copy = codec.CopyObject(ref copier, value);
+        GrainMeter.Charge((double)(copier._bytes + copier._sharedChars) / BytesPerStep);
+        if (!isSnapshot)
+            GrainMeter.Allocate(copier._bytes);
+        return !copier.HasGivenUp;
+    }
+
+    /// <summary>Goes one level down, into an object of this size. Returns false if the copier has given up.</summary>
+    public bool TryEnter(long bytes)
+    {
+        HasGivenUp |= ++_depth > MaxDepth || _bytes + bytes > MaxBytes;
+        _bytes += HasGivenUp ? 0 : bytes;
+        return !HasGivenUp;
+    }
+
+    public void Leave() => _depth--;
+
+    /// <summary>Counts a string that the copy shares. Returns false if the copier has given up.</summary>
+    public bool TryShare(int chars)
+    {
+        HasGivenUp |= _sharedChars + chars > MaxBytes;
+        _sharedChars += HasGivenUp ? 0 : chars;
+        return !HasGivenUp;
+    }
+
+    public T? GiveUp<T>()
+    {
+        HasGivenUp = true;
+        return default;
+    }
+}
+
+/// <summary>The contents of a state at one moment, to detect that a read-only method changes the state.</summary>
+internal readonly struct ValueSnapshot
+{
+    private readonly Codec _codec;
+    private readonly object? _copy;
+    private readonly byte[]? _bytes; // if the value could not be copied
+
+    private ValueSnapshot(Codec codec, object? copy, byte[]? bytes)
+    {
+        _codec = codec;
+        _copy = copy;
+        _bytes = bytes;
+    }
+
+    /// <summary>Takes a snapshot if that is cheaper than encoding the value; otherwise returns null.</summary>
+    public static ValueSnapshot? TryCopy(Codec codec, object? value) =>
+        ValueCopier.TryCopy(codec, value, isSnapshot: true, out var copy) ? new(codec, copy, bytes: null) : null;
+
+    public static ValueSnapshot Take(Codec codec, object? value, in ValueName what) =>
+        TryCopy(codec, value) ?? new(codec, copy: null, ValueWriter.Encode(codec, value, ValueUse.State, what));
+
+    /// <summary>True if the value would be stored with the same bytes as when the snapshot was taken.</summary>
+    public bool Matches(object? value, in ValueName what) =>
+        (_bytes is null && _codec.MatchesObject(_copy, value))
+        || ValueWriter.Encode(_codec, value, ValueUse.State, what).AsSpan().SequenceEqual(_bytes ?? ValueWriter.Encode(_codec, _copy, ValueUse.State, what));
+}

@@ -1,0 +1,82 @@
+using System.Globalization;
+using System.Runtime.CompilerServices;
+using System.Text;
+using System.Text.Unicode;
+using MessagePack;
+using OrleansPbft.Services;
+
+namespace OrleansPbft.ReplicatedGrains;
+
+/// <summary>The input and the limits while one value is read. The input may be damaged or hostile.</summary>
+internal ref struct ValueDecoder(ValueReader reader, ReadOnlyMemory<byte> bytes, ValueUse use)
+{
+    /// <summary>Memory is charged in portions, because finding the call's budget takes as long as reading a value.</summary>
+    private const int MaxUnchargedBytes = 16 << 10;
+
+    public MessagePackReader Pack = new(bytes);
+
+    private long _uncharged;
+    private int _depth;
+
+    public readonly ValueReader Reader => reader;
+
+    public readonly ValueUse Use => use;
+
+    public readonly bool HasLabels => use is ValueUse.Message or ValueUse.Feed;
+
+    /// <summary>The kind of value that <see cref="Peek"/> has seen last.</summary>
+    public MessagePackType Next { get; private set; }
+
+    /// <summary>The object whose fields a <see cref="FieldsCodec"/> sets; null if it makes an object.</summary>
+    public object? Target { get; init; }
+
+    /// <summary>True while a constructor of the application runs. Its exceptions say nothing about the input.</summary>
+    public bool IsConstructing { get; set; }
+
+    public static string ToText(ReadOnlySpan<byte> utf8) =>
+        Ascii.IsValid(utf8) ? Encoding.Latin1.GetString(utf8) // only widens the bytes
+        : Utf8.IsValid(utf8) ? Encoding.UTF8.GetString(utf8)
+        : throw new CodecException("is not valid Unicode.");
+
+    [MethodImpl(MethodImplOptions.AggressiveInlining)]
+    public MessagePackType Peek() => Next = Pack.NextMessagePackType;
+
+    [MethodImpl(MethodImplOptions.AggressiveInlining)]
+    public void Allocate(long memory)
+    {
+        if ((_uncharged += memory) > MaxUnchargedBytes)
+            Charge();
+    }
+
+    public void Charge()
+    {
+        if (use != ValueUse.Record)
+            GrainMeter.Allocate(_uncharged);
+        _uncharged = 0;
+    }
+
+    /// <summary>Goes one level down, to read members or elements.</summary>
+    public void Enter()
+    {
+        if (++_depth > StoredForm.MaxDepth)
+            throw StoredForm.Damaged();
+    }
+
+    public void Leave() => _depth--;
+
+    /// <inheritdoc cref="StoredForm.ReadUtf8"/>
+    public ReadOnlySpan<byte> ReadUtf8() => StoredForm.ReadUtf8(ref Pack);
+
+    public string ReadString() => ToText(ReadUtf8());
+
+    public Int128 ReadInteger() => Pack.NextCode == MessagePackCode.UInt64 ? Pack.ReadUInt64() : (Int128)Pack.ReadInt64();
+
+    /// <summary>Reads any number in the syntax of JSON. The text is empty if the next value is no number.</summary>
+    public ReadOnlySpan<byte> ReadNumber() =>
+        Next switch
+        {
+            MessagePackType.Extension => StoredForm.ReadNumberText(ref Pack),
+            MessagePackType.Integer => Encoding.ASCII.GetBytes(ReadInteger().ToString(CultureInfo.InvariantCulture)),
+            _ => [],
+        };
+}

@@ -1,0 +1,172 @@
+using System.Runtime.CompilerServices;
+using System.Runtime.InteropServices;
+using MessagePack;
+using OrleansPbft.Services;
+
+namespace OrleansPbft.ReplicatedGrains;
+
+/// <summary>What a value is encoded for. That decides the keys of members with an <c>[Id]</c>, and the limits.</summary>
+internal enum ValueUse
+{
+    /// <summary>An argument or a result on its way to or from JSON. The keys are names.</summary>
+    Json,
+
+    /// <summary>A grain's fields, a state or a collection entry. The keys are ids.</summary>
+    State,
+
+    /// <summary>
+    /// An event, a stream item, a request or an argument that waits for its receiver. The receiver may have another
+    /// version of the class, or no class at all, so the keys have both the id and the name.
+    /// </summary>
+    Message,
+
+    /// <summary>A state for a projection. It has the keys of a message, so it may be larger than any state.</summary>
+    Feed,
+
+    /// <summary>A record of this library, such as a reminder. The request pays for it, and not the grain call.</summary>
+    Record,
+}
+
+/// <summary>The output and the limits while one value is written.</summary>
+/// <param name="owners">For a state, the objects that the grain's states hold; otherwise null.</param>
+internal ref struct ValueEncoder(PackBuffer buffer, ValueUse use, ObjectOwners? owners, ValueName what)
+{
+    /// <summary>How deep a value may be. The JSON around an argument or a result has up to four more levels.</summary>
+    public const int MaxDepth = ServiceJson.MaxDepth - 4;
+
+    /// <summary>How much memory reading a state may take. The rest is left for the call.</summary>
+    private const long MaxStateMemory = GrainMeter.MaxBytes / 2;
+
+    public MessagePackWriter Pack = new(buffer.Bytes);
+
+    private readonly long _maxBytes = use == ValueUse.Feed ? GrainMeter.MaxBytes : ServiceState.MaxBytes;
+    private long _memoryLeft = use == ValueUse.State ? MaxStateMemory : long.MaxValue;
+    private long _leastBytes; // a lower bound, because the writer tells its position only when it is flushed
+    private int _depth;
+
+    public ValueUse Use { get; } = use;
+
+    public readonly ObjectOwners? Owners => owners;
+
+    public readonly Span<byte> Scratch => Buffer.Scratch;
+
+    /// <summary>
+    /// True if reading the value calls a constructor or compares objects, which may fail. Such a state is read once
+    /// before it is kept.
+    /// </summary>
+    public bool ReadingRunsCode { get; set; }
+
+    /// <summary>How many of the enclosing values have a type with <c>[Immutable]</c>. Their parts may be shared.</summary>
+    public int ImmutableDepth { get; set; }
+
+    private PackBuffer Buffer { get; } = buffer;
+
+    /// <summary>Flushes the writer, and returns the number of bytes so far.</summary>
+    public int Flush()
+    {
+        Pack.Flush();
+        return Buffer.Bytes.WrittenCount;
+    }
+
+    /// <summary>Flushes the writer, and checks the exact size.</summary>
+    public void Finish() => RequireSize(Flush() - _leastBytes);
+
+    /// <summary>Goes one level down, to write members or elements.</summary>
+    public void Enter()
+    {
+        if (++_depth >= MaxDepth)
+            throw TooDeep();
+    }
+
+    public void Leave() => _depth--;
+
+    /// <summary>Inserts the header of a collection whose elements were counted while they were written.</summary>
+    /// <param name="start">What <see cref="Flush"/> returned before the first element.</param>
+    public void InsertHeader(int start, int count, bool isMap)
+    {
+        var length = Flush() - start;
+        if (isMap)
+            Pack.WriteMapHeader(count);
+        else
+            Pack.WriteArrayHeader(count);
+        var header = Scratch[..(Flush() - start - length)];
+        var bytes = MemoryMarshal.AsMemory(Buffer.Bytes.WrittenMemory).Span[start..];
+        bytes[length..].CopyTo(header);
+        bytes[..length].CopyTo(bytes[header.Length..]);
+        header.CopyTo(bytes);
+    }
+
+    public void WriteString(string text)
+    {
+        RequireSize(text.Length);
+        if (!ServiceState.IsUnicode(text))
+            throw new CodecException("is not valid Unicode, perhaps because a surrogate pair was cut.");
+        Pack.Write(text);
+    }
+
+    public void WriteUtf8(ReadOnlySpan<byte> text)
+    {
+        RequireSize(text.Length);
+        Pack.WriteString(text);
+    }
+
+    /// <inheritdoc cref="StoredForm.WriteNumber"/>
+    public void WriteNumber(ReadOnlySpan<byte> text)
+    {
+        RequireSize(text.Length / 4); // an integer takes fewer bytes than its text
+        StoredForm.WriteNumber(ref Pack, text);
+    }
+
+    /// <summary>Notes that the state holds an object that can change, or is compared by reference.</summary>
+    /// <param name="isWritable">False if the member's type lets nobody change the object.</param>
+    public readonly void Own(object value, bool isWritable = true)
+    {
+        if (ImmutableDepth > 0 || owners?.TryAdd(value, isWritable) != false)
+            return;
+        throw new CodecException(
+            "is an object that another member holds too, and would be read back as two. Keep it in one place and its key elsewhere, copy it, or mark its class [Immutable]. If it cannot change, make it a record, with an Equals of its own if it has collections. "
+                + "A record's 'with' shares its lists, so declare those as IReadOnlyList or ImmutableList."
+        );
+    }
+
+    /// <summary>Notes what reading will be charged, so that no state is stored that a call cannot load.</summary>
+    [MethodImpl(MethodImplOptions.AggressiveInlining)]
+    public void RequireMemory(long bytes)
+    {
+        if ((_memoryLeft -= bytes) < 0)
+            throw TooMuchMemory();
+    }
+
+    /// <summary>Notes that at least so many more bytes follow, and throws if the value is then too large.</summary>
+    [MethodImpl(MethodImplOptions.AggressiveInlining)]
+    public void RequireSize(long bytes)
+    {
+        if ((_leastBytes += bytes) > _maxBytes)
+            throw TooLarge();
+    }
+
+    private static CodecException TooDeep() =>
+        new($"is more than {MaxDepth} levels deep. If an object refers to its parent, keep the parent's key instead.");
+
+    private readonly OperationRejectedException TooLarge() => new($"{what} takes more than {_maxBytes} bytes.");
+
+    private readonly OperationRejectedException TooMuchMemory() =>
+        new($"{what} would take more than {MaxStateMemory} bytes of memory when it is read. Keep large collections in an IDurableDictionary or IDurableList.");
+}
+
+/// <summary>Detects mutable objects that are shared within one grain's states.</summary>
+internal sealed class ObjectOwners
+{
+    private Dictionary<object, bool> IsWritable => field ??= new(ReferenceEqualityComparer.Instance);
+
+    /// <summary>Makes room for the elements of a long list at once.</summary>
+    public void Expect(int objects)
+    {
+        if (objects > IsWritable.Count)
+            IsWritable.EnsureCapacity(IsWritable.Count + objects);
+    }
+
+    /// <summary>Returns false if a change through one member would be seen through another.</summary>
+    public bool TryAdd(object value, bool isWritable) =>
+        IsWritable.TryAdd(value, isWritable) || !(isWritable || IsWritable[value]);
+}

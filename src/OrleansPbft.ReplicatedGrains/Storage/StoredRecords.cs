@@ -1,0 +1,40 @@
+using OrleansPbft.Services;
+
+namespace OrleansPbft.ReplicatedGrains;
+
+/// <summary>Stores this library's own records, such as reminders, in the same form as the values of grains.</summary>
+/// <remarks>The names and the order of a record's fields are part of the stored format.</remarks>
+internal static class StoredRecords
+{
+    private const string What = "A stored record";
+
+    private static readonly ValueReader Reader = new(References: null);
+
+    /// <exception cref="OperationRejectedException">The record is too large, or has text that is not Unicode.</exception>
+    public static byte[] Encode<T>(T record) => ValueWriter.Encode(Codecs.ForRecords.Of<T>(), record, ValueUse.Record, What);
+
+    /// <exception cref="OperationRejectedException">The bytes are damaged.</exception>
+    public static T Decode<T>(ReadOnlyMemory<byte> bytes) => (T)Reader.ReadStored(Codecs.ForRecords.Of<T>(), bytes, ValueUse.Record, What)!;
+
+    /// <summary>Decodes a record, and counts that in <see cref="ServiceState.Cost"/>.</summary>
+    public static T Decode<T>(this ServiceState state, ReadOnlyMemory<byte> bytes)
+    {
+        state.CountRecord(bytes.Length);
+        return Decode<T>(bytes);
+    }
+
+    /// <summary>The record at <paramref name="key"/>; the default if there is none.</summary>
+    public static T? Get<T>(this ServiceState state, string key) => state.FindJson(key) is { } bytes ? state.Decode<T>(bytes) : default;
+
+    /// <inheritdoc cref="Encode"/>
+    public static void Put<T>(this ServiceState state, string key, T record)
+    {
+        var bytes = Encode(record);
+        state.CountRecord(bytes.Length);
+        state.PutJson(key, bytes);
+    }
+
+    /// <inheritdoc cref="ServiceState.RangeJson"/>
+    public static IEnumerable<(string Key, T Value)> Range<T>(this ServiceState state, string prefix) =>
+        state.RangeJson(prefix).Select(entry => (entry.Key, state.Decode<T>(entry.Bytes)));
+}

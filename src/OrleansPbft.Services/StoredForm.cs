@@ -1,0 +1,255 @@
+using System.Buffers;
+using System.Buffers.Text;
+using System.Text.Encodings.Web;
+using System.Text.Json;
+using System.Text.Unicode;
+using MessagePack;
+
+namespace OrleansPbft.Services;
+
+/// <summary>
+/// The subset of MessagePack in which grains' data is stored (docs/reference/stored-format.md). It has exactly the
+/// values of JSON, so the two convert into each other without loss, and without the application's classes.
+/// </summary>
+internal static class StoredForm
+{
+    /// <summary>Bounds the recursion of readers. Writers have a lower limit.</summary>
+    public const int MaxDepth = 64;
+
+    /// <summary>Enough for the text of any number, time or Guid.</summary>
+    public const int MaxScalarBytes = 64;
+
+    /// <summary>Begins the label of a key, such as <c>#0:</c> in <c>#0:cents</c>.</summary>
+    public const char LabelMark = '#';
+
+    /// <summary>The extension type of a number that is no 64-bit integer. Its data is the number's text.</summary>
+    private const sbyte NumberType = 1;
+
+    private static readonly SearchValues<byte> InTimesAndBase64 = SearchValues.Create(
+        "+-./:=0123456789ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz"u8
+    );
+
+    /// <summary>True for the exceptions with which MessagePack's reader and this class refuse bytes.</summary>
+    public static bool IsDamage(Exception failure) =>
+        failure is EndOfStreamException or MessagePackSerializationException or OverflowException;
+
+    /// <inheritdoc cref="FromJson(ReadOnlySpan{byte}, IBufferWriter{byte})"/>
+    public static byte[] FromJson(ReadOnlySpan<byte> json)
+    {
+        using var buffer = PackBuffer.Rent();
+        FromJson(json, buffer.Bytes);
+        return buffer.Bytes.WrittenSpan.ToArray();
+    }
+
+    /// <summary>Converts one JSON value.</summary>
+    /// <exception cref="JsonException">The text is not JSON.</exception>
+    /// <exception cref="InvalidOperationException">An escape stands for half a surrogate pair.</exception>
+    public static void FromJson(ReadOnlySpan<byte> json, IBufferWriter<byte> stored)
+    {
+        var reader = new Utf8JsonReader(json);
+        var writer = new MessagePackWriter(stored);
+        List<int>? counts = null;
+        for (var containers = 0; reader.Read(); )
+        {
+            switch (reader.TokenType)
+            {
+                case JsonTokenType.StartObject:
+                    writer.WriteMapHeader((counts ??= CountChildren(json))[containers++]);
+                    break;
+                case JsonTokenType.StartArray:
+                    writer.WriteArrayHeader((counts ??= CountChildren(json))[containers++]);
+                    break;
+                case JsonTokenType.String or JsonTokenType.PropertyName when reader.ValueIsEscaped:
+                    writer.Write(reader.GetString());
+                    break;
+                case JsonTokenType.String or JsonTokenType.PropertyName:
+                    writer.WriteString(reader.ValueSpan);
+                    break;
+                case JsonTokenType.Number:
+                    WriteNumber(ref writer, reader.ValueSpan);
+                    break;
+                case JsonTokenType.True or JsonTokenType.False:
+                    writer.Write(reader.GetBoolean());
+                    break;
+                case JsonTokenType.Null:
+                    writer.WriteNil();
+                    break;
+                default:
+                    break; // MessagePack does not mark the end of a map or an array
+            }
+        }
+
+        writer.Flush();
+    }
+
+    /// <summary>Converts one stored value to JSON.</summary>
+    /// <param name="dropsLabels">True to leave only the names in the keys of a message.</param>
+    /// <exception cref="InvalidDataException">The bytes are not one stored value.</exception>
+    public static byte[] ToJson(ReadOnlyMemory<byte> stored, bool dropsLabels = false) =>
+        TryToJson(stored, dropsLabels) ?? throw new InvalidDataException("A stored value is damaged.");
+
+    /// <summary>Like <see cref="ToJson"/>, but returns null if the bytes are not one stored value.</summary>
+    public static byte[]? TryToJson(ReadOnlyMemory<byte> stored, bool dropsLabels = false)
+    {
+        using var buffer = JsonBuffer.Rent();
+        var reader = new MessagePackReader(stored);
+        try
+        {
+            WriteJson(ref reader, buffer.Writer, dropsLabels);
+            return reader.End ? buffer.Written.ToArray() : null;
+        }
+        catch (Exception failure) when (IsDamage(failure))
+        {
+            return null;
+        }
+    }
+
+    /// <summary>Writes a number, which is given in the syntax of JSON.</summary>
+    public static void WriteNumber(ref MessagePackWriter writer, ReadOnlySpan<byte> text)
+    {
+        if (text[0] != '-' && Utf8Parser.TryParse(text, out ulong positive, out var length) && length == text.Length)
+            writer.Write(positive);
+        else if (text[0] == '-' && Utf8Parser.TryParse(text, out long negative, out length) && length == text.Length && negative < 0)
+            writer.Write(negative);
+        else
+            WriteNumberText(ref writer, text);
+    }
+
+    /// <summary>Writes a number that is known to be no 64-bit integer.</summary>
+    public static void WriteNumberText(ref MessagePackWriter writer, ReadOnlySpan<byte> text)
+    {
+        writer.WriteExtensionFormatHeader(new(NumberType, text.Length));
+        writer.WriteRaw(text);
+    }
+
+    /// <summary>Reads an extension, which must be a number.</summary>
+    public static ReadOnlySpan<byte> ReadNumberText(scoped ref MessagePackReader reader)
+    {
+        var header = reader.ReadExtensionFormatHeader();
+        var text = reader.ReadRaw(header.Length).FirstSpan;
+        return header.TypeCode == NumberType && IsNumber(text) ? text : throw Damaged();
+    }
+
+    /// <summary>Reads a string without checking its UTF-8.</summary>
+    public static ReadOnlySpan<byte> ReadUtf8(scoped ref MessagePackReader reader) =>
+        reader.TryReadStringSpan(out var text) ? text : throw Damaged();
+
+    /// <summary>Skips a value of any depth, without recursion.</summary>
+    public static void Skip(ref MessagePackReader reader)
+    {
+        for (var left = 1L; left > 0; left--)
+        {
+            var type = reader.NextMessagePackType;
+            if (type == MessagePackType.Array)
+                left += reader.ReadArrayHeader();
+            else if (type == MessagePackType.Map)
+                left += 2L * reader.ReadMapHeader();
+            else
+                reader.Skip();
+        }
+    }
+
+    /// <summary>Returns the key of a message without its label.</summary>
+    public static ReadOnlySpan<byte> WithoutLabel(ReadOnlySpan<byte> key) =>
+        key is [(byte)LabelMark, ..] ? key[(key.IndexOf((byte)':') + 1)..] : key;
+
+    /// <summary>True if a text is a number in the syntax of JSON (RFC 8259, section 6).</summary>
+    public static bool IsNumber(ReadOnlySpan<byte> text)
+    {
+        var start = text is [(byte)'-', ..] ? 1 : 0;
+        var end = EndOfDigits(text, start);
+        if (end == start || (text[start] == '0' && end > start + 1))
+            return false;
+        if (text[end..] is [(byte)'.', >= (byte)'0' and <= (byte)'9', ..])
+            end = EndOfDigits(text, end + 1);
+        if (text[end..] is not [(byte)'e' or (byte)'E', var sign, ..])
+            return end == text.Length;
+        start = end + (sign is (byte)'+' or (byte)'-' ? 2 : 1);
+        return start < text.Length && EndOfDigits(text, start) == text.Length;
+    }
+
+    public static MessagePackSerializationException Damaged() => new("The bytes are not in the stored form.");
+
+    private static int EndOfDigits(ReadOnlySpan<byte> text, int at)
+    {
+        while (at < text.Length && char.IsAsciiDigit((char)text[at]))
+            at++;
+        return at;
+    }
+
+    /// <summary>Counts the values in each object and array, in the order in which those begin.</summary>
+    private static List<int> CountChildren(ReadOnlySpan<byte> json)
+    {
+        List<int> counts = [];
+        Span<int> open = stackalloc int[MaxDepth + 1];
+        for (var reader = new Utf8JsonReader(json); reader.Read(); )
+        {
+            if (reader.TokenType is JsonTokenType.PropertyName or JsonTokenType.EndObject or JsonTokenType.EndArray)
+                continue;
+            if (reader.CurrentDepth > 0)
+                counts[open[reader.CurrentDepth - 1]]++;
+            if (reader.TokenType is not (JsonTokenType.StartObject or JsonTokenType.StartArray))
+                continue;
+            open[reader.CurrentDepth] = counts.Count;
+            counts.Add(0);
+        }
+
+        return counts;
+    }
+
+    private static void WriteJson(ref MessagePackReader reader, Utf8JsonWriter json, bool dropsLabels)
+    {
+        switch (reader.NextMessagePackType)
+        {
+            case MessagePackType.Map when json.CurrentDepth < MaxDepth:
+                json.WriteStartObject();
+                for (var left = reader.ReadMapHeader(); left > 0; left--)
+                {
+                    var key = RequireUtf8(ReadUtf8(ref reader));
+                    json.WritePropertyName(dropsLabels ? WithoutLabel(key) : key);
+                    WriteJson(ref reader, json, dropsLabels);
+                }
+
+                json.WriteEndObject();
+                break;
+            case MessagePackType.Array when json.CurrentDepth < MaxDepth:
+                json.WriteStartArray();
+                for (var left = reader.ReadArrayHeader(); left > 0; left--)
+                    WriteJson(ref reader, json, dropsLabels);
+                json.WriteEndArray();
+                break;
+            case MessagePackType.String:
+                WriteJsonString(json, RequireUtf8(ReadUtf8(ref reader)));
+                break;
+            case MessagePackType.Integer when reader.NextCode == MessagePackCode.UInt64:
+                json.WriteNumberValue(reader.ReadUInt64());
+                break;
+            case MessagePackType.Integer:
+                json.WriteNumberValue(reader.ReadInt64());
+                break;
+            case MessagePackType.Extension:
+                json.WriteRawValue(ReadNumberText(ref reader), skipInputValidation: true);
+                break;
+            case MessagePackType.Boolean:
+                json.WriteBooleanValue(reader.ReadBoolean());
+                break;
+            case MessagePackType.Nil:
+                reader.ReadNil();
+                json.WriteNullValue();
+                break;
+            default:
+                throw Damaged();
+        }
+    }
+
+    /// <summary>The default encoder would escape the plus sign of a time's offset, and those of Base64.</summary>
+    private static void WriteJsonString(Utf8JsonWriter json, ReadOnlySpan<byte> text)
+    {
+        if (text.Contains((byte)'+') && !text.ContainsAnyExcept(InTimesAndBase64))
+            json.WriteStringValue(JsonEncodedText.Encode(text, JavaScriptEncoder.UnsafeRelaxedJsonEscaping));
+        else
+            json.WriteStringValue(text);
+    }
+
+    private static ReadOnlySpan<byte> RequireUtf8(ReadOnlySpan<byte> text) => Utf8.IsValid(text) ? text : throw Damaged();
+}

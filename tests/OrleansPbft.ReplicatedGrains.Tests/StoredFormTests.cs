@@ -1,0 +1,149 @@
+using System.Buffers;
+using System.Text;
+using Microsoft.Extensions.DependencyInjection;
+using OrleansPbft.Core;
+using OrleansPbft.Services;
+
+namespace OrleansPbft.ReplicatedGrains.Tests;
+
+/// <summary>The bytes that docs/reference/stored-format.md specifies. Other bytes would be a new format.</summary>
+public sealed class StoredFormTests
+{
+    private static readonly Codecs Codecs = Codecs.For(typeof(StoredFormTests).Assembly);
+    private static readonly ValueReader Reader = new(References: null);
+
+    [Theory]
+    [InlineData("[null,false,true]", "93C0C2C3")]
+    [InlineData("[127,128,-32,-33,65536]", "957FCC80E0D0DFCE00010000")]
+    [InlineData("18446744073709551615", "CFFFFFFFFFFFFFFFFF")]
+    [InlineData("-9223372036854775808", "D38000000000000000")]
+    [InlineData("[-0,9.95,12.50]", "93D5012D30D601392E3935C7050131322E3530")]
+    [InlineData("""{"b":{},"a":"\u00E9"}""", "82A16280A161A2C3A9")]
+    public void Each_value_of_json_has_one_encoding(string json, string hex)
+    {
+        Assert.Equal(hex, Convert.ToHexString(StoredForm.FromJson(Encoding.UTF8.GetBytes(json))));
+        Assert.Equal(json, Encoding.UTF8.GetString(StoredForm.ToJson(Convert.FromHexString(hex))));
+    }
+
+    [Fact]
+    public void A_state_has_ids_and_a_message_has_names_too()
+    {
+        var line = new Line { Count = 300, Price = 9.95m };
+
+        Assert.Equal("82A130CD012CA57072696365D601392E3935", Convert.ToHexString(Encode(line)));
+        Assert.Equal("""{"#0:count":300,"price":9.95}"""u8, StoredForm.ToJson(Encode(line, ValueUse.Message)));
+    }
+
+    [Fact]
+    public void The_members_of_the_library_s_records_are_those_of_the_specification()
+    {
+        Type[] records = [typeof(ScheduledWork), typeof(StoredEvent), typeof(OutboxRequest), typeof(ObserverCall), typeof(Subscription), typeof(ClientInfo)];
+        var page = File.ReadAllText(Path.Combine(OrleansPbft.Tests.Repository.Root, "docs/reference/stored-format.md"));
+        var codecs = records.SelectMany(static type => Codecs.Walk("", Codecs.ForRecords.Of(type))).Select(static part => part.Codec).OfType<IObjectCodec>();
+
+        Assert.All(codecs.Where(static codec => !codec.Type.IsAbstract), codec =>
+            Assert.Contains($"`{string.Join(' ', codec.Members.Members.Select(static member => member.Name))}`", page));
+    }
+
+    [Theory]
+    [InlineData("", "is damaged")]
+    [InlineData("9000", "is damaged")] // a byte follows the value
+    [InlineData("DD7FFFFFFF", "is damaged")] // there are fewer elements than the header says
+    [InlineData("DDFFFFFFFF", "is damaged")]
+    [InlineData("91DF7FFFFFFF", "is damaged")]
+    [InlineData("9181DBFFFFFFFF", "is damaged")]
+    [InlineData("9181A130C9FFFFFFFF01", "is damaged")]
+    [InlineData("91810000", "is damaged")] // the key is no string
+    [InlineData("9181A130D40231", "is damaged")] // the extension is of another type
+    [InlineData("9181A130D40178", "is damaged")] // the number is a letter
+    [InlineData("9181A130CA00000000", "$[].count is not a valid Int32")]
+    [InlineData("9181A1FF00", "$[] is not valid Unicode")]
+    [InlineData("9182A13000A13000", "$[] has the member 'count' twice")]
+    public void Damaged_bytes_are_refused_with_a_reason(string hex, string reason) =>
+        Assert.Contains(reason, Assert.Throws<OperationRejectedException>(() => Decode<List<Line>>(Convert.FromHexString(hex))).Message);
+
+    [Fact]
+    public void What_is_too_deep_is_neither_written_nor_read()
+    {
+        var deepest = Enumerable.Range(1, 26).Aggregate(new Link(null), static (inner, _) => new(inner));
+        byte[] hostile = [.. Enumerable.Repeat<byte[]>([0x81, 0xA4, .. "next"u8], 100).SelectMany(static bytes => bytes), 0xC0];
+
+        Assert.Equal(deepest, Reader.Copy(Codecs.Of<Link>(), deepest, "It"));
+        Assert.Throws<OperationRejectedException>(() => Reader.Copy(Codecs.Of<Link>(), new Link(deepest), "It"));
+        Assert.Throws<OperationRejectedException>(() => Decode<Link>(hostile));
+        Assert.Null(StoredForm.TryToJson(hostile));
+    }
+
+    [Fact]
+    public void A_snapshot_tells_apart_values_that_are_equal_but_are_stored_differently()
+    {
+        AssertDiffer(1.0m, 1.00m);
+        AssertDiffer(0.0, -0.0);
+        AssertDiffer(DateTime.UnixEpoch, new(DateTime.UnixEpoch.Ticks));
+        AssertDiffer(DateTimeOffset.UnixEpoch, DateTimeOffset.UnixEpoch.ToOffset(TimeSpan.FromHours(1)));
+        AssertDiffer(new Uri("http://a/#b"), new("http://a/#c"));
+        AssertDiffer<HashSet<int>>([1, 2], [2, 1]);
+        AssertDiffer<List<int>>([1], [1, 2]);
+        AssertDiffer<byte[]?>([], null);
+        AssertDiffer<KeptValueTests.Purse>(new(), new KeptValueTests.BigPurse());
+
+        static void AssertDiffer<T>(T before, T after) => Assert.False(ValueSnapshot.Take(Codecs.Of<T>(), before, "It").Matches(after, "It"));
+    }
+
+    [Fact]
+    public void A_large_value_of_the_feed_has_the_same_bytes_and_steps_when_its_conversion_is_reused()
+    {
+        var classes = new GrainClasses([typeof(Larder)], new ServiceCollection().BuildServiceProvider());
+        var first = ReadFeed('a');
+
+        Assert.Equal(first, ReadFeed('a'));
+        Assert.NotEqual(first, ReadFeed('b'));
+
+        (Digest Value, int Steps, long Memory) ReadFeed(char letter)
+        {
+            var stored = GrainRecord.Join([("state", Encode(new LarderState { Label = new(letter, 200_000) }))]);
+            var budget = new CallBudget();
+            using var read = new GrainTransaction(classes, new(new()), operation: null, caller: null, budget);
+            return (Digest.Of(new StateView(read, isOrdered: false).ToFeed("Larder/a", stored)), budget.Steps, budget.Bytes);
+        }
+    }
+
+    [Fact]
+    public void A_small_change_of_a_long_list_gives_a_small_delta()
+    {
+        List<Line> lines = [.. Enumerable.Range(0, 1000).Select(static i => new Line { Count = i, Price = 9.95m + i })];
+        var (encoder, delta) = (new ValueDelta(Encode(lines)), new ArrayBufferWriter<byte>());
+
+        lines[127].Count++; // takes another byte
+        lines.Insert(500, new());
+        encoder.Write(delta, Encode(lines), ..);
+
+        Assert.InRange(delta.WrittenCount, 1, 48);
+    }
+
+    [Fact]
+    public void No_member_is_boxed()
+    {
+        List<(long, decimal, Guid?, DayOfWeek, DateTime)> rows = [.. Enumerable.Repeat((1L, 2.5m, (Guid?)null, DayOfWeek.Monday, DateTime.UnixEpoch), 1000)];
+        Encode(rows);
+
+        var before = GC.GetAllocatedBytesForCurrentThread();
+        var bytes = Encode(rows);
+
+        Assert.InRange(GC.GetAllocatedBytesForCurrentThread() - before - bytes.Length, 0, 2000);
+    }
+
+    private static byte[] Encode<T>(T value, ValueUse use = ValueUse.State) => ValueWriter.Encode(Codecs.Of<T>(), value, use, "It");
+
+    private static object? Decode<T>(byte[] bytes) => Reader.ReadStored(Codecs.Of<T>(), bytes, ValueUse.State, "It");
+
+    private sealed record Link(Link? Next);
+
+    private sealed class Line
+    {
+        [Id(0)]
+        public int Count { get; set; }
+
+        public decimal Price { get; set; }
+    }
+}
