@@ -6,25 +6,11 @@ namespace OrleansPbft.Benchmarks;
 /// <param name="Assembly">The path of the program's main assembly.</param>
 internal sealed record BuiltProgram(string Assembly)
 {
-    public Process Start(params string[] arguments)
+    public ProcessStartInfo Command(params string[] arguments)
     {
         if (!File.Exists(Assembly))
             throw new FileNotFoundException($"{Assembly} is not built. Run benchmarks/measure without --no-build.");
-        return Process.Start(
-            new ProcessStartInfo("dotnet", [Assembly, .. arguments])
-            {
-                RedirectStandardInput = true,
-                RedirectStandardOutput = true,
-            }
-        )!;
+        return new("dotnet", [Assembly, .. arguments]) { RedirectStandardInput = true, RedirectStandardOutput = true };
     }
 
-    /// <summary>Runs the program until it exits, and returns its standard output.</summary>
-    public async Task<string> RunAsync(params string[] arguments)
-    {
-        using var process = Start(arguments);
-        var output = await process.StandardOutput.ReadToEndAsync();
-        await process.WaitForExitAsync();
-        return process.ExitCode == 0 ? output : throw new InvalidOperationException($"{Assembly} has failed. {output}");
-    }
 }

@@ -1,4 +1,5 @@
 using System.CommandLine;
+using System.CommandLine.Parsing;
 using System.Numerics;
 using BenchmarkDotNet.Running;
 using OrleansPbft.Client;
@@ -11,6 +12,7 @@ internal static class Commands
     private const string DefaultSilo = "http://127.0.0.1:5080";
 
     private static readonly Option<int> Replicas = Positive("--replicas", "The number of replicas.", 4);
+    private static readonly Option<int> Rounds = Positive("--rounds", "How often each system is measured for a row.", 3);
     private static readonly Option<bool> Baseline = Optional(
         "--baseline",
         "Measure the baseline instead of this checkout.",
@@ -47,11 +49,13 @@ internal static class Commands
         );
         var distantSizes = PositiveList("--replicas", "The sizes of the federations.", [4, 7, 13]);
         var sizes = PositiveList("--replicas", "The sizes of the federations.", [4, 7, 10]);
+        var callers = PositiveList("--callers", "The numbers of concurrent callers.", [1024, 64, 1]);
         var seconds = Positive("--seconds", "How long the primaries are slow.", 60);
         return new("speed", "Throughput, latency and availability of clusters of real processes.")
         {
             Writes(),
             Business(),
+            Cores(),
             Define(
                 "etcd",
                 "A federation of four, compared with the baseline and the etcd on the PATH.",
@@ -64,8 +68,8 @@ internal static class Commands
             Define("distance", "Federations with 40 ms between any two processes.", [distantSizes, Baseline], parsed =>
                 SpeedReport.MeasureDistanceAsync(CheckoutOf(parsed), parsed.GetRequiredValue(distantSizes))
             ),
-            Define("sizing", "A replica's processor time, network and disk for each write.", [sizes], parsed =>
-                SpeedReport.MeasureSizingAsync(parsed.GetRequiredValue(sizes))
+            Define("sizing", "A replica's processor time, network and disk for each write.", [sizes, callers], parsed =>
+                SpeedReport.MeasureSizingAsync(parsed.GetRequiredValue(sizes), parsed.GetRequiredValue(callers))
             ),
             Define("ledger", "What a ledger and its receipts cost.", [], _ => LedgerReport.CompareAsync()),
             Define("ledger-scale", "A ledger of ten million entries, which needs 3 GB of disk.", [], _ =>
@@ -119,30 +123,67 @@ internal static class Commands
 
     private static Command Business()
     {
-        WorkloadKind[] all = [WorkloadKind.Pay, WorkloadKind.Edit, WorkloadKind.Read];
-        var kinds = new Argument<WorkloadKind[]>("calls")
+        var rows = new Argument<BusinessRow[]>("rows")
         {
-            Description = "The kinds of call.",
-            DefaultValueFactory = _ => all,
+            Description = "The rows to measure, such as Pay:64 for 64 callers, or Pay for 1, 64 and 512 callers.",
+            DefaultValueFactory = _ => BusinessRow.All,
+            CustomParser = ParseRows,
         };
-        kinds.AcceptOnlyFromAmong([.. all.Select(static kind => $"{kind}")]);
-        var callers = PositiveList("--callers", "The numbers of concurrent callers.", [512, 64, 1]);
-        var rounds = Positive("--rounds", "How often each version is measured with each number of callers.", 4);
-        var distant = new Option<bool>("--distant") { Description = "Delay each message by 40 ms." };
+        var seconds = Positive("--seconds", "The duration of a system's turn in a round.", 3);
+        var warmUp = Positive("--warm-up", "The seconds of warm-up for each federation and kind of call.", 8);
+        var accounts = Positive("--accounts", "The number of accounts that Pay uses.", 100_000);
+        var noBaseline = new Option<bool>("--no-baseline") { Description = "Leave out the baseline." };
+        var noPostgres = new Option<bool>("--no-postgres") { Description = "Leave out PostgreSQL and the plot." };
+        var distant = new Option<bool>("--distant") { Description = "Delay each message by 40 ms. Implies --no-postgres." };
+        var plot = Optional("--plot", "The file for the plot.", "artifacts/business.svg");
         var command = Define(
             "business",
-            "Calls of grains a second, compared with the baseline.",
-            [callers, rounds, distant],
+            "Business transactions on grains, compared with the baseline and PostgreSQL.",
+            [Rounds, seconds, warmUp, accounts, noBaseline, noPostgres, distant, plot],
             parsed =>
-                SpeedReport.CompareGrainsAsync(
-                    parsed.GetRequiredValue(kinds),
-                    parsed.GetRequiredValue(callers),
-                    parsed.GetValue(rounds),
-                    parsed.GetValue(distant)
-                )
+                BusinessReport.RunAsync(new()
+                {
+                    Rows = parsed.GetRequiredValue(rows),
+                    Rounds = parsed.GetValue(Rounds),
+                    Seconds = parsed.GetValue(seconds),
+                    WarmUpSeconds = parsed.GetValue(warmUp),
+                    Accounts = parsed.GetValue(accounts),
+                    HasBaseline = !parsed.GetValue(noBaseline),
+                    HasPostgres = !parsed.GetValue(noPostgres) && !parsed.GetValue(distant),
+                    Delay = parsed.GetValue(distant) ? SpeedReport.Delay : TimeSpan.Zero,
+                    PlotPath = parsed.GetRequiredValue(plot),
+                })
         );
-        command.Add(kinds);
+        command.Add(rows);
         return command;
+    }
+
+    private static BusinessRow[] ParseRows(ArgumentResult result)
+    {
+        List<BusinessRow> rows = [];
+        foreach (var token in result.Tokens)
+        {
+            if (BusinessRow.Parse(token.Value) is { } parsed)
+                rows.AddRange(parsed);
+            else
+                result.AddError($"Expected Pay, Edit, Read, NewOrder or a row such as Pay:64, but got '{token.Value}'.");
+        }
+
+        return [.. rows];
+    }
+
+    private static Command Cores()
+    {
+        var cores = PositiveList("--cores", "The numbers of cores that the member may use.", [1, 2]);
+        var keys = Positive("--keys", "The number of keys.", 500_000);
+        var seconds = Positive("--seconds", "The duration of a version's turn in a round.", 4);
+        return Define(
+            "cores",
+            "One member's rate, and the time of its node's thread and its process, compared with the baseline.",
+            [cores, keys, Rounds, seconds],
+            parsed =>
+                CoresReport.CompareAsync([.. parsed.GetRequiredValue(cores).Distinct()], parsed.GetValue(keys), parsed.GetValue(Rounds), parsed.GetValue(seconds))
+        );
     }
 
     private static Command Storage()

@@ -5,11 +5,12 @@ using System.Text.Json;
 namespace OrleansPbft.Benchmarks;
 
 /// <summary>Controls a load process, whose client stays connected between measurements.</summary>
-/// <param name="target">A client's folder, the address of a silo, or the comma-separated endpoints of etcd.</param>
+/// <param name="process">A running OrleansPbft.Load or OrleansPbft.Business.</param>
 /// <param name="servers">The processes of the system under load, whose use of resources is measured.</param>
-internal sealed class LoadProcess(BuiltProgram program, string target, IEnumerable<Process> servers) : IDisposable
+internal sealed class LoadProcess(Process process, IEnumerable<Process> servers)
 {
-    private readonly Process _process = program.Start(target);
+    /// <summary>How the name of the thread that runs a federation member's protocol begins.</summary>
+    public const string NodeThreadName = "pbft node";
 
     /// <inheritdoc cref="Workload.HasOrderedKeys"/>
     public bool HasOrderedKeys { get; init; }
@@ -18,27 +19,38 @@ internal sealed class LoadProcess(BuiltProgram program, string target, IEnumerab
     public async Task<Measurement> RunAsync(Workload workload)
     {
         var request = workload with { HasOrderedKeys = HasOrderedKeys };
-        await _process.StandardInput.WriteLineAsync(JsonSerializer.Serialize(request));
-        var line = await _process.StandardOutput.ReadLineAsync()
+        await process.StandardInput.WriteLineAsync(JsonSerializer.Serialize(request));
+        var line = await process.StandardOutput.ReadLineAsync()
             ?? throw new InvalidOperationException("The load process has failed. Its error is printed above.");
         return JsonSerializer.Deserialize<Measurement>(line)!;
     }
 
     /// <summary>Runs a workload, and also measures what each call costs the servers.</summary>
-    public async Task<Measurement> MeasureAsync(Workload workload)
+    /// <param name="untilSettled">
+    /// Whether to wait with <see cref="SettleAsync"/> afterwards, so that the cost includes the background work which
+    /// the calls have left.
+    /// </param>
+    public async Task<Measurement> MeasureAsync(Workload workload, bool untilSettled = false)
     {
-        var running = RunAsync(workload);
+        // Reading the counters takes time, so a run without a warm-up begins only afterwards.
+        var warmingUp = workload.WarmUp > TimeSpan.Zero ? RunAsync(workload) : null;
         await Task.Delay(workload.WarmUp);
         var time = ReadProcessorTime();
-        var switches = ReadSwitches();
+        var nodeTimes = ReadThreads(NodeNanosecondsOf);
+        var switches = ReadThreads(SwitchesOf);
+        var sent = ReadLoopbackBytes();
         var written = ReadWrittenBytes();
         var clock = Stopwatch.StartNew();
-        var measured = await running;
+        var measured = await (warmingUp ?? RunAsync(workload));
         var calls = measured.Rate * clock.Elapsed.TotalSeconds;
+        if (untilSettled)
+            await SettleAsync();
         return measured with
         {
             ProcessorTime = (ReadProcessorTime() - time) / calls,
-            Switches = ReadSwitches().Sum(thread => thread.Value - switches.GetValueOrDefault(thread.Key)) / calls,
+            NodeThreadTime = GrowthSince(nodeTimes, NodeNanosecondsOf).Max() / 1e9 / calls,
+            Switches = GrowthSince(switches, SwitchesOf).Sum() / calls,
+            SentBytes = (ReadLoopbackBytes() - sent) / calls / servers.Count(),
             WrittenBytes = (ReadWrittenBytes() - written) / calls,
         };
     }
@@ -53,11 +65,6 @@ internal sealed class LoadProcess(BuiltProgram program, string target, IEnumerab
             before = ReadProcessorTime();
     }
 
-    public void Dispose()
-    {
-        _process.Kill();
-        _process.Dispose();
-    }
 
     private double ReadProcessorTime() => servers.Average(static server => server.TotalProcessorTime.TotalSeconds);
 
@@ -75,16 +82,35 @@ internal sealed class LoadProcess(BuiltProgram program, string target, IEnumerab
     /// Reads each thread's voluntary and involuntary context switches. Linux drops a thread's counts when the thread
     /// ends, so two totals for a whole process could not be subtracted.
     /// </summary>
-    private Dictionary<string, long> ReadSwitches()
+    private static long ReadLoopbackBytes() => long.Parse(File.ReadAllText("/sys/class/net/lo/statistics/tx_bytes"));
+
+    /// <summary>Reads a thread's voluntary and involuntary context switches.</summary>
+    private static long SwitchesOf(string thread) =>
+        File.ReadLines($"{thread}/status")
+            .Where(static line => line.Contains("ctxt_switches:", StringComparison.Ordinal))
+            .Sum(static line => long.Parse(line.Split(':')[1], CultureInfo.InvariantCulture));
+
+    /// <summary>Reads the processor time of a thread with the <see cref="NodeThreadName"/>; 0 for other threads.</summary>
+    private static long NodeNanosecondsOf(string thread) =>
+        File.ReadAllText($"{thread}/comm").StartsWith(NodeThreadName, StringComparison.Ordinal)
+            ? long.Parse(File.ReadAllText($"{thread}/schedstat").Split(' ')[0])
+            : 0;
+
+    private IEnumerable<long> GrowthSince(Dictionary<string, long> before, Func<string, long> readCounter) =>
+        ReadThreads(readCounter).Select(thread => thread.Value - before.GetValueOrDefault(thread.Key));
+
+    /// <summary>
+    /// Reads a counter from each server thread's folder in /proc. Linux drops a thread's counters when the thread ends,
+    /// so two totals for a whole process could not be subtracted.
+    /// </summary>
+    private Dictionary<string, long> ReadThreads(Func<string, long> readCounter)
     {
-        Dictionary<string, long> switches = [];
+        Dictionary<string, long> counters = [];
         foreach (var thread in servers.SelectMany(static server => Directory.GetDirectories($"/proc/{server.Id}/task")))
         {
             try
             {
-                switches[thread] = File.ReadLines($"{thread}/status")
-                    .Where(static line => line.Contains("ctxt_switches:", StringComparison.Ordinal))
-                    .Sum(static line => long.Parse(line.Split(':')[1], CultureInfo.InvariantCulture));
+                counters[thread] = readCounter(thread);
             }
             catch (IOException)
             {
@@ -92,6 +118,6 @@ internal sealed class LoadProcess(BuiltProgram program, string target, IEnumerab
             }
         }
 
-        return switches;
+        return counters;
     }
 }

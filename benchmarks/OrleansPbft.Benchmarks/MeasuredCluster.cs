@@ -26,9 +26,7 @@ internal enum ClusterKind
 /// </param>
 internal sealed class MeasuredCluster(Checkout checkout, int replicas, int port) : IDisposable
 {
-    private readonly DirectoryInfo _folder = Directory.CreateDirectory(
-        Path.Combine("artifacts", $"federation-{Guid.NewGuid():N}")
-    );
+    private readonly Workspace _workspace = new("federation");
     private readonly Process?[] _silos = new Process?[replicas];
     private readonly HttpClient _http = new(new SocketsHttpHandler { UseProxy = false });
 
@@ -53,8 +51,7 @@ internal sealed class MeasuredCluster(Checkout checkout, int replicas, int port)
 
     public LoadProcess Load =>
         _load ??= new(
-            HasGrains ? checkout.Business : checkout.Load,
-            Kind == ClusterKind.Federation ? ClientFolder : $"{EndpointOf(0)}",
+            _workspace.Start((HasGrains ? checkout.Business : checkout.Load).Command(Target)),
             _silos.OfType<Process>()
         )
         {
@@ -62,8 +59,11 @@ internal sealed class MeasuredCluster(Checkout checkout, int replicas, int port)
         };
 
     /// <summary>The most memory that any silo has had resident since it started, in MiB.</summary>
-    public double PeakMemory =>
-        _silos.Max(static silo =>
+    public double PeakMemory => PeakMemories.Max();
+
+    /// <summary>The most memory that each silo has had resident since it started, in MiB.</summary>
+    public double[] PeakMemories =>
+        Array.ConvertAll(_silos, static silo =>
         {
             silo!.Refresh();
             return silo.PeakWorkingSet64 / 1048576.0;
@@ -79,7 +79,9 @@ internal sealed class MeasuredCluster(Checkout checkout, int replicas, int port)
     public TimeSpan ProcessorTime =>
         TimeSpan.FromSeconds(_silos.Average(static silo => silo!.TotalProcessorTime.TotalSeconds));
 
-    private string Cluster => Path.Combine(_folder.FullName, "cluster");
+    private string Cluster => Path.Combine(_workspace.Folder, "cluster");
+
+    private string Target => Kind == ClusterKind.Federation ? ClientFolder : $"{EndpointOf(0)}";
 
     /// <summary>Creates the cluster's keys, starts its silos, and waits until each silo answers.</summary>
     /// <param name="keyOptions">Further arguments for <c>pbft keys init</c>.</param>
@@ -98,7 +100,7 @@ internal sealed class MeasuredCluster(Checkout checkout, int replicas, int port)
             _relays[replica].Listen(port + replica);
         }
 
-        await checkout.Console.RunAsync([
+        await RunConsoleAsync([
             "keys",
             "init",
             "--replicas",
@@ -125,12 +127,15 @@ internal sealed class MeasuredCluster(Checkout checkout, int replicas, int port)
     }
 
     /// <summary>Sends a silo a signal, by a name such as TERM.</summary>
-    public async Task SignalAsync(int replica, string signal)
+    public Task SignalAsync(int replica, string signal) =>
+        _workspace.RunAsync(new("kill", ["-s", signal, $"{_silos[replica]!.Id}"]));
+
+    /// <summary>Confines all threads of the running silos to the cores with these numbers.</summary>
+    public async Task PinAsync(int[] cores)
     {
-        using var kill = Process.Start("kill", ["-s", signal, $"{_silos[replica]!.Id}"]);
-        await kill.WaitForExitAsync();
-        if (kill.ExitCode != 0)
-            throw new InvalidOperationException($"The silo of replica {replica} did not get SIG{signal}.");
+        var list = string.Join(',', cores);
+        foreach (var silo in _silos)
+            await _workspace.RunAsync(new("taskset", ["--all-tasks", "--cpu-list", "--pid", list, $"{silo!.Id}"]));
     }
 
     /// <summary>Kills a silo if it still runs, starts it again, and waits until it has caught up.</summary>
@@ -144,7 +149,7 @@ internal sealed class MeasuredCluster(Checkout checkout, int replicas, int port)
     /// <summary>Runs <c>pbft bench</c>, and returns the operations a second.</summary>
     public async Task<double> BenchAsync(params string[] options)
     {
-        var report = await checkout.Console.RunAsync(["--config", ClientFolder, "bench", "--json", .. options]);
+        var report = await RunConsoleAsync(["--config", ClientFolder, "bench", "--json", .. options]);
         return JsonElement.Parse(report).GetProperty("operationsPerSecond").GetDouble();
     }
 
@@ -184,15 +189,14 @@ internal sealed class MeasuredCluster(Checkout checkout, int replicas, int port)
 
     public void Dispose()
     {
-        _load?.Dispose();
-        for (var replica = 0; replica < replicas; replica++)
-            Kill(replica);
+        _workspace.Dispose();
         _relays.ForEach(static relay => relay.DisposeAsync().AsTask().Wait());
         _http.Dispose();
-        _folder.Delete(recursive: true);
     }
 
     private string MemberOf(int replica) => Path.Combine(Cluster, $"replica-{replica}");
+
+    private Task<string> RunConsoleAsync(string[] arguments) => _workspace.RunAsync(checkout.Console.Command(arguments));
 
     private string[] ArgumentsOf(int replica)
     {
@@ -217,11 +221,12 @@ internal sealed class MeasuredCluster(Checkout checkout, int replicas, int port)
             $"--Pbft:Links:Listen=127.0.0.1:{port + 200 + replica}",
             $"--Pbft:Monitoring:Urls=http://127.0.0.1:{port + 300 + replica}",
         ];
-        var silo = _silos[replica] = (HasGrains ? checkout.Business : checkout.Silo).Start([
+        var command = (HasGrains ? checkout.Business : checkout.Silo).Command([
             .. ArgumentsOf(replica),
             .. Settings,
             .. _relays.Count > 0 ? behindRelay : [],
         ]);
+        var silo = _silos[replica] = _workspace.Start(command);
         silo.OutputDataReceived += (_, line) =>
             File.AppendAllLines(Path.Combine(MemberOf(replica), "silo.log"), [line.Data ?? ""]);
         silo.BeginOutputReadLine();
@@ -253,7 +258,7 @@ internal sealed class MeasuredCluster(Checkout checkout, int replicas, int port)
 
     private void Kill(int replica)
     {
-        using var silo = _silos[replica];
+        var silo = _silos[replica];
         _silos[replica] = null;
         silo?.Kill();
         silo?.WaitForExit();

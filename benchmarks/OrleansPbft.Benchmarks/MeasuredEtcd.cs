@@ -10,19 +10,19 @@ internal sealed class MeasuredEtcd : IDisposable
     private const int ClientPort = 7640;
     private const int PeerPort = 7650;
 
-    private readonly DirectoryInfo _folder = Directory.CreateDirectory(
-        Path.Combine("artifacts", $"etcd-{Guid.NewGuid():N}")
-    );
+    private readonly Workspace _workspace = new("etcd");
     private readonly List<Process> _members = [];
     private LoadProcess? _load;
 
-    public LoadProcess Load =>
-        _load ??= new(Checkout.Current.Load, string.Join(',', All(static i => Url(ClientPort, i))), _members);
+    public LoadProcess Load => _load ??= new(_workspace.Start(Checkout.Current.Load.Command(Endpoints)), _members);
+
+    private static string Endpoints => string.Join(',', All(static member => Url(ClientPort, member)));
 
     /// <summary>Returns the name and version, such as "etcd 3.4.16".</summary>
     public static async Task<string> ReadVersionAsync()
     {
-        using var process = Start(["--version"]);
+        using var etcd = new MeasuredEtcd();
+        var process = etcd.Start(["--version"]);
         return (await process.StandardOutput.ReadLineAsync())!.Replace(" Version:", "", StringComparison.Ordinal);
     }
 
@@ -33,14 +33,14 @@ internal sealed class MeasuredEtcd : IDisposable
             _members.Add(
                 Start([
                     $"--name=m{i}",
-                    $"--data-dir={_folder}/{i}",
+                    $"--data-dir={_workspace.Folder}/{i}",
                     $"--listen-client-urls={Url(ClientPort, i)}",
                     $"--advertise-client-urls={Url(ClientPort, i)}",
                     $"--listen-peer-urls={Url(PeerPort, i)}",
                     $"--initial-advertise-peer-urls={Url(PeerPort, i)}",
                     $"--initial-cluster={string.Join(',', All(static member => $"m{member}={Url(PeerPort, member)}"))}",
                     "--logger=zap",
-                    $"--log-outputs={_folder}/{i}.log",
+                    $"--log-outputs={_workspace.Folder}/{i}.log",
                 ])
             );
         }
@@ -59,28 +59,17 @@ internal sealed class MeasuredEtcd : IDisposable
         }
     }
 
-    public void Dispose()
-    {
-        _load?.Dispose();
-        foreach (var member in _members)
-        {
-            member.Kill();
-            member.WaitForExit();
-            member.Dispose();
-        }
-
-        _folder.Delete(recursive: true);
-    }
+    public void Dispose() => _workspace.Dispose();
 
     private static string Url(int port, int member) => $"http://127.0.0.1:{port + member}";
 
     private static IEnumerable<string> All(Func<int, string> ofMember) => Enumerable.Range(0, Members).Select(ofMember);
 
-    private static Process Start(string[] arguments)
+    private Process Start(string[] arguments)
     {
         try
         {
-            return Process.Start(new ProcessStartInfo("etcd", arguments) { RedirectStandardOutput = true })!;
+            return _workspace.Start(new("etcd", arguments) { RedirectStandardOutput = true });
         }
         catch (Win32Exception failure)
         {

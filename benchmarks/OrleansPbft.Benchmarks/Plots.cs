@@ -37,6 +37,33 @@ internal static class Plots
         plot.SaveSvg(path, 760, 400);
     }
 
+    /// <summary>Draws a bar for each row: the rate of grain calls, as a multiple of a database's rate.</summary>
+    public static void DrawRatios(string path, IReadOnlyList<(string Title, double Ours, double Theirs)> rows, string database)
+    {
+        using var plot = new Plot();
+        plot.Title($"Grains on four replicas, against {database} with two standbys");
+        plot.XLabel($"calls a second, times {database}");
+        var titles = new NumericManual();
+        foreach (var (index, (title, ours, theirs)) in rows.Index())
+        {
+            var ratio = ours / theirs;
+            titles.AddMajor(-index, title);
+            var bar = plot.Add.Rectangle(0, ratio, -index - 0.35, -index + 0.35);
+            bar.FillColor = bar.LineColor = ratio >= 1 ? Blue : Orange;
+            var label = plot.Add.Text($"{ratio:N2} ({ours:N0} against {theirs:N0})", Math.Max(1, ratio), -index);
+            label.LabelAlignment = Alignment.MiddleLeft;
+            label.LabelFontColor = Colors.Black;
+            label.OffsetX = 6;
+        }
+
+        plot.Add.VerticalLine(1, width: 1, color: Colors.Black);
+        plot.Axes.Left.TickGenerator = titles;
+        plot.HideGrid();
+        var longest = Math.Max(1, rows.Max(static row => row.Ours / row.Theirs));
+        plot.Axes.SetLimits(0, 1.5 * longest, 0.4 - rows.Count, 0.6); // leaves room for the labels
+        plot.SaveSvg(path, 800, 100 + (28 * rows.Count));
+    }
+
     /// <summary>Draws one panel for each figure, against the number of entries in the state.</summary>
     public static void DrawGrowth(string path, long[] sizes, (string Title, double[] Values)[] figures)
     {

@@ -12,7 +12,9 @@ internal static class SpeedReport
     private const int Seconds = 2;
     private const int WarmUpSeconds = 10;
 
-    private static readonly TimeSpan Delay = TimeSpan.FromMilliseconds(40);
+    /// <summary>The one-way delay between distant processes.</summary>
+    public static readonly TimeSpan Delay = TimeSpan.FromMilliseconds(40);
+
     private static readonly int[] Writers = [1, 8, 64, 256, 1024];
 
     /// <summary>Runs a durable federation of four, the baseline's and etcd in turns, and prints their ratios.</summary>
@@ -69,44 +71,6 @@ internal static class SpeedReport
         }
     }
 
-    /// <summary>Compares the grain calls of this checkout and the baseline, in durable federations of four.</summary>
-    /// <param name="isDistant">Whether each message takes 40 ms.</param>
-    public static async Task CompareGrainsAsync(WorkloadKind[] kinds, int[] callerCounts, int rounds, bool isDistant)
-    {
-        const int Accounts = 100_000;
-        const int Orders = 1000;
-        var delay = isDistant ? Delay : TimeSpan.Zero;
-        using MeasuredCluster current = new(Checkout.Current, 4, 7600) { HasGrains = true, Delay = delay },
-            baseline = new(Checkout.Baseline, 4, 7620) { HasGrains = true, Delay = delay };
-        foreach (var cluster in (MeasuredCluster[])[current, baseline])
-        {
-            await Console.Error.WriteLineAsync("Starting, filling and warming up a federation...");
-            await cluster.StartAsync();
-            await cluster.Load.RunAsync(new(WorkloadKind.OpenOrders, Callers: 64, Orders));
-            await cluster.Load.RunAsync(new(WorkloadKind.OpenAccounts, Math.Max(512, callerCounts.Max()), Accounts));
-            foreach (var kind in kinds)
-                await cluster.Load.RunAsync(CallsOf(kind, callers: 4, WarmUpSeconds / 2));
-        }
-
-        Console.WriteLine("Two figures in a cell are those of this checkout and the baseline.\n");
-        PrintHead("");
-        foreach (var kind in kinds)
-        {
-            foreach (var callers in callerCounts)
-                await CompareAsync(
-                    [current.Load, baseline.Load],
-                    $"{kind}",
-                    CallsOf(kind, callers, isDistant ? 3 * Seconds : Seconds),
-                    rounds
-                );
-        }
-
-        static Workload CallsOf(WorkloadKind kind, int callers, int seconds) =>
-            new(kind, callers, kind == WorkloadKind.Pay ? Accounts : Orders)
-            {
-                Duration = TimeSpan.FromSeconds(seconds),
-            };
-    }
 
     /// <summary>
     /// Compares this checkout with the baseline under 256 clients that each have their own signing key.
@@ -168,7 +132,7 @@ internal static class SpeedReport
     }
 
     /// <summary>Prints what one write costs one replica, against n and the number of callers (docs/guides/sizing.md).</summary>
-    public static async Task MeasureSizingAsync(int[] sizes)
+    public static async Task MeasureSizingAsync(int[] sizes, int[] callerCounts)
     {
         Console.WriteLine(
             "| n | callers | writes a second | processor time, µs | bytes sent | bytes to disk |\n|---|---|---|---|---|---|"
@@ -179,23 +143,17 @@ internal static class SpeedReport
             await federation.StartAsync();
             await federation.Load.RunAsync(Workload.Fill(1024, 0, Keys));
             await federation.Load.RunAsync(Workload.Put(1024, Keys, 3 * replicas)); // more silos warm up more slowly
-            foreach (var callers in (int[])[1024, 64, 1])
+            foreach (var callers in callerCounts)
             {
-                const int Before = 2,
-                    Measured = 8;
-                var sent = ReadLoopbackBytes();
-                var writes = await federation.Load.MeasureAsync(Workload.Put(callers, Keys, Measured, Before));
-                var bytes = (ReadLoopbackBytes() - sent) / (writes.Rate * (Before + Measured) * replicas);
+                var writes = await federation.Load.MeasureAsync(Workload.Put(callers, Keys, 8, warmUpSeconds: 2));
                 Console.WriteLine(
                     Invariant(
-                        $"| {replicas} | {callers:N0} | {writes.Rate:N0} | {1e6 * writes.ProcessorTime:N0} | {bytes:N0} | {writes.WrittenBytes:N0} |"
+                        $"| {replicas} | {callers:N0} | {writes.Rate:N0} | {1e6 * writes.ProcessorTime:N0} | {writes.SentBytes:N0} | {writes.WrittenBytes:N0} |"
                     )
                 );
             }
         }
 
-        static double ReadLoopbackBytes() =>
-            long.Parse(File.ReadAllText("/sys/class/net/lo/statistics/tx_bytes"), provider: null);
     }
 
     private static async Task CompareWarmAsync(LoadProcess[] systems, int[] writers)
@@ -216,16 +174,8 @@ internal static class SpeedReport
 
     private static async Task CompareAsync(LoadProcess[] systems, string name, Workload workload, int roundCount)
     {
-        List<Measurement[]> rounds = [];
-        while (rounds.Count < roundCount)
-        {
-            // The order alternates, so that a machine that speeds up or slows down favours no system.
-            var round = new Measurement[systems.Length];
-            foreach (var (index, system) in rounds.Count % 2 == 0 ? systems.Index() : systems.Index().Reverse())
-                round[index] = await system.MeasureAsync(workload);
-            rounds.Add(round);
-        }
-
+        var bySystem = await Turns.TakeAsync(systems, roundCount, system => system.MeasureAsync(workload));
+        var rounds = Enumerable.Range(0, roundCount).Select(round => Array.ConvertAll(systems, system => bySystem[system][round])).ToList();
         var callers = workload.Callers;
         Print(Invariant($"{name}, {callers:N0} {(callers == 1 ? "caller" : "callers")}"), rounds);
     }

@@ -10,6 +10,9 @@ public interface IOrder : IReplicatedGrain, IGrainWithIntegerKey
 
     [ReadOnly]
     Task<int> Read(int line);
+
+    [ReadOnly]
+    Task<int> TotalQuantity();
 }
 
 public sealed class Line
@@ -42,4 +45,6 @@ public sealed class Order : ReplicatedGrain, IOrder
     public async Task<int> Edit(int line) => ++_lines[line].Quantity;
 
     public async Task<int> Read(int line) => _lines[line].Quantity;
+
+    public async Task<int> TotalQuantity() => _lines.Sum(line => line.Quantity);
 }

@@ -7,11 +7,17 @@ namespace OrleansPbft.Business;
 public interface IAccount : IReplicatedGrain, IGrainWithIntegerKey
 {
     Task<long> Pay(int teller, int amount);
+
+    [ReadOnly]
+    Task<long> Balance();
 }
 
 public interface ITeller : IReplicatedGrain, IGrainWithIntegerKey
 {
     Task Add(int amount);
+
+    [ReadOnly]
+    Task<long> Balance();
 }
 
 public interface IBranch : IReplicatedGrain, IGrainWithIntegerKey
@@ -20,6 +26,19 @@ public interface IBranch : IReplicatedGrain, IGrainWithIntegerKey
 
     [ReadOnly]
     Task<int> Postings();
+
+    [ReadOnly]
+    Task<long> Balance();
+}
+
+/// <summary>Adds up the balances of consecutive keys, which is quicker than a client's call for each key.</summary>
+public interface IAuditor : IReplicatedGrain, IGrainWithIntegerKey
+{
+    [ReadOnly]
+    Task<long> SumAccounts(int first, int count);
+
+    [ReadOnly]
+    Task<long> SumTellers(int first, int count);
 }
 
 public sealed record Posting(long Account, int Teller, int Amount, DateTime At);
@@ -36,6 +55,8 @@ public sealed class Account : ReplicatedGrain, IAccount
             .Book(new(this.GetPrimaryKeyLong(), teller, amount, DateTime.UtcNow));
         return _balance += amount;
     }
+
+    public async Task<long> Balance() => _balance;
 }
 
 public sealed class Teller : ReplicatedGrain, ITeller
@@ -43,6 +64,8 @@ public sealed class Teller : ReplicatedGrain, ITeller
     private long _balance;
 
     public async Task Add(int amount) => _balance += amount;
+
+    public async Task<long> Balance() => _balance;
 }
 
 public sealed class Branch([FromKeyedServices("history")] IDurableList<Posting> history) : ReplicatedGrain, IBranch
@@ -56,4 +79,25 @@ public sealed class Branch([FromKeyedServices("history")] IDurableList<Posting> 
     }
 
     public async Task<int> Postings() => history.Count;
+
+    public async Task<long> Balance() => _balance;
+}
+
+public sealed class Auditor : ReplicatedGrain, IAuditor
+{
+    public async Task<long> SumAccounts(int first, int count)
+    {
+        var sum = 0L;
+        for (var key = first; key < first + count; key++)
+            sum += await GrainFactory.GetGrain<IAccount>(key).Balance();
+        return sum;
+    }
+
+    public async Task<long> SumTellers(int first, int count)
+    {
+        var sum = 0L;
+        for (var key = first; key < first + count; key++)
+            sum += await GrainFactory.GetGrain<ITeller>(key).Balance();
+        return sum;
+    }
 }

@@ -13,6 +13,11 @@ internal enum WorkloadKind
     Pay,
     Edit,
     Read,
+    OpenWarehouses,
+    NewOrder,
+
+    /// <summary>Fails unless the grains' balances and quantities add up to all acknowledged calls.</summary>
+    Audit,
 }
 
 /// <summary>One run that a report asks of the load process. Keys are numbered from 0, and values have 100 bytes.</summary>

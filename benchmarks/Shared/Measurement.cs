@@ -10,6 +10,15 @@ internal sealed record Measurement(double Rate, double Median, double P99, doubl
     /// <summary>The processor time of an average server process for each call, in seconds; 0 if not measured.</summary>
     public double ProcessorTime { get; init; }
 
+    /// <summary>
+    /// The processor time for each call of the busiest thread that runs a replica's protocol, in seconds; 0 if not
+    /// measured.
+    /// </summary>
+    public double NodeThreadTime { get; init; }
+
+    /// <summary>The bytes on loopback for each call, divided by the number of servers; 0 if not measured.</summary>
+    public double SentBytes { get; init; }
+
     /// <summary>The context switches of all server processes for each call; 0 if not measured.</summary>
     public double Switches { get; init; }
 
@@ -37,6 +46,8 @@ internal sealed record Measurement(double Rate, double Median, double P99, doubl
         )
         {
             ProcessorTime = MedianOf(rounds.Select(static round => round.ProcessorTime)),
+            NodeThreadTime = MedianOf(rounds.Select(static round => round.NodeThreadTime)),
+            SentBytes = MedianOf(rounds.Select(static round => round.SentBytes)),
             Switches = MedianOf(rounds.Select(static round => round.Switches)),
             // Few rounds contain a compaction, so a median would leave out the bytes that compactions write.
             WrittenBytes = rounds.Average(static round => round.WrittenBytes),

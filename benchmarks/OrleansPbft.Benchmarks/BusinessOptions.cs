@@ -1,0 +1,48 @@
+namespace OrleansPbft.Benchmarks;
+
+/// <summary>What <see cref="BusinessReport"/> measures. <see cref="Commands"/> describes each option.</summary>
+internal sealed record BusinessOptions
+{
+    public required BusinessRow[] Rows { get; init; }
+    public required int Rounds { get; init; }
+    public required int Seconds { get; init; }
+    public required int WarmUpSeconds { get; init; }
+    public required int Accounts { get; init; }
+    public required bool HasBaseline { get; init; }
+    public required bool HasPostgres { get; init; }
+    public required TimeSpan Delay { get; init; }
+    public required string PlotPath { get; init; }
+}
+
+/// <summary>A row of <see cref="BusinessReport"/>: a kind of call, and a number of concurrent callers.</summary>
+internal sealed record BusinessRow(WorkloadKind Kind, int Callers)
+{
+    private static readonly WorkloadKind[] Kinds =
+    [
+        WorkloadKind.Pay,
+        WorkloadKind.Edit,
+        WorkloadKind.Read,
+        WorkloadKind.NewOrder,
+    ];
+
+    public static BusinessRow[] All => [.. Kinds.SelectMany(RowsOf)];
+
+    public string Work => Kind == WorkloadKind.NewOrder ? "new order" : Kind.ToString().ToLowerInvariant();
+
+    public string Title => $"{Work}, {Callers:N0} {(Callers == 1 ? "caller" : "callers")}";
+
+    /// <summary>Parses one row, such as "Pay:64", or the usual rows of a kind, such as "Pay". Null if invalid.</summary>
+    public static BusinessRow[]? Parse(string text)
+    {
+        var parts = text.Split(':', 2);
+        if (!Enum.TryParse<WorkloadKind>(parts[0], ignoreCase: true, out var kind) || !Kinds.Contains(kind))
+            return null;
+        if (parts.Length == 1)
+            return RowsOf(kind);
+        return int.TryParse(parts[1], out var callers) && callers > 0 ? [new(kind, callers)] : null;
+    }
+
+    public override string ToString() => $"{Kind}:{Callers}";
+
+    private static BusinessRow[] RowsOf(WorkloadKind kind) => [new(kind, 1), new(kind, 64), new(kind, 512)];
+}
