@@ -54,6 +54,7 @@ internal sealed class Replica : IReplicaState
         _components =
         [
             _jobs = new(_context),
+            new Prefetcher(_context, state),
             _executor = new(_context, state),
             _checkpointer = new(_context, state.Store),
             _stateTransfer = new(_context, state),
@@ -414,8 +415,8 @@ internal sealed class Replica : IReplicaState
             case ReplicaEvent.ServiceJobEnded { Job: Trial trial, IsValid: true }:
                 _endorser.OnTried(trial);
                 break;
-            case ReplicaEvent.ServiceJobEnded { Job: ReadJob read, IsValid: true }:
-                _reads.OnAnswered(read);
+            case ReplicaEvent.ServiceJobEnded { Job: ReadJob reads, IsValid: var isValid }:
+                _reads.OnJobEnded(reads, isValid);
                 break;
             case ReplicaEvent.TrialStarted:
                 _pacemaker.OnTrialStarted();

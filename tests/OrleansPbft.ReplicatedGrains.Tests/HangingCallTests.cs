@@ -292,7 +292,7 @@ public sealed class HangingCallTests : IDisposable
         if (way == Way.Poll && new Reminders(_service.Values).FirstDue is null)
             ScheduleDoze();
         return way == Way.Read
-            ? new ReadJob(_state.OpenSandbox(), new(new(1), 1, [Sleep("a").Encode()], default))
+            ? new ReadJob(_state.OpenSandbox(), [new(new(1), 1, [Sleep("a").Encode()], default)])
             : TrialOf(way == Way.Poll ? GrainCall.Remind : Sleep("a"));
     }
 

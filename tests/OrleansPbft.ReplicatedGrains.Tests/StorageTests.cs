@@ -52,6 +52,23 @@ public sealed class StorageTests : IDisposable
         Assert.Equal(["101"], Execute(Call("a", "Stock", 101)));
     }
 
+    [Theory]
+    [InlineData("a")]
+    [InlineData("a.b/\"ü")]
+    public void The_key_that_is_prefetched_for_a_call_is_that_of_its_grain(string key)
+    {
+        var service = (IPrefetchedService)_state.Services[0];
+        var call = Call(key, "Stock", 1);
+        var operation = call.Encode();
+        Execute(call);
+
+        var predicted = service.PredictKey(operation);
+
+        Assert.NotNull(_state.Services[0].State.Find(predicted));
+        for (var length = 0; length < operation.Length; length++)
+            Assert.Contains(service.PredictKey(operation.AsSpan(0, length)), (byte[][])[[], predicted]);
+    }
+
     [Fact]
     public void A_refused_call_does_not_use_up_its_id_and_an_earlier_one_keeps_its_answer()
     {

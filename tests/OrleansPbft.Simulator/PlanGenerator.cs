@@ -138,6 +138,7 @@ internal static class PlanGenerator
                 RangeBytes = storage.Pick(512, 2048, 8192, ProtocolOptions.DefaultRangeBytes),
                 MinHistoryBytes = storage.Pick(0, 16 << 10, ProtocolOptions.DefaultMinHistoryBytes),
                 ChunkBytes = storage.Pick(maxValueBytes > 1000 ? 32 << 10 : 2048, Chunks.MaxBytes),
+                MinPrefetchedRows = seed % 4 == 3 ? 1 : options.MinPrefetchedRows,
             }
         )
         {

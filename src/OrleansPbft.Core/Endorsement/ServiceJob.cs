@@ -52,31 +52,3 @@ internal abstract class ServiceJob(ServiceSandbox sandbox)
 
     protected abstract void RunOperations(ICallMonitor? monitor);
 }
-
-/// <summary>Answers a read of an <see cref="IEndorsedService"/>.</summary>
-internal sealed class ReadJob(ServiceSandbox sandbox, Read read) : ServiceJob(sandbox)
-{
-    public Read Read => read;
-
-    /// <summary>The encoded results. They are valid only if there is no <see cref="ServiceJob.Problem"/>.</summary>
-    public byte[]? Results { get; private set; }
-
-    /// <inheritdoc cref="IWatchedService.TakeAwaited"/>
-    public string[]? Awaited { get; private set; }
-
-    protected override void RunOperations(ICallMonitor? monitor)
-    {
-        monitor?.OnRequest(new(read.Client, default, read.Number));
-        var service = Sandbox.Open(read.Operations[0].Span);
-        var context = default(OperationContext) with { Client = read.Client };
-        Sandbox.Runner.Begin(read.Operations.Length);
-        foreach (var operation in read.Operations)
-        {
-            if (!Sandbox.TryRun(service, operation, context, isRead: true, monitor))
-                return;
-        }
-
-        Results = Sandbox.Runner.End(out _);
-        Awaited = (service as IWatchedService)?.TakeAwaited();
-    }
-}

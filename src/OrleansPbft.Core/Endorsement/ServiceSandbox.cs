@@ -42,7 +42,7 @@ internal sealed class ServiceSandbox
     /// <summary>Why the sandbox was closed; null while it can be used.</summary>
     public string? Problem => _problem;
 
-    /// <summary>Discards all that the previous job has written. Call it on the replica's thread.</summary>
+    /// <summary>Discards all that was written in the sandbox.</summary>
     public void Reset() => Array.Clear(_forks);
 
     /// <summary>

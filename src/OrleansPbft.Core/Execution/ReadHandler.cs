@@ -87,37 +87,49 @@ internal sealed class ReadHandler(ReplicaContext context, ReplicatedState state,
                 OnRead(resumed);
         }
 
-        // Reads of grains run the application's code, so each is a job on another thread.
+        // Reads of grains run the application's code, so a job answers them on another thread.
         while (
             !_awaitingJob.IsEmpty
             && Context.Events.Count == 0
             && Replica.MayStartJob
-            && _awaitingJob.Take(Context.Scheduler) is { } next
+            && _awaitingJob.Peek(ReadJob.MaxReads, Context.Scheduler) is [_, ..] next
         )
         {
-            UseRoom(next.Client, -RoomOf(next));
-            if (CanAnswer && Replica.IsAllowed(next.Client))
+            if (next.Find(read => !CanAnswer || !Replica.IsAllowed(read.Client)) is { } dropped)
+                Dequeue(dropped);
+            else
                 jobs.Start(new ReadJob(state.OpenSandbox(), next));
         }
     }
 
     /// <summary>
-    /// Sends the results of a read that has run the application's code. No batch was executed meanwhile.
+    /// Sends the results of the reads that have run the application's code. No batch was executed meanwhile.
     /// </summary>
     /// <remarks>An abandoned read gets no answer. Its client then submits the read as an ordered request.</remarks>
-    public void OnAnswered(ReadJob job)
+    /// <param name="isValid">False if the state that the job has read is wrong, or was replaced.</param>
+    public void OnJobEnded(ReadJob job, bool isValid)
     {
-        if (job.Problem is { } problem)
-            Emit(
-                Effect.Report(
-                    ProtocolEventKind.CallAbandoned,
-                    Replica.View,
-                    default,
-                    state.ReportOf(job.Read.Operations, problem)
-                )
-            );
-        else if (CanAnswer)
-            SendOrKeep(job.Read, job.Read.WaitedFor!.Value, job.Results!, job.Awaited);
+        foreach (var (read, results, awaited) in job.Answers)
+        {
+            Dequeue(read);
+            if (!isValid)
+                continue;
+            if (results is null)
+            {
+                var report = state.ReportOf(read.Operations, job.Problem);
+                Emit(Effect.Report(ProtocolEventKind.CallAbandoned, Replica.View, default, report));
+            }
+            else if (CanAnswer)
+            {
+                SendOrKeep(read, read.WaitedFor!.Value, results, awaited);
+            }
+        }
+    }
+
+    private void Dequeue(Read read)
+    {
+        _awaitingJob.RemoveOldest(read.Client);
+        UseRoom(read.Client, -RoomOf(read));
     }
 
     /// <summary>

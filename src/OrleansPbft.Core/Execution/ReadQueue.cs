@@ -6,7 +6,7 @@ namespace OrleansPbft.Core;
 internal sealed class ReadQueue
 {
     private readonly Dictionary<ClientId, Queue<Read>> _byClient = [];
-    private readonly Queue<ClientId> _turns = [];
+    private readonly List<ClientId> _turns = [];
 
     public bool IsEmpty => _turns.Count == 0;
 
@@ -15,27 +15,33 @@ internal sealed class ReadQueue
         if (!_byClient.TryGetValue(read.Client, out var reads))
         {
             _byClient.Add(read.Client, reads = []);
-            _turns.Enqueue(read.Client);
+            _turns.Add(read.Client);
         }
 
         reads.Enqueue(read);
     }
 
-    /// <summary>Takes the next read; null if all waiting clients are throttled.</summary>
-    public Read? Take(IReplicaScheduler scheduler)
+    /// <summary>Returns the oldest read of each of the next clients that are not throttled. The reads stay queued.</summary>
+    public List<Read> Peek(int maxReads, IReplicaScheduler scheduler)
     {
-        for (var left = _turns.Count; left > 0; left--)
+        List<Read> next = [];
+        for (var i = 0; i < _turns.Count && next.Count < maxReads; i++)
         {
-            var client = _turns.Dequeue();
-            var read = scheduler.IsThrottled(client) ? null : _byClient[client].Dequeue();
-            if (_byClient[client].Count > 0)
-                _turns.Enqueue(client);
-            else
-                _byClient.Remove(client);
-            if (read is not null)
-                return read;
+            if (!scheduler.IsThrottled(_turns[i]))
+                next.Add(_byClient[_turns[i]].Peek());
         }
 
-        return null;
+        return next;
+    }
+
+    /// <summary>Removes a client's oldest read, which ends that client's turn.</summary>
+    public void RemoveOldest(ClientId client)
+    {
+        _byClient[client].Dequeue();
+        _turns.Remove(client);
+        if (_byClient[client].Count > 0)
+            _turns.Add(client);
+        else
+            _byClient.Remove(client);
     }
 }

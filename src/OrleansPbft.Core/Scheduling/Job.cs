@@ -2,7 +2,7 @@ namespace OrleansPbft.Core;
 
 /// <summary>
 /// A background computation that would block the replica's message handling for too long, such as hashing a checkpoint.
-/// It reads only immutable data.
+/// It uses only immutable or thread-safe data.
 /// </summary>
 internal abstract class Job(StateSnapshot state)
 {

@@ -121,9 +121,14 @@ internal sealed class ChangeHistory(IStateStorage storage, long minBytes)
     {
         if (Bytes == 0 || sequence.Value < _oldest)
             return;
-        List<Row> pieces = [];
-        changes.Encode(PieceBytes, bytes => pieces.Add(new(KeyOf(sequence.Value, pieces.Count), 0, bytes)));
-        storage.Write(new WriteBatch(ChangeSpace, [.. pieces]));
+        storage.Write(new WriteBatch(ChangeSpace, EncodePieces));
+
+        Row[] EncodePieces()
+        {
+            List<Row> pieces = [];
+            changes.Encode(PieceBytes, bytes => pieces.Add(new(KeyOf(sequence.Value, pieces.Count), 0, bytes)));
+            return [.. pieces];
+        }
     }
 
     /// <summary>

@@ -178,6 +178,9 @@ internal sealed class ReplicatedState
     /// <summary>The services, in the order of the cluster.</summary>
     public IReadOnlyList<IStateMachine> Services => _services;
 
+    /// <summary>The cache of each service's table, in the order of <see cref="Services"/>.</summary>
+    public ImmutableArray<RowCache> Caches => [.. _buffer.Tables.Skip(1).Select(static table => table.Cache)];
+
     /// <summary>
     /// Computes a digest of the state that is equal at all correct replicas. At a checkpoint, this is the digest that
     /// the replicas sign. Between checkpoints, it covers the later changes only by a checksum, so no rows are read.

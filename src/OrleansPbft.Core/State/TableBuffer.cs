@@ -1,10 +1,11 @@
 using System.Collections.Immutable;
+using System.Runtime.InteropServices;
 
 namespace OrleansPbft.Core;
 
 /// <summary>
 /// One table of the replicated state after the last executed batch: a checkpoint's rows (key-value entries), the
-/// changes since, and a cache of unchanged rows. The replica and a <see cref="ServiceJob"/> may read at the same
+/// changes since, and a cache of the checkpoint's rows. The replica and a <see cref="ServiceJob"/> may read at the same
 /// time, but nobody may read while the table is changed.
 /// </summary>
 /// <remarks>
@@ -13,17 +14,13 @@ namespace OrleansPbft.Core;
 /// </remarks>
 internal sealed class TableBuffer
 {
-    /// <summary>About how much memory a cached row takes beside its bytes.</summary>
-    private const int SlotBytes = 128;
-
     private readonly byte _table;
-    private readonly long _cacheBytes;
     private readonly Action? _onDamage;
-    private readonly HashSet<Slot> _slots = new(SlotComparer.Instance);
-    private ChangedSlots _changed = new(); // in the current checkpoint interval
-    private ChangedSlots _sealed = new(); // in the previous interval, until its checkpoint is computed
+    private readonly KeyTails _tails;
+    private readonly object _reading = new(); // held during each read, so that a lease can be revoked between two reads
+    private ChangedRows _changed = new(); // in the current checkpoint interval
+    private ChangedRows _sealed = new(); // in the previous interval, until its checkpoint is computed
     private StateSnapshot _checkpoint;
-    private long _cachedBytes;
     private EmptyRanges _empty = EmptyRanges.None; // because of removals that are still in memory
 
     /// <param name="cacheBytes">About how much memory unchanged rows may take.</param>
@@ -33,11 +30,14 @@ internal sealed class TableBuffer
     public TableBuffer(StateSnapshot checkpoint, int table, long cacheBytes, Action? onDamage)
     {
         _table = (byte)table;
-        _cacheBytes = cacheBytes;
+        _tails = new(_table);
+        Cache = new(checkpoint, _table, cacheBytes);
         _onDamage = onDamage;
         _checkpoint = checkpoint;
         (_, Count, Size, Header) = checkpoint.Header.Tables[table];
     }
+
+    public RowCache Cache { get; }
 
     public ImmutableArray<byte> Header { get; set; }
 
@@ -62,17 +62,17 @@ internal sealed class TableBuffer
     /// <inheritdoc cref="IRowReader.Get"/>
     public Row? Get(ReadOnlySpan<byte> key, TableLease? lease = null)
     {
-        lock (_slots) // a read changes the cache
+        lock (_reading)
         {
             lease?.RequireValid();
-            return SlotOf(key).Row.Result;
+            return (_changed.Find(key) ?? GetUnchanged(key)).Result;
         }
     }
 
     /// <summary>Ends a lease, and waits for the read that its holder has under way.</summary>
     public void Revoke(TableLease lease)
     {
-        lock (_slots)
+        lock (_reading)
             lease.IsRevoked = true;
     }
 
@@ -102,25 +102,18 @@ internal sealed class TableBuffer
     /// <inheritdoc cref="IRowReader.Get"/>
     public void Apply(Row change, bool isOfChangeSet = false)
     {
-        var slot = SlotOf(change.KeySpan);
-        var before = slot.Row;
+        var earlier = _changed.Find(change.KeySpan);
+        var before = earlier ?? GetUnchanged(change.KeySpan);
         if (!isOfChangeSet && change.IsSameAs(before))
             return;
-        if (slot.Original is not null)
-        {
-            ChangedWeight -= before.Encoded.Length + StateRange.RowWeight;
-        }
-        else
-        {
-            slot.Original = before;
-            _changed.Add(slot);
+        if (earlier is null)
             ChangedWeight += before.Size;
-            _cachedBytes -= slot.IsSealed ? 0 : MemoryOf(before);
-        }
+        else
+            ChangedWeight -= before.Encoded.Length + StateRange.RowWeight;
 
         if (before.IsRemoval && !change.IsRemoval)
             _empty = _empty.SplitAt(change.KeySpan).Evict(out _);
-        slot.Row = change;
+        _changed.Set(before, change);
         (Count, Size) = (Count + change.Count - before.Count, Size + change.Size - before.Size);
         ChangedWeight += change.Encoded.Length + StateRange.RowWeight;
         ChangesChecksum = (ChangesChecksum + Crc32C.Of(change.Encoded) + 1) * 0x9E3779B97F4A7C15;
@@ -130,7 +123,7 @@ internal sealed class TableBuffer
     public RowChange[] CollectChanges() =>
         [
             .. _changed
-                .All.Select(static slot => new RowChange(slot.Original!.Value, slot.Row))
+                .All
                 .Where(static change => !change.Before.IsRemoval || !change.After.IsRemoval),
         ];
 
@@ -139,8 +132,6 @@ internal sealed class TableBuffer
     {
         Invariant.RequireEqual(_sealed.Count, 0, "one interval is sealed at a time");
         (_sealed, _changed) = (_changed, _sealed);
-        foreach (var slot in _sealed.All)
-            (slot.Original, slot.IsSealed) = (null, true);
         (ChangedWeight, ChangesChecksum) = (0, 0);
     }
 
@@ -151,44 +142,40 @@ internal sealed class TableBuffer
     public void MoveTo(StateSnapshot checkpoint)
     {
         _checkpoint = checkpoint;
-        foreach (var slot in _sealed.All)
-        {
-            slot.IsSealed = false;
-            _cachedBytes += slot.Original is null ? MemoryOf(slot.Row) : 0;
-        }
-
+        Cache.MoveTo(checkpoint, _sealed.All);
+        foreach (var change in _sealed.All)
+            _tails.OnStored(change.After.KeySpan);
         _sealed.Clear();
         _empty = _empty.RemoveShort(out _);
-        LimitCache();
     }
 
-    private static int MemoryOf(Row row) => row.Encoded.Length + SlotBytes;
 
-    private Slot SlotOf(ReadOnlySpan<byte> key)
+    /// <summary>Returns a key's row at the start of this interval. A removal stands for an absent row.</summary>
+    private Row GetUnchanged(ReadOnlySpan<byte> key) => _sealed.Find(key) ?? Cache.Find(key) ?? ReadStored(key);
+
+    private Row ReadStored(ReadOnlySpan<byte> key)
     {
-        if (_slots.GetAlternateLookup<ReadOnlySpan<byte>>().TryGetValue(key, out var slot))
-            return slot;
+        if (_tails.IsBeyondEnd(key))
+            return Row.Removal(key);
         try
         {
-            slot = new(_checkpoint.Rows.Get(_table, key) ?? Row.Removal(key));
+            var row = Cache.Load(key, _checkpoint, _checkpoint.Rows);
+            if (row.IsRemoval)
+                _tails.OnMissing(key, _checkpoint.Rows);
+            return row;
         }
         catch (DamagedStateException)
         {
             _onDamage?.Invoke();
             throw;
         }
-
-        LimitCache();
-        _slots.Add(slot);
-        _cachedBytes += MemoryOf(slot.Row);
-        return slot;
     }
 
     private bool MoveNext(IEnumerator<Row> rows, TableLease? lease)
     {
         try
         {
-            lock (_slots)
+            lock (_reading)
             {
                 lease?.RequireValid();
                 return rows.MoveNext();
@@ -201,43 +188,41 @@ internal sealed class TableBuffer
         }
     }
 
-    /// <summary>
-    /// Empties the cache when it is full. That simple policy is enough, because the storage has its own cache, and this
-    /// cache only saves calls to the storage.
-    /// </summary>
-    private void LimitCache()
-    {
-        // Clearing re-adds every changed row. The limit grows with their number, to amortize that cost.
-        if (_cachedBytes <= _cacheBytes + ((_changed.Count + _sealed.Count) * (long)SlotBytes))
-            return;
-        _slots.Clear();
-        _slots.UnionWith(_changed.All);
-        _slots.UnionWith(_sealed.All);
-        _cachedBytes = 0;
-    }
 
-    /// <summary>The slots that one checkpoint interval has changed. Only scans need them sorted, so that is put off.</summary>
-    private sealed class ChangedSlots
+    /// <summary>The rows that one checkpoint interval has changed. Only scans need them sorted, so that is put off.</summary>
+    private sealed class ChangedRows
     {
-        /// <summary>The most slots that one scan may have to sort.</summary>
+        /// <summary>The most keys that one scan may have to sort.</summary>
         private const int MaxUnsorted = 65_536;
 
-        private readonly SortedSet<Slot> _sorted = new(SlotComparer.Instance); // the first _sorted.Count slots of All
+        // Maps each key's row at the start of the interval to its current row.
+        private readonly Dictionary<Row, Row> _rows = new(Row.ByKey);
 
-        public List<Slot> All { get; } = [];
+        // Each key of _rows is in one of these two.
+        private readonly SortedSet<Row> _sorted = new(Row.ByKey);
+        private readonly Queue<Row> _unsorted = [];
 
-        public int Count => All.Count;
+        public IEnumerable<RowChange> All => _rows.Select(static pair => new RowChange(pair.Key, pair.Value));
 
-        public void Add(Slot slot)
+        public int Count => _rows.Count;
+
+        public Row? Find(ReadOnlySpan<byte> key) =>
+            Count > 0 && _rows.GetAlternateLookup<ReadOnlySpan<byte>>().TryGetValue(key, out var row) ? row : null;
+
+        public void Set(Row before, Row after)
         {
-            All.Add(slot);
+            CollectionsMarshal.GetValueRefOrAddDefault(_rows, before, out var wasChanged) = after;
+            if (wasChanged)
+                return;
+            _unsorted.Enqueue(before);
             SortAllBut(MaxUnsorted);
         }
 
         public void Clear()
         {
-            All.Clear();
+            _rows.Clear();
             _sorted.Clear();
+            _unsorted.Clear();
         }
 
         /// <summary>Merges these changes into a scan of older rows.</summary>
@@ -246,56 +231,22 @@ internal sealed class TableBuffer
             if (Count == 0)
                 return older;
             SortAllBut(0);
-            var first = new Slot(Row.Removal(keys.From));
-            var last = keys.To is null ? _sorted.Max! : new(Row.Removal(keys.To));
-            if (SlotComparer.Instance.Compare(first, last) > 0)
+            var first = Row.Removal(keys.From);
+            var last = keys.To is null ? _sorted.Max : Row.Removal(keys.To);
+            if (Row.ByKey.Compare(first, last) > 0)
                 return older;
             var view = _sorted.GetViewBetween(first, last);
             var changes = (isDescending ? view.Reverse() : view)
-                .Select(static slot => slot.Row)
+                .Select(original => _rows[original])
                 .Where(row => keys.IsBelowEnd(row.KeySpan));
             return Row.Merge(changes, older, isDescending);
         }
 
         private void SortAllBut(int unsorted)
         {
-            while (_sorted.Count + unsorted < All.Count)
-                _sorted.Add(All[_sorted.Count]);
+            while (_unsorted.Count > unsorted)
+                _sorted.Add(_unsorted.Dequeue());
         }
-    }
-
-    /// <summary>The current row of one key. A removal stands for an absent row.</summary>
-    private sealed class Slot(Row row)
-    {
-        public Row Row { get; set; } = row;
-
-        /// <summary>
-        /// The key's row when the current interval began; null if the interval has not changed this key.
-        /// </summary>
-        public Row? Original { get; set; }
-
-        /// <summary>True if the sealed interval has changed this key.</summary>
-        public bool IsSealed { get; set; }
-    }
-
-    private sealed class SlotComparer
-        : IComparer<Slot>,
-            IEqualityComparer<Slot>,
-            IAlternateEqualityComparer<ReadOnlySpan<byte>, Slot>
-    {
-        public static SlotComparer Instance { get; } = new();
-
-        public int Compare(Slot? left, Slot? right) => left!.Row.KeySpan.SequenceCompareTo(right!.Row.KeySpan);
-
-        public bool Equals(Slot? left, Slot? right) => Equals(left!.Row.KeySpan, right!);
-
-        public bool Equals(ReadOnlySpan<byte> key, Slot slot) => key.SequenceEqual(slot.Row.KeySpan);
-
-        public int GetHashCode(Slot slot) => GetHashCode(slot.Row.KeySpan);
-
-        public int GetHashCode(ReadOnlySpan<byte> key) => Row.ByKey.GetHashCode(key);
-
-        public Slot Create(ReadOnlySpan<byte> key) => new(Row.Removal(key));
     }
 }
 

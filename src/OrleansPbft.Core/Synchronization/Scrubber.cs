@@ -13,7 +13,8 @@ internal sealed class Scrubber(ReplicaContext context, IStateStorage storage) : 
     /// <summary>The approximate longest duration of one pass over the whole state: a day.</summary>
     private const int RoundSeconds = 86_400;
 
-    private const int MinBytesPerSecond = 64 << 10;
+    /// <summary>The pace is in <see cref="StateRange.Weight"/>, because a small row costs far more than its bytes.</summary>
+    private const int MinWeightPerSecond = 64 << 10;
 
     private Job<bool>? _check;
     private long _damage; // the storage's damage counter when the check began
@@ -50,16 +51,17 @@ internal sealed class Scrubber(ReplicaContext context, IStateStorage storage) : 
                 .TakeWhile(range => range.Table < table || (range.Table == table && !range.Keys.IsBelowEnd(key)))
                 .Count()
             : (int)(Context.Clock.WallTime.Microseconds / 1_000_000 % RoundSeconds * ranges.Length / RoundSeconds);
-        var (bytesPerSecond, bytes) = (Math.Max(MinBytesPerSecond, state.Header.Bytes / RoundSeconds), 0L);
+        var weightPerSecond = Math.Max(MinWeightPerSecond, ranges.Sum(static range => range.Weight) / RoundSeconds);
+        var weight = 0L;
         var first = position;
-        while (position < ranges.Length && bytes < bytesPerSecond)
-            bytes += ranges[position++].Size;
+        while (position < ranges.Length && weight < weightPerSecond)
+            weight += ranges[position++].Weight;
         var due = ranges[first..position];
         _damage = storage.Damage;
         _check = Context.StartJob(state, rows => due.All(range => range.Verify(range.TryRead(rows)) is not null));
 
         var next = ranges[position % ranges.Length];
         _next = (next.Table, next.Keys.From);
-        _stepAt = Now.Plus(TimeSpan.FromSeconds(Math.Max(1, bytes / bytesPerSecond)));
+        _stepAt = Now.Plus(TimeSpan.FromSeconds(Math.Max(1, weight / weightPerSecond)));
     }
 }

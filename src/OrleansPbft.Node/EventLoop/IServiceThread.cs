@@ -8,7 +8,7 @@ internal interface IServiceThread
     /// <summary>
     /// Starts a job, and does not wait for it. The replica starts no other job before this one has ended.
     /// </summary>
-    /// <param name="monitor">Is told when each request of the job begins.</param>
+    /// <param name="monitor">Is told when each request of the job begins, and may declare the job overdue.</param>
     /// <param name="onEnded">Is called once, on any thread, when the job has ended or was abandoned.</param>
     void Start(ServiceJob job, ICallMonitor monitor, Action onEnded);
 }

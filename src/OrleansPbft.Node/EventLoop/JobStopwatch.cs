@@ -3,15 +3,20 @@ using OrleansPbft.Core;
 namespace OrleansPbft.Node;
 
 /// <summary>Measures how long each request of a <see cref="ServiceJob"/> takes. Thread-safe.</summary>
-internal sealed class JobStopwatch(TimeProvider time) : ICallMonitor
+/// <param name="limit">The job is overdue this long after its first request has begun; null for never.</param>
+internal sealed class JobStopwatch(TimeProvider time, TimeSpan? limit = null) : ICallMonitor
 {
     private readonly Lock _gate = new();
     private Dictionary<RequestId, TimeSpan> _times = [];
     private RequestId? _running;
     private long _began;
+    private long? _firstBegan; // only for the job's own thread
+
+    public bool IsOverdue => _firstBegan is { } began && time.GetElapsedTime(began) >= limit;
 
     public void OnRequest(RequestId request)
     {
+        _firstBegan ??= time.GetTimestamp();
         lock (_gate)
             SwitchTo(request);
     }

@@ -106,7 +106,7 @@ internal sealed class LoopScheduler(LoopContext context, Inbox inbox, TimeShares
                     new(AccountKind.PeerRequests, peer),
                     ended.Took + TimeShares.CostOfBytes(answer.BodyBytes)
                 );
-            else if (ended.Job is Job<StateSnapshot?>)
+            else if (ended.Job is Job<StateSnapshot?> or Job<PrefetchResult>)
                 _overhead += ended.Took;
         }
 
@@ -188,7 +188,7 @@ internal sealed class LoopScheduler(LoopContext context, Inbox inbox, TimeShares
 
     public void Start(ServiceJob job)
     {
-        var stopwatch = new JobStopwatch(_time);
+        var stopwatch = new JobStopwatch(_time, job is ReadJob ? ReadJob.TimeSlice : null);
         if (context.ServiceThread is { } host)
         {
             host.Start(job, stopwatch, OnEnded);
@@ -233,7 +233,7 @@ internal sealed class LoopScheduler(LoopContext context, Inbox inbox, TimeShares
         });
 
     /// <summary>
-    /// Charges for a read of grains, or notes the times of a trial, which runs grain calls before they are ordered.
+    /// Charges for reads of grains, or notes the times of a trial, which runs grain calls before they are ordered.
     /// </summary>
     /// <remarks>
     /// A trial is charged only when its requests are executed. Otherwise a faulty primary could get a correct client
@@ -248,9 +248,14 @@ internal sealed class LoopScheduler(LoopContext context, Inbox inbox, TimeShares
             return;
         }
 
-        var payer = Account.Of(job.Read.Client);
-        shares.Charge(payer, ended.Times.Values.SingleOrDefault() + TimeShares.CostOfBytes(job.Results?.Length ?? 0));
-        _causes.Add((payer, Effects: 1)); // the answer
+        foreach (var (read, results, _) in job.Answers)
+        {
+            var payer = Account.Of(read.Client);
+            var took = ended.Times.GetValueOrDefault(ReadJob.IdOf(read));
+            shares.Charge(payer, took + TimeShares.CostOfBytes(results?.Length ?? 0));
+            _causes.Add((payer, Effects: 1)); // the answer
+        }
+
         OnCallerServed();
     }
 

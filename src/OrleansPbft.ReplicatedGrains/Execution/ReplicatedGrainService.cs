@@ -39,6 +39,7 @@ internal sealed class ReplicatedGrainService(GrainClasses classes, ReminderClock
         IHistorySource,
         ICallRecorder,
         IWatchedService,
+        IPrefetchedService,
         IOutboxCounts
 {
     public const string TableName = ExportedEntry.GrainsTable;
@@ -376,6 +377,12 @@ internal sealed class ReplicatedGrainService(GrainClasses classes, ReminderClock
     }
 
     bool IHistorySource.IsNamed(ClientId client) => new ClientDirectory(Values).Contains(client);
+
+    /// <summary>Returns the key of the called grain's record: <c>Account/alice</c> for <c>Account/alice.Deposit</c>.</summary>
+    byte[] IPrefetchedService.PredictKey(ReadOnlySpan<byte> operation) =>
+        GrainCall.NameIn(operation) is { } name && name.LastIndexOf('.') is > 0 and var length
+            ? Encoding.UTF8.GetBytes(name, 0, length)
+            : [];
 
     private static void Write(ReadOnlyMemory<byte> answer, IBufferWriter<byte> result)
     {

@@ -91,7 +91,7 @@ internal sealed class ServiceThread(ReplicaId replica, CallQuarantine quarantine
         private long _tickedAt;
         private bool _hasTimedOut;
 
-        public bool IsOverdue => time.GetElapsedTime(_beganAt) >= Second && !owner.IsDebugged();
+        public bool IsOverdue => monitor.IsOverdue || (time.GetElapsedTime(_beganAt) >= Second && !owner.IsDebugged());
 
         /// <summary>Runs the job. Returns false if the watchdog has left this thread behind.</summary>
         public bool Run()

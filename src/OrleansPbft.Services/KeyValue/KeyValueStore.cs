@@ -12,7 +12,7 @@ namespace OrleansPbft;
 /// key. So an entry that is deleted and written again never gets a version that it had before, and a condition on a
 /// version matches only one value.
 /// </remarks>
-public sealed class KeyValueStore : IStateMachine, ICountedService, IHistorySource
+public sealed class KeyValueStore : IStateMachine, ICountedService, IHistorySource, IPrefetchedService
 {
     /// <summary>The longest key, in bytes of UTF-8.</summary>
     public const int MaxKeyBytes = 1024;
@@ -83,6 +83,14 @@ public sealed class KeyValueStore : IStateMachine, ICountedService, IHistorySour
     public bool Restore(StateTable state) => _store.Restore(state);
 
     void ICountedService.BeginRequest() => _store.BytesVisited = _store.RowsScanned = 0;
+
+    byte[] IPrefetchedService.PredictKey(ReadOnlySpan<byte> operation)
+    {
+        var reader = new OperationReader(operation);
+        return reader.TryReadByte(out var code) && code != KeyValueOperation.RangeCode && reader.TryReadBytes16(out var key)
+            ? key.ToArray()
+            : [];
+    }
 
     // Every client that the cluster serves may read every key.
     string IHistorySource.ResolveForHistory(string name, ClientId? reader) => name;

@@ -24,6 +24,7 @@ Func<string> scenario = args[0] switch
     "client-epoch" => ClientScenarios.ChangeEpoch,
     "client-dispose" => ClientScenarios.Dispose,
     "table-abandon" => TableScenarios.Abandon,
+    "table-prefetch" => TableScenarios.Prefetch,
     var unknown => throw new ArgumentException($"There is no scenario '{unknown}'."),
 };
 Unlocked = args.ElementAtOrDefault(3);

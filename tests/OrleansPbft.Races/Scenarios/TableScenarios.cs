@@ -3,7 +3,7 @@ using OrleansPbft.Core;
 
 namespace OrleansPbft.Races;
 
-/// <summary>A <see cref="TableBuffer"/> between the replica's thread and a <see cref="ServiceJob"/>.</summary>
+/// <summary>A <see cref="TableBuffer"/> between the replica's thread and a job.</summary>
 internal static class TableScenarios
 {
     private const byte OldValue = 1;
@@ -19,7 +19,7 @@ internal static class TableScenarios
         var service = new EndorsedStateMachine(new Reader(seen), () => new Reader(seen));
         var buffer = new StateBuffer(StateSnapshot.Empty(["", service.Name], new MemoryStateStorage()));
         var sandbox = new ServiceSandbox(new() { Cluster = new(4) }, [service], buffer, static (_, _) => { });
-        var job = new ReadJob(sandbox, new(client: default, number: 1, [new byte[1]], envelope: default));
+        var job = new ReadJob(sandbox, [new(client: default, number: 1, [new byte[1]], envelope: default)]);
         var table = buffer.Tables[1];
         table.Apply(RowWith(OldValue));
 
@@ -29,8 +29,34 @@ internal static class TableScenarios
         JoinAll();
 
         Assert(!seen.Contains(NewValue), "An abandoned job has read a later change.");
-        Assert(job.Results is null || seen.Count == 2, "A job has a result, although it could not read its rows.");
+        Assert(job.Answers[0].Results is null || seen.Count == 2, "A job has a result, although it could not read its rows.");
         return $"{seen.Count} rows read";
+    }
+
+    /// <summary>
+    /// A job prefetches a row of a checkpoint, while the replica changes that row, moves to the next checkpoint, and
+    /// evicts the row. The old row must never come back.
+    /// </summary>
+    public static string Prefetch()
+    {
+        var buffer = new StateBuffer(StateSnapshot.Empty([""], new MemoryStateStorage()), cacheBytes: 0);
+        var table = buffer.Tables[0];
+        StoreAndEvict(OldValue);
+        var old = buffer.Checkpoint;
+
+        Start(() => table.Cache.Load("key"u8, old, old.Rows));
+        StoreAndEvict(NewValue);
+        JoinAll();
+
+        Assert(RowWith(NewValue).IsSameAs(table.Get("key"u8)), "A prefetched row has replaced a later row.");
+        return $"{table.Cache.Misses} rows read";
+
+        void StoreAndEvict(byte value)
+        {
+            table.Apply(RowWith(value));
+            buffer.MoveTo(buffer.TakeSnapshot(new(value), default, default, ProtocolOptions.DefaultRangeBytes));
+            table.Get([value]); // the cache has room for only one row
+        }
     }
 
     private static Row RowWith(byte value) => new("key"u8, version: 0, new[] { value });

@@ -61,6 +61,21 @@ public sealed class BufferedStateStorageTests
         Assert.Empty(Versions(storage.Current));
     }
 
+    [Fact]
+    public void Rows_that_are_computed_later_cost_nothing_until_they_are_written_out()
+    {
+        using var storage = new BufferedStateStorage(_disk.CreateEngine());
+        var computations = 0;
+        storage.Write(new WriteBatch(0, () => [new([1], ++computations, [])]));
+        Assert.Null(storage.Current.Get(1, [1]));
+        Assert.Empty(storage.Current.Scan(1, KeyRange.All));
+        Assert.Equal(0, computations);
+
+        storage.WriteOut();
+
+        Assert.Equal([1], Versions(storage.Current));
+    }
+
     private static long[] Versions(IRowReader rows) =>
         [.. rows.Scan(0, KeyRange.All).Select(static row => row.Version)];
 }

@@ -7,6 +7,17 @@ namespace OrleansPbft.Core;
 /// <param name="Rows">In ascending order, each key once.</param>
 internal sealed record WriteBatch(byte Space, Row[] Rows, KeyRange? Cleared = null)
 {
+    private readonly Func<Row[]>? _computeRows;
+
+    /// <summary>
+    /// Makes a batch whose rows are computed at their first use, which is usually on the thread that writes to the disk.
+    /// </summary>
+    /// <param name="computeRows">Must always return equal rows, because two threads may call it at once.</param>
+    public WriteBatch(byte space, Func<Row[]> computeRows)
+        : this(space, Rows: null!) => _computeRows = computeRows;
+
+    public Row[] Rows { get => field ??= _computeRows!(); } = Rows;
+
     /// <summary>
     /// True to make the storage compact now, which frees the disk space of all deleted rows without waiting for further
     /// writes.

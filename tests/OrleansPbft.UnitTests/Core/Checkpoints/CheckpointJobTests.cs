@@ -60,16 +60,4 @@ public sealed class CheckpointJobTests
         _replica.Step(Input.Tick);
     }
 
-    private sealed class HeldJobs : IReplicaScheduler
-    {
-        public Queue<Job> Waiting { get; } = [];
-
-        public void Start(Job job) => Waiting.Enqueue(job);
-
-        public bool TryBeginBatch() => true;
-
-        public bool TryRequeue(Read read) => false;
-
-        public Workload SwitchTo(Workload workload) => default;
-    }
 }

@@ -211,6 +211,18 @@ public sealed class DamagedStateTests
     }
 
     [Fact]
+    public void The_scrubber_hashes_only_a_few_hundred_small_rows_a_second()
+    {
+        const int Seconds = 5;
+        var cluster = new StoreCluster(rangeBytes: 16 << 10).Fill(keys: 1600, valueBytes: 1);
+        cluster.Disks[3].Reads = 0;
+
+        cluster.Replicas.Pass(TimeSpan.FromSeconds(Seconds), step: TimeSpan.FromMilliseconds(250));
+
+        Assert.InRange(cluster.Disks[3].Reads / Seconds, 100, 600);
+    }
+
+    [Fact]
     public void A_wrong_row_that_is_overwritten_is_repaired_as_a_divergence()
     {
         var cluster = new StoreCluster().Fill(Keys);

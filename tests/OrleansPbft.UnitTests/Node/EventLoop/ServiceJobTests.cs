@@ -96,6 +96,47 @@ public sealed class ServiceJobTests : IDisposable
         Assert.Equal(1201, _time.GetElapsedTime(began).TotalMilliseconds);
     }
 
+    [Theory]
+    [InlineData("0", 2)]
+    [InlineData("1", 6)]
+    public void Waiting_reads_share_a_job_until_its_time_slice_is_over(string milliseconds, int expectedJobs)
+    {
+        for (var client = 1; client <= 6; client++)
+            Deliver(Make.Read(1, client, milliseconds));
+
+        List<ReadJob> ended = [];
+        for (; Replica.RunningJob is ReadJob job; Step())
+        {
+            _jobs.Dequeue()();
+            ended.Add(job);
+        }
+
+        Assert.Equal(expectedJobs, ended.Count);
+        Assert.Equal(
+            Enumerable.Range(1, 6).Select(Make.Client),
+            ended.SelectMany(static job => job.Answers).Select(static answer => answer.Read.Client)
+        );
+    }
+
+    [Fact]
+    public void An_abandoned_job_costs_only_the_read_that_it_was_running()
+    {
+        for (var client = 1; client <= 3; client++)
+            Deliver(Make.Read(1, client, "0"));
+        _jobs.Dequeue()();
+        Step();
+
+        Replica.RunningJob!.Abandon("The read of client 2 hangs.");
+        _jobs.Dequeue()();
+        Step();
+        var next = Assert.IsType<ReadJob>(Replica.RunningJob);
+        RunJobs();
+
+        var answer = Assert.Single(next.Answers);
+        Assert.Equal(Make.Client(3), answer.Read.Client);
+        Assert.NotNull(answer.Results);
+    }
+
     [Fact]
     public void The_job_of_a_stopped_replica_gets_no_row()
     {

@@ -1,0 +1,60 @@
+using System.Collections.Immutable;
+
+namespace OrleansPbft.Core;
+
+/// <summary>What a <see cref="ReadJob"/> has computed for one read.</summary>
+/// <param name="Results">The encoded results; null if the job was abandoned during this read.</param>
+/// <param name="Awaited">What <see cref="IWatchedService.TakeAwaited"/> has returned.</param>
+internal sealed record ReadAnswer(Read Read, byte[]? Results, string[]? Awaited);
+
+/// <summary>Answers reads of an <see cref="IEndorsedService"/>, in order, until the job is overdue.</summary>
+/// <remarks>Handing a job to another thread and back costs more than a small read, so reads share a job.</remarks>
+internal sealed class ReadJob(ServiceSandbox sandbox, IReadOnlyList<Read> reads) : ServiceJob(sandbox)
+{
+    public const int MaxReads = 16;
+
+    /// <summary>The host lets the job begin no read after this time, because batches wait for the job's end.</summary>
+    public static readonly TimeSpan TimeSlice = TimeSpan.FromMilliseconds(1);
+
+    private volatile ImmutableList<ReadAnswer> _finished = [];
+
+    /// <summary>
+    /// The reads that were finished, and then the read that was abandoned, if any. Later reads need another job. Ask
+    /// only after the job has ended or was abandoned.
+    /// </summary>
+    public ImmutableList<ReadAnswer> Answers =>
+        _finished is var finished && Problem is not null && finished.Count < reads.Count
+            ? finished.Add(new(reads[finished.Count], Results: null, Awaited: null))
+            : finished;
+
+    /// <summary>The id under which the job announces a read to its <see cref="ICallMonitor"/>.</summary>
+    public static RequestId IdOf(Read read) => new(read.Client, default, read.Number);
+
+    protected override void RunOperations(ICallMonitor? monitor)
+    {
+        foreach (var read in reads)
+        {
+            if (TryAnswer(read, monitor) is not { } answer)
+                return;
+            _finished = _finished.Add(answer);
+            if (monitor?.IsOverdue == true)
+                return;
+        }
+    }
+
+    private ReadAnswer? TryAnswer(Read read, ICallMonitor? monitor)
+    {
+        monitor?.OnRequest(IdOf(read));
+        Sandbox.Reset(); // the application's code may have written, even in a read
+        var service = Sandbox.Open(read.Operations[0].Span);
+        var context = default(OperationContext) with { Client = read.Client };
+        Sandbox.Runner.Begin(read.Operations.Length);
+        foreach (var operation in read.Operations)
+        {
+            if (!Sandbox.TryRun(service, operation, context, isRead: true, monitor))
+                return null;
+        }
+
+        return new(read, Sandbox.Runner.End(out _), (service as IWatchedService)?.TakeAwaited());
+    }
+}

@@ -1,0 +1,73 @@
+using System.Numerics;
+
+namespace OrleansPbft.Core;
+
+/// <summary>
+/// Remembers where groups of keys end in one table of a checkpoint, so that appending to a list, a queue or a log does
+/// not ask the storage whether each new key exists. Not thread-safe.
+/// </summary>
+/// <remarks>
+/// A group is the keys that are equal up to their last slash. This cache takes no promise from a service: a scan of the
+/// checkpoint proves where a group ends, and each row that enters a later checkpoint moves that end. So no result
+/// depends on the cache.
+/// </remarks>
+internal sealed class KeyTails(byte table)
+{
+    /// <summary>A scan costs as much as several look-ups, so it pays only for a group that often misses.</summary>
+    public const int MissesBeforeScan = 8;
+
+    // These two limits keep the cache below 3 MB. A longer key belongs to no group.
+    private const int MaxGroups = 4096;
+    private const int MaxKeyBytes = 256;
+
+    private readonly Dictionary<Row, Tail> _byPrefix = new(Row.ByKey);
+
+    /// <summary>Returns true if the checkpoint certainly has no row with this key.</summary>
+    public bool IsBeyondEnd(ReadOnlySpan<byte> key) => Find(key)?.IsBefore(key) == true;
+
+    /// <summary>Notes that a look-up has found no row, and now and then checks whether the group ends there.</summary>
+    /// <inheritdoc cref="IRowReader.Get" path="/exception"/>
+    public void OnMissing(ReadOnlySpan<byte> key, RowOverlay checkpoint)
+    {
+        if (key.Length > MaxKeyBytes)
+            return;
+        if (Find(key) is not { } tail)
+        {
+            if (_byPrefix.Count == MaxGroups)
+                _byPrefix.Clear();
+            _byPrefix.Add(Row.Removal(PrefixOf(key)), tail = new());
+        }
+
+        // The scans become ever rarer, because they are in vain if keys are inserted in random order.
+        if (++tail.Misses < MissesBeforeScan || !BitOperations.IsPow2(tail.Misses))
+            return;
+        var rest = KeyRange.OfPrefix(PrefixOf(key)).AtLeast(key.ToArray());
+        if (!checkpoint.ScanWithRemovals(table, rest, isDescending: false).Any())
+            tail.End = rest.From;
+    }
+
+    /// <summary>Must be called for each changed key when the table moves on to the next checkpoint.</summary>
+    public void OnStored(ReadOnlySpan<byte> key)
+    {
+        if (Find(key) is { } tail && tail.IsBefore(key))
+            tail.End = key.ToArray();
+    }
+
+    private static ReadOnlySpan<byte> PrefixOf(ReadOnlySpan<byte> key) => key[..(key.LastIndexOf((byte)'/') + 1)];
+
+    private Tail? Find(ReadOnlySpan<byte> key) =>
+        key.Length <= MaxKeyBytes
+        && _byPrefix.GetAlternateLookup<ReadOnlySpan<byte>>().TryGetValue(PrefixOf(key), out var tail)
+            ? tail
+            : null;
+
+    private sealed class Tail
+    {
+        /// <summary>The checkpoint has no greater key in this group. Null until a scan has proven such a bound.</summary>
+        public byte[]? End { get; set; }
+
+        public long Misses { get; set; }
+
+        public bool IsBefore(ReadOnlySpan<byte> key) => End is not null && key.SequenceCompareTo(End) > 0;
+    }
+}

@@ -1,0 +1,98 @@
+namespace OrleansPbft.Core.Tests;
+
+/// <summary>Jobs load the rows of proposed batches, within limits, and nothing waits for them.</summary>
+public sealed class PrefetcherTests
+{
+    private const int Keys = 100;
+
+    private readonly HeldJobs _jobs = new();
+
+    [Fact]
+    public void A_batch_whose_rows_were_prefetched_reads_no_row()
+    {
+        var replica = StartWithMisses();
+        var proposal = Proposal(2, Puts(2));
+
+        replica.Step(proposal);
+        Assert.Single(_jobs.Waiting).Run();
+        Assert.Equal(2 * Keys, MissesOf(replica));
+
+        replica.Execute(proposal);
+        Assert.Equal(2 * Keys, MissesOf(replica));
+    }
+
+    [Fact]
+    public void Jobs_that_never_end_neither_pile_up_nor_delay_execution()
+    {
+        var replica = StartWithMisses();
+
+        for (var sequence = 2; sequence < 12; sequence++)
+            replica.Execute(Proposal(sequence, Puts(sequence)));
+
+        Assert.Equal(Prefetcher.MaxJobs, _jobs.Waiting.Count);
+    }
+
+    [Fact]
+    public void Jobs_cease_when_all_rows_are_in_memory()
+    {
+        var replica = StartWithMisses();
+
+        for (var sequence = 2; sequence < 12; sequence++)
+        {
+            while (_jobs.Waiting.TryDequeue(out var job))
+                InlineScheduler.Instance.Start(job);
+            replica.Execute(Proposal(sequence, Puts(1)));
+        }
+
+        Assert.Empty(_jobs.Waiting);
+    }
+
+    [Fact]
+    public void A_job_fills_only_a_part_of_the_cache()
+    {
+        var replica = StartWithMisses(cacheBytes: Keys * RowCache.RowOverheadBytes);
+
+        replica.Step(Proposal(2, Puts(2)));
+        var before = MissesOf(replica);
+        Assert.Single(_jobs.Waiting).Run();
+
+        Assert.InRange(MissesOf(replica) - before, 1, Keys / 8);
+    }
+
+    [Fact]
+    public void Malformed_operations_are_skipped()
+    {
+        var replica = StartWithMisses();
+        var whole = KeyValueOperation.Get(new('k', Keys));
+
+        replica.Step(Proposal(2, Enumerable.Range(0, Keys).Select(length => whole[..length])));
+        Assert.Single(_jobs.Waiting).Run();
+
+        Assert.Equal(Keys, MissesOf(replica));
+    }
+
+    private static long MissesOf(ReplicaUnderTest replica) => replica.State.Caches[1].Misses;
+
+    private static IEnumerable<byte[]> Puts(int group) =>
+        Enumerable.Range(0, Keys).Select(key => KeyValueOperation.Put($"{group}/{key}/value", new byte[1]));
+
+    private static PrePrepare Proposal(int sequence, IEnumerable<byte[]> operations) =>
+        Make.PrePrepare(
+            sequence,
+            new Request(Make.Id(sequence), [.. operations.Select(StoreCluster.ForStore)], Make.Bytes($"{sequence}"))
+        );
+
+    /// <summary>Makes a replica whose first batch has found none of its rows in the cache.</summary>
+    private ReplicaUnderTest StartWithMisses(long cacheBytes = 1 << 20)
+    {
+        var replica = new ReplicaUnderTest(
+            configure: static options => options with { CheckpointInterval = 16, LogWindow = 32 },
+            secondService: new KeyValueStore(),
+            storage: (new MemoryStateStorage(), cacheBytes),
+            scheduler: _jobs
+        );
+        replica.Execute(Proposal(1, Puts(1)));
+        Assert.Empty(_jobs.Waiting);
+        return replica;
+    }
+}
