@@ -61,6 +61,12 @@ internal sealed class OrderedStore
         set => _table.BytesVisited = value;
     }
 
+    /// <summary>
+    /// The total size of the keys and values that this instance has stored, including writes that were rolled back.
+    /// The figure differs between replicas, and serves only metrics.
+    /// </summary>
+    public long BytesWritten { get; private set; }
+
     /// <inheritdoc cref="StateTable.RowsScanned"/>
     public long RowsScanned
     {
@@ -127,6 +133,7 @@ internal sealed class OrderedStore
             throw new InvalidOperationException(
                 "The prefix of this key is being deleted. New entries need another one."
             );
+        BytesWritten += key.Length + value.Length;
         var entry = new Row(key, Revision + 1, value);
         Apply(entry);
         return entry;

@@ -87,6 +87,9 @@ internal sealed class ServiceState(OrderedStore store, Action<long>? onUnseenByt
     /// </summary>
     public long Size => store.Size - store.MarkBytes;
 
+    /// <inheritdoc cref="OrderedStore.BytesWritten"/>
+    public long BytesWritten => store.BytesWritten;
+
     /// <inheritdoc cref="OrderedStore.Revision"/>
     public long Revision => store.Revision;
 

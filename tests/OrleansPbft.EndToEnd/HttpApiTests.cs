@@ -358,6 +358,7 @@ public sealed class HttpApiTests(SiloFixture fixture) : IClassFixture<SiloFixtur
                 "/v1/faults",
                 "/v1/grains",
                 "/v1/grains/calls",
+                "/v1/grains/profile",
                 "/v1/grains/{grain}/events",
                 "/v1/grains/{grain}/keys",
                 "/v1/grains/{grain}/state",

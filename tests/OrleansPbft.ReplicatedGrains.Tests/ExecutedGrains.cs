@@ -24,6 +24,7 @@ internal sealed class ExecutedGrains
     public ExecutedGrains(int replicas, IServiceCollection services, params Type[] grains)
     {
         var classes = new GrainClasses(grains, services.BuildServiceProvider());
+        Profiler = classes.Profiler;
         _states = [.. Enumerable.Range(0, replicas).Select(_ => CreateState(classes))];
     }
 
@@ -32,6 +33,9 @@ internal sealed class ExecutedGrains
     public LedgerService Ledger => (LedgerService)_states[0].Services[1];
 
     public ReminderClock Clock { get; } = new();
+
+    /// <summary>The costs of the calls at all replicas together.</summary>
+    public MethodProfiler Profiler { get; }
 
     /// <summary>The timestamp of the next batch. Sessions last until five minutes after its first value.</summary>
     public Instant Now { get; set; } = new(1);

@@ -160,7 +160,7 @@ internal sealed record GrainCallTrace(string Grain, string Key, string Method, i
 
     /// <summary>When the call began, as a <see cref="Stopwatch"/> timestamp.</summary>
     [JsonIgnore]
-    public long Began { get; } = Stopwatch.GetTimestamp();
+    public long Began { get; set; }
 
     /// <summary>When the call ended, as a <see cref="Stopwatch"/> timestamp.</summary>
     [JsonIgnore]

@@ -38,6 +38,9 @@ internal sealed class GrainClasses
 
     public GrainContract[] Contracts { get; }
 
+    /// <summary>Sums the costs of the calls of these classes, at all replicas in the silo.</summary>
+    public MethodProfiler Profiler { get; init; } = new(TimeProvider.System);
+
     /// <summary>All classes, sorted by grain type name.</summary>
     public IReadOnlyList<GrainClass> All => _all;
 

@@ -17,6 +17,7 @@ internal sealed class CallStack(GrainTransaction transaction, CallBudget budget,
 
     private readonly List<Invocation> _running = [];
     private readonly List<GrainActivation> _reentered = []; // grains that a reentrant call may have changed in memory
+    private CallCost _recorded; // the total cost of the calls that have ended
 
     /// <summary>The grain whose code runs; null if none does.</summary>
     public GrainPath? Running => _running is [.., var last] ? last.Path : null;
@@ -32,6 +33,9 @@ internal sealed class CallStack(GrainTransaction transaction, CallBudget budget,
 
     private HashSet<Exception> Deterministic => field ??= new(ReferenceEqualityComparer.Instance);
 
+    /// <summary>The clock and the counters now. The difference between two readings is a cost.</summary>
+    private CallCost Reading => new(Stopwatch.GetTimestamp(), budget.Steps, transaction.State.BytesWritten);
+
     /// <summary>Runs a call. If the call throws, the replicated state is rolled back to where the call began.</summary>
     public void Run(Invocation call)
     {
@@ -40,7 +44,7 @@ internal sealed class CallStack(GrainTransaction transaction, CallBudget budget,
         var trace = operation?.Trace(call.Path, call.Name, _running.Count);
         var savepoint = transaction.State.Save();
         var (reentries, outerReadOnly) = (_reentered.Count, ReadOnlyMethod);
-        var steps = budget.Steps;
+        var (began, recordedBefore) = (Reading, _recorded);
         var depth = budget.Depth;
         var context = SynchronizationContext.Current;
         var defaults = transaction.EnvironmentDefaults;
@@ -80,8 +84,7 @@ internal sealed class CallStack(GrainTransaction transaction, CallBudget budget,
             _running.RemoveAt(_running.Count - 1);
             if (!isReentry)
                 call.Grain?.Close();
-            trace?.Steps = budget.Steps - steps;
-            trace?.Ended = Stopwatch.GetTimestamp();
+            Record(call, trace, began, nested: _recorded - recordedBefore);
             (budget.Depth, ReadOnlyMethod) = (depth, outerReadOnly);
             SynchronizationContext.SetSynchronizationContext(context); // a logger that threw may have changed it
         }
@@ -121,6 +124,22 @@ internal sealed class CallStack(GrainTransaction transaction, CallBudget budget,
                     : new OperationRejectedException($"The call failed with {problem.GetType().Name}.", another)
             );
         }
+    }
+
+    /// <summary>
+    /// Measures a call that has left the stack. The trace gets the whole cost. The profiler gets the cost without the
+    /// nested calls, so that a slow method does not make its callers look slow.
+    /// </summary>
+    private void Record(Invocation call, GrainCallTrace? trace, CallCost began, CallCost nested)
+    {
+        var ended = Reading;
+        trace?.Steps = (int)(ended.Steps - began.Steps);
+        trace?.Began = began.Ticks;
+        trace?.Ended = ended.Ticks;
+        var own = ended - began - nested;
+        _recorded += own;
+        var kind = _running.Count > 0 ? InvocationKind.Nested : transaction.Kind;
+        transaction.Classes.Profiler.Record(call.Path, call.MethodName, kind, own);
     }
 
     private Invocation? FindOutermost(GrainPath grain)

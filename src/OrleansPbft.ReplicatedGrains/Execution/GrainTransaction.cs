@@ -1,5 +1,4 @@
 using Microsoft.Extensions.DependencyInjection;
-using Orleans.Streams;
 using OrleansPbft.Client;
 using OrleansPbft.Core;
 using OrleansPbft.Services;
@@ -101,6 +100,12 @@ internal sealed class GrainTransaction : GrainFactoryBase, IDisposable
     public IClientList? ListedClients { get; init; }
 
     public MemberKeys Members { get; }
+
+    /// <summary>Why the transaction's outermost call runs.</summary>
+    public InvocationKind Kind =>
+        _work is not null ? InvocationKind.Scheduled
+        : _operation is null ? InvocationKind.Read
+        : InvocationKind.Ordered;
 
     /// <summary>
     /// Is told of the transaction's outermost call before any code of the application runs; null for none.
@@ -239,7 +244,7 @@ return default;
             new CallbackInvocation(
                 grain,
                 path,
-                work is StreamItem ? nameof(IAsyncObserver<>.OnNextAsync) : work.Name,
+                work,
                 sender,
                 instance =>
                     work switch

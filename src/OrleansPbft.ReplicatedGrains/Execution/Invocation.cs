@@ -12,6 +12,12 @@ internal abstract class Invocation(GrainClass grain, GrainPath path, string name
 
     public string Name => name;
 
+    /// <summary>
+    /// The method's name in the program. For a reminder, <see cref="Name"/> is the reminder's name instead, which a
+    /// client may have chosen.
+    /// </summary>
+    public virtual string MethodName => name;
+
     public GrainPath? Sender => sender;
 
     public virtual bool IsReadOnly => false;
@@ -40,11 +46,13 @@ internal abstract class Invocation(GrainClass grain, GrainPath path, string name
 internal sealed class CallbackInvocation(
     GrainClass grain,
     GrainPath path,
-    string name,
+    ScheduledWork work,
     GrainPath? sender,
     Func<ReplicatedGrain, Task> invoke
-) : Invocation(grain, path, name, sender)
+) : Invocation(grain, path, work is Reminder ? work.Name : work.Method, sender)
 {
+    public override string MethodName => work.Method;
+
     public override Task Invoke(ReplicatedGrain instance) => invoke(instance);
 }
 

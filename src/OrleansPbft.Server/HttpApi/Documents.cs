@@ -196,6 +196,7 @@ internal static class AgreedExtensions
 [JsonSerializable(typeof(GrainCall))]
 [JsonSerializable(typeof(GrainContract[]))]
 [JsonSerializable(typeof(GrainOperationTrace[]))]
+[JsonSerializable(typeof(ReplicatedGrains.MethodProfile))]
 [JsonSerializable(typeof(KeyPage))]
 [JsonSerializable(typeof(HistoryList))]
 [JsonSerializable(typeof(Server.LinkStatus[]))]

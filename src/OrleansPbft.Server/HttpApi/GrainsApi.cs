@@ -45,6 +45,8 @@ internal static class GrainsApi
             .WithSummary(
                 $"The last {GrainMonitor.Kept} ordered operations at this silo, newest first, with their nested calls, steps and errors."
             );
+        data.MapGet("/profile", static (SiloServices silo) => TypedResults.Ok(silo.GrainClasses.Profiler.Snapshot()))
+            .WithSummary("The calls, time, steps and bytes written of each grain method, since this silo has started.");
         data.MapGet("/{grain}/keys", static (SiloServices silo, string grain, string? after, int limit = 100) =>
                 Show(() =>
                     silo

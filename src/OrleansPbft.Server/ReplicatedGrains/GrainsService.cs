@@ -1,3 +1,4 @@
+using System.Diagnostics.Metrics;
 using Microsoft.Extensions.DependencyInjection.Extensions;
 using Microsoft.Extensions.Options;
 using Orleans.Serialization.Configuration;
@@ -25,7 +26,14 @@ internal static class GrainsService
 {
     public static void AddReplicatedGrains(this IServiceCollection services)
     {
-        services.TryAddSingleton(static provider => new GrainClasses(TypesIn(provider), provider));
+        services.AddMetrics();
+        services.TryAddSingleton(static provider => new GrainClasses(TypesIn(provider), provider)
+        {
+            Profiler = MethodMetrics.CreateProfiler(
+                provider.GetRequiredService<IMeterFactory>(),
+                provider.GetRequiredService<TimeProvider>()
+            ),
+        });
         services.AddPbftSerializer();
         services.TryAddSingleton<ReminderClock>();
         services.TryAddSingleton<GrainMonitor>();

@@ -46,13 +46,21 @@ public sealed class GrainTests(BrowserFixture browser)
         await Expect(dashboard.Diagram.Locator(".message[data-mark=differing]").Nth(1)).ToBeAttachedAsync();
         await DashboardPage.SaveAsync(page, "not-agreed.png");
 
+        var costs = page.Locator("#profile-rows tr", new() { HasText = "Account." });
+        await Expect(costs.Filter(new() { HasText = "Account.Transfer" })).ToContainTextAsync("Ordered");
+        await page.GetByRole(AriaRole.Button, new() { Name = "Count from now" }).ClickAsync();
+        await Expect(costs).ToHaveCountAsync(0);
+        await TransferAsync("1");
+        await page.GetByLabel("Sort by").SelectOptionAsync("steps per call");
+        await Expect(costs).ToContainTextAsync(["Account.TransferOrdered", "Account.DepositNested"]);
+
         // A request that came through a proxy is not the operator's.
         using var stranger = new HttpClient
         {
             BaseAddress = address,
             DefaultRequestHeaders = { { "X-Forwarded-For", "192.0.2.1" } },
         };
-        foreach (var path in new[] { "calls", "Account/keys", "Account/state?key=alice", "Account/events" })
+        foreach (var path in new[] { "calls", "profile", "Account/keys", "Account/state?key=alice", "Account/events" })
             Assert.Equal(
                 HttpStatusCode.Forbidden,
                 (await stranger.GetAsync($"/v1/grains/{path}", TestContext.Current.CancellationToken)).StatusCode

@@ -160,7 +160,7 @@ public sealed partial class TelemetryPageTests
     private static string KindOf(Instrument instrument) =>
         instrument.GetType().Name switch
         {
-            "Counter`1" => "counter",
+            "Counter`1" or "ObservableCounter`1" => "counter",
             "UpDownCounter`1" => "up-down counter",
             "Histogram`1" => "histogram",
             "ObservableGauge`1" => "gauge",
@@ -186,6 +186,7 @@ public sealed partial class TelemetryPageTests
         replicas.ObserveHealth(static () => []);
         new ReplicaLinkMetrics(factory).Observe(static () => []);
         _ = new ClientPortMetrics(factory);
+        _ = MethodMetrics.CreateProfiler(factory, TimeProvider.System);
         ClientMetrics.OnRetransmitted();
         _ = CryptographyMetrics.Begin();
         _ = JournalMetrics.Begin();

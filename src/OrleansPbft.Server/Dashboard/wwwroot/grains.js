@@ -1,8 +1,9 @@
-// The replicated grains: their types, keys and states, a form for each method, and the latest calls.
+// The replicated grains: their types, keys and states, a form for each method, the latest calls, and their costs.
 
 import { ApiError, change, read } from './api.js';
 import { byId, el, replace, setAttribute, setText, show } from './dom.js';
 import { count, timeOfDay } from './format.js';
+import { ProfileTable } from './profile.js';
 
 const refreshMs = 2000;
 const shownOperations = 50;
@@ -16,6 +17,7 @@ const problemTexts = {
 export class GrainsPanel {
   #types = null; // the grain types; null until they are first requested
   #keys = [];
+  #profile = new ProfileTable((action) => this.#attempt(action));
   #problems = ''; // the listed problems, as JSON
   #newest = null; // identifies the newest listed operation, by its sequence number and its position in the batch
   #sequence = null; // the sequence number whose message diagram (trace) is shown
@@ -100,6 +102,10 @@ export class GrainsPanel {
   }
 
   async #refresh() {
+    await Promise.all([this.#showCalls(), this.#profile.refresh()]);
+  }
+
+  async #showCalls() {
     const operations = (await read('/v1/grains/calls')).slice(0, shownOperations);
     const newest = `${operations[0]?.sequence}.${operations[0]?.position}`;
     if (newest === this.#newest) return;
