@@ -202,7 +202,9 @@ internal sealed class ServiceState(OrderedStore store, Action<long>? onUnseenByt
     private bool DeleteParts(byte[] key, int from)
     {
         var (part, size) = (from, store.Size);
-        while (store.Delete(PartKey(key, part)) is not null)
+
+        // Only a full part can have a successor, so a small value takes a single look-up.
+        while (size - store.Size >= (part - from) * PartBytes && store.Delete(PartKey(key, part)) is not null)
             part++;
         onUnseenBytes?.Invoke(size - store.Size);
         return part > from;

@@ -239,6 +239,34 @@ public sealed class HangingCallTests : IDisposable
     }
 
     [Fact]
+    public void A_series_of_calls_is_marked_without_keys_and_yet_only_the_crashing_grain_is_refused()
+    {
+        CallName[] calls = [.. "abcd".Select(static key => new CallName("A.Crash", $"{key}", new(1)))];
+
+        Assert.Equal(2, CountMarksUntilCrash());
+        Assert.Equal(calls.Length, CountMarksUntilCrash());
+
+        Assert.Equal([calls[^1]], calls.Where(call => _quarantine.FindRefusal(call) is not null));
+        _time.SetWallClock(TimeSpan.FromHours(1));
+        Assert.Equal(2, CountMarksUntilCrash());
+
+        int CountMarksUntilCrash()
+        {
+            HashSet<string> marks = [];
+            var copy = Path.Combine(_root.FullName, "marker-copy");
+            foreach (var call in calls)
+            {
+                _quarantine.SetRunning(new(0), call);
+                File.Copy(Path.Combine(_directory.FullName, CallQuarantine.MarkerName), copy, overwrite: true);
+                marks.Add(File.ReadAllText(copy, System.Text.Encoding.Latin1));
+            }
+
+            Restart();
+            return marks.Count;
+        }
+    }
+
+    [Fact]
     public async Task A_damaged_file_is_reported_and_replaced()
     {
         await File.WriteAllTextAsync(

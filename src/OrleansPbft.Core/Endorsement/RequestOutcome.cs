@@ -57,8 +57,8 @@ internal sealed record RequestOutcome(
     /// <summary>Writes the rows, which end an outcome.</summary>
     public static void WriteRows(ArrayBufferWriter<byte> outcome, RowChange[] rows)
     {
-        var (source, places) = Concatenate(Array.ConvertAll(rows, static row => row.Before.Value));
-        var encoder = new ValueDelta(source);
+        using var source = new DeltaSource(Array.ConvertAll(rows, static row => row.Before.Value));
+        var encoder = new ValueDelta(source.Bytes);
         var delta = new ArrayBufferWriter<byte>();
         ReadOnlySpan<byte> previousKey = [];
         for (var i = 0; i < rows.Length; i++)
@@ -66,7 +66,7 @@ internal sealed record RequestOutcome(
             var row = rows[i].After;
             delta.ResetWrittenCount();
             if (!row.IsRemoval)
-                encoder.Write(delta, row.Value.Span, places[i]);
+                encoder.Write(delta, row.Value.Span, source.Places[i]);
             var shared = Math.Min(MaxSharedKeyBytes, previousKey.CommonPrefixLength(row.KeySpan));
             outcome.WriteVarint(shared);
             outcome.WritePrefixed(row.KeySpan[shared..]);
@@ -121,40 +121,19 @@ public static string DescribeDifference(ReadOnlyMemory<byte> ours, ReadOnlyMemor
     /// <summary>Writes the rows and the header. The table must be as it was when the request was tried.</summary>
     public void ApplyTo(TableBuffer table)
     {
-        var (source, _) = Concatenate([.. Writes.Select(write => table.Get(write.Key.Span)?.Value ?? default)]);
+        using var source = new DeltaSource([.. Writes.Select(write => table.Get(write.Key.Span)?.Value ?? default)]);
         var value = new ArrayBufferWriter<byte>();
         foreach (var (key, version, delta) in Writes)
         {
             value.ResetWrittenCount();
             if (!delta.IsEmpty)
-                ValueDelta.Apply(delta, source, value);
+                ValueDelta.Apply(delta, source.Bytes.Span, value);
             table.Apply(delta.IsEmpty ? Row.Removal(key.Span) : new(key.Span, version, value.WrittenSpan));
         }
 
         table.Header = [.. Header.Span];
     }
 
-    /// <summary>Builds the source of the deltas, and says where each old value is in it.</summary>
-    private static (byte[] Source, Range[] Places) Concatenate(ReadOnlyMemory<byte>[] values)
-    {
-        var places = new Range[values.Length];
-        var length = 0;
-        for (var i = 0; i < values.Length; i++)
-        {
-            var start = length;
-            length += length + values[i].Length <= MaxSourceBytes ? values[i].Length : 0;
-            places[i] = start..length;
-        }
-
-        var source = new byte[length];
-        for (var i = 0; i < values.Length; i++)
-        {
-            var place = source.AsSpan(places[i]);
-            values[i].Span[..place.Length].CopyTo(place);
-        }
-
-        return (source, places);
-    }
 
     private static IEnumerable<string> Differences(RequestOutcome ours, RequestOutcome theirs, ReplacedRows? replaced)
     {
@@ -210,5 +189,41 @@ var (ours, theirs) = (ValueDelta.Outline(here.Delta), ValueDelta.Outline(there.D
         }
 
         return text.ToString();
+    }
+
+    /// <summary>
+    /// The source of the deltas. Its memory is pooled, because a few dozen states already need an array on the large
+    /// object heap, which only a full garbage collection frees.
+    /// </summary>
+    private sealed class DeltaSource : IDisposable
+    {
+        private readonly byte[] _rented;
+
+        public DeltaSource(ReadOnlyMemory<byte>[] values)
+        {
+            Places = new Range[values.Length];
+            var length = 0;
+            for (var i = 0; i < values.Length; i++)
+            {
+                var start = length;
+                length += length + values[i].Length <= MaxSourceBytes ? values[i].Length : 0;
+                Places[i] = start..length;
+            }
+
+            _rented = ArrayPool<byte>.Shared.Rent(length);
+            Bytes = _rented.AsMemory(0, length);
+            for (var i = 0; i < values.Length; i++)
+            {
+                var place = _rented.AsSpan(Places[i]);
+                values[i].Span[..place.Length].CopyTo(place);
+            }
+        }
+
+        public ReadOnlyMemory<byte> Bytes { get; }
+
+        /// <summary>Where each old value is in <see cref="Bytes"/>.</summary>
+        public Range[] Places { get; }
+
+        public void Dispose() => ArrayPool<byte>.Shared.Return(_rented);
     }
 }

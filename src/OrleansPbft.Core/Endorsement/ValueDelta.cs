@@ -84,12 +84,13 @@ internal sealed class ValueDelta(ReadOnlyMemory<byte> source)
         var shift = replaced.Start.GetOffset(old.Length); // from the value to the source, as of the last match
         var shiftAtEnd = replaced.End.GetOffset(old.Length) - value.Length;
         var written = 0;
+        var isSearched = value.Length >= MinSearchedBytes && !IsSmallEdit(old[replaced], value);
         for (var at = 0; at + MinMatch <= value.Length && old.Length >= MinMatch; )
         {
             var match = default(Match)
                 .OrLonger(old, at + shift, value[at..])
                 .OrLonger(old, at + shiftAtEnd, value[at..]);
-            if (value.Length >= MinSearchedBytes && at + match.Length < value.Length)
+            if (isSearched && at + match.Length < value.Length)
                 match = Search(value, at, match, followsMatch: at == written);
             if (match.Length < MinMatch)
             {
@@ -110,6 +111,13 @@ internal sealed class ValueDelta(ReadOnlyMemory<byte> source)
 
         delta.WritePrefixed(value[written..]);
     }
+
+    /// <summary>
+    /// Returns true if all new bytes of a value lie within the length of one block. Most calls change so little, and
+    /// indexing the source could then save hardly any bytes.
+    /// </summary>
+    private static bool IsSmallEdit(ReadOnlySpan<byte> before, ReadOnlySpan<byte> after) =>
+        before.EndsWith(after[Math.Min(after.Length, before.CommonPrefixLength(after) + BlockBytes)..]);
 
     private static int[] IndexBlocks(ReadOnlySpan<byte> source)
     {

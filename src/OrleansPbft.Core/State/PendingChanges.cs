@@ -27,6 +27,8 @@ internal sealed class PendingChanges
 
     public void Set(Row change)
     {
+        if (_recent.Add(change))
+            return;
         _recent.Remove(change);
         _recent.Add(change);
     }

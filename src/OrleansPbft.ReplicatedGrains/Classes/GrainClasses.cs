@@ -61,7 +61,9 @@ internal sealed class GrainClasses
 
     /// <summary>Finds a class by the name of its interface, or of a base interface that no other class has.</summary>
     public GrainClass? Find(string name) =>
-        _byName.GetValueOrDefault(name) ?? (_byBaseInterface[name].ToArray() is [var only] ? only : null);
+        _byName.TryGetValue(name, out var found) ? found
+        : _byBaseInterface[name].ToArray() is [var only] ? only
+        : null;
 
     /// <inheritdoc cref="Find"/>
     /// <exception cref="OperationRejectedException">

@@ -30,6 +30,7 @@ internal sealed class GrainInterface
         Name = TypeNames.AliasOf(type) ?? (type.Name is ['I', >= 'A' and <= 'Z', ..] ? type.Name[1..] : type.Name);
         var keys = Array.FindAll(KeyTypes, kind => type.IsAssignableTo(kind.Marker));
         KeyType = keys is [var first, ..] ? first.Name : nameof(String);
+        IsInteger = KeyType.StartsWith(nameof(Int64), StringComparison.Ordinal);
         Problem =
             keys.Length > 1
                 ? $"{type.Name} has {keys.Length} kinds of keys. Let it extend only one of {string.Join(" and ", keys.Select(static kind => kind.Marker.Name))}."
@@ -53,7 +54,7 @@ internal sealed class GrainInterface
     /// <summary>The reason why a grain class cannot use this interface; null if the interface is valid.</summary>
     public string? Problem { get; }
 
-    private bool IsInteger => KeyType.StartsWith(nameof(Int64), StringComparison.Ordinal);
+    private bool IsInteger { get; }
 
     /// <exception cref="OperationRejectedException">The type is not the interface of a replicated grain.</exception>
     public static GrainInterface Of(Type type) =>
@@ -123,11 +124,11 @@ internal sealed class GrainInterface
     }
 
     /// <summary>Joins the parts of a key. As in Orleans, a blank extension is ignored.</summary>
-    public static string FormatKey(object key, string? extension = null) =>
-        string.Create(
-            CultureInfo.InvariantCulture,
-            $"{key}{(string.IsNullOrWhiteSpace(extension) ? "" : "+" + extension)}"
-        );
+    public static string FormatKey(object key, string? extension = null)
+    {
+        var primary = Convert.ToString(key, CultureInfo.InvariantCulture)!;
+        return string.IsNullOrWhiteSpace(extension) ? primary : $"{primary}+{extension}";
+    }
 
     /// <summary>Returns the canonical form of a key, so that all callers reach the same grain.</summary>
     /// <exception cref="OperationRejectedException">The key is not valid for this grain type.</exception>
@@ -172,8 +173,8 @@ internal sealed class GrainInterface
 
     private (object Primary, string? Extension) Split(string key)
     {
-        var parts = KeyType.Contains('+', StringComparison.Ordinal) ? key.Split('+', 2) : [key];
-        var (primary, extension) = (parts[0], parts.ElementAtOrDefault(1));
+        var plus = KeyType.Contains('+', StringComparison.Ordinal) ? key.IndexOf('+') : -1;
+        var (primary, extension) = plus < 0 ? (key, null) : (key[..plus], key[(plus + 1)..]);
         if (IsInteger && long.TryParse(primary, NumberStyles.AllowLeadingSign, CultureInfo.InvariantCulture, out var n))
             return (n, extension);
         if (!IsInteger && Guid.TryParse(primary, out var guid))

@@ -12,7 +12,7 @@ internal readonly record struct GrainPath(string Name, string Key)
     /// collection entries and reminders. The prefix includes the length of the grain's key, because that key may
     /// contain slashes.
     /// </summary>
-    public string Prefix => FormattableString.Invariant($"{Name}/{Key.Length}/{Key}/");
+    public string Prefix => string.Create(CultureInfo.InvariantCulture, $"{Name}/{Key.Length}/{Key}/");
 
     /// <summary>Gets the path of a grain instance, a <see cref="GrainProxy"/>, or an Orleans grain reference.</summary>
     public static GrainPath Of(IAddressable grain)

@@ -10,6 +10,9 @@ internal sealed class GrainOperation(OperationContext context)
 {
     public const int MaxTracedErrorChars = 500;
 
+    /// <summary>Only a batch's first operations are traced, because a busy silo could keep no trace for long.</summary>
+    public const int MaxTracedInBatch = 16;
+
     private const int MaxTracedCalls = 100;
 
     private int _positions;
@@ -59,10 +62,10 @@ internal sealed class GrainOperation(OperationContext context)
     /// </summary>
     public EventPosition NextPosition() => new(context.Sequence.Value, context.Position, _positions++);
 
-    /// <summary>Notes that a call begins; returns null if there are too many.</summary>
+    /// <summary>Notes that a call begins; returns null if the call is not traced.</summary>
     public GrainCallTrace? Trace(GrainPath grain, string method, int depth)
     {
-        if (Calls.Count == MaxTracedCalls)
+        if (context.Position >= MaxTracedInBatch || Calls.Count == MaxTracedCalls)
             return null;
         Calls.Add(new(grain.Name, grain.Key, method, depth));
         return Calls[^1];

@@ -45,7 +45,6 @@ internal sealed class ReplicatedGrainService(GrainClasses classes, ReminderClock
     public const string TableName = ExportedEntry.GrainsTable;
 
     private const int MaxRecordedOperations = 256;
-    private const int MaxRecordedInBatch = 16;
     private const int MaxChangedTopics = 100_000;
     private const int MaxPostponedBytes = 1 << 20; // of the arguments that one failed poll moves
 
@@ -53,10 +52,9 @@ internal sealed class ReplicatedGrainService(GrainClasses classes, ReminderClock
 
     private readonly OrderedStore _store = new();
     private readonly Queue<(long Sequence, List<GrainCallTrace> Calls)> _recorded = [];
-    private (long Sequence, int Operations) _recording;
     private Instant _lastCalledAt;
     private HashSet<string> _changed = [];
-    private bool _wasPolledInBatch;
+    private OperationEffects _batchEffects; // of the operations that the current batch has applied so far
     private ReplicatedGrainService? _owner; // at a runner: the replica's instance, which has the settings
     private bool _hasLedger; // at a runner
     private OperationNotes? _notes; // of the last operation that was run or applied; null if that has failed
@@ -139,7 +137,7 @@ internal sealed class ReplicatedGrainService(GrainClasses classes, ReminderClock
         )
             return false;
         (_hasAllChanged, _hasFollowedClasses) = (true, false);
-        _wasPolledInBatch = false;
+        _batchEffects = OperationEffects.None;
         if (_owner is { } owner)
         {
             RoleAuthority = owner.RoleAuthority;
@@ -175,8 +173,9 @@ internal sealed class ReplicatedGrainService(GrainClasses classes, ReminderClock
     public bool IsPoll(ReadOnlySpan<byte> operation) => operation.SequenceEqual(EncodedRemind);
 
     /// <summary>
-    /// Purges entries of cleared collections, and requests another poll while some are left. Clearing a large
-    /// collection only hides its entries, and each batch with a poll deletes a limited number of them.
+    /// Tells the reminder clock when work is due. Also purges entries of cleared collections, and requests another poll
+    /// while some are left. Clearing a large collection only hides its entries, and each batch with a poll deletes a
+    /// limited number of them.
     /// </summary>
     /// <remarks>
     /// Silos delay their polls so that scheduled work takes only a fraction of the replicas' time. If every batch
@@ -184,9 +183,18 @@ internal sealed class ReplicatedGrainService(GrainClasses classes, ReminderClock
     /// </remarks>
     void IStateMachine.EndBatch()
     {
-        if (_wasPolledInBatch)
+        // Finding the next due work takes several scans, so that is done once for the whole batch.
+        if (_batchEffects.HasFlag(OperationEffects.Polled))
+        {
+            clock?.OnPolled(NextDue, hasRun: _batchEffects.HasFlag(OperationEffects.RanScheduled));
             _store.Purge();
-        _wasPolledInBatch = false;
+        }
+        else if (_batchEffects.HasFlag(OperationEffects.Scheduled))
+        {
+            clock?.OnScheduled(NextDue);
+        }
+
+        _batchEffects = OperationEffects.None;
         if (_store.MayHaveHidden)
             clock?.OnScheduled(_lastCalledAt.Microseconds);
     }
@@ -396,7 +404,7 @@ internal sealed class ReplicatedGrainService(GrainClasses classes, ReminderClock
         Observer?.OnOutboxChanged();
     }
 
-    /// <summary>Tells subscribers, the outbox worker and the reminder clock what an operation has done.</summary>
+    /// <summary>Tells subscribers and the outbox worker what an operation has done.</summary>
     private void Follow(OperationNotes notes)
     {
         _notes = notes;
@@ -404,22 +412,16 @@ internal sealed class ReplicatedGrainService(GrainClasses classes, ReminderClock
         if (_changed.Count > MaxChangedTopics)
             (_changed, _hasAllChanged) = ([], true);
         _changed.UnionWith(notes.Topics);
-        _wasPolledInBatch |= notes.Effects.HasFlag(OperationEffects.Polled);
+        _batchEffects |= notes.Effects;
         if (notes.Effects.HasFlag(OperationEffects.ChangedOutbox))
             OnOutboxChanged();
-        if (notes.Effects.HasFlag(OperationEffects.Polled))
-            clock?.OnPolled(NextDue, hasRun: notes.Effects.HasFlag(OperationEffects.RanScheduled));
-        else if (notes.Effects.HasFlag(OperationEffects.Scheduled))
-            clock?.OnScheduled(NextDue);
     }
 
     /// <summary>Keeps the calls of an executed operation for the operator.</summary>
     private void Record(in OperationContext context, List<GrainCallTrace> calls)
     {
         var sequence = context.Sequence.Value;
-        _recording = (sequence, _recording.Sequence == sequence ? _recording.Operations + 1 : 1);
-        if (_recording.Operations <= MaxRecordedInBatch)
-            _recorded.Enqueue((sequence, calls));
+        _recorded.Enqueue((sequence, calls));
         if (_recorded.Count > MaxRecordedOperations)
             _recorded.Dequeue();
         Observer?.OnEnded(
@@ -430,11 +432,11 @@ internal sealed class ReplicatedGrainService(GrainClasses classes, ReminderClock
     /// <summary>Completes the trace of an operation that was committed or rolled back.</summary>
     private void Report(GrainOperation operation, Exception? failure)
     {
+        if (failure is null && operation.ScheduledRuns is null && operation.NestedFailure is var (call, caught))
+            Observer?.OnFailed($"The nested call {call}", caught);
         if (operation.Calls is not [var first, ..])
             return;
         _calls = operation.Calls;
-        if (failure is null && operation.ScheduledRuns is null && operation.NestedFailure is var (call, caught))
-            Observer?.OnFailed($"The nested call {call}", caught);
         if (failure is not null)
             first.Error ??=
                 failure is ResultTooLargeException

@@ -61,7 +61,7 @@ internal readonly record struct CollectionHeader(long Id, int Count, long Head)
 
     /// <summary>The key prefix of the collection's entries in the replicated state.</summary>
     public string PrefixIn(GrainPath grain, string collection) =>
-        FormattableString.Invariant($"{Entries}{grain.Prefix}{collection}/{Id}/");
+        string.Create(CultureInfo.InvariantCulture, $"{Entries}{grain.Prefix}{collection}/{Id}/");
 
     public byte[] Encode()
     {

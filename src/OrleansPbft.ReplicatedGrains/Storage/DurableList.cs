@@ -16,7 +16,7 @@ internal sealed class DurableList<T>(GrainActivation activation, GrainFacet face
         set => Put(KeyOf(index, Count), value);
     }
 
-    public void Add(T item) => Insert(Count, item);
+    public void Add(T item) => Put(OrderedKey.Encode(Count), item);
 
     public void Insert(int index, T item)
     {

@@ -317,11 +317,12 @@ internal sealed class Reminders(ServiceState state)
         }
 
         var (prefix, id) = (PrefixOf(work), IdOf(work));
-        if (prefix == ByTime || !state.Keys(prefix, to: id, isDescending: true).Any())
+        var first = prefix == ByTime ? null : state.Keys(prefix).FirstOrDefault();
+        if (first is null || string.CompareOrdinal(id, first) <= 0)
         {
             Lanes.Add(Lane.Of(work), prefix, id, now);
             // The delivery of an error takes the place of the failed item, at the front of its channel.
-            if (FindFirst(prefix) is { } displaced)
+            if (first is not null && FindFirst(prefix) is { } displaced)
                 Unlist(displaced);
         }
 

@@ -43,7 +43,7 @@ internal static class GrainsApi
                 )
             )
             .WithSummary(
-                $"The last {GrainMonitor.Kept} ordered operations at this silo, newest first, with their nested calls, steps and errors."
+                $"The last {GrainMonitor.Kept} ordered operations at this silo, newest first, with their nested calls, steps and errors. Only the first {GrainOperation.MaxTracedInBatch} of each batch are kept."
             );
         data.MapGet("/profile", static (SiloServices silo) => TypedResults.Ok(silo.GrainClasses.Profiler.Snapshot()))
             .WithSummary("The calls, time, steps and bytes written of each grain method, since this silo has started.");

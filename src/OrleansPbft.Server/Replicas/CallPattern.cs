@@ -9,12 +9,15 @@ namespace OrleansPbft.Server;
 /// <param name="Caller">The value of the caller's <see cref="ClientId"/>; null for all callers.</param>
 internal readonly record struct CallPattern(string Method, uint? KeyHash, UInt128? Caller)
 {
+    /// <summary>The <see cref="KeyHash"/> of a call whose grain was not noted. All real checksums are odd.</summary>
+    public const uint UnknownKey = 0;
+
     public static CallPattern Of(in CallName call) =>
-        new(call.Method, Crc32C.Of(MemoryMarshal.AsBytes(call.Key.AsSpan())), call.Caller.Value);
+        new(call.Method, Crc32C.Of(MemoryMarshal.AsBytes(call.Key.AsSpan())) | 1, call.Caller.Value);
 
     /// <summary>Returns the narrowest pattern that also covers another call of the same method.</summary>
     public CallPattern Widen(CallPattern call) =>
-        new(Method, KeyHash == call.KeyHash ? KeyHash : null, Caller == call.Caller ? Caller : null);
+        new(Method, KeyHash == call.KeyHash || KeyHash == UnknownKey ? call.KeyHash : null, Caller == call.Caller ? Caller : null);
 
     public bool Covers(CallPattern call) => Widen(call) == this;
 

@@ -72,7 +72,12 @@ internal sealed class CallQuarantine(TimeProvider time, ILogger<CallQuarantine> 
     public void SetRunning(ReplicaId replica, CallName? call)
     {
         lock (_gate)
-            UseFiles(() => _marker?.Write(replica, call));
+            {
+            var marked = _marker?.Find(replica);
+            CallPattern? next = call is { } running ? PatternToMark(running, marked) : null;
+            if (next != marked)
+                Mark(replica, next);
+        }
     }
 
     /// <summary>Counts an incident, and refuses such calls at least until <see cref="OnReturned"/>.</summary>
@@ -105,6 +110,20 @@ internal sealed class CallQuarantine(TimeProvider time, ILogger<CallQuarantine> 
             (_marker, _file) = (null, null);
         }
     }
+
+    /// <summary>
+    /// Leaves out the grain's key if the replica's previous call had the same method and caller. So a series of such
+    /// calls takes two system calls in all. A method's first incident refuses nothing, and therefore needs no key.
+    /// </summary>
+    private CallPattern PatternToMark(in CallName call, CallPattern? previous)
+    {
+        var hasIncident = _byMethod.TryGetValue(call.Method, out var entry) && !entry.IsOutdated(time.GetUtcNow());
+        return !hasIncident && previous?.Method == call.Method && previous?.Caller == call.Caller.Value
+            ? new(call.Method, CallPattern.UnknownKey, call.Caller.Value)
+            : CallPattern.Of(call);
+    }
+
+    private void Mark(ReplicaId replica, CallPattern? call) => UseFiles(() => _marker?.Write(replica, call));
 
     private Entry AddIncident(CallPattern call, int hangingThreads)
     {

@@ -22,6 +22,7 @@ internal sealed class CrashMarker(string path) : IDisposable
     private const int MethodOffset = KeyOffset + sizeof(uint);
 
     private readonly SafeFileHandle _file = File.OpenHandle(path, FileMode.OpenOrCreate, FileAccess.ReadWrite);
+    private readonly CallPattern?[] _written = new CallPattern?[ClusterSize.MaxReplicas];
 
     /// <summary>Returns the calls in the file, and empties it.</summary>
     public List<CallPattern> TakeAll()
@@ -40,22 +41,30 @@ internal sealed class CrashMarker(string path) : IDisposable
         return calls;
     }
 
-    /// <param name="call">Null to empty the replica's slot.</param>
-    public void Write(ReplicaId replica, CallName? call)
+    /// <summary>Returns the call in a replica's slot; null if the slot is empty.</summary>
+    public CallPattern? Find(ReplicaId replica) => _written[replica.Index];
+
+    /// <param name="call">A call with its key's checksum and its caller, or null to empty the replica's slot.</param>
+    public void Write(ReplicaId replica, CallPattern? call)
     {
         Span<byte> slot = stackalloc byte[SlotBytes];
         slot.Clear();
         if (call is { } running)
         {
-            BinaryPrimitives.WriteUInt128LittleEndian(slot, running.Caller.Value);
-            BinaryPrimitives.WriteUInt32LittleEndian(slot[KeyOffset..], CallPattern.Of(running).KeyHash!.Value);
+            BinaryPrimitives.WriteUInt128LittleEndian(slot, running.Caller!.Value);
+            BinaryPrimitives.WriteUInt32LittleEndian(slot[KeyOffset..], running.KeyHash!.Value);
             _ = Encoding.UTF8.TryGetBytes(running.Method, slot[MethodOffset..], out _);
         }
 
         RandomAccess.Write(_file, slot, replica.Index * SlotBytes);
+        _written[replica.Index] = call;
     }
 
-    public void Clear() => RandomAccess.SetLength(_file, 0);
+    public void Clear()
+    {
+        RandomAccess.SetLength(_file, 0);
+        Array.Clear(_written);
+    }
 
     public void Dispose() => _file.Dispose();
 }
