@@ -12,5 +12,4 @@ internal sealed record BuiltProgram(string Assembly)
             throw new FileNotFoundException($"{Assembly} is not built. Run benchmarks/measure without --no-build.");
         return new("dotnet", [Assembly, .. arguments]) { RedirectStandardInput = true, RedirectStandardOutput = true };
     }
-
 }

@@ -12,7 +12,11 @@ internal static class Commands
     private const string DefaultSilo = "http://127.0.0.1:5080";
 
     private static readonly Option<int> Replicas = Positive("--replicas", "The number of replicas.", 4);
-    private static readonly Option<int> Rounds = Positive("--rounds", "How often each system is measured for a row.", 3);
+    private static readonly Option<int> Rounds = Positive(
+        "--rounds",
+        "How often each system is measured for a row.",
+        3
+    );
     private static readonly Option<bool> Baseline = Optional(
         "--baseline",
         "Measure the baseline instead of this checkout.",
@@ -134,25 +138,30 @@ internal static class Commands
         var accounts = Positive("--accounts", "The number of accounts that Pay uses.", 100_000);
         var noBaseline = new Option<bool>("--no-baseline") { Description = "Leave out the baseline." };
         var noPostgres = new Option<bool>("--no-postgres") { Description = "Leave out PostgreSQL and the plot." };
-        var distant = new Option<bool>("--distant") { Description = "Delay each message by 40 ms. Implies --no-postgres." };
+        var distant = new Option<bool>("--distant")
+        {
+            Description = "Delay each message by 40 ms. Implies --no-postgres.",
+        };
         var plot = Optional("--plot", "The file for the plot.", "artifacts/business.svg");
         var command = Define(
             "business",
             "Business transactions on grains, compared with the baseline and PostgreSQL.",
             [Rounds, seconds, warmUp, accounts, noBaseline, noPostgres, distant, plot],
             parsed =>
-                BusinessReport.RunAsync(new()
-                {
-                    Rows = parsed.GetRequiredValue(rows),
-                    Rounds = parsed.GetValue(Rounds),
-                    Seconds = parsed.GetValue(seconds),
-                    WarmUpSeconds = parsed.GetValue(warmUp),
-                    Accounts = parsed.GetValue(accounts),
-                    HasBaseline = !parsed.GetValue(noBaseline),
-                    HasPostgres = !parsed.GetValue(noPostgres) && !parsed.GetValue(distant),
-                    Delay = parsed.GetValue(distant) ? SpeedReport.Delay : TimeSpan.Zero,
-                    PlotPath = parsed.GetRequiredValue(plot),
-                })
+                BusinessReport.RunAsync(
+                    new()
+                    {
+                        Rows = parsed.GetRequiredValue(rows),
+                        Rounds = parsed.GetValue(Rounds),
+                        Seconds = parsed.GetValue(seconds),
+                        WarmUpSeconds = parsed.GetValue(warmUp),
+                        Accounts = parsed.GetValue(accounts),
+                        HasBaseline = !parsed.GetValue(noBaseline),
+                        HasPostgres = !parsed.GetValue(noPostgres) && !parsed.GetValue(distant),
+                        Delay = parsed.GetValue(distant) ? SpeedReport.Delay : TimeSpan.Zero,
+                        PlotPath = parsed.GetRequiredValue(plot),
+                    }
+                )
         );
         command.Add(rows);
         return command;
@@ -166,7 +175,9 @@ internal static class Commands
             if (BusinessRow.Parse(token.Value) is { } parsed)
                 rows.AddRange(parsed);
             else
-                result.AddError($"Expected Pay, Edit, Read, NewOrder or a row such as Pay:64, but got '{token.Value}'.");
+                result.AddError(
+                    $"Expected Pay, Edit, Read, NewOrder or a row such as Pay:64, but got '{token.Value}'."
+                );
         }
 
         return [.. rows];
@@ -182,7 +193,12 @@ internal static class Commands
             "One member's rate, and the time of its node's thread and its process, compared with the baseline.",
             [cores, keys, Rounds, seconds],
             parsed =>
-                CoresReport.CompareAsync([.. parsed.GetRequiredValue(cores).Distinct()], parsed.GetValue(keys), parsed.GetValue(Rounds), parsed.GetValue(seconds))
+                CoresReport.CompareAsync(
+                    [.. parsed.GetRequiredValue(cores).Distinct()],
+                    parsed.GetValue(keys),
+                    parsed.GetValue(Rounds),
+                    parsed.GetValue(seconds)
+                )
         );
     }
 

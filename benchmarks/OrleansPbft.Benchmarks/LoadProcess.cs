@@ -65,7 +65,6 @@ internal sealed class LoadProcess(Process process, IEnumerable<Process> servers)
             before = ReadProcessorTime();
     }
 
-
     private double ReadProcessorTime() => servers.Average(static server => server.TotalProcessorTime.TotalSeconds);
 
     private double ReadWrittenBytes() =>

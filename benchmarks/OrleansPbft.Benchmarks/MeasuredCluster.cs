@@ -62,8 +62,7 @@ internal sealed class MeasuredCluster(Checkout checkout, int replicas, int port)
     public double PeakMemory => PeakMemories.Max();
 
     /// <summary>The most memory that each silo has had resident since it started, in MiB.</summary>
-    public double[] PeakMemories =>
-        Array.ConvertAll(_silos, static silo =>
+    public double[] PeakMemories => Array.ConvertAll(_silos, static silo =>
         {
             silo!.Refresh();
             return silo.PeakWorkingSet64 / 1048576.0;
@@ -196,7 +195,8 @@ internal sealed class MeasuredCluster(Checkout checkout, int replicas, int port)
 
     private string MemberOf(int replica) => Path.Combine(Cluster, $"replica-{replica}");
 
-    private Task<string> RunConsoleAsync(string[] arguments) => _workspace.RunAsync(checkout.Console.Command(arguments));
+    private Task<string> RunConsoleAsync(string[] arguments) =>
+        _workspace.RunAsync(checkout.Console.Command(arguments));
 
     private string[] ArgumentsOf(int replica)
     {

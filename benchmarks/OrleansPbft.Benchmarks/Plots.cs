@@ -38,7 +38,11 @@ internal static class Plots
     }
 
     /// <summary>Draws a bar for each row: the rate of grain calls, as a multiple of a database's rate.</summary>
-    public static void DrawRatios(string path, IReadOnlyList<(string Title, double Ours, double Theirs)> rows, string database)
+    public static void DrawRatios(
+        string path,
+        IReadOnlyList<(string Title, double Ours, double Theirs)> rows,
+        string database
+    )
     {
         using var plot = new Plot();
         plot.Title($"Grains on four replicas, against {database} with two standbys");

@@ -71,7 +71,6 @@ internal static class SpeedReport
         }
     }
 
-
     /// <summary>
     /// Compares this checkout with the baseline under 256 clients that each have their own signing key.
     /// </summary>
@@ -153,7 +152,6 @@ internal static class SpeedReport
                 );
             }
         }
-
     }
 
     private static async Task CompareWarmAsync(LoadProcess[] systems, int[] writers)
@@ -175,7 +173,10 @@ internal static class SpeedReport
     private static async Task CompareAsync(LoadProcess[] systems, string name, Workload workload, int roundCount)
     {
         var bySystem = await Turns.TakeAsync(systems, roundCount, system => system.MeasureAsync(workload));
-        var rounds = Enumerable.Range(0, roundCount).Select(round => Array.ConvertAll(systems, system => bySystem[system][round])).ToList();
+        var rounds = Enumerable
+            .Range(0, roundCount)
+            .Select(round => Array.ConvertAll(systems, system => bySystem[system][round]))
+            .ToList();
         var callers = workload.Callers;
         Print(Invariant($"{name}, {callers:N0} {(callers == 1 ? "caller" : "callers")}"), rounds);
     }

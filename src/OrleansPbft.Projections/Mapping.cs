@@ -95,7 +95,8 @@ internal sealed class Mapping<TValue, TRow>(string grain, string member, Codec c
         try
         {
             return
-                change.Bytes is not null && (_collection is null ? change.Find(_source.Member) : change.Bytes) is { } bytes
+                change.Bytes is not null
+                && (_collection is null ? change.Find(_source.Member) : change.Bytes) is { } bytes
                 ? map(change.Grain.Key, (TValue)reader.ReadStored(codec, bytes, ValueUse.Feed, "The value")!)
                 : null;
         }

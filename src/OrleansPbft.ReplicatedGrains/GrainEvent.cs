@@ -59,7 +59,8 @@ public sealed class GrainEvent
         : type.DeclaringType is { } outer ? outer.FullName
         : type.Namespace;
 
-    internal static bool IsOf(Type type, string name, string? @namespace) => NameOf(type) == name && NamespaceOf(type) == @namespace;
+    internal static bool IsOf(Type type, string name, string? @namespace) =>
+        NameOf(type) == name && NamespaceOf(type) == @namespace;
 
     private static class Candidates<T>
     {

@@ -21,7 +21,7 @@ public static class GrainMeter
     internal const int MaxDepthWhilePaused = 100;
     internal const long MaxBytes = 64 << 20; // for one call, garbage included
     private const int BytesPerStep = 64; // zeroing this many bytes takes about as long as a step
-    private const int JsonBytesPerStep = 4;
+    private const int EncodedBytesPerStep = 4;
     private const int MaxStackBytes = 1024;
     private const int StepsPerStackByteInLoop = 20; // stackalloc is freed only when the method returns
     private const int StepsPerException = 500;
@@ -190,11 +190,11 @@ public static class GrainMeter
     /// <summary>Charges for stored bytes that are loaded, but not parsed.</summary>
     internal static void ChargeLoaded(long bytes) => Charge((double)bytes / BytesPerStep);
 
-    /// <summary>Charges for reading or writing JSON.</summary>
-    internal static void ChargeJson(int jsonBytes)
+    /// <summary>Charges for decoding or encoding a value.</summary>
+    internal static void ChargeEncoded(int bytes)
     {
-        _budget?.JsonSteps += Math.Min(jsonBytes / JsonBytesPerStep, MaxSteps - _budget.Steps);
-        _budget?.Charge(jsonBytes / JsonBytesPerStep);
+        _budget?.EncodingSteps += Math.Min(bytes / EncodedBytesPerStep, MaxSteps - _budget.Steps);
+        _budget?.Charge(bytes / EncodedBytesPerStep);
     }
 
     /// <summary>Sets the budget that this thread charges, and returns the previous one.</summary>
@@ -217,8 +217,8 @@ internal sealed class CallBudget(int stepsTaken = 0)
 
     public int Steps { get; private set; }
 
-    /// <summary>The part of <see cref="Steps"/> that was charged for JSON.</summary>
-    public int JsonSteps { get; set; }
+    /// <summary>The part of <see cref="Steps"/> that was charged for decoding and encoding.</summary>
+    public int EncodingSteps { get; set; }
 
     /// <summary>How often the call has used an entry of a durable collection.</summary>
     public int Entries { get; set; }

@@ -146,7 +146,8 @@ public sealed class GrainOutbox
         var grain = instance.Activation;
         var (method, codec) = OutboxStore.CallbackOf(grain.Class, callback.Name);
         var first = callback.Answers.FirstOrDefault();
-        var answer = first is { Error: null } ? grain.Transaction.Reader.ReadPayload(codec, first.Value, "The answer")
+        var answer = first is { Error: null }
+            ? grain.Transaction.Reader.ReadPayload(codec, first.Value, "The answer")
             : null;
         string[] members = [.. callback.Answers.Select(static reply => reply.Member)];
         return GrainCallbacks.Invoke(

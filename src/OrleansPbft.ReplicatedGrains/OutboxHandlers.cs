@@ -79,7 +79,7 @@ internal sealed record OutboxHandler(
                     (TRequest)reader.ReadPayload(codecs.Of(typeof(TRequest)), request.Data, "The request")!,
                     context
                 );
-                var json = ValueWriter.ToBytes(codecs.Of(typeof(TAnswer)), answer, "The answer");
+                var json = ValueWriter.ToJson(codecs.Of(typeof(TAnswer)), answer, "The answer");
                 return json.Length <= OutboxStore.MaxValueBytes
                     ? new(context.Member, Encoding.UTF8.GetString(json.Span), Error: null)
                     : throw new InvalidOperationException(

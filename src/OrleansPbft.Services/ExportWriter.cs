@@ -61,8 +61,12 @@ internal sealed class ExportWriter(Stream output, Stream spool, JavaScriptEncode
         if (next == _joined)
             return;
         // The rows of a cleared collection are purged one by one, so any part of such a value may be gone.
-        if (_joined is not null && _firstParts.Remove(_joined, out var first)
-            && Encoding.UTF8.GetBytes(_joined) is var key && !_cleared.Exists(prefix => key.AsSpan().StartsWith(prefix)))
+        if (
+            _joined is not null
+            && _firstParts.Remove(_joined, out var first)
+            && Encoding.UTF8.GetBytes(_joined) is var key
+            && !_cleared.Exists(prefix => key.AsSpan().StartsWith(prefix))
+        )
         {
             var value = new byte[ServiceState.PartBytes + _furtherParts.WrittenCount];
             spool.Position = first.Offset;

@@ -27,12 +27,16 @@ internal readonly record struct ExportedEntry(string Service, Row Entry)
     {
         try
         {
-            if (state.FindJson(key) is { } json) // otherwise its collection was cleared
-                state.PutJson(key, StoredForm.FromJson(json.Span));
+            if (state.FindBytes(key) is { } json) // otherwise its collection was cleared
+                state.PutBytes(key, StoredForm.FromJson(json.Span));
         }
-        catch (Exception problem) when (problem is JsonException or InvalidOperationException or OperationRejectedException)
+        catch (Exception problem)
+            when (problem is JsonException or InvalidOperationException or OperationRejectedException)
         {
-            throw new InvalidDataException($"The lines with the parts of {key} do not give a value. {problem.Message}", problem);
+            throw new InvalidDataException(
+                $"The lines with the parts of {key} do not give a value. {problem.Message}",
+                problem
+            );
         }
     }
 
@@ -47,7 +51,9 @@ internal readonly record struct ExportedEntry(string Service, Row Entry)
             var isJson = json.TryGetProperty("json", out var raw);
             var value = isJson ? JsonSerializer.SerializeToUtf8Bytes(raw) : ReadBytes(json, "value");
             var isOfGrain = service == GrainsTable && key is not [OrderedStore.HiddenMark, ..];
-            var isFragment = isOfGrain && (key is [ServiceState.FurtherPart, ..] || (!isJson && value.Length == ServiceState.PartBytes));
+            var isFragment =
+                isOfGrain
+                && (key is [ServiceState.FurtherPart, ..] || (!isJson && value.Length == ServiceState.PartBytes));
             if (isOfGrain && !isFragment)
                 value = StoredForm.FromJson(value);
             // A grain's value of up to ServiceState.MaxBytes is split into several rows, so it need not fit in one row.

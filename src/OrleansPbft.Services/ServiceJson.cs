@@ -16,7 +16,6 @@ internal static class ServiceJson
     /// <summary>The options for operations, results and the records of the built-in services.</summary>
     public static JsonSerializerOptions Options { get; } = CreateOptions();
 
-
     public static byte[] Encode<T>(T value) => JsonSerializer.SerializeToUtf8Bytes(value, Options);
 
     public static void Encode<T>(T value, IBufferWriter<byte> result)
@@ -24,7 +23,6 @@ internal static class ServiceJson
         using var writer = new Utf8JsonWriter(result);
         JsonSerializer.Serialize(writer, value, Options);
     }
-
 
     /// <summary>Decodes trusted JSON that a correct replica has written: a result, or a stored record.</summary>
     public static T Decode<T>(ReadOnlySpan<byte> json) => JsonSerializer.Deserialize<T>(json, Options)!;

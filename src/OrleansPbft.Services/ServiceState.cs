@@ -40,14 +40,12 @@ internal sealed class ServiceState(OrderedStore store, Action<long>? onUnseenByt
     /// </summary>
     public long Cost => store.BytesVisited + _recordCost;
 
-
     public bool Contains(string key)
     {
         var entry = store.Find(BytesOf(key));
         onUnseenBytes?.Invoke(entry?.Value.Length ?? 0);
         return entry is not null;
     }
-
 
     /// <summary>Adds the encoding or decoding of a record to <see cref="Cost"/>.</summary>
     public void CountRecord(int bytes) => _recordCost += CostOfRecord + ((long)CostOfRecordByte * bytes);
@@ -57,10 +55,9 @@ internal sealed class ServiceState(OrderedStore store, Action<long>? onUnseenByt
     /// </summary>
     public bool Delete(string key) => DeleteParts(BytesOf(key), 0);
 
-
     /// <summary>Enumerates the keys with a prefix, and their values. The state must not change meanwhile.</summary>
-    public IEnumerable<(string Key, ReadOnlyMemory<byte> Bytes)> RangeJson(string prefix) =>
-        Entries(prefix, from: "").Select(entry => (Encoding.UTF8.GetString(entry.Key.Span), JsonOf(entry)));
+    public IEnumerable<(string Key, ReadOnlyMemory<byte> Bytes)> RangeBytes(string prefix) =>
+        Entries(prefix, from: "").Select(entry => (Encoding.UTF8.GetString(entry.Key.Span), ValueOf(entry)));
 
     /// <summary>Enumerates the keys with a prefix, without that prefix, from <paramref name="from"/> on.</summary>
     /// <param name="to">The exclusive upper bound, without the prefix. Null for no bound.</param>
@@ -112,21 +109,21 @@ internal sealed class ServiceState(OrderedStore store, Action<long>? onUnseenByt
 
     /// <summary>The value at <paramref name="key"/> as it is stored; null if there is none.</summary>
     /// <remarks>The code avoids a plain <c>null</c>, which would convert to an empty memory.</remarks>
-    public ReadOnlyMemory<byte>? FindJson(string key) =>
-        store.Find(BytesOf(key)) is { } entry ? JsonOf(entry) : default(ReadOnlyMemory<byte>?);
+    public ReadOnlyMemory<byte>? FindBytes(string key) =>
+        store.Find(BytesOf(key)) is { } entry ? ValueOf(entry) : default(ReadOnlyMemory<byte>?);
 
     /// <exception cref="OperationRejectedException">The value is too large, or the key is not Unicode.</exception>
-    public void PutJson(string key, ReadOnlySpan<byte> json)
+    public void PutBytes(string key, ReadOnlySpan<byte> value)
     {
-        if (json.Length > MaxBytes)
+        if (value.Length > MaxBytes)
             throw new OperationRejectedException($"The value at {key} takes more than {MaxBytes} bytes.");
         var bytes = BytesOf(key);
         var (part, mayHaveMore) = (0, false);
         do
         {
-            mayHaveMore = PutPart(PartKey(bytes, part++), json[..Math.Min(PartBytes, json.Length)]) == PartBytes;
-            json = json[Math.Min(PartBytes, json.Length)..];
-        } while (json.Length > 0);
+            mayHaveMore = PutPart(PartKey(bytes, part++), value[..Math.Min(PartBytes, value.Length)]) == PartBytes;
+            value = value[Math.Min(PartBytes, value.Length)..];
+        } while (value.Length > 0);
         if (mayHaveMore)
             DeleteParts(bytes, part);
     }
@@ -178,8 +175,7 @@ internal sealed class ServiceState(OrderedStore store, Action<long>? onUnseenByt
     private static byte[] PartKey(byte[] key, int part) =>
         part == 0 ? key : [FurtherPart, .. key, (byte)(FirstPartByte + part)];
 
-
-    private ReadOnlyMemory<byte> JsonOf(Row first)
+    private ReadOnlyMemory<byte> ValueOf(Row first)
     {
         if (first.Value.Length != PartBytes)
             return first.Value;

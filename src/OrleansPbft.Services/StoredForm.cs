@@ -109,7 +109,12 @@ internal static class StoredForm
     {
         if (text[0] != '-' && Utf8Parser.TryParse(text, out ulong positive, out var length) && length == text.Length)
             writer.Write(positive);
-        else if (text[0] == '-' && Utf8Parser.TryParse(text, out long negative, out length) && length == text.Length && negative < 0)
+        else if (
+            text[0] == '-'
+            && Utf8Parser.TryParse(text, out long negative, out length)
+            && length == text.Length
+            && negative < 0
+        )
             writer.Write(negative);
         else
             WriteNumberText(ref writer, text);
@@ -251,5 +256,6 @@ internal static class StoredForm
             json.WriteStringValue(text);
     }
 
-    private static ReadOnlySpan<byte> RequireUtf8(ReadOnlySpan<byte> text) => Utf8.IsValid(text) ? text : throw Damaged();
+    private static ReadOnlySpan<byte> RequireUtf8(ReadOnlySpan<byte> text) =>
+        Utf8.IsValid(text) ? text : throw Damaged();
 }

@@ -29,7 +29,7 @@ static Harness HarnessOf(string target) =>
             "backup" => new BackupTarget(),
             "receipts" => new ReceiptTarget(),
             "grains" => new GrainTarget(),
-"values" => new ValueTarget(),
+            "values" => new ValueTarget(),
             _ => throw new ArgumentException($"There is no target {target}.", nameof(target)),
         }
     );

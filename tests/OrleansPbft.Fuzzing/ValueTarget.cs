@@ -19,13 +19,15 @@ internal sealed class ValueTarget : ITarget
     public IEnumerable<string> Tokens => ["$type", "#0:", "NaN", "e999"];
 
     public IEnumerable<byte[]> Seeds() =>
-        GrainTarget.Calls.Split('\n')
+        GrainTarget
+            .Calls.Split('\n')
             .Select(static call => call.Split(' ', 2))
             .Where(static call => call is [_, ['{', ..]])
             .Select(static call => $$$"""{"a/":[1,2,0],"state":{"{{{call[0].ToLowerInvariant()}}}":{{{call[1]}}}}}""")
             .Select(static json => StoredForm.FromJson(Encoding.UTF8.GetBytes(json)));
 
-    public TestCase Prepare(byte[] input) => new(input.Length, () => Run(input, ValueUse.State) | Run(input, ValueUse.Message));
+    public TestCase Prepare(byte[] input) =>
+        new(input.Length, () => Run(input, ValueUse.State) | Run(input, ValueUse.Message));
 
     private bool Run(byte[] input, ValueUse use)
     {

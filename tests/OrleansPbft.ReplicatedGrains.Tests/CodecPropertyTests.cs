@@ -45,8 +45,8 @@ public sealed class CodecPropertyTests
         {
             var bytes = ValueWriter.Encode(old, value, use, "It");
             Assert.Equal(bytes, StoredForm.FromJson(StoredForm.ToJson(bytes))); // an import gives the same bytes
-            AssertJson(json.Old, ValueWriter.ToBytes(old, Reader.ReadStored(old, bytes, use, "It"), "It"));
-            AssertJson(json.New, ValueWriter.ToBytes(next, Reader.ReadStored(next, bytes, use, "It"), "It"));
+            AssertJson(json.Old, ValueWriter.ToJson(old, Reader.ReadStored(old, bytes, use, "It"), "It"));
+            AssertJson(json.New, ValueWriter.ToJson(next, Reader.ReadStored(next, bytes, use, "It"), "It"));
             if (use == ValueUse.Message)
                 AssertJson(json.Old, StoredForm.ToJson(bytes, dropsLabels: true));
         }
@@ -76,7 +76,10 @@ public sealed class CodecPropertyTests
         }
 
         Assert.NotNull(json);
-        Assert.Equal(ValueWriter.Encode(codec, value, ValueUse.State, "It").SequenceEqual(original), snapshot.Matches(value, "It"));
+        Assert.Equal(
+            ValueWriter.Encode(codec, value, ValueUse.State, "It").SequenceEqual(original),
+            snapshot.Matches(value, "It")
+        );
 
         object? Read(byte[] stored) => Reader.ReadStored(codec, stored, ValueUse.State, "It");
     }

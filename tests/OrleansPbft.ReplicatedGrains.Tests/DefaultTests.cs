@@ -34,7 +34,10 @@ public sealed class DefaultTests
     {
         var classes = new GrainClasses([typeof(Ticket)], new ServiceCollection().BuildServiceProvider());
         var service = new ReplicatedGrainService(classes);
-        service.Values.PutJson("Ticket/a", Services.StoredForm.FromJson(Encoding.UTF8.GetBytes("""{"state":{"seats":2}}""")));
+        service.Values.PutBytes(
+            "Ticket/a",
+            Services.StoredForm.FromJson(Encoding.UTF8.GetBytes("""{"state":{"seats":2}}"""))
+        );
         var state = new ReplicatedState(new() { Cluster = new(4) }, default, service);
         var peek = new GrainCall("Ticket", "a", nameof(ITicket.Peek), []).Encode();
 

@@ -67,10 +67,7 @@ public sealed class EventTests
     {
         var state = new Services.ServiceState(new());
         var position = new EventPosition(7, 0, 0);
-        new EventLog(state, "Gong").Append(
-            new(position, default, "a", "Rung", Payload.Null),
-            []
-        );
+        new EventLog(state, "Gong").Append(new(position, default, "a", "Rung", Payload.Null), []);
 
         Assert.Equal(position, new EventLog(state, "Bell").Read(key: null, position).Position);
     }

@@ -75,7 +75,10 @@ public sealed class ImportTests : IDisposable
 
         var lines = Export(Import(old.Export())).Split('\n');
 
-        Assert.Equal(3, lines.Count(line => line.Contains($$"""json":{"state":{"label":"{{label}}",""", StringComparison.Ordinal)));
+        Assert.Equal(
+            3,
+            lines.Count(line => line.Contains($$"""json":{"state":{"label":"{{label}}",""", StringComparison.Ordinal))
+        );
     }
 
     [Fact]
@@ -84,8 +87,22 @@ public sealed class ImportTests : IDisposable
         const int Cut = Services.ServiceState.PartBytes;
         var json = $$$"""{"state":{"label":"{{{new string('x', 200_000)}}}"}}""";
         var service = ReplicatedGrainService.TableName;
-        var first = JsonSerializer.Serialize(new { service, key = "Larder/a", value = json[..Cut] });
-        var rest = JsonSerializer.Serialize(new { service, keyBase64 = (byte[])[0xFF, .. "Larder/a"u8, 0x80], value = json[Cut..] });
+        var first = JsonSerializer.Serialize(
+            new
+            {
+                service,
+                key = "Larder/a",
+                value = json[..Cut],
+            }
+        );
+        var rest = JsonSerializer.Serialize(
+            new
+            {
+                service,
+                keyBase64 = (byte[])[0xFF, .. "Larder/a"u8, 0x80],
+                value = json[Cut..],
+            }
+        );
         var tester = new ReplicatedGrainTester(Grains);
 
         tester.Import($"{first}\n{rest}");

@@ -33,8 +33,14 @@ public sealed class KeptValueTests
             },
             "[[2,3],[1,2,3,4,5,6]]"
         );
-        Keeps<List<int>[]>([[1], []], "[[1],[]]");
-Keeps(new Stack<int>([1, 2, 3]), "[3,2,1]");
+        Keeps<List<int>[]>(
+            [
+                [1],
+                [],
+            ],
+            "[[1],[]]"
+        );
+        Keeps(new Stack<int>([1, 2, 3]), "[3,2,1]");
         Keeps(new SortedDictionary<int, int> { [2] = 1, [-1] = 2 }, """{"-1":2,"2":1}""");
         Keeps(new Dictionary<ClientId, int> { [new(10)] = 1 }, """{"0000000000000000000000000000000a":1}""");
         Keeps(new Dictionary<Label, int> { [new("a", null)] = 1 }, """[{"key":{"name":"a","tags":null},"value":1}]""");
@@ -178,7 +184,9 @@ Keeps(new Stack<int>([1, 2, 3]), "[3,2,1]");
         Assert.Equal(json, Write(Read<T>(json)));
 
         static string Write(T value) =>
-            Encoding.UTF8.GetString(Services.StoredForm.ToJson(ValueWriter.Encode(Codecs.Of<T>(), value, ValueUse.State, "It")));
+            Encoding.UTF8.GetString(
+                Services.StoredForm.ToJson(ValueWriter.Encode(Codecs.Of<T>(), value, ValueUse.State, "It"))
+            );
     }
 
     public interface IDesk : IReplicatedGrain, IGrainWithStringKey

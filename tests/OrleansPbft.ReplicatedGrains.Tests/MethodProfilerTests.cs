@@ -86,7 +86,10 @@ public sealed class MethodProfilerTests : LogbookRig
         Read("a");
         Grains.Service.Query(CallOf("a", nameof(ILogbook.Read)).Encode(), new ArrayBufferWriter<byte>());
 
-        Assert.Equal([(1L, "Read"), (3L, "Ordered")], Methods.Select(static totals => (totals.Calls, totals.Kind)).Order());
+        Assert.Equal(
+            [(1L, "Read"), (3L, "Ordered")],
+            Methods.Select(static totals => (totals.Calls, totals.Kind)).Order()
+        );
     }
 
     [Theory]
@@ -164,9 +167,11 @@ public sealed class MethodProfilerTests : LogbookRig
         }
     }
 
-    private MethodTotals TotalsOf(string method) => Assert.Single(Methods, totals => totals.Method == $"Logbook.{method}");
+    private MethodTotals TotalsOf(string method) =>
+        Assert.Single(Methods, totals => totals.Method == $"Logbook.{method}");
 
-    private void RecordNote() => Grains.Profiler.Record(new("Logbook", "a"), "Note", InvocationKind.Ordered, new(1, 2, 3));
+    private void RecordNote() =>
+        Grains.Profiler.Record(new("Logbook", "a"), "Note", InvocationKind.Ordered, new(1, 2, 3));
 
     public interface IContractor : IReplicatedGrain, IGrainWithStringKey
     {

@@ -73,7 +73,8 @@ public sealed class RenamedMemberTests
         Assert.Contains("no member 'limt'", Assert.Throws<OperationRejectedException>(Read<Mistyped>).Message);
         Assert.Contains("\"sent\":701,\"limit\":500", $"{await _grains.GetStateAsync<ICashbox>("a", Cancelled)}");
 
-        object? Read<T>() => changes.Values.ReadStored(Codecs.For(typeof(T).Assembly).Of<T>(), fields, ValueUse.Feed, "It");
+        object? Read<T>() =>
+            changes.Values.ReadStored(Codecs.For(typeof(T).Assembly).Of<T>(), fields, ValueUse.Feed, "It");
     }
 
     [Fact]
@@ -85,7 +86,10 @@ public sealed class RenamedMemberTests
         _grains.Import(_grains.Export());
         Assert.NotNull(await changes.ReadAsync(position, Cancelled));
 
-        Upgrade(new GrainClass(typeof(Cashbox)).StoredShape.ToHex(), new GrainClass(typeof(Wallet)).StoredShape.ToHex());
+        Upgrade(
+            new GrainClass(typeof(Cashbox)).StoredShape.ToHex(),
+            new GrainClass(typeof(Wallet)).StoredShape.ToHex()
+        );
 
         Assert.Null(await changes.ReadAsync(position, Cancelled));
     }
@@ -98,7 +102,10 @@ public sealed class RenamedMemberTests
         var box = new ReplicatedGrainTester(services, typeof(Cashbox)).GetGrain<ICashbox>("a");
         await box.Send(1);
 
-        Assert.Matches("\"limit\":701.* here and .*\"limit\":702.* there", (await Assert.ThrowsAsync<ReplicasDisagreeException>(box.ReadClock)).Message);
+        Assert.Matches(
+            "\"limit\":701.* here and .*\"limit\":702.* there",
+            (await Assert.ThrowsAsync<ReplicasDisagreeException>(box.ReadClock)).Message
+        );
     }
 
     private void Upgrade(string pattern, string before)

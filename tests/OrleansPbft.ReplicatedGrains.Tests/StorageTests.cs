@@ -66,7 +66,14 @@ public sealed class StorageTests : IDisposable
 
         Assert.NotNull(_state.Services[0].State.Find(predicted));
         for (var length = 0; length < operation.Length; length++)
-            Assert.Contains(service.PredictKey(operation.AsSpan(0, length)), (byte[][])[[], predicted]);
+            Assert.Contains(
+                service.PredictKey(operation.AsSpan(0, length)),
+                (byte[][])
+                    [
+                        [],
+                        predicted,
+                    ]
+            );
     }
 
     [Fact]

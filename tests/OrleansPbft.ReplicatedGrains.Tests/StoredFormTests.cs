@@ -37,12 +37,24 @@ public sealed class StoredFormTests
     [Fact]
     public void The_members_of_the_library_s_records_are_those_of_the_specification()
     {
-        Type[] records = [typeof(ScheduledWork), typeof(StoredEvent), typeof(OutboxRequest), typeof(ObserverCall), typeof(Subscription), typeof(ClientInfo)];
+        Type[] records =
+        [
+            typeof(ScheduledWork),
+            typeof(StoredEvent),
+            typeof(OutboxRequest),
+            typeof(ObserverCall),
+            typeof(Subscription),
+            typeof(ClientInfo),
+        ];
         var page = File.ReadAllText(Path.Combine(OrleansPbft.Tests.Repository.Root, "docs/reference/stored-format.md"));
-        var codecs = records.SelectMany(static type => Codecs.Walk("", Codecs.ForRecords.Of(type))).Select(static part => part.Codec).OfType<IObjectCodec>();
+        var codecs = records
+            .SelectMany(static type => Codecs.Walk("", Codecs.ForRecords.Of(type)))
+            .Select(static part => part.Codec)
+            .OfType<IObjectCodec>();
 
         Assert.All(codecs.Where(static codec => !codec.Type.IsAbstract), codec =>
-            Assert.Contains($"`{string.Join(' ', codec.Members.Members.Select(static member => member.Name))}`", page));
+            Assert.Contains($"`{string.Join(' ', codec.Members.Members.Select(static member => member.Name))}`", page)
+        );
     }
 
     [Theory]
@@ -60,13 +72,20 @@ public sealed class StoredFormTests
     [InlineData("9181A1FF00", "$[] is not valid Unicode")]
     [InlineData("9182A13000A13000", "$[] has the member 'count' twice")]
     public void Damaged_bytes_are_refused_with_a_reason(string hex, string reason) =>
-        Assert.Contains(reason, Assert.Throws<OperationRejectedException>(() => Decode<List<Line>>(Convert.FromHexString(hex))).Message);
+        Assert.Contains(
+            reason,
+            Assert.Throws<OperationRejectedException>(() => Decode<List<Line>>(Convert.FromHexString(hex))).Message
+        );
 
     [Fact]
     public void What_is_too_deep_is_neither_written_nor_read()
     {
         var deepest = Enumerable.Range(1, 26).Aggregate(new Link(null), static (inner, _) => new(inner));
-        byte[] hostile = [.. Enumerable.Repeat<byte[]>([0x81, 0xA4, .. "next"u8], 100).SelectMany(static bytes => bytes), 0xC0];
+        byte[] hostile =
+        [
+            .. Enumerable.Repeat<byte[]>([0x81, 0xA4, .. "next"u8], 100).SelectMany(static bytes => bytes),
+            0xC0,
+        ];
 
         Assert.Equal(deepest, Reader.Copy(Codecs.Of<Link>(), deepest, "It"));
         Assert.Throws<OperationRejectedException>(() => Reader.Copy(Codecs.Of<Link>(), new Link(deepest), "It"));
@@ -87,7 +106,8 @@ public sealed class StoredFormTests
         AssertDiffer<byte[]?>([], null);
         AssertDiffer<KeptValueTests.Purse>(new(), new KeptValueTests.BigPurse());
 
-        static void AssertDiffer<T>(T before, T after) => Assert.False(ValueSnapshot.Take(Codecs.Of<T>(), before, "It").Matches(after, "It"));
+        static void AssertDiffer<T>(T before, T after) =>
+            Assert.False(ValueSnapshot.Take(Codecs.Of<T>(), before, "It").Matches(after, "It"));
     }
 
     [Fact]
@@ -104,7 +124,11 @@ public sealed class StoredFormTests
             var stored = GrainRecord.Join([("state", Encode(new LarderState { Label = new(letter, 200_000) }))]);
             var budget = new CallBudget();
             using var read = new GrainTransaction(classes, new(new()), operation: null, caller: null, budget);
-            return (Digest.Of(new StateView(read, isOrdered: false).ToFeed("Larder/a", stored)), budget.Steps, budget.Bytes);
+            return (
+                Digest.Of(new StateView(read, isOrdered: false).ToFeed("Larder/a", stored)),
+                budget.Steps,
+                budget.Bytes
+            );
         }
     }
 
@@ -124,7 +148,10 @@ public sealed class StoredFormTests
     [Fact]
     public void No_member_is_boxed()
     {
-        List<(long, decimal, Guid?, DayOfWeek, DateTime)> rows = [.. Enumerable.Repeat((1L, 2.5m, (Guid?)null, DayOfWeek.Monday, DateTime.UnixEpoch), 1000)];
+        List<(long, decimal, Guid?, DayOfWeek, DateTime)> rows =
+        [
+            .. Enumerable.Repeat((1L, 2.5m, (Guid?)null, DayOfWeek.Monday, DateTime.UnixEpoch), 1000),
+        ];
         Encode(rows);
 
         var before = GC.GetAllocatedBytesForCurrentThread();
@@ -133,7 +160,8 @@ public sealed class StoredFormTests
         Assert.InRange(GC.GetAllocatedBytesForCurrentThread() - before - bytes.Length, 0, 2000);
     }
 
-    private static byte[] Encode<T>(T value, ValueUse use = ValueUse.State) => ValueWriter.Encode(Codecs.Of<T>(), value, use, "It");
+    private static byte[] Encode<T>(T value, ValueUse use = ValueUse.State) =>
+        ValueWriter.Encode(Codecs.Of<T>(), value, use, "It");
 
     private static object? Decode<T>(byte[] bytes) => Reader.ReadStored(Codecs.Of<T>(), bytes, ValueUse.State, "It");
 

@@ -40,7 +40,7 @@ public sealed class StoredStateTests
     {
         var none = new GrainClasses([], new ServiceCollection().BuildServiceProvider());
         var old = new ReplicatedGrainService(none);
-        old.Values.PutJson("Box/alice", Services.StoredForm.FromJson(Encoding.UTF8.GetBytes(Stored)));
+        old.Values.PutBytes("Box/alice", Services.StoredForm.FromJson(Encoding.UTF8.GetBytes(Stored)));
         new Reminders(old.Values).Set(new("Clock", "hall", "ring", Due: 1, First: 1, Period: 0));
 
         Assert.Equal(
@@ -69,7 +69,7 @@ public sealed class StoredStateTests
             new ServiceCollection().BuildServiceProvider()
         );
         var old = new ReplicatedGrainService(classes);
-        old.Values.PutJson("Box/alice", Services.StoredForm.FromJson(Encoding.UTF8.GetBytes(stored)));
+        old.Values.PutBytes("Box/alice", Services.StoredForm.FromJson(Encoding.UTF8.GetBytes(stored)));
         return StoredStateCheck.FindLosses(classes, old.State);
     }
 

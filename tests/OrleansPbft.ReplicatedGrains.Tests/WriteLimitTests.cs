@@ -123,7 +123,10 @@ public sealed class WriteLimitTests : LogbookRig
     public void An_upgrade_is_refused_if_no_call_could_store_a_grain_in_its_new_form()
     {
         var lines = Enumerable.Range(0, 12_000).Select(static number => new { number });
-        Grains.Service.Values.PutJson("Box/a", Services.StoredForm.FromJson(JsonSerializer.SerializeToUtf8Bytes(new { state = lines })));
+        Grains.Service.Values.PutBytes(
+            "Box/a",
+            Services.StoredForm.FromJson(JsonSerializer.SerializeToUtf8Bytes(new { state = lines }))
+        );
 
         Assert.Empty(FindLosses<OldLine>(maxBatchBytes: 1 << 20));
         Assert.Matches(

@@ -133,7 +133,11 @@ internal sealed class Endorser(ReplicaContext context, ReplicatedState state, Se
                 ProtocolEventKind.Outvoted,
                 own,
                 equal,
-                RequestOutcome.DescribeDifference(own.Requests[equal].Outcome, agreed.Outcomes[equal], own.Requests[equal].Replaced)
+                RequestOutcome.DescribeDifference(
+                    own.Requests[equal].Outcome,
+                    agreed.Outcomes[equal],
+                    own.Requests[equal].Replaced
+                )
             );
         else if (agreed.FailsNext)
             FetchOtherOutcome(own, agreed);
@@ -165,7 +169,11 @@ internal sealed class Endorser(ReplicaContext context, ReplicatedState state, Se
             || Endorsement.Extend(other.After(index)!.Value, fetched.Outcomes[index].Span) != other.After(index + 1)
         )
             return false;
-        var difference = RequestOutcome.DescribeDifference(_disputed!.Requests[index].Outcome, fetched.Outcomes[index], _disputed.Requests[index].Replaced);
+        var difference = RequestOutcome.DescribeDifference(
+            _disputed!.Requests[index].Outcome,
+            fetched.Outcomes[index],
+            _disputed.Requests[index].Replaced
+        );
         ReportCall(
             ProtocolEventKind.OutcomesDiffer,
             _disputed,

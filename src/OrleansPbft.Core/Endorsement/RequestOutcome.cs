@@ -101,7 +101,11 @@ internal sealed record RequestOutcome(
     /// outcome may be malformed.
     /// </summary>
     /// <param name="replaced">The rows that our outcome has replaced. Without them, only new bytes are shown.</param>
-public static string DescribeDifference(ReadOnlyMemory<byte> ours, ReadOnlyMemory<byte> theirs, ReplacedRows? replaced = null)
+    public static string DescribeDifference(
+        ReadOnlyMemory<byte> ours,
+        ReadOnlyMemory<byte> theirs,
+        ReplacedRows? replaced = null
+    )
     {
         try
         {
@@ -134,7 +138,6 @@ public static string DescribeDifference(ReadOnlyMemory<byte> ours, ReadOnlyMemor
         table.Header = [.. Header.Span];
     }
 
-
     private static IEnumerable<string> Differences(RequestOutcome ours, RequestOutcome theirs, ReplacedRows? replaced)
     {
         if (
@@ -146,8 +149,11 @@ public static string DescribeDifference(ReadOnlyMemory<byte> ours, ReadOnlyMemor
             yield return $"the result {Contrast(here[index].Data.Span, there[index].Data.Span)}";
 
         var (own, other) = (ours.Writes.ToLookup(NameOf), theirs.Writes.ToLookup(NameOf));
-        var hasSameRows = ours.Writes.Count == theirs.Writes.Count && ours.Writes.Zip(theirs.Writes).All(static pair => pair.First.Key.Span.SequenceEqual(pair.Second.Key.Span));
-foreach (var key in own.Concat(other).Select(static writes => writes.Key).Distinct())
+        var hasSameRows =
+            ours.Writes.Count == theirs.Writes.Count
+            && ours.Writes.Zip(theirs.Writes)
+                .All(static pair => pair.First.Key.Span.SequenceEqual(pair.Second.Key.Span));
+        foreach (var key in own.Concat(other).Select(static writes => writes.Key).Distinct())
         {
             if (!own.Contains(key) || !other.Contains(key))
                 yield return $"{key} is written only {(own.Contains(key) ? "here" : "there")}";
@@ -163,9 +169,13 @@ foreach (var key in own.Concat(other).Select(static writes => writes.Key).Distin
     {
         if (here.Delta.IsEmpty || there.Delta.IsEmpty)
             return $"is removed only {(here.Delta.IsEmpty ? "here" : "there")}";
-        if (replaced?.ToText(here.Delta, hasSameSource: true) is { } ourText && replaced.ToText(there.Delta, hasSameRows) is { } theirText && !ourText.AsSpan().SequenceEqual(theirText))
- return Contrast(ourText, theirText);
-var (ours, theirs) = (ValueDelta.Outline(here.Delta), ValueDelta.Outline(there.Delta));
+        if (
+            replaced?.ToText(here.Delta, hasSameSource: true) is { } ourText
+            && replaced.ToText(there.Delta, hasSameRows) is { } theirText
+            && !ourText.AsSpan().SequenceEqual(theirText)
+        )
+            return Contrast(ourText, theirText);
+        var (ours, theirs) = (ValueDelta.Outline(here.Delta), ValueDelta.Outline(there.Delta));
         return ours.AsSpan().SequenceEqual(theirs) ? "is changed in different places" : Contrast(ours, theirs);
     }
 
@@ -183,7 +193,9 @@ var (ours, theirs) = (ValueDelta.Outline(here.Delta), ValueDelta.Outline(there.D
         var text = new StringBuilder();
         while (!bytes.IsEmpty)
         {
-            var isText = Rune.DecodeFromUtf8(bytes, out var letter, out var length) == System.Buffers.OperationStatus.Done && !Rune.IsControl(letter);
+            var isText =
+                Rune.DecodeFromUtf8(bytes, out var letter, out var length) == System.Buffers.OperationStatus.Done
+                && !Rune.IsControl(letter);
             text.Append(isText ? letter.ToString() : @"\x" + Convert.ToHexString(bytes[..1]));
             bytes = bytes[(isText ? length : 1)..];
         }

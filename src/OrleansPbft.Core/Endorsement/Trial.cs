@@ -116,7 +116,10 @@ internal sealed class Trial(
             if (_outcome.WrittenCount <= options.MaxOutcomeBytes || limit == 0)
             {
                 _weight += recorder.Weight;
-                return new(_outcome.WrittenSpan.ToArray(), default, traces, work) { Replaced = new(service, Array.ConvertAll(rows, static row => row.Before.Value)) };
+                return new(_outcome.WrittenSpan.ToArray(), default, traces, work)
+                {
+                    Replaced = new(service, Array.ConvertAll(rows, static row => row.Before.Value)),
+                };
             }
 
             // Usually the last operation is to blame. If it was not, only the first operation runs again, because
@@ -231,7 +234,7 @@ internal sealed class Trial(
         _outcome.ResetWrittenCount();
         RequestOutcome.Write(_outcome, Sandbox.Runner.End(out var work), table.Header, operations, _notes.WrittenSpan);
         rows = table.Recorder!.CollectChanges();
-RequestOutcome.WriteRows(_outcome, rows);
+        RequestOutcome.WriteRows(_outcome, rows);
         return work;
     }
 }

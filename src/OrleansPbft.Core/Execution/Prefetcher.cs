@@ -35,7 +35,10 @@ internal sealed class Prefetcher(ReplicaContext context, ReplicatedState state) 
         }
     }
 
-    private static IEnumerable<(int Service, byte[] Key)> PredictKeys(Batch batch, IReadOnlyList<IStateMachine> services)
+    private static IEnumerable<(int Service, byte[] Key)> PredictKeys(
+        Batch batch,
+        IReadOnlyList<IStateMachine> services
+    )
     {
         foreach (var operation in batch.Requests.SelectMany(static request => request.Operations).Take(MaxOperations))
         {

@@ -17,9 +17,6 @@ internal sealed class RowCache(StateSnapshot checkpoint, byte table, long maxByt
     /// <summary>About how much memory a cached row takes beside its bytes.</summary>
     public const int RowOverheadBytes = 96;
 
-
-
-
     private readonly object _gate = new(); // guards all further fields
     private StateSnapshot _checkpoint = checkpoint;
     private HashSet<Row> _recent = new(Row.ByKey); // a removal stands for an absent row
@@ -39,8 +36,6 @@ internal sealed class RowCache(StateSnapshot checkpoint, byte table, long maxByt
                 return _misses;
         }
     }
-
-
 
     public static int MemoryOf(Row row) => row.Encoded.Length + RowOverheadBytes;
 
@@ -95,9 +90,6 @@ internal sealed class RowCache(StateSnapshot checkpoint, byte table, long maxByt
         }
     }
 
-
-
-
     /// <summary>Adds a row whose key is not cached. The row stays even if it alone exceeds the limit.</summary>
     private void Add(Row row)
     {
@@ -129,6 +121,4 @@ internal sealed class RowCache(StateSnapshot checkpoint, byte table, long maxByt
             return;
         _bytes -= MemoryOf(row);
     }
-
-
 }

@@ -121,11 +121,7 @@ internal sealed class TableBuffer
 
     /// <summary>Returns this interval's changes, without the rows that were both added and removed in it.</summary>
     public RowChange[] CollectChanges() =>
-        [
-            .. _changed
-                .All
-                .Where(static change => !change.Before.IsRemoval || !change.After.IsRemoval),
-        ];
+        [.. _changed.All.Where(static change => !change.Before.IsRemoval || !change.After.IsRemoval)];
 
     /// <summary>Begins the next checkpoint interval. The changes so far stay in memory until <see cref="MoveTo"/>.</summary>
     public void Seal()
@@ -148,7 +144,6 @@ internal sealed class TableBuffer
         _sealed.Clear();
         _empty = _empty.RemoveShort(out _);
     }
-
 
     /// <summary>Returns a key's row at the start of this interval. A removal stands for an absent row.</summary>
     private Row GetUnchanged(ReadOnlySpan<byte> key) => _sealed.Find(key) ?? Cache.Find(key) ?? ReadStored(key);
@@ -187,7 +182,6 @@ internal sealed class TableBuffer
             throw;
         }
     }
-
 
     /// <summary>The rows that one checkpoint interval has changed. Only scans need them sorted, so that is put off.</summary>
     private sealed class ChangedRows

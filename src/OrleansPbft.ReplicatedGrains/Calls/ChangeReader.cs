@@ -34,7 +34,7 @@ internal sealed class ChangeReader(IPbftClient client, string[] sources)
     private readonly GrainClient _grains = new(client);
 
     /// <summary>Reads the values, which are encoded for <see cref="ValueUse.Feed"/>.</summary>
-    public ValueReader Values { get; } = new(new ClientGrainFactory(client)) ;
+    public ValueReader Values { get; } = new(new ClientGrainFactory(client));
 
     public Task<EventPosition> GetLatestAsync(CancellationToken cancellationToken) =>
         AskAsync<EventPosition>(GrainCall.LatestEvent(EventLog.Changes), cancellationToken);

@@ -83,7 +83,7 @@ internal sealed class OrleansFallbackCodec(IServiceProvider services)
             .GetRequiredService<IGrainFactory>()
             .GetGrain(contract, GrainInterface.Of(contract).ToIdSpan(grain.Key));
 
-    private ReadOnlyMemory<byte> Write(object value) => ValueWriter.ToBytes(Known[value.GetType()], value, "The value");
+    private ReadOnlyMemory<byte> Write(object value) => ValueWriter.ToJson(Known[value.GetType()], value, "The value");
 
     private object Read(Type type, ReadOnlySpan<byte> json) =>
         new ValueReader(this).ReadAll(Known[type], json, "The value")!;

@@ -143,9 +143,19 @@ internal sealed class GrainClass
 
     /// <summary>A digest of the names, ids and types of all stored members.</summary>
     public Digest StoredShape =>
-        Digest.Of(Encoding.UTF8.GetBytes(string.Join('\n',
-            Facets.Select(static facet => facet.Codec).Append(Fields).SelectMany(static root => Codecs.Walk("", root))
-                .Select(static part => part.Codec.Shape).OfType<string>())));
+        Digest.Of(
+            Encoding.UTF8.GetBytes(
+                string.Join(
+                    '\n',
+                    Facets
+                        .Select(static facet => facet.Codec)
+                        .Append(Fields)
+                        .SelectMany(static root => Codecs.Walk("", root))
+                        .Select(static part => part.Codec.Shape)
+                        .OfType<string>()
+                )
+            )
+        );
 
     public GrainContract Contract =>
         new(

@@ -49,7 +49,7 @@ internal sealed record GrainFacet(string Name, Codec Codec, Func<GrainActivation
     public static GrainFacet OfJournal(Type state, Type @event, Codecs codecs)
     {
         var applied = ApplyMethods.EventTypesOf(state).Where(static type => !TypeNames.IsOfPlatform(type)).ToArray();
-        var codec = @event == typeof(object) ? new ObjectCodec<object>( codecs, applied) : codecs.Of(@event);
+        var codec = @event == typeof(object) ? new ObjectCodec<object>(codecs, applied) : codecs.Of(@event);
         return new(Journal, codec, CreatorOf(typeof(EventJournal<>), @event))
         {
             IsCollection = true,

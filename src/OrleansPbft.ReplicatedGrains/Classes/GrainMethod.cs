@@ -161,11 +161,15 @@ internal sealed class GrainMethod
     /// <summary>Deserializes the arguments of a call. Trailing optional arguments may be omitted.</summary>
     /// <exception cref="OperationRejectedException">The arguments do not match the method's parameters.</exception>
     public object?[] ReadArguments(JsonElement[] arguments, ValueReader reader) =>
-        ReadArguments(arguments, reader, static (reader, codec, json) => reader.DecodeJson(codec, JsonMarshal.GetRawUtf8Value(json)));
+        ReadArguments(arguments, reader, static (reader, codec, json) =>
+            reader.DecodeJson(codec, JsonMarshal.GetRawUtf8Value(json))
+        );
 
     /// <inheritdoc cref="ReadArguments(JsonElement[], ValueReader)"/>
     public object?[] ReadArguments(Payload[] arguments, ValueReader reader) =>
-        ReadArguments(arguments, reader, static (reader, codec, stored) => reader.Decode(codec, stored.Bytes, ValueUse.Message));
+        ReadArguments(arguments, reader, static (reader, codec, stored) =>
+            reader.Decode(codec, stored.Bytes, ValueUse.Message)
+        );
 
     private object?[] ReadArguments<T>(T[] arguments, ValueReader reader, Func<ValueReader, Codec, T, object?> decode)
     {
@@ -184,9 +188,7 @@ internal sealed class GrainMethod
             try
             {
                 values[i] =
-                    i < arguments.Length
-                        ? decode(reader, _arguments[i], arguments[i])
-                        : DefaultOf(_parameters[i]);
+                    i < arguments.Length ? decode(reader, _arguments[i], arguments[i]) : DefaultOf(_parameters[i]);
                 if (values[i] is null && _isNeverNull[i] && i < arguments.Length)
                     throw new CodecException("is null.");
             }
@@ -242,7 +244,7 @@ internal sealed class GrainMethod
             : ReturnType.ToTask(returned!);
 
     public ReadOnlyMemory<byte> WriteResult(Task done) =>
-        _result is null ? NoResult : ValueWriter.ToBytes(_result, ReturnType.ResultOf(done), "The result");
+        _result is null ? NoResult : ValueWriter.ToJson(_result, ReturnType.ResultOf(done), "The result");
 
     public object? CopyResult(Task done, ValueReader reader) =>
         _result is null ? null : reader.Copy(_result, ReturnType.ResultOf(done), "The result");

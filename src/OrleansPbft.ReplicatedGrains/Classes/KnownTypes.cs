@@ -20,7 +20,9 @@ internal sealed class KnownTypes(GrainClass grain)
     ];
 
     private IEnumerable<Type> OfApplication =>
-        _assemblies.Where(static assembly => !TypeNames.IsOfPlatform(assembly)).SelectMany(static assembly => assembly.GetTypes());
+        _assemblies
+            .Where(static assembly => !TypeNames.IsOfPlatform(assembly))
+            .SelectMany(static assembly => assembly.GetTypes());
 
     /// <summary>A type's <c>[Alias]</c>, or else its full name with its type arguments, and without assemblies.</summary>
     public static string NameOf(Type type) => (type.IsGenericType ? null : TypeNames.AliasOf(type)) ?? type.ToString();
@@ -28,12 +30,18 @@ internal sealed class KnownTypes(GrainClass grain)
     /// <summary>Returns null if there is no such class.</summary>
     public Type? Find(StoredEvent published) =>
         published.Class is { } name
-            ? Cached(_items, name, () => Type.GetType(name, assemblyResolver: null, (_, part, _) => FindPlain(part)) ?? FindPlain(name))
-            : Cached(_events, (published.Name, published.Namespace), () => OfApplication.FirstOrDefault(type => GrainEvent.IsOf(type, published.Name, published.Namespace)));
+            ? Cached(_items, name, () =>
+                Type.GetType(name, assemblyResolver: null, (_, part, _) => FindPlain(part)) ?? FindPlain(name)
+            )
+            : Cached(_events, (published.Name, published.Namespace), () =>
+                OfApplication.FirstOrDefault(type => GrainEvent.IsOf(type, published.Name, published.Namespace))
+            );
 
     /// <inheritdoc cref="Find(StoredEvent)"/>
     public Type? Find(OutboxRequest request) =>
-        Cached(_requests, request.Name, () => OfApplication.FirstOrDefault(type => OutboxHandler.NameOf(type) == request.Name));
+        Cached(_requests, request.Name, () =>
+            OfApplication.FirstOrDefault(type => OutboxHandler.NameOf(type) == request.Name)
+        );
 
     private static Type? Cached<TKey>(Dictionary<TKey, Type?> found, TKey key, Func<Type?> find)
         where TKey : notnull => found.TryGetValue(key, out var type) ? type : found[key] = find();

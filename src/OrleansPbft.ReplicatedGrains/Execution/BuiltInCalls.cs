@@ -41,15 +41,25 @@ internal sealed class BuiltInCalls(GrainTransaction transaction, ImmutableArray<
             nameof(GrainCall.Exists) => Write(
                 transaction.State.Contains(PathIn(call, RequireReadable(call, GrainData.Keys, hasKey: true)).ToString())
             ),
-            nameof(GrainCall.GetState) => GetState(call, RequireReadable(call, GrainData.State, hasKey: true), isOrdered),
+            nameof(GrainCall.GetState) => GetState(
+                call,
+                RequireReadable(call, GrainData.State, hasKey: true),
+                isOrdered
+            ),
             nameof(GrainCall.ReadEvents) => Write(ReadEvents(call)),
             nameof(GrainCall.WaitForEvents) => WaitForEvents(call),
             nameof(GrainCall.LatestEvent) => Write(
                 LogOf(Required<string>(call, 0), key: null, isForPosition: true).Log.Latest
             ),
-            nameof(GrainCall.ReadChanges) => Write(Feed.Read(new(transaction, isOrdered), RequireSources(call), Argument<EventPosition>(call, 1))),
-            nameof(GrainCall.ScanValues) => Write(Feed.Scan(new(transaction, isOrdered), RequireSources(call), Required<string>(call, 1))),
-            nameof(GrainCall.ReadValue) => Write(Feed.ReadPart(new(transaction, isOrdered), RequireLocation(call), Argument<int>(call, 1))),
+            nameof(GrainCall.ReadChanges) => Write(
+                Feed.Read(new(transaction, isOrdered), RequireSources(call), Argument<EventPosition>(call, 1))
+            ),
+            nameof(GrainCall.ScanValues) => Write(
+                Feed.Scan(new(transaction, isOrdered), RequireSources(call), Required<string>(call, 1))
+            ),
+            nameof(GrainCall.ReadValue) => Write(
+                Feed.ReadPart(new(transaction, isOrdered), RequireLocation(call), Argument<int>(call, 1))
+            ),
             nameof(GrainCall.IsWaiting) => Write(
                 new OutboxStore(transaction.State)
                     .Find(Argument<Guid>(call, 0))
@@ -233,8 +243,7 @@ internal sealed class BuiltInCalls(GrainTransaction transaction, ImmutableArray<
     /// count of each collection. Returns a JSON null if the grain does not exist.
     /// </summary>
     private byte[] GetState(GrainCall call, GrainClass grain, bool isOrdered) =>
-        PathIn(call, grain) is var path && transaction.State.FindJson(path.ToString()) is { } stored
+        PathIn(call, grain) is var path && transaction.State.FindBytes(path.ToString()) is { } stored
             ? new StateView(transaction, isOrdered).ToJson(grain, path, stored)
             : Write<object?>(null);
-
 }

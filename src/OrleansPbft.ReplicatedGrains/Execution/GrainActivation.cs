@@ -18,19 +18,19 @@ internal sealed class GrainActivation
 
     /// <summary>Loads a grain: runs its constructor, and gives its fields their stored values.</summary>
     /// <param name="isBlank">True to load nothing, so that the fields keep their defaults.</param>
-public GrainActivation(GrainTransaction transaction, GrainClass grain, GrainPath path, bool isBlank = false)
+    public GrainActivation(GrainTransaction transaction, GrainClass grain, GrainPath path, bool isBlank = false)
     {
         Transaction = transaction;
         Class = grain;
         Path = path;
         _recordKey = path.ToString();
-        Record = new(isBlank ? null : transaction.State.FindJson(_recordKey));
+        Record = new(isBlank ? null : transaction.State.FindBytes(_recordKey));
         Exists = Record.Members.Count > 0;
         _facets = grain.Facets is [] ? [] : Array.ConvertAll(grain.Facets, facet => facet.Create(this, facet));
         _injected = grain.Constructor.Resolve(this);
         Instance = Construct();
         if (Record.Find(GrainRecord.Fields) is { } fields)
- transaction.Reader.ReadStored(grain.Fields, fields, ValueUse.State, StateName, target: Instance);
+            transaction.Reader.ReadStored(grain.Fields, fields, ValueUse.State, StateName, target: Instance);
         else
             NeedsActivation = grain.HasActivation;
     }
@@ -95,7 +95,12 @@ public GrainActivation(GrainTransaction transaction, GrainClass grain, GrainPath
 
     /// <summary>Makes a deep copy of a state or an event.</summary>
     public object? Copy(Codec codec, object? value) =>
-        Transaction.Reader.ReadStored(codec, ValueWriter.Encode(codec, value, ValueUse.State, StateName), ValueUse.State, StateName);
+        Transaction.Reader.ReadStored(
+            codec,
+            ValueWriter.Encode(codec, value, ValueUse.State, StateName),
+            ValueUse.State,
+            StateName
+        );
 
     public void Deactivate()
     {
@@ -137,8 +142,7 @@ public GrainActivation(GrainTransaction transaction, GrainClass grain, GrainPath
             IsReading = false;
         }
 
-        return (!HasFields || fields.Matches(Instance, StateName))
-            && !loaded.Any(static value => value.HasChanged());
+        return (!HasFields || fields.Matches(Instance, StateName)) && !loaded.Any(static value => value.HasChanged());
     }
 
     /// <summary>Writes the grain to the replicated state.</summary>
@@ -164,7 +168,10 @@ public GrainActivation(GrainTransaction transaction, GrainClass grain, GrainPath
         if (_isDeactivated || !HasFields)
             Record.Remove(GrainRecord.Fields);
         else
-            Record.Set(GrainRecord.Fields, ValueWriter.Encode(Class.Fields, Instance, ValueUse.State, StateName, owners));
+            Record.Set(
+                GrainRecord.Fields,
+                ValueWriter.Encode(Class.Fields, Instance, ValueUse.State, StateName, owners)
+            );
         foreach (var facet in _facets)
         {
             if (_isDeleted)
@@ -188,7 +195,7 @@ public GrainActivation(GrainTransaction transaction, GrainClass grain, GrainPath
     private void DeleteRetired(string name)
     {
         if (Record.Find(CollectionHeader.MemberOf(name)) is { } header)
- CollectionHeader.Parse(header).DeleteEntries(Transaction.State, Path, name);
+            CollectionHeader.Parse(header).DeleteEntries(Transaction.State, Path, name);
         Record.Remove(CollectionHeader.MemberOf(name));
         Record.Remove(name);
     }
@@ -205,5 +212,4 @@ public GrainActivation(GrainTransaction transaction, GrainClass grain, GrainPath
             _constructing = null;
         }
     }
-
 }

@@ -210,7 +210,7 @@ internal sealed class GrainTransaction : GrainFactoryBase, IDisposable
         _work = work;
         var sender = work is QueuedWork { Sender: { } name } ? GrainPath.Parse(name) : null;
         var (grain, path) = Classes.Resolve(work.Path);
-if (work is OneWayCall call)
+        if (work is OneWayCall call)
         {
             // The client that caused this one-way call may have lost its access since. The call then still runs, but
             // without a caller and so without that client's rights. Dropping the call could leave work half done, such
@@ -218,9 +218,9 @@ if (work is OneWayCall call)
             if (new ClientDirectory(State).Readmit(call.Caller, ListedClients) is { } caller)
                 (Caller, User) = caller;
             var invocation = new OneWayInvocation(grain, path, call, sender);
-Announce(path, invocation.Name);
-_calls.Run(invocation);
-return default;
+            Announce(path, invocation.Name);
+            _calls.Run(invocation);
+            return default;
         }
 
         if (
@@ -240,25 +240,16 @@ return default;
         }
 
         Announce(path, work.Method);
-        _calls.Run(
-            new CallbackInvocation(
-                grain,
-                path,
-                work,
-                sender,
-                instance =>
-                    work switch
-                    {
-                        Reminder reminder => ((IRemindable)instance).ReceiveReminder(
-                            work.Name,
-                            reminder.StatusAt(Timestamp),
-                            CancellationToken.None
-                        ),
-                        StreamItem item => StreamDelivery.DeliverAsync(instance, item),
-                        _ => GrainOutbox.Deliver(instance, (OutboxCallback)work),
-                    }
-            )
-        );
+        _calls.Run(new CallbackInvocation(grain, path, work, sender, instance => work switch
+                {
+                    Reminder reminder => ((IRemindable)instance).ReceiveReminder(
+                        work.Name,
+                        reminder.StatusAt(Timestamp),
+                        CancellationToken.None
+                    ),
+                    StreamItem item => StreamDelivery.DeliverAsync(instance, item),
+                    _ => GrainOutbox.Deliver(instance, (OutboxCallback)work),
+                }));
         return default;
     }
 
@@ -431,7 +422,7 @@ return default;
     {
         Authorize(call); // fail now, while the sender can still see the error
         var (grain, key) = call.Path;
-ServiceState.RequireUnicode(key, "The key of a grain");
+        ServiceState.RequireUnicode(key, "The key of a grain");
         var scheduled = ChangeReminders(key.Length);
         scheduled.Add(
             new OneWayCall(

@@ -83,7 +83,7 @@ internal abstract class MethodInvocation(
 /// the result are JSON.
 /// </summary>
 internal sealed class RootInvocation(GrainClass grain, GrainPath path, GrainCall call)
- : MethodInvocation(grain, path, grain.Get(call.Call), sender: null)
+    : MethodInvocation(grain, path, grain.Get(call.Call), sender: null)
 {
     public ReadOnlyMemory<byte> Result { get; private set; }
 
@@ -92,12 +92,7 @@ internal sealed class RootInvocation(GrainClass grain, GrainPath path, GrainCall
         base.Prepare(transaction);
         Arguments = Method.ReadArguments(
             call.Args,
-             Method.TakesObservers
-                ? transaction.Reader with
-                {
-                    Signer = transaction.Caller,
-                }
-                : transaction.Reader
+            Method.TakesObservers ? transaction.Reader with { Signer = transaction.Caller } : transaction.Reader
         );
     }
 

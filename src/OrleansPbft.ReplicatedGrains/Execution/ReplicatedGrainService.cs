@@ -347,8 +347,8 @@ internal sealed class ReplicatedGrainService(GrainClasses classes, ReminderClock
     {
         var path = classes.Resolve(grain).Path.ToString();
         var copy = new ReplicatedGrainService(classes);
-        if (Values.FindJson(path) is { } record)
-            copy.Values.PutJson(path, record.Span);
+        if (Values.FindBytes(path) is { } record)
+            copy.Values.PutBytes(path, record.Span);
         return copy;
     }
 
@@ -543,7 +543,7 @@ internal sealed class ReplicatedGrainService(GrainClasses classes, ReminderClock
                 failure,
                 suffix: budget.Steps < GrainMeter.MaxSteps
                     ? ""
-                    : $" {budget.JsonSteps} of them went into reading and writing states, arguments and results."
+                    : $" {budget.EncodingSteps} of them went into reading and writing states, arguments and results."
                         + (
                             budget.Entries < 10_000
                                 ? ""

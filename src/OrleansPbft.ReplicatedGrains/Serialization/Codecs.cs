@@ -79,7 +79,10 @@ internal sealed class Codecs
 
     /// <summary>The codecs of this library's own records.</summary>
     public static Codecs ForRecords { get; } =
-        new(typeof(Codecs).Assembly) { _codecs = { [typeof(Payload)] = new PayloadCodec(), [typeof(EventPosition)] = new PositionCodec() } };
+        new(typeof(Codecs).Assembly)
+        {
+            _codecs = { [typeof(Payload)] = new PayloadCodec(), [typeof(EventPosition)] = new PositionCodec() },
+        };
 
     /// <summary>Gets the codecs that also know the derived types which this assembly declares.</summary>
     public static Codecs For(Assembly assembly) => ByAssembly.GetValue(assembly, static assembly => new(assembly));
@@ -132,7 +135,13 @@ internal sealed class Codecs
                 .OrderBy(static one => one.FullName, StringComparer.Ordinal);
 
     public static bool CanBeTypeArgument(Type type) =>
-        !(type.IsPointer || type.IsFunctionPointer || type.IsByRef || type.IsByRefLike || type.ContainsGenericParameters);
+        !(
+            type.IsPointer
+            || type.IsFunctionPointer
+            || type.IsByRef
+            || type.IsByRefLike
+            || type.ContainsGenericParameters
+        );
 
     public static Codec Unsupported(Type type, string remedy) =>
         Make(typeof(UnsupportedCodec<>), [CanBeTypeArgument(type) ? type : typeof(object)], type, remedy);
@@ -152,7 +161,12 @@ internal sealed class Codecs
         if (type.IsEnum)
         {
             var codec = Make(typeof(EnumCodec<>), [type]);
-            return ((IEnumCodec)codec).Names.CountBy(static name => name).FirstOrDefault(static count => count.Value > 1).Key is { } repeated
+            return
+                ((IEnumCodec)codec)
+                    .Names.CountBy(static name => name)
+                    .FirstOrDefault(static count => count.Value > 1)
+                    .Key
+                    is { } repeated
                 ? Unsupported(type, $"Two of its members have the name '{repeated}' in JSON. Rename one.")
                 : codec;
         }
@@ -177,13 +191,16 @@ internal sealed class Codecs
         {
             var arguments = type.GenericTypeArguments;
             return Make(
-                arguments.Length == 1 ? typeof(SequenceCodec<,>) : typeof(DictionaryCodec<,,>), [type, .. arguments],
+                arguments.Length == 1 ? typeof(SequenceCodec<,>) : typeof(DictionaryCodec<,,>),
+                [type, .. arguments],
                 created.MakeGenericType(arguments),
                 this
             );
         }
 
-        return FindRemedy(type) is { } remedy ? Unsupported(type, remedy) : Make(typeof(ObjectCodec<>), [type], this, null);
+        return FindRemedy(type) is { } remedy
+            ? Unsupported(type, remedy)
+            : Make(typeof(ObjectCodec<>), [type], this, null);
     }
 
     /// <summary>It does not look into classes, which drop their own members.</summary>
@@ -193,7 +210,6 @@ internal sealed class Codecs
         : TypeNames.IsOfPlatform(type) || type.Assembly.GetName().Name == NodaTimeCodec.Library
             ? Of(type) is not IUnsupportedCodec
         : FindRemedy(type) is null && !type.IsAbstract;
-
 
     /// <summary>Advises what to use instead of an unsupported type; null if its fields can be stored.</summary>
     private static string? FindRemedy(Type type)
@@ -211,9 +227,7 @@ internal sealed class Codecs
             return "Use this.RegisterOrUpdateReminder.";
         if (type.Name == "Stopwatch")
             return "Keep a DateTimeOffset from Now.";
-        if (!CanBeTypeArgument(type)
-            || type.IsAssignableTo(typeof(Delegate))
-        )
+        if (!CanBeTypeArgument(type) || type.IsAssignableTo(typeof(Delegate)))
             return $"Use a plain value. {NotKept}";
         if (
             type.IsGenericType

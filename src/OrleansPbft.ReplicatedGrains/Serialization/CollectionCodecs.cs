@@ -19,7 +19,10 @@ internal abstract class CollectionCodec<TCollection, TKey>(Type created) : Codec
     private readonly bool _isImmutable = IsImmutable(created);
     private readonly bool _isView =
         typeof(TCollection) is { IsInterface: true, Name: var name }
-        && (name.StartsWith("IReadOnly", StringComparison.Ordinal) || name.StartsWith("IEnumerable", StringComparison.Ordinal));
+        && (
+            name.StartsWith("IReadOnly", StringComparison.Ordinal)
+            || name.StartsWith("IEnumerable", StringComparison.Ordinal)
+        );
 
     // Comparing such keys may run code of the application. Keys that were changed in place may have become equal.
     private readonly bool _comparesObjects =
@@ -102,7 +105,8 @@ internal abstract class CollectionCodec<TCollection, TKey>(Type created) : Codec
 }
 
 /// <summary>A list, a set, a queue or the like, as an array.</summary>
-internal sealed class SequenceCodec<TCollection, T>(Type created, Codecs codecs) : CollectionCodec<TCollection, T>(created)
+internal sealed class SequenceCodec<TCollection, T>(Type created, Codecs codecs)
+    : CollectionCodec<TCollection, T>(created)
     where TCollection : IEnumerable<T>
 {
     /// <summary>A damaged header may claim more elements than there are.</summary>
@@ -121,10 +125,14 @@ internal sealed class SequenceCodec<TCollection, T>(Type created, Codecs codecs)
         _ => static items => items.ToArray(),
     };
 
-    private readonly long _elementBytes =
-        KindOf(created) is "" or nameof(List<>) or nameof(Queue<>) or nameof(Stack<>) or nameof(ImmutableArray)
-            ? MemorySize.InList(MemorySize.OfValue(typeof(T)))
-            : MemorySize.InNode(MemorySize.OfValue(typeof(T)));
+    private readonly long _elementBytes = KindOf(created)
+        is ""
+            or nameof(List<>)
+            or nameof(Queue<>)
+            or nameof(Stack<>)
+            or nameof(ImmutableArray)
+        ? MemorySize.InList(MemorySize.OfValue(typeof(T)))
+        : MemorySize.InNode(MemorySize.OfValue(typeof(T)));
 
     private Codec<T> Element => field ??= codecs.Of<T>();
 
@@ -283,7 +291,10 @@ internal sealed class DictionaryCodec<TCollection, TKey, TValue>(Type created, C
         Check(ref encoder, value);
         var keys = MapKey;
         // In other dictionaries, different keys may be written alike, and could then not be read.
-        var names = keys is null || (IsPlain(value) && !typeof(TKey).IsEnum) ? null : new HashSet<string>(StringComparer.Ordinal);
+        var names =
+            keys is null || (IsPlain(value) && !typeof(TKey).IsEnum)
+                ? null
+                : new HashSet<string>(StringComparer.Ordinal);
         var (start, count) = (encoder.Flush(), 0);
         foreach (var entry in value)
         {
@@ -353,7 +364,12 @@ internal sealed class DictionaryCodec<TCollection, TKey, TValue>(Type created, C
             ? snapshot == value
             : IsPlain(value)
                 && snapshot.Count() == value.Count()
-                && snapshot.Zip(value).All(pair => Key.Matches(pair.First.Key, pair.Second.Key) && Value.Matches(pair.First.Value, pair.Second.Value));
+                && snapshot
+                    .Zip(value)
+                    .All(pair =>
+                        Key.Matches(pair.First.Key, pair.Second.Key)
+                        && Value.Matches(pair.First.Value, pair.Second.Value)
+                    );
 
     protected override object? ComparerOf(object collection) =>
         collection switch
@@ -380,7 +396,10 @@ internal sealed class DictionaryCodec<TCollection, TKey, TValue>(Type created, C
             if (keys is null)
                 return Pair.Read(ref decoder);
             var name = decoder.ReadUtf8();
-            var key = keys.Parse(decoder.Reader, ValueDecoder.ToText(decoder.HasLabels ? StoredForm.WithoutLabel(name) : name));
+            var key = keys.Parse(
+                decoder.Reader,
+                ValueDecoder.ToText(decoder.HasLabels ? StoredForm.WithoutLabel(name) : name)
+            );
             isInKey = false;
             return new(key, Value.Read(ref decoder)!);
         }
@@ -433,7 +452,8 @@ internal sealed class MultidimensionalArrayCodec<TArray, T>(Codecs codecs) : Cod
         return (TArray)(object)array;
     }
 
-    public override TArray? Copy(ref ValueCopier copier, TArray? value) => value is null ? null : copier.GiveUp<TArray>();
+    public override TArray? Copy(ref ValueCopier copier, TArray? value) =>
+        value is null ? null : copier.GiveUp<TArray>();
 
     public override bool Matches(TArray? snapshot, TArray? value) => snapshot is null && value is null;
 

@@ -91,7 +91,8 @@ internal sealed class FieldAccessors<T>(Member[] members, Codec[] codecs)
 
     /// <summary>Compiles a method whose last argument selects the member.</summary>
     private TDelegate CompileSwitch<TDelegate>(Action<ILGenerator, int> emitCase)
-        where TDelegate : Delegate => Compile<TDelegate>(il =>
+        where TDelegate : Delegate =>
+        Compile<TDelegate>(il =>
         {
             var cases = Array.ConvertAll(members, _ => il.DefineLabel());
             il.Emit(OpCodes.Ldarg_3);
@@ -132,7 +133,10 @@ internal sealed class FieldAccessors<T>(Member[] members, Codec[] codecs)
     }
 
     private void CallCodec(ILGenerator il, int index, string name) =>
-        il.Emit(OpCodes.Callvirt, codecs[index].GetType().GetMethod(name, BindingFlags.Instance | BindingFlags.Public)!);
+        il.Emit(
+            OpCodes.Callvirt,
+            codecs[index].GetType().GetMethod(name, BindingFlags.Instance | BindingFlags.Public)!
+        );
 
     private void LoadOwner(ILGenerator il, OpCode argument, int index)
     {

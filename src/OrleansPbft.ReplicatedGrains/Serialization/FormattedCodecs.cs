@@ -16,14 +16,19 @@ internal abstract class FormattedCodec<T>(string format) : ScalarCodec<T>
 
     public override T Copy(ref ValueCopier copier, T value) => value;
 
-    public sealed override void WriteValue(ref ValueEncoder encoder, T value) => encoder.WriteUtf8(Print(value, encoder.Scratch));
+    public sealed override void WriteValue(ref ValueEncoder encoder, T value) =>
+        encoder.WriteUtf8(Print(value, encoder.Scratch));
 
     public sealed override T ReadValue(ref ValueDecoder decoder) =>
-        decoder.Next == MessagePackType.String ? ParseUtf8(decoder.ReadUtf8(), decoder.Reader.IsExact) : throw Mismatch();
+        decoder.Next == MessagePackType.String
+            ? ParseUtf8(decoder.ReadUtf8(), decoder.Reader.IsExact)
+            : throw Mismatch();
 
-    public sealed override string Format(T value) => Encoding.ASCII.GetString(Print(value, stackalloc byte[StoredForm.MaxScalarBytes]));
+    public sealed override string Format(T value) =>
+        Encoding.ASCII.GetString(Print(value, stackalloc byte[StoredForm.MaxScalarBytes]));
 
-    public sealed override T Parse(ValueReader reader, string text) => ParseUtf8(Encoding.UTF8.GetBytes(text), reader.IsExact);
+    public sealed override T Parse(ValueReader reader, string text) =>
+        ParseUtf8(Encoding.UTF8.GetBytes(text), reader.IsExact);
 
     /// <summary>Removes the trailing zeros of the fraction from a date and time in the format "O".</summary>
     protected static Span<byte> TrimFraction(Span<byte> time)

@@ -61,8 +61,8 @@ internal abstract class MemberSet
         if (decoder.HasLabels && name.Split(':', 2) is [[StoredForm.LabelMark, .. var id], var labelled])
             name = id.Length > 0 && (_indexes.ContainsKey(id) || Retired.Contains(id)) ? id : labelled;
         if (isDerived && name == Discriminator)
- return -1;
-if (_indexes.TryGetValue(name, out var index))
+            return -1;
+        if (_indexes.TryGetValue(name, out var index))
             return index;
         // The type of a projection has only the members that its table needs.
         return Retired.Contains(name) || decoder.Use == ValueUse.Feed
@@ -80,7 +80,8 @@ if (_indexes.TryGetValue(name, out var index))
         return flags;
     }
 
-    private byte[][] EncodeKeys(ValueUse use) => Array.ConvertAll(Members, member => Encoding.UTF8.GetBytes(member.KeyFor(use)));
+    private byte[][] EncodeKeys(ValueUse use) =>
+        Array.ConvertAll(Members, member => Encoding.UTF8.GetBytes(member.KeyFor(use)));
 
     /// <summary>Maps a name to a member. Returns the other member that has this name already, if any.</summary>
     private Member? Register(string name, int index) =>
@@ -105,8 +106,8 @@ internal sealed class MemberSet<T>(IEnumerable<Member> members, Codecs codecs, I
         if (discriminator is not null)
         {
             if (Has(Discriminator))
- throw new CodecException($"has a member {Discriminator}, but that key names the derived type.");
-encoder.WriteString(Discriminator);
+                throw new CodecException($"has a member {Discriminator}, but that key names the derived type.");
+            encoder.WriteString(Discriminator);
             encoder.WriteString(discriminator);
         }
 

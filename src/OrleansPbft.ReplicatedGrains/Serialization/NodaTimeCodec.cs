@@ -31,7 +31,16 @@ internal static class NodaTimeCodec
     public static Codec Create(Type type) =>
         Known.GetValue(type, static type =>
             Patterns.TryGetValue(type.Name, out var name)
-                ? Codecs.Make(typeof(PatternCodec<,>), [type, type.Assembly.GetType($"{Library}.Text.ParseResult`1", throwOnError: true)!.MakeGenericType(type)], name)
+                ? Codecs.Make(
+                    typeof(PatternCodec<,>),
+                    [
+                        type,
+                        type
+                            .Assembly.GetType($"{Library}.Text.ParseResult`1", throwOnError: true)!
+                            .MakeGenericType(type),
+                    ],
+                    name
+                )
                 : Codecs.Unsupported(
                     type,
                     $"Keep its parts instead, such as the id of a zone. These types of NodaTime can be kept: {string.Join(", ", Patterns.Keys)}."
@@ -45,8 +54,7 @@ internal static class NodaTimeCodec
         type is { Namespace: Library, Name: "Instant" or "LocalDate" or "LocalDateTime" or "LocalTime" or "YearMonth" };
 
     /// <summary>Without the Z, a time sorts before those that add a fraction to it.</summary>
-    public static string ToOrderedText(object value) =>
-        ((IPrinter)Create(value.GetType())).Print(value).TrimEnd('Z');
+    public static string ToOrderedText(object value) => ((IPrinter)Create(value.GetType())).Print(value).TrimEnd('Z');
 
     private interface IPrinter
     {
@@ -74,7 +82,10 @@ internal static class NodaTimeCodec
         {
             GrainMeter.Charge(2 * StepsPerText);
             var text = _format(value);
-            return _parse(text) is var result && _isSuccess(result) && EqualityComparer<T>.Default.Equals(_valueOf(result), value)
+            return
+                _parse(text) is var result
+                && _isSuccess(result)
+                && EqualityComparer<T>.Default.Equals(_valueOf(result), value)
                 ? text
                 : throw new CodecException("would be read back as another value. Use the ISO calendar.");
         }

@@ -150,10 +150,13 @@ internal sealed class DecimalCodec : NumberCodec<decimal>
     }
 
     public override decimal ReadValue(ref ValueDecoder decoder) =>
-        decoder.Next == MessagePackType.Integer ? (decimal)decoder.ReadInteger() : ParseNumber(decoder.Reader, decoder.ReadNumber());
+        decoder.Next == MessagePackType.Integer
+            ? (decimal)decoder.ReadInteger()
+            : ParseNumber(decoder.Reader, decoder.ReadNumber());
 
     protected override bool TryParse(ReadOnlySpan<byte> text, out decimal value) =>
-        TryParseShort(text, out value) || (Utf8Parser.TryParse(text, out value, out var length) && length == text.Length);
+        TryParseShort(text, out value)
+        || (Utf8Parser.TryParse(text, out value, out var length) && length == text.Length);
 
     /// <param name="text">A valid number of JSON, or nothing.</param>
     private static bool TryParseShort(ReadOnlySpan<byte> text, out decimal value)

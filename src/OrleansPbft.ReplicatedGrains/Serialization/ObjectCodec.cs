@@ -53,7 +53,9 @@ internal sealed class ObjectCodec<T> : Codec<T>, IObjectCodec
         _isImmutable = type.IsDefined(typeof(ImmutableAttribute), inherit: false);
         IsOwned = !_isImmutable && (isMutable || hasIdentity);
         _constructor = type.GetConstructors(Member.AnyInstance)
-            .Where(constructor => constructor.GetParameters().All(parameter => IndexOf(parameter) >= 0 || parameter.HasDefaultValue))
+            .Where(constructor =>
+                constructor.GetParameters().All(parameter => IndexOf(parameter) >= 0 || parameter.HasDefaultValue)
+            )
             .OrderBy(static constructor => constructor.GetParameters().Length)
             .ThenBy(static constructor => constructor.MetadataToken)
             .FirstOrDefault();
@@ -188,7 +190,10 @@ internal sealed class ObjectCodec<T> : Codec<T>, IObjectCodec
                 continue;
             }
 
-            var name = ahead.NextMessagePackType == MessagePackType.String ? ValueDecoder.ToText(StoredForm.ReadUtf8(ref ahead)) : null;
+            var name =
+                ahead.NextMessagePackType == MessagePackType.String
+                    ? ValueDecoder.ToText(StoredForm.ReadUtf8(ref ahead))
+                    : null;
             return Array.Find(_derived.Value, derived => derived.Name == name).Codec ?? throw NeedsDiscriminator();
         }
 
@@ -235,10 +240,14 @@ internal sealed class ObjectCodec<T> : Codec<T>, IObjectCodec
     }
 
     private CodecException Unknown(Type derived) =>
-        new($"is a {TypeNames.Describe(derived)}, which could not be found again. Declare that class beside {TypeNames.Describe(Type)} or beside the grain, without type parameters.");
+        new(
+            $"is a {TypeNames.Describe(derived)}, which could not be found again. Declare that class beside {TypeNames.Describe(Type)} or beside the grain, without type parameters."
+        );
 
     private CodecException NeedsDiscriminator() =>
-        new($"needs a {MemberSet.Discriminator} that is one of: {string.Join(", ", _derived.Value.Select(static derived => derived.Name))}.");
+        new(
+            $"needs a {MemberSet.Discriminator} that is one of: {string.Join(", ", _derived.Value.Select(static derived => derived.Name))}."
+        );
 
     private static CodecException Lacks(string member) => new($"lacks the member '{member}', which has no default.");
 

@@ -35,10 +35,13 @@ internal abstract class ScalarCodec<T> : Codec<T>
     }
 
     /// <summary>By default only a snapshot shares the value, because writing or reading might refuse the value.</summary>
-    public override T? Copy(ref ValueCopier copier, T? value) => copier.IsSnapshot || value is null ? value : copier.GiveUp<T>();
+    public override T? Copy(ref ValueCopier copier, T? value) =>
+        copier.IsSnapshot || value is null ? value : copier.GiveUp<T>();
 
     public override bool Matches(T? snapshot, T? value) =>
-        typeof(T).IsValueType ? EqualityComparer<T>.Default.Equals(snapshot, value) : (object?)snapshot == (object?)value;
+        typeof(T).IsValueType
+            ? EqualityComparer<T>.Default.Equals(snapshot, value)
+            : (object?)snapshot == (object?)value;
 
     protected virtual bool AcceptsNumbers(ValueReader reader) => false;
 }
@@ -136,7 +139,8 @@ internal sealed class ClientIdCodec : ScalarCodec<ClientId>
 {
     public override string Format(ClientId value) => $"{value}";
 
-    public override ClientId Parse(ValueReader reader, string text) => ClientId.TryParse(text, out var id) ? id : throw Mismatch();
+    public override ClientId Parse(ValueReader reader, string text) =>
+        ClientId.TryParse(text, out var id) ? id : throw Mismatch();
 
     public override ClientId Copy(ref ValueCopier copier, ClientId value) => value;
 }
@@ -168,7 +172,9 @@ internal sealed class BigIntegerCodec : ScalarCodec<BigInteger>
             : throw Mismatch();
 
     public override BigInteger Copy(ref ValueCopier copier, BigInteger value) =>
-        value.GetBitLength() is <= MaxBits and var bits && copier.TryShare((int)bits / 3) ? value : copier.GiveUp<BigInteger>();
+        value.GetBitLength() is <= MaxBits and var bits && copier.TryShare((int)bits / 3)
+            ? value
+            : copier.GiveUp<BigInteger>();
 
     protected override bool AcceptsNumbers(ValueReader reader) => true;
 }
@@ -185,7 +191,8 @@ internal sealed class EnumCodec<T> : ScalarCodec<T>, IEnumCodec
 {
     private readonly (string Name, string Field, T Value)[] _members =
     [
-        .. typeof(T).GetFields(BindingFlags.Public | BindingFlags.Static)
+        .. typeof(T)
+            .GetFields(BindingFlags.Public | BindingFlags.Static)
             .OrderBy(static field => field.MetadataToken)
             .Select(static field =>
                 (
@@ -229,7 +236,9 @@ internal sealed class EnumCodec<T> : ScalarCodec<T>, IEnumCodec
             return value;
         if (text is ['-' or (>= '0' and <= '9'), ..])
             return Enum.TryParse(text, out value) ? value : throw Mismatch();
-        var fields = Array.ConvertAll(text.Split(", "), flag => Array.Find(_members, member => member.Name == flag).Field);
+        var fields = Array.ConvertAll(text.Split(", "), flag =>
+            Array.Find(_members, member => member.Name == flag).Field
+        );
         return fields.Contains(null) || !_isFlags ? throw Mismatch() : Enum.Parse<T>(string.Join(',', fields));
     }
 
@@ -260,7 +269,8 @@ internal sealed class NullableCodec<T>(Codec<T> inner) : Codec<T?>
 
     public override T? ReadValue(ref ValueDecoder decoder) => inner.ReadValue(ref decoder);
 
-    public override T? Copy(ref ValueCopier copier, T? value) => value is { } present ? inner.Copy(ref copier, present) : null;
+    public override T? Copy(ref ValueCopier copier, T? value) =>
+        value is { } present ? inner.Copy(ref copier, present) : null;
 
     public override bool Matches(T? snapshot, T? value) =>
         snapshot is { } before && value is { } now ? inner.Matches(before, now) : snapshot.HasValue == value.HasValue;

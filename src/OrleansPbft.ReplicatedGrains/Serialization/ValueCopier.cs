@@ -80,5 +80,8 @@ internal readonly struct ValueSnapshot
     /// <summary>True if the value would be stored with the same bytes as when the snapshot was taken.</summary>
     public bool Matches(object? value, in ValueName what) =>
         (_bytes is null && _codec.MatchesObject(_copy, value))
-        || ValueWriter.Encode(_codec, value, ValueUse.State, what).AsSpan().SequenceEqual(_bytes ?? ValueWriter.Encode(_codec, _copy, ValueUse.State, what));
+        || ValueWriter
+            .Encode(_codec, value, ValueUse.State, what)
+            .AsSpan()
+            .SequenceEqual(_bytes ?? ValueWriter.Encode(_codec, _copy, ValueUse.State, what));
 }

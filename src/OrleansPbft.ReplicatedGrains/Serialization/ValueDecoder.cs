@@ -69,7 +69,8 @@ internal ref struct ValueDecoder(ValueReader reader, ReadOnlyMemory<byte> bytes,
 
     public string ReadString() => ToText(ReadUtf8());
 
-    public Int128 ReadInteger() => Pack.NextCode == MessagePackCode.UInt64 ? Pack.ReadUInt64() : (Int128)Pack.ReadInt64();
+    public Int128 ReadInteger() =>
+        Pack.NextCode == MessagePackCode.UInt64 ? Pack.ReadUInt64() : (Int128)Pack.ReadInt64();
 
     /// <summary>Reads any number in the syntax of JSON. The text is empty if the next value is no number.</summary>
     public ReadOnlySpan<byte> ReadNumber() =>

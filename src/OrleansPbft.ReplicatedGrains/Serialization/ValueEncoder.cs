@@ -151,7 +151,9 @@ internal ref struct ValueEncoder(PackBuffer buffer, ValueUse use, ObjectOwners? 
     private readonly OperationRejectedException TooLarge() => new($"{what} takes more than {_maxBytes} bytes.");
 
     private readonly OperationRejectedException TooMuchMemory() =>
-        new($"{what} would take more than {MaxStateMemory} bytes of memory when it is read. Keep large collections in an IDurableDictionary or IDurableList.");
+        new(
+            $"{what} would take more than {MaxStateMemory} bytes of memory when it is read. Keep large collections in an IDurableDictionary or IDurableList."
+        );
 }
 
 /// <summary>Detects mutable objects that are shared within one grain's states.</summary>

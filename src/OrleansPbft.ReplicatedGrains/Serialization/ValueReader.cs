@@ -22,7 +22,13 @@ internal sealed record ValueReader(IGrainReferenceFactory? References, bool IsEx
     /// <summary>Reads a value in the stored form.</summary>
     /// <param name="target">The <see cref="ValueDecoder.Target"/>.</param>
     /// <exception cref="OperationRejectedException">The bytes are not a value of that type.</exception>
-    public object? ReadStored(Codec codec, ReadOnlyMemory<byte> bytes, ValueUse use, in ValueName what, object? target = null)
+    public object? ReadStored(
+        Codec codec,
+        ReadOnlyMemory<byte> bytes,
+        ValueUse use,
+        in ValueName what,
+        object? target = null
+    )
     {
         try
         {

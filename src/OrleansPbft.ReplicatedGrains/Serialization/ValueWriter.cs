@@ -10,7 +10,13 @@ internal static class ValueWriter
     /// <summary>Writes a value in the stored form.</summary>
     /// <param name="owners">For a state: the objects that the grain's other states hold, if those count.</param>
     /// <exception cref="OperationRejectedException">The value is too large, or cannot be kept.</exception>
-    public static byte[] Encode(Codec codec, object? value, ValueUse use, in ValueName what, ObjectOwners? owners = null)
+    public static byte[] Encode(
+        Codec codec,
+        object? value,
+        ValueUse use,
+        in ValueName what,
+        ObjectOwners? owners = null
+    )
     {
         using var buffer = PackBuffer.Rent();
         Write(buffer, codec, value, use, what, use == ValueUse.State ? owners ?? new() : null);
@@ -28,24 +34,31 @@ internal static class ValueWriter
 
     /// <summary>Writes an argument or a result as JSON.</summary>
     /// <inheritdoc cref="Encode" path="/exception"/>
-    public static ReadOnlyMemory<byte> ToBytes(Codec codec, object? value, in ValueName what)
+    public static ReadOnlyMemory<byte> ToJson(Codec codec, object? value, in ValueName what)
     {
         using var buffer = PackBuffer.Rent();
         Write(buffer, codec, value, ValueUse.Json, what, owners: null);
         var json = StoredForm.ToJson(buffer.Bytes.WrittenMemory);
-        GrainMeter.ChargeJson(Math.Max(0, json.Length - buffer.Bytes.WrittenCount));
+        GrainMeter.ChargeEncoded(Math.Max(0, json.Length - buffer.Bytes.WrittenCount));
         return json;
     }
 
-    /// <inheritdoc cref="ToBytes"/>
+    /// <inheritdoc cref="ToJson"/>
     public static JsonElement ToElement(Codec codec, object? value, in ValueName what)
     {
-        var json = ToBytes(codec, value, what);
+        var json = ToJson(codec, value, what);
         Costs.Text(json.Length);
         return JsonElement.Parse(json.Span);
     }
 
-    private static void Write(PackBuffer buffer, Codec codec, object? value, ValueUse use, in ValueName what, ObjectOwners? owners)
+    private static void Write(
+        PackBuffer buffer,
+        Codec codec,
+        object? value,
+        ValueUse use,
+        in ValueName what,
+        ObjectOwners? owners
+    )
     {
         var encoder = new ValueEncoder(buffer, use, owners, what);
         try
@@ -67,7 +80,7 @@ internal static class ValueWriter
             if (use == ValueUse.Feed)
                 GrainMeter.ChargeLoaded(encoder.Flush());
             else if (use != ValueUse.Record)
-                GrainMeter.ChargeJson(encoder.Flush());
+                GrainMeter.ChargeEncoded(encoder.Flush());
         }
     }
 }

@@ -18,7 +18,6 @@ internal sealed class ChangeFeed(ServiceState state, GrainClasses classes)
     private const int MaxPageBytes = 48 << 10;
     private const int MaxPageSteps = GrainMeter.MaxSteps / 20;
 
-
     private readonly EventLog _log = new(state, EventLog.Changes);
 
     /// <summary>
@@ -104,7 +103,8 @@ internal sealed class ChangeFeed(ServiceState state, GrainClasses classes)
             .Distinct()
             .Order(StringComparer.Ordinal)
             .SkipWhile(prefix => after.Length > 0 && !after.StartsWith(prefix, StringComparison.Ordinal));
-        return Page(view, 
+        return Page(
+            view,
             prefixes.SelectMany(prefix =>
                 state
                     .Keys(
@@ -121,7 +121,7 @@ internal sealed class ChangeFeed(ServiceState state, GrainClasses classes)
     public StoredValue ReadPart(StateView view, string location, int offset)
     {
         GrainMeter.Charge(GrainTransaction.StepsPerEntry);
-        if (state.FindJson(location) is not { } stored || view.ToFeed(location, stored) is not { } bytes)
+        if (state.FindBytes(location) is not { } stored || view.ToFeed(location, stored) is not { } bytes)
             return new(location, Bytes: null, 0, Digest: null);
         GrainMeter.Allocate(stored.Length);
         var part = bytes.AsSpan(Math.Clamp(offset, 0, bytes.Length));
@@ -152,14 +152,16 @@ internal sealed class ChangeFeed(ServiceState state, GrainClasses classes)
         foreach (var location in locations)
         {
             var value =
-                isWanted?.Invoke(location) == false ? new(location, null, 0, null) : ReadPart(view, location, offset: 0);
+                isWanted?.Invoke(location) == false
+                    ? new(location, null, 0, null)
+                    : ReadPart(view, location, offset: 0);
             bytes += ServiceJson.Encode(value).Length;
             if (bytes > MaxPageBytes && values.Count > 0)
                 break;
             values.Add(value);
- // The next value may be of the largest size, and must not exceed the limits of the call.
- if (GrainMeter.Current?.Steps > MaxPageSteps)
- break;
+            // The next value may be of the largest size, and must not exceed the limits of the call.
+            if (GrainMeter.Current?.Steps > MaxPageSteps)
+                break;
         }
 
         return values;

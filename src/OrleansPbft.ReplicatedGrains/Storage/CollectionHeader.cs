@@ -30,7 +30,9 @@ internal readonly record struct CollectionHeader(long Id, int Count, long Head)
         var reader = new MessagePackReader(bytes);
         try
         {
-            return reader.ReadArrayHeader() == 3 ? new(reader.ReadInt64(), reader.ReadInt32(), reader.ReadInt64()) : throw StoredForm.Damaged();
+            return reader.ReadArrayHeader() == 3
+                ? new(reader.ReadInt64(), reader.ReadInt32(), reader.ReadInt64())
+                : throw StoredForm.Damaged();
         }
         catch (Exception failure) when (StoredForm.IsDamage(failure))
         {

@@ -62,10 +62,10 @@ internal abstract class EntryTable(GrainActivation activation, GrainFacet facet)
     {
         foreach (var (key, entry) in _loaded)
         {
-            if (entry.WriteIfChanged(owners) is not { } json)
+            if (entry.WriteIfChanged(owners) is not { } stored)
                 continue;
             GrainMeter.Charge(StepsPerChange);
-            State.PutJson(Prefix + key, json.Span);
+            State.PutBytes(Prefix + key, stored.Span);
         }
     }
 
@@ -110,10 +110,10 @@ internal abstract class EntryTable(GrainActivation activation, GrainFacet facet)
         var location = Locate(key);
         if (_loaded.TryGetValue(key, out var entry))
             return entry;
-        if (location is null || State.FindJson(location) is not { } json)
+        if (location is null || State.FindBytes(location) is not { } stored)
             return null;
-        GrainMeter.ChargeJson(json.Length);
-        entry = new TrackedValue(activation, facet.Codec).Load(json);
+        GrainMeter.ChargeEncoded(stored.Length);
+        entry = new TrackedValue(activation, facet.Codec).Load(stored);
         return isTracked ? _loaded[key] = entry : entry;
     }
 
@@ -125,10 +125,10 @@ internal abstract class EntryTable(GrainActivation activation, GrainFacet facet)
         ServiceState.RequireUnicode(key, "The key of an entry");
         var entry = new TrackedValue(activation, facet.Codec) { Value = value };
         GrainMeter.Charge(StepsPerChange);
-        var json = entry.Write(new());
+        var stored = entry.Write(new());
         if (!Has(key))
             Header = Header with { Id = Count == 0 ? State.Revision + 1 : Header.Id, Count = Count + 1 };
-        State.PutJson(Prefix + key, json.Span);
+        State.PutBytes(Prefix + key, stored.Span);
         if (isTracked)
             _loaded[key] = entry;
     }

@@ -5,7 +5,14 @@ namespace OrleansPbft.ReplicatedGrains;
 
 /// <summary>An entry of an <see cref="EventLog"/>.</summary>
 /// <inheritdoc cref="GrainEventDocument" path="/param"/>
-internal sealed record StoredEvent(EventPosition Position, DateTimeOffset Time, string Key, string Name, Payload Data, string? Namespace = null)
+internal sealed record StoredEvent(
+    EventPosition Position,
+    DateTimeOffset Time,
+    string Key,
+    string Name,
+    Payload Data,
+    string? Namespace = null
+)
 {
     /// <inheritdoc cref="GrainEventDocument.Publisher"/>
     public string? Publisher { get; init; }
@@ -17,8 +24,13 @@ internal sealed record StoredEvent(EventPosition Position, DateTimeOffset Time, 
     public GrainEventDocument ToDocument()
     {
         var json = StoredForm.ToJson(Data.Bytes, dropsLabels: true);
-        var hasLabels = Data.Bytes.Contains((byte)StoredForm.LabelMark) && StoredForm.ToJson(Data.Bytes).Length > json.Length;
-        return new(Position, Time, Key, Name, JsonElement.Parse(json), Namespace) { Publisher = Publisher, Stored = hasLabels ? Data.Bytes : null };
+        var hasLabels =
+            Data.Bytes.Contains((byte)StoredForm.LabelMark) && StoredForm.ToJson(Data.Bytes).Length > json.Length;
+        return new(Position, Time, Key, Name, JsonElement.Parse(json), Namespace)
+        {
+            Publisher = Publisher,
+            Stored = hasLabels ? Data.Bytes : null,
+        };
     }
 }
 
@@ -82,7 +94,8 @@ internal sealed class EventLog(ServiceState state, string log)
         var stored = StoredRecords.Encode(published);
         // A page must hold the event as JSON, where an escape takes six bytes.
         var size = stored.Length is > MaxEventBytes / 8 and <= MaxEventBytes
-            ? ServiceJson.Encode(published.ToDocument() with { Stored = null }).Length : stored.Length;
+            ? ServiceJson.Encode(published.ToDocument() with { Stored = null }).Length
+            : stored.Length;
         if (size > MaxEventBytes && log != Changes)
             throw new OperationRejectedException(
                 $"The event {published.Name} takes {size} bytes, and the limit is {MaxEventBytes}. Publish what has changed, and let subscribers read the rest."
@@ -91,17 +104,17 @@ internal sealed class EventLog(ServiceState state, string log)
         var bytes = header.Bytes + stored.Length + OverheadBytes;
         var dropped = header.Dropped;
         var total = header.Total + stored.Length + OverheadBytes;
-        state.PutJson($"{_prefix}{position}/{published.Key}", stored);
+        state.PutBytes($"{_prefix}{position}/{published.Key}", stored);
         if (log != Changes)
         {
-            state.PutJson(IndexOf(published.Key) + position, [0]);
+            state.PutBytes(IndexOf(published.Key) + position, [0]);
             topics.Add($"{log}/{published.Key}");
         }
 
         while (bytes > MaxBytes)
         {
             GrainMeter.Charge(3 * GrainTransaction.StepsPerEntry); // a large event displaces dozens of small ones
-            var (entry, oldest) = state.RangeJson(_prefix).First();
+            var (entry, oldest) = state.RangeBytes(_prefix).First();
             var (at, key) = Split(entry[_prefix.Length..]);
             dropped = at > dropped ? at : dropped;
             state.Delete(entry);
@@ -150,7 +163,7 @@ internal sealed class EventLog(ServiceState state, string log)
                 return new(events, events[^1].Position, HasMore: true, IsExpired: false);
             GrainMeter.Charge(GrainTransaction.StepsPerEntry);
             events.Add(state.Get<StoredEvent>(_prefix + entry)!.ToDocument());
- bytes += ServiceJson.Encode(events[^1]).Length;
+            bytes += ServiceJson.Encode(events[^1]).Length;
         }
 
         return new(events, position > header.Latest ? position : header.Latest, HasMore: false, IsExpired: false);

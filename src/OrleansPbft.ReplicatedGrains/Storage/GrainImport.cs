@@ -19,7 +19,7 @@ internal sealed class GrainImport(GrainClasses classes, OrderedStore store, Prot
 {
     private const int JoinedPerSave = 8;
 
-private static readonly string[] Derived =
+    private static readonly string[] Derived =
     [
         "~client-name/",
         "~reminder/",
@@ -51,8 +51,8 @@ private static readonly string[] Derived =
     /// <summary>The first pass: writes the key and value of one line to the store.</summary>
     /// <exception cref="InvalidDataException">The line cannot be imported.</exception>
     public void Write(ExportedEntry line)
-{
- var entry = line.Entry;
+    {
+        var entry = line.Entry;
         var text = Encoding.UTF8.GetString(entry.KeySpan);
         if (Derived.Any(prefix => text.StartsWith(prefix, StringComparison.Ordinal)))
             return; // derived data is rebuilt from the other lines
@@ -66,13 +66,13 @@ private static readonly string[] Derived =
             KeyOf(entry) is var key
             && (!key.StartsWith('~') || key.StartsWith(CollectionHeader.Entries, StringComparison.Ordinal))
         )
-            {
- _state.PutJson(key, entry.Value.Span);
- if (line.IsFragment)
- _fragmented.Add(key);
- }
- else
- WriteReserved(key, line.IsFragment ? entry.Value.Span : StoredForm.ToJson(entry.Value));
+        {
+            _state.PutBytes(key, entry.Value.Span);
+            if (line.IsFragment)
+                _fragmented.Add(key);
+        }
+        else
+            WriteReserved(key, line.IsFragment ? entry.Value.Span : StoredForm.ToJson(entry.Value));
     }
 
     /// <summary>
@@ -114,7 +114,7 @@ private static readonly string[] Derived =
                             "Its key must be a grain type, a slash and the grain's key, such as Account/alice."
                         )
                 )
-            : CollectionHeader.Locate(key) is var (owner, name, id, _) && _state.FindJson(key) is { } bytes
+            : CollectionHeader.Locate(key) is var (owner, name, id, _) && _state.FindBytes(key) is { } bytes
                 ? FindProblem(check, owner, name, id, key, bytes)
             : null;
         if (problem is not null)
@@ -147,7 +147,11 @@ private static readonly string[] Derived =
         }
         else if (Begins(Subscriptions.ByGrain) && Subscriptions.Parse(key) is var (grain, stream))
             new Subscriptions(_state).Set(stream, grain, ServiceJson.Decode<Subscription>(json));
-        else if (Begins(Reminders.ByTime) && IsReminder(json) && ServiceJson.Decode<ScheduledWork>(json) is Reminder reminder)
+        else if (
+            Begins(Reminders.ByTime)
+            && IsReminder(json)
+            && ServiceJson.Decode<ScheduledWork>(json) is Reminder reminder
+        )
             new Reminders(_state).Set(
                 reminder.IsValid
                     ? reminder
@@ -165,8 +169,11 @@ private static readonly string[] Derived =
 
     private string? FindProblem(StoredStateCheck check, GrainPath path)
     {
-        var bytes = _state.FindJson($"{path}")!.Value;
-        if (MessagePackCode.ToMessagePackType(bytes.Span[0]) != MessagePackType.Map || new GrainRecord(bytes) is not { Members.Count: > 0 } record)
+        var bytes = _state.FindBytes($"{path}")!.Value;
+        if (
+            MessagePackCode.ToMessagePackType(bytes.Span[0]) != MessagePackType.Map
+            || new GrainRecord(bytes) is not { Members.Count: > 0 } record
+        )
             return "its json must be an object with the grain's $fields, or its states by name.";
         Grains++;
         foreach (var (member, value) in record.Members.Where(static stored => stored.Name.EndsWith('/')))
@@ -194,7 +201,7 @@ private static readonly string[] Derived =
         string key,
         ReadOnlyMemory<byte> bytes
     ) =>
-        new GrainRecord(_state.FindJson($"{owner}")).Find(CollectionHeader.MemberOf(name)) is { } stored
+        new GrainRecord(_state.FindBytes($"{owner}")).Find(CollectionHeader.MemberOf(name)) is { } stored
         && CollectionHeader.Parse(stored) is var header
         && header.Id == id
             ? check.FindLoss(owner, name, header, key, bytes)

@@ -23,7 +23,7 @@ internal sealed class GrainRecord
     {
         if (stored is not { } bytes)
             return;
-        GrainMeter.ChargeJson(bytes.Length);
+        GrainMeter.ChargeEncoded(bytes.Length);
         var reader = new MessagePackReader(bytes);
         try
         {
@@ -34,7 +34,10 @@ internal sealed class GrainRecord
                 // Most records have one member. The last member ends with the record, which its codec will check.
                 if (left > 1)
                     StoredForm.Skip(ref reader);
-                Set(name.SequenceEqual("$fields"u8) ? Fields : ValueDecoder.ToText(name), bytes[start..(left > 1 ? (int)reader.Consumed : bytes.Length)]);
+                Set(
+                    name.SequenceEqual("$fields"u8) ? Fields : ValueDecoder.ToText(name),
+                    bytes[start..(left > 1 ? (int)reader.Consumed : bytes.Length)]
+                );
             }
         }
         catch (Exception failure) when (StoredForm.IsDamage(failure) || failure is CodecException)
@@ -108,12 +111,12 @@ internal sealed class GrainRecord
         }
 
         using var buffer = PackBuffer.Rent();
- var bytes = Join(_members, buffer);
+        var bytes = Join(_members, buffer);
         if (bytes.Length > ServiceState.MaxBytes)
             throw new OperationRejectedException(
                 $"The state of {path} takes more than {ServiceState.MaxBytes} bytes. Keep large collections in an IDurableDictionary or IDurableList."
             );
-        state.PutJson(path, bytes);
+        state.PutBytes(path, bytes);
     }
 
     private static ReadOnlySpan<byte> Join(List<(string Name, ReadOnlyMemory<byte> Bytes)> members, PackBuffer buffer)

@@ -171,7 +171,7 @@ internal sealed class OutboxStore(ServiceState state)
         StoredAnswer[] most =
         [
             .. request.Answers.GroupBy(static answer => (answer.Value, answer.Error)).MaxBy(static same => same.Count())
-                ?? Enumerable.Empty<MemberAnswer>(),
+                ?? Enumerable.Empty<StoredAnswer>(),
         ];
         if (most.Length < request.Needed && most.Length + request.Waiting.Length >= request.Needed)
         {
@@ -208,14 +208,23 @@ internal sealed class OutboxStore(ServiceState state)
     private static StoredAnswer[] Normalize(GrainTransaction transaction, OutboxRequest request, MemberAnswer answer)
     {
         if (answer.Json is not { } json)
- return [.. request.Answers, new(answer.Member, Payload.Null, answer.Error)];
-var codec = CallbackOf(transaction.Classes.Get(request.Grain), request.Callback).Answer;
+            return [.. request.Answers, new(answer.Member, Payload.Null, answer.Error)];
+        var codec = CallbackOf(transaction.Classes.Get(request.Grain), request.Callback).Answer;
         try
         {
             var value = transaction.Reader.ReadAll(codec, Encoding.UTF8.GetBytes(json), "The answer");
-            return [
- .. request.Answers.Select(earlier => earlier.Error is null ? Store(earlier.Member, transaction.Reader.ReadPayload(codec, earlier.Value, "An earlier answer")) : earlier),
- Store(answer.Member, value)];
+            return
+            [
+                .. request.Answers.Select(earlier =>
+                    earlier.Error is null
+                        ? Store(
+                            earlier.Member,
+                            transaction.Reader.ReadPayload(codec, earlier.Value, "An earlier answer")
+                        )
+                        : earlier
+                ),
+                Store(answer.Member, value),
+            ];
         }
         catch (Exception failure)
             when (failure is not (OperationRejectedException or ResultTooLargeException)
@@ -228,7 +237,8 @@ var codec = CallbackOf(transaction.Classes.Get(request.Grain), request.Callback)
             );
         }
 
-        StoredAnswer Store(string member, object? value) => new(member, ValueWriter.ToPayload(codec, value, "The answer"), Error: null);
+        StoredAnswer Store(string member, object? value) =>
+            new(member, ValueWriter.ToPayload(codec, value, "The answer"), Error: null);
     }
 
     private static string IndexOf(string member, OutboxRequest request) =>

@@ -18,10 +18,12 @@ internal sealed class StateView(GrainTransaction transaction, bool isOrdered)
     public byte[] ToJson(GrainClass grain, GrainPath path, ReadOnlyMemory<byte> stored)
     {
         transaction.Announce(path, nameof(GrainCall.GetState));
-        var members = Convert(grain, path, stored, ValueUse.Json).ConvertAll(static member =>
-            member.Name is [.. var name, '/']
-                ? (name, StoredRecords.Encode(new CollectionSummary(CollectionHeader.Parse(member.Bytes).Count)))
-                : member);
+        var members = Convert(grain, path, stored, ValueUse.Json)
+            .ConvertAll(static member =>
+                member.Name is [.. var name, '/']
+                    ? (name, StoredRecords.Encode(new CollectionSummary(CollectionHeader.Parse(member.Bytes).Count)))
+                    : member
+            );
         return StoredForm.ToJson(GrainRecord.Join(members));
     }
 
@@ -35,9 +37,18 @@ internal sealed class StateView(GrainTransaction transaction, bool isOrdered)
         var path = ChangeFeed.OwnerOf(location)!.Value;
         var grain = transaction.Classes.Get(path.Name);
         transaction.Announce(path, nameof(GrainCall.ReadChanges));
-        if (isOrdered || stored.Length < MinRememberedBytes || transaction.User is not null || GrainMeter.Current is not { } budget)
+        if (
+            isOrdered
+            || stored.Length < MinRememberedBytes
+            || transaction.User is not null
+            || GrainMeter.Current is not { } budget
+        )
             return ToFeed(grain, path, location, stored);
-        if (LastConversions.TryGetValue(transaction.Classes, out var known) && known.Source == (location, transaction.Caller) && known.Stored.Span.SequenceEqual(stored.Span))
+        if (
+            LastConversions.TryGetValue(transaction.Classes, out var known)
+            && known.Source == (location, transaction.Caller)
+            && known.Stored.Span.SequenceEqual(stored.Span)
+        )
         {
             budget.Bytes += known.Memory;
             budget.Charge(known.Steps);
@@ -46,7 +57,10 @@ internal sealed class StateView(GrainTransaction transaction, bool isOrdered)
 
         var (steps, memory) = (budget.Steps, budget.Bytes);
         var converted = ToFeed(grain, path, location, stored);
-        LastConversions.AddOrUpdate(transaction.Classes, new((location, transaction.Caller), stored, converted, budget.Steps - steps, budget.Bytes - memory));
+        LastConversions.AddOrUpdate(
+            transaction.Classes,
+            new((location, transaction.Caller), stored, converted, budget.Steps - steps, budget.Bytes - memory)
+        );
         return converted;
     }
 
@@ -54,13 +68,18 @@ internal sealed class StateView(GrainTransaction transaction, bool isOrdered)
     {
         if (CollectionHeader.Locate(location) is not var (_, name, _, _))
             return GrainRecord.Join(Convert(grain, path, stored, ValueUse.Feed));
-        GrainMeter.ChargeJson(stored.Length);
+        GrainMeter.ChargeEncoded(stored.Length);
         return Array.Find(grain.Facets, facet => facet.IsCollection && facet.Name == name) is { } collection
             ? Convert(grain, path, collection.Codec, stored, ValueUse.Feed)
             : null;
     }
 
-    private List<(string Name, ReadOnlyMemory<byte> Bytes)> Convert(GrainClass grain, GrainPath path, ReadOnlyMemory<byte> record, ValueUse use)
+    private List<(string Name, ReadOnlyMemory<byte> Bytes)> Convert(
+        GrainClass grain,
+        GrainPath path,
+        ReadOnlyMemory<byte> record,
+        ValueUse use
+    )
     {
         List<(string Name, ReadOnlyMemory<byte> Bytes)> members = [];
         foreach (var (name, bytes) in new GrainRecord(record).Members)
@@ -93,5 +112,11 @@ internal sealed class StateView(GrainTransaction transaction, bool isOrdered)
 
     private sealed record CollectionSummary(int Count);
 
-    private sealed record Conversion((string Location, ClientId? Caller) Source, ReadOnlyMemory<byte> Stored, byte[]? Converted, int Steps, long Memory);
+    private sealed record Conversion(
+        (string Location, ClientId? Caller) Source,
+        ReadOnlyMemory<byte> Stored,
+        byte[]? Converted,
+        int Steps,
+        long Memory
+    );
 }

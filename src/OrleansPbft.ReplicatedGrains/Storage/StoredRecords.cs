@@ -11,10 +11,12 @@ internal static class StoredRecords
     private static readonly ValueReader Reader = new(References: null);
 
     /// <exception cref="OperationRejectedException">The record is too large, or has text that is not Unicode.</exception>
-    public static byte[] Encode<T>(T record) => ValueWriter.Encode(Codecs.ForRecords.Of<T>(), record, ValueUse.Record, What);
+    public static byte[] Encode<T>(T record) =>
+        ValueWriter.Encode(Codecs.ForRecords.Of<T>(), record, ValueUse.Record, What);
 
     /// <exception cref="OperationRejectedException">The bytes are damaged.</exception>
-    public static T Decode<T>(ReadOnlyMemory<byte> bytes) => (T)Reader.ReadStored(Codecs.ForRecords.Of<T>(), bytes, ValueUse.Record, What)!;
+    public static T Decode<T>(ReadOnlyMemory<byte> bytes) =>
+        (T)Reader.ReadStored(Codecs.ForRecords.Of<T>(), bytes, ValueUse.Record, What)!;
 
     /// <summary>Decodes a record, and counts that in <see cref="ServiceState.Cost"/>.</summary>
     public static T Decode<T>(this ServiceState state, ReadOnlyMemory<byte> bytes)
@@ -24,17 +26,18 @@ internal static class StoredRecords
     }
 
     /// <summary>The record at <paramref name="key"/>; the default if there is none.</summary>
-    public static T? Get<T>(this ServiceState state, string key) => state.FindJson(key) is { } bytes ? state.Decode<T>(bytes) : default;
+    public static T? Get<T>(this ServiceState state, string key) =>
+        state.FindBytes(key) is { } bytes ? state.Decode<T>(bytes) : default;
 
     /// <inheritdoc cref="Encode"/>
     public static void Put<T>(this ServiceState state, string key, T record)
     {
         var bytes = Encode(record);
         state.CountRecord(bytes.Length);
-        state.PutJson(key, bytes);
+        state.PutBytes(key, bytes);
     }
 
-    /// <inheritdoc cref="ServiceState.RangeJson"/>
+    /// <inheritdoc cref="ServiceState.RangeBytes"/>
     public static IEnumerable<(string Key, T Value)> Range<T>(this ServiceState state, string prefix) =>
-        state.RangeJson(prefix).Select(entry => (entry.Key, state.Decode<T>(entry.Bytes)));
+        state.RangeBytes(prefix).Select(entry => (entry.Key, state.Decode<T>(entry.Bytes)));
 }

@@ -47,7 +47,7 @@ internal sealed class StoredStateCheck(
         var losses = new SortedDictionary<string, string>(StringComparer.Ordinal);
         // A grain's record holds its fields and states. All other data, such as reminders, has keys that begin with a
         // tilde.
-        foreach (var (key, bytes) in service.Values.RangeJson("").Where(static entry => !entry.Key.StartsWith('~')))
+        foreach (var (key, bytes) in service.Values.RangeBytes("").Where(static entry => !entry.Key.StartsWith('~')))
         {
             var path = GrainPath.Parse(key)!.Value;
             if (!losses.ContainsKey(path.Name) && check.FindLoss(path, new(bytes), readsEntries: true) is { } loss)
@@ -65,12 +65,7 @@ internal sealed class StoredStateCheck(
 
         foreach (var request in new OutboxStore(service.Values).All)
         {
-            if (
-                check.FindLoss(new(request.Grain, request.Key), grain =>
-                    check.FindLoss(grain, request)
-                ) is
-                { } loss
-            )
+            if (check.FindLoss(new(request.Grain, request.Key), grain => check.FindLoss(grain, request)) is { } loss)
                 losses.TryAdd(
                     request.Grain,
                     $"{request.Grain}/{request.Key} has the waiting request {request.Name}, but {loss}"
@@ -87,7 +82,11 @@ internal sealed class StoredStateCheck(
         {
             foreach (var published in new EventLog(service.Values, log).All)
             {
-                if (classes.Find(published.Publisher ?? log) is { } grain && !losses.ContainsKey(grain.Name) && check.FindLoss(grain, published) is { } loss)
+                if (
+                    classes.Find(published.Publisher ?? log) is { } grain
+                    && !losses.ContainsKey(grain.Name)
+                    && check.FindLoss(grain, published) is { } loss
+                )
                     losses.Add(grain.Name, loss);
             }
         }
@@ -244,7 +243,7 @@ internal sealed class StoredStateCheck(
     {
         var (prefix, index) = (header.PrefixIn(path, facet.Name), facet.IsQueue ? header.Head : 0);
         return transaction
-            .State.RangeJson(prefix)
+            .State.RangeBytes(prefix)
             .All(entry =>
                 ReadEntry(facet, entry.Bytes) is var value
                 && entry.Key == prefix + (facet.KeyOfEntry?.Invoke(value!) ?? OrderedKey.Encode(index++))
@@ -254,7 +253,11 @@ internal sealed class StoredStateCheck(
     /// <summary>Subscribers must still be able to read the events and stream items that are kept.</summary>
     private string? FindLoss(GrainClass grain, StoredEvent published)
     {
-        if (grain.Type.GetCustomAttributes<RetiredEventAttribute>(inherit: true).Any(retired => retired.Name == published.Name))
+        if (
+            grain
+                .Type.GetCustomAttributes<RetiredEventAttribute>(inherit: true)
+                .Any(retired => retired.Name == published.Name)
+        )
             return null;
         var kind = published.Publisher is null ? "event" : "stream item";
         var retire = $"[RetiredEvent(\"{published.Name}\")] on {grain.Type.Name}";
@@ -264,14 +267,23 @@ internal sealed class StoredStateCheck(
                 return $"{grain.Name} has kept stream items of the class {name}, which is gone. Give a renamed class its old full name as an [Alias], or put {retire}.";
             // An event of a .NET type, a generic type or an anonymous type cannot be found by its name. Nor can an item
             // that 1.0.0-rc.1 has exported.
-            return published.Namespace?.Split('.')[0] == "System" || published.Name.Contains('<', StringComparison.Ordinal) || published.Publisher is not null
+            return
+                published.Namespace?.Split('.')[0] == "System"
+                || published.Name.Contains('<', StringComparison.Ordinal)
+                || published.Publisher is not null
                 ? null
                 : $"{grain.Name} has kept events of the class {published.Namespace}.{published.Name}, which is gone. Keep it with its name and namespace, or put {retire}.";
         }
 
         try
         {
-            return Passes(_reader.ReadPayload(grain.Codecs.Of(type), published.Data, $"{grain.Name} has a kept {kind} {published.Name} that"));
+            return Passes(
+                _reader.ReadPayload(
+                    grain.Codecs.Of(type),
+                    published.Data,
+                    $"{grain.Name} has a kept {kind} {published.Name} that"
+                )
+            );
         }
         catch (Exception failure) when (!ReplicatedState.IsOfThisMachine(failure))
         {
@@ -279,7 +291,8 @@ internal sealed class StoredStateCheck(
         }
     }
 
-    private KnownTypes TypesKnownTo(GrainClass grain) => _types.TryGetValue(grain, out var known) ? known : _types[grain] = new(grain);
+    private KnownTypes TypesKnownTo(GrainClass grain) =>
+        _types.TryGetValue(grain, out var known) ? known : _types[grain] = new(grain);
 
     private object? ReadEntry(GrainFacet facet, ReadOnlyMemory<byte> bytes)
     {
@@ -296,7 +309,7 @@ internal sealed class StoredStateCheck(
     private object? ReadStored(Codec codec, ReadOnlyMemory<byte> bytes, string name, ref int rewriteBytes)
     {
         var what = $"its {name.TrimStart('$')}";
- var value = _reader.ReadStored(codec, bytes, ValueUse.State, what);
+        var value = _reader.ReadStored(codec, bytes, ValueUse.State, what);
         if (bytes.Length < MinRewrittenBytes)
             return value;
         var (encoder, delta) = (new ValueDelta(bytes), new ArrayBufferWriter<byte>());

@@ -21,9 +21,9 @@ internal sealed class TrackedValue(GrainActivation activation, Codec codec)
         // snapshot then, so that a read-only method is not blamed for that difference.
         if (activation.Transaction.OnLoaded(reads))
             Mark();
- else if (activation.IsReading)
- _marked = ValueSnapshot.TryCopy(codec, Value);
- return this;
+        else if (activation.IsReading)
+            _marked = ValueSnapshot.TryCopy(codec, Value);
+        return this;
     }
 
     /// <summary>
@@ -42,7 +42,8 @@ internal sealed class TrackedValue(GrainActivation activation, Codec codec)
     }
 
     /// <summary>Serializes the value, which counts as unchanged from then on.</summary>
-    public ReadOnlyMemory<byte> Write(ObjectOwners owners) => _clean = ValueWriter.Encode(codec, Value, ValueUse.State, What, owners);
+    public ReadOnlyMemory<byte> Write(ObjectOwners owners) =>
+        _clean = ValueWriter.Encode(codec, Value, ValueUse.State, What, owners);
 
     /// <summary>
     /// Serializes the value, and returns the bytes if they differ from what was last loaded or written; otherwise
@@ -66,8 +67,8 @@ internal sealed class TrackedValue(GrainActivation activation, Codec codec)
     public bool HasChanged()
     {
         if (_marked is { } snapshot)
- return !snapshot.Matches(Value, What);
- var now = Encode(Value).AsSpan();
+            return !snapshot.Matches(Value, What);
+        var now = Encode(Value).AsSpan();
         // An older version may have serialized the same value differently. So the stored bytes are deserialized and
         // serialized again before a difference counts.
         return !now.SequenceEqual(_clean.Span) && !now.SequenceEqual(Encode(Read(_clean)));
@@ -75,5 +76,6 @@ internal sealed class TrackedValue(GrainActivation activation, Codec codec)
 
     private byte[] Encode(object? value) => ValueWriter.Encode(codec, value, ValueUse.State, What);
 
-    private object? Read(ReadOnlyMemory<byte> bytes) => activation.Transaction.Reader.ReadStored(codec, bytes, ValueUse.State, What);
+    private object? Read(ReadOnlyMemory<byte> bytes) =>
+        activation.Transaction.Reader.ReadStored(codec, bytes, ValueUse.State, What);
 }

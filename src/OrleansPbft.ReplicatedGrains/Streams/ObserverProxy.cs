@@ -78,7 +78,6 @@ internal partial class ObserverProxy : DispatchProxy
 /// </summary>
 internal sealed class ObserverCodec<T> : ScalarCodec<T>
 {
-
     private const int MaxIdChars = 200;
 
     public override string? Problem =>

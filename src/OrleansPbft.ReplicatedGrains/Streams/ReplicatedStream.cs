@@ -44,7 +44,11 @@ internal sealed class ReplicatedStream<T>(StreamPath path) : AsyncStream<T>(path
         var subscribers = new Subscriptions(transaction.State).SubscribersOf(Path, transaction.Classes);
         var published = transaction.Append(
             Path.Log,
-            new(default, default, Path.Key, type, data) { Publisher = grain.Path.Name, Class = KnownTypes.NameOf(typeof(T)) }
+            new(default, default, Path.Key, type, data)
+            {
+                Publisher = grain.Path.Name,
+                Class = KnownTypes.NameOf(typeof(T)),
+            }
         );
         foreach (var (index, (name, key)) in subscribers.Explicit.Concat(subscribers.Implicit).Index())
         {
@@ -183,5 +187,9 @@ internal sealed class StreamCodec<TDeclared, T> : ScalarCodec<TDeclared>
             : throw new CodecException("is not of a stream of replicated grains.");
 
     public override TDeclared Parse(ValueReader reader, string text) =>
- (TDeclared)(Type.IsInterface ? new ReplicatedStream<T>(StreamPath.Parse(text)) : (object)new ReplicatedSubscription<T>(StreamPath.Parse(text)));
+        (TDeclared)(
+            Type.IsInterface
+                ? new ReplicatedStream<T>(StreamPath.Parse(text))
+                : (object)new ReplicatedSubscription<T>(StreamPath.Parse(text))
+        );
 }

@@ -73,7 +73,8 @@ internal sealed class StreamDelivery(ReplicatedGrain instance, StreamItem item) 
 
     private Task DeliverToGrain()
     {
-        var chosen = ObserverFor(_grain.Class, item) ?? throw new OperationRejectedException(
+        var chosen = ObserverFor(_grain.Class, item)
+            ?? throw new OperationRejectedException(
                 $"{_grain.Path} has no observer for the stream {_stream}. Let its class implement IAsyncObserver<{item.Type}> or IStreamSubscriptionObserver."
             );
         return item.Error is null

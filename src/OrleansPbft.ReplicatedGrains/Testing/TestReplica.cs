@@ -79,7 +79,7 @@ internal sealed class TestReplica : IGrainServiceObserver
     public StateTable Parse(string lines)
     {
         var (table, revision) = (new StateTable(), 0L);
- List<ExportedEntry> large = [];
+        List<ExportedEntry> large = [];
         foreach (
             var (index, line) in lines
                 .Split('\n', StringSplitOptions.TrimEntries)
@@ -90,7 +90,7 @@ internal sealed class TestReplica : IGrainServiceObserver
             try
             {
                 var parsed = ExportedEntry.Parse(line);
- var (service, entry) = parsed;
+                var (service, entry) = parsed;
                 if (service.Split('/')[0] != _service.Name.Split('/')[0])
                     continue;
                 if (service != _service.Name)
@@ -98,9 +98,9 @@ internal sealed class TestReplica : IGrainServiceObserver
                         $"It has the format {service}, and this version reads {_service.Name}."
                     );
                 if (entry.Value.Length <= ServiceState.PartBytes)
- table.Apply(entry);
- if (entry.Value.Length >= ServiceState.PartBytes && entry.KeySpan is not [ServiceState.FurtherPart, ..])
- large.Add(parsed);
+                    table.Apply(entry);
+                if (entry.Value.Length >= ServiceState.PartBytes && entry.KeySpan is not [ServiceState.FurtherPart, ..])
+                    large.Add(parsed);
                 revision = Math.Max(revision, entry.Version);
             }
             catch (InvalidDataException bad)
@@ -118,7 +118,7 @@ internal sealed class TestReplica : IGrainServiceObserver
             if (value.IsFragment)
                 ExportedEntry.JoinFragments(new(store), key);
             else
-                new ServiceState(store).PutJson(key, value.Entry.Value.Span);
+                new ServiceState(store).PutBytes(key, value.Entry.Value.Span);
         }
 
         return store.State;
@@ -128,7 +128,8 @@ internal sealed class TestReplica : IGrainServiceObserver
 
     public static string Export(StateTable state)
     {
-        using MemoryStream lines = new(), spool = new();
+        using MemoryStream lines = new(),
+            spool = new();
         using var writer = new ExportWriter(lines, spool, JavaScriptEncoder.UnsafeRelaxedJsonEscaping);
         foreach (var entry in state.Scan(KeyRange.All))
             writer.Write(ReplicatedGrainService.TableName, entry);
@@ -168,7 +169,7 @@ internal sealed class TestReplica : IGrainServiceObserver
         if (operation.Agreed is { } outcome)
             return new(_state.ApplyAlone(operation.Operation, context, outcome));
         var tried = _state.TryAlone(operation.Operation, context);
- LastReplaced = tried?.Replaced;
+        LastReplaced = tried?.Replaced;
         if (tried?.Traces is [List<GrainCallTrace> calls] && calls.FindLast(static call => call.Depth == 0) is { } last)
             LastCall = $"{last.Grain}/{last.Key}.{last.Method}";
         return new(tried?.Outcome.ToArray() ?? []);

@@ -126,7 +126,7 @@ internal sealed partial class GrainOperations(OpenApiDocument document)
         var children = codec is IObjectCodec ? [] : codec.Children.Select(static child => child.Codec).ToArray();
         var last = declared?.ElementType ?? declared?.GenericTypeArguments.LastOrDefault();
         var isNullable = Nullable.GetUnderlyingType(codec.Type) is not null;
-var schema = (codec, children) switch
+        var schema = (codec, children) switch
         {
             (_, [var value]) when isNullable => SchemaOf(value, declared: null),
             (IObjectCodec or IEnumCodec, _) => ReferenceTo(codec),
@@ -170,8 +170,9 @@ var schema = (codec, children) switch
                 : codec.Token == JsonValueKind.Number ? JsonSchemaType.Integer
                 : JsonSchemaType.String,
             Format = Formats.GetValueOrDefault(codec.Type),
-            Description =
-                codec.Type.IsAssignableTo(typeof(IReplicatedGrain)) ? $"A grain, such as {GrainInterface.Of(codec.Type).Name}/KEY." : null,
+            Description = codec.Type.IsAssignableTo(typeof(IReplicatedGrain))
+                ? $"A grain, such as {GrainInterface.Of(codec.Type).Name}/KEY."
+                : null,
         };
 
     /// <summary>

@@ -17,7 +17,11 @@ internal readonly record struct CallPattern(string Method, uint? KeyHash, UInt12
 
     /// <summary>Returns the narrowest pattern that also covers another call of the same method.</summary>
     public CallPattern Widen(CallPattern call) =>
-        new(Method, KeyHash == call.KeyHash || KeyHash == UnknownKey ? call.KeyHash : null, Caller == call.Caller ? Caller : null);
+        new(
+            Method,
+            KeyHash == call.KeyHash || KeyHash == UnknownKey ? call.KeyHash : null,
+            Caller == call.Caller ? Caller : null
+        );
 
     public bool Covers(CallPattern call) => Widen(call) == this;
 

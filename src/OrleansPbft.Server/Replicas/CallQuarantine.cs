@@ -72,7 +72,7 @@ internal sealed class CallQuarantine(TimeProvider time, ILogger<CallQuarantine> 
     public void SetRunning(ReplicaId replica, CallName? call)
     {
         lock (_gate)
-            {
+        {
             var marked = _marker?.Find(replica);
             CallPattern? next = call is { } running ? PatternToMark(running, marked) : null;
             if (next != marked)

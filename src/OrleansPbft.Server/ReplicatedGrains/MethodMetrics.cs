@@ -16,10 +16,27 @@ internal static class MethodMetrics
     {
         var profiler = new MethodProfiler(time);
         var meter = meters.Create(PbftTelemetry.Name);
-        Publish("pbft.method.calls", "{call}", "Runs of a grain method, including failed and discarded runs.", static totals => totals.Calls);
-        Publish("pbft.method.time", "s", "Time in a grain method, with loading and saving, without nested grain calls.", static totals => totals.Seconds);
-        Publish("pbft.method.steps", "{step}", "Steps of a grain method, without nested grain calls.", static totals => totals.Steps);
-        Publish("pbft.method.written", "By", "Keys and values that a grain method has stored, without nested grain calls.", static totals => totals.BytesWritten);
+        Publish(
+            "pbft.method.calls",
+            "{call}",
+            "Runs of a grain method, including failed and discarded runs.",
+            static totals => totals.Calls
+        );
+        Publish(
+            "pbft.method.time",
+            "s",
+            "Time in a grain method, with loading and saving, without nested grain calls.",
+            static totals => totals.Seconds
+        );
+        Publish("pbft.method.steps", "{step}", "Steps of a grain method, without nested grain calls.", static totals =>
+            totals.Steps
+        );
+        Publish(
+            "pbft.method.written",
+            "By",
+            "Keys and values that a grain method has stored, without nested grain calls.",
+            static totals => totals.BytesWritten
+        );
         return profiler;
 
         void Publish<T>(string name, string unit, string description, Func<MethodTotals, T> read)

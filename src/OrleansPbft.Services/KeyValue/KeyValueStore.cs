@@ -87,7 +87,10 @@ public sealed class KeyValueStore : IStateMachine, ICountedService, IHistorySour
     byte[] IPrefetchedService.PredictKey(ReadOnlySpan<byte> operation)
     {
         var reader = new OperationReader(operation);
-        return reader.TryReadByte(out var code) && code != KeyValueOperation.RangeCode && reader.TryReadBytes16(out var key)
+        return
+            reader.TryReadByte(out var code)
+            && code != KeyValueOperation.RangeCode
+            && reader.TryReadBytes16(out var key)
             ? key.ToArray()
             : [];
     }

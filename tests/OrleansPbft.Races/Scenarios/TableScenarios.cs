@@ -29,7 +29,10 @@ internal static class TableScenarios
         JoinAll();
 
         Assert(!seen.Contains(NewValue), "An abandoned job has read a later change.");
-        Assert(job.Answers[0].Results is null || seen.Count == 2, "A job has a result, although it could not read its rows.");
+        Assert(
+            job.Answers[0].Results is null || seen.Count == 2,
+            "A job has a result, although it could not read its rows."
+        );
         return $"{seen.Count} rows read";
     }
 

@@ -11,8 +11,7 @@ public sealed class ServiceStateTests
 
     [Fact]
     public void A_key_with_half_a_character_is_refused_because_it_would_be_another_key_too() =>
-        Assert.Throws<OperationRejectedException>(() => _state.PutJson("\U0001F600"[..1], [1]));
-
+        Assert.Throws<OperationRejectedException>(() => _state.PutBytes("\U0001F600"[..1], [1]));
 
     /// <summary>An entry must fit into a chunk, so a larger value is split.</summary>
     [Fact]
@@ -23,17 +22,17 @@ public sealed class ServiceStateTests
 
         Assert.Contains(
             $"takes more than {Most} bytes",
-            Assert.Throws<OperationRejectedException>(() => _state.PutJson("a", new byte[Most + 1])).Message,
+            Assert.Throws<OperationRejectedException>(() => _state.PutBytes("a", new byte[Most + 1])).Message,
             StringComparison.Ordinal
         );
         Assert.Equal(root, _store.State.Root);
 
         foreach (var length in (int[])[Most, 10, 300_000, 128 << 10, 256 << 10, 1])
-{
-_state.PutJson("a", new byte[length]);
-Assert.Equal(length, _state.FindJson("a")!.Value.Length);
-Assert.Equal(["a"], _state.RangeJson("").Select(static entry => entry.Key));
-Assert.Equal((length + (128 << 10) - 1) / (128 << 10), _store.Count);
+        {
+            _state.PutBytes("a", new byte[length]);
+            Assert.Equal(length, _state.FindBytes("a")!.Value.Length);
+            Assert.Equal(["a"], _state.RangeBytes("").Select(static entry => entry.Key));
+            Assert.Equal((length + (128 << 10) - 1) / (128 << 10), _store.Count);
         }
 
         Assert.Throws<ArgumentException>(static () =>

@@ -16,7 +16,10 @@ internal sealed record WriteBatch(byte Space, Row[] Rows, KeyRange? Cleared = nu
     public WriteBatch(byte space, Func<Row[]> computeRows)
         : this(space, Rows: null!) => _computeRows = computeRows;
 
-    public Row[] Rows { get => field ??= _computeRows!(); } = Rows;
+    public Row[] Rows
+    {
+        get => field ??= _computeRows!();
+    } = Rows;
 
     /// <summary>
     /// True to make the storage compact now, which frees the disk space of all deleted rows without waiting for further

@@ -59,5 +59,4 @@ public sealed class CheckpointJobTests
         InlineScheduler.Instance.Start(_jobs.Waiting.Dequeue());
         _replica.Step(Input.Tick);
     }
-
 }
