@@ -14,6 +14,16 @@ internal sealed class MeasuredPostgres : IDisposable
     private const string Scripts = "benchmarks/postgres";
     private const string User = "postgres";
 
+    private static readonly string[] Programs =
+    [
+        "initdb",
+        "postgres",
+        "pg_isready",
+        "pg_basebackup",
+        "psql",
+        "pgbench",
+    ];
+
     /// <summary>Each run of pgbench opens new connections, whose server processes begin with cold caches.</summary>
     private static readonly TimeSpan ConnectionWarmUp = TimeSpan.FromSeconds(1);
 
@@ -129,7 +139,9 @@ internal sealed class MeasuredPostgres : IDisposable
             .. Environment.GetEnvironmentVariable("PATH")?.Split(':') ?? [],
             .. versions.OrderDescending(StringComparer.Ordinal).Select(static version => $"{version}/bin"),
         ];
-        return Array.Find(folders, static folder => File.Exists($"{folder}/initdb"))
+        return Array.Find(folders, static folder =>
+            Array.TrueForAll(Programs, program => File.Exists($"{folder}/{program}"))
+        )
             ?? throw new InvalidOperationException(
                 "Install PostgreSQL 14 or newer (Debian: apt-get install postgresql), or pass --no-postgres."
             );

@@ -13,7 +13,10 @@ namespace OrleansPbft.Services;
 internal readonly record struct ExportedEntry(string Service, Row Entry)
 {
     /// <summary>The table whose values are in the <see cref="StoredForm"/>, and in an export are JSON.</summary>
-    public const string GrainsTable = "ReplicatedGrains/4";
+    public const string GrainsTable = "ReplicatedGrains/5";
+
+    /// <summary>The table in which 1.0.0-rc.1 stored grains as JSON. Its exported lines have the same values.</summary>
+    private const string JsonGrainsTable = "ReplicatedGrains/4";
 
     /// <summary>
     /// True if the value is still text: a part of a grain's large JSON value, as 1.0.0-rc.1 has exported those. See
@@ -48,6 +51,8 @@ internal readonly record struct ExportedEntry(string Service, Row Entry)
             var json = JsonElement.Parse(line, new() { AllowDuplicateProperties = false });
             var key = ReadBytes(json, "key");
             var service = json.GetProperty("service").GetString() ?? "";
+            if (service == JsonGrainsTable)
+                service = GrainsTable;
             var isJson = json.TryGetProperty("json", out var raw);
             var value = isJson ? JsonSerializer.SerializeToUtf8Bytes(raw) : ReadBytes(json, "value");
             var isOfGrain = service == GrainsTable && key is not [OrderedStore.HiddenMark, ..];

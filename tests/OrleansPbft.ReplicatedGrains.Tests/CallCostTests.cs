@@ -109,9 +109,9 @@ public sealed class CallCostTests
 
     private void Read(ReadOnlyMemory<byte>[] operations)
     {
-        var job = new ReadJob(_state.OpenSandbox(), new(Caller, 1, [.. operations], default));
+        var job = new ReadJob(_state.OpenSandbox(), [new(Caller, 1, [.. operations], default)]);
         job.Run(monitor: null);
-        RequireDone(job.Results);
+        RequireDone(job.Answers[0].Results);
     }
 
     public interface ICostedAccount : IReplicatedGrain, IGrainWithIntegerKey

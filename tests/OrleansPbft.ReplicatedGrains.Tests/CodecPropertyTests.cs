@@ -57,6 +57,11 @@ public sealed class CodecPropertyTests
         Assert.True(ValueCopier.TryCopy(old, value, isSnapshot: false, out var copy));
         Assert.Equal(stored, ValueWriter.Encode(old, copy, ValueUse.State, "It", owners));
         Assert.True(old.MatchesObject(copy, value));
+
+        // The cache of decoded states charges what the writer has predicted.
+        ValueWriter.EncodeState(old, value, "It", new(), out var predicted);
+        Reader.ReadState(old, stored, "It", target: null, out var charged);
+        Assert.Equal(predicted, charged);
         return stored;
     }
 

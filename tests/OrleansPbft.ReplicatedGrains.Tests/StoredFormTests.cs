@@ -165,7 +165,7 @@ public sealed class StoredFormTests
 
     private static object? Decode<T>(byte[] bytes) => Reader.ReadStored(Codecs.Of<T>(), bytes, ValueUse.State, "It");
 
-    private sealed record Link(Link? Next);
+    private sealed record Link(Link? Next, int Value = 0);
 
     private sealed class Line
     {

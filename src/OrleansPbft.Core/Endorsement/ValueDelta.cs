@@ -85,7 +85,8 @@ internal sealed class ValueDelta(ReadOnlyMemory<byte> source)
         var shiftAtEnd = replaced.End.GetOffset(old.Length) - value.Length;
         var written = 0;
         var isSearched = value.Length >= MinSearchedBytes && !IsSmallEdit(old[replaced], value);
-        for (var at = 0; at + MinMatch <= value.Length && old.Length >= MinMatch; )
+        var mayMatch = (isSearched ? old : old[replaced]).Length >= MinMatch;
+        for (var at = 0; mayMatch && at + MinMatch <= value.Length; )
         {
             var match = default(Match)
                 .OrLonger(old, at + shift, value[at..])

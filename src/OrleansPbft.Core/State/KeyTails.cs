@@ -16,9 +16,11 @@ internal sealed class KeyTails(byte table)
     /// <summary>A scan costs as much as several look-ups, so it pays only for a group that often misses.</summary>
     public const int MissesBeforeScan = 8;
 
-    // These two limits keep the cache below 3 MB. A longer key belongs to no group.
-    private const int MaxGroups = 4096;
-    private const int MaxKeyBytes = 256;
+    /// <summary>The most memory that the cache takes: two keys and their objects for each group.</summary>
+    public const int MaxBytes = MaxGroups * 2 * (MaxKeyBytes + 64);
+
+    private const int MaxGroups = 1024;
+    private const int MaxKeyBytes = 128; // a longer key belongs to no group
 
     private readonly Dictionary<Row, Tail> _byPrefix = new(Row.ByKey);
 

@@ -81,10 +81,10 @@ internal sealed class RowCache(StateSnapshot checkpoint, byte table, long maxByt
             _checkpoint = next;
             foreach (var (before, after) in changes)
             {
-                Remove(after);
-                // A new row only takes free room. Otherwise a growing log, which is hardly ever read, would displace
-                // the rows that are in use.
-                if (!after.IsRemoval && (!before.IsRemoval || _bytes + MemoryOf(after) <= maxBytes))
+                // A row that was appended without a look-up (see KeyTails) stays out. Otherwise a growing log, which is
+                // hardly ever read, would displace the rows that are in use.
+                var isInUse = Remove(after) || !before.IsRemoval;
+                if (isInUse && !after.IsRemoval)
                     Add(after);
             }
         }
@@ -111,14 +111,15 @@ internal sealed class RowCache(StateSnapshot checkpoint, byte table, long maxByt
         _recent.Add(row);
     }
 
-    private void Remove(Row key)
+    private bool Remove(Row key)
     {
         if (_recent.TryGetValue(key, out var row))
             _recent.Remove(row);
         else if (_older.TryGetValue(key, out row))
             _older.Remove(row);
         else
-            return;
+            return false;
         _bytes -= MemoryOf(row);
+        return true;
     }
 }

@@ -21,6 +21,7 @@ internal sealed class TableBuffer
     private ChangedRows _changed = new(); // in the current checkpoint interval
     private ChangedRows _sealed = new(); // in the previous interval, until its checkpoint is computed
     private StateSnapshot _checkpoint;
+    private Row? _lastRead; // a service looks a key up several times in a row when it writes that key
     private EmptyRanges _empty = EmptyRanges.None; // because of removals that are still in memory
 
     /// <param name="cacheBytes">About how much memory unchanged rows may take.</param>
@@ -65,7 +66,9 @@ internal sealed class TableBuffer
         lock (_reading)
         {
             lease?.RequireValid();
-            return (_changed.Find(key) ?? GetUnchanged(key)).Result;
+            if (_lastRead is not { } row || !key.SequenceEqual(row.KeySpan))
+                _lastRead = row = _changed.Find(key) ?? GetUnchanged(key);
+            return row.Result;
         }
     }
 
@@ -114,6 +117,7 @@ internal sealed class TableBuffer
         if (before.IsRemoval && !change.IsRemoval)
             _empty = _empty.SplitAt(change.KeySpan).Evict(out _);
         _changed.Set(before, change);
+        _lastRead = null;
         (Count, Size) = (Count + change.Count - before.Count, Size + change.Size - before.Size);
         ChangedWeight += change.Encoded.Length + StateRange.RowWeight;
         ChangesChecksum = (ChangesChecksum + Crc32C.Of(change.Encoded) + 1) * 0x9E3779B97F4A7C15;

@@ -30,7 +30,7 @@ internal sealed class GrainActivation
         _injected = grain.Constructor.Resolve(this);
         Instance = Construct();
         if (Record.Find(GrainRecord.Fields) is { } fields)
-            transaction.Reader.ReadStored(grain.Fields, fields, ValueUse.State, StateName, target: Instance);
+            ReadState(GrainRecord.Fields, grain.Fields, fields, target: Instance);
         else
             NeedsActivation = grain.HasActivation;
     }
@@ -92,6 +92,14 @@ internal sealed class GrainActivation
     public void RequireWriter(string change) => RequireLoaded().Transaction.RequireWriter(change);
 
     public IGrainStorage Facet(string name) => _facets[Class.FacetNames.IndexOf(name)];
+
+    /// <inheritdoc cref="DecodedStateCache.Read"/>
+    public object? ReadState(string member, Codec codec, ReadOnlyMemory<byte> stored, object? target = null) =>
+        Transaction.DecodedStates.Read(new(Path, member), codec, stored, Transaction.Reader, target);
+
+    /// <inheritdoc cref="DecodedStateCache.Write"/>
+    public byte[] WriteState(string member, Codec codec, object? value, ObjectOwners owners) =>
+        Transaction.DecodedStates.Write(new(Path, member), codec, value, owners);
 
     /// <summary>Makes a deep copy of a state or an event.</summary>
     public object? Copy(Codec codec, object? value) =>
@@ -168,10 +176,7 @@ internal sealed class GrainActivation
         if (_isDeactivated || !HasFields)
             Record.Remove(GrainRecord.Fields);
         else
-            Record.Set(
-                GrainRecord.Fields,
-                ValueWriter.Encode(Class.Fields, Instance, ValueUse.State, StateName, owners)
-            );
+            Record.Set(GrainRecord.Fields, WriteState(GrainRecord.Fields, Class.Fields, Instance, owners));
         foreach (var facet in _facets)
         {
             if (_isDeleted)

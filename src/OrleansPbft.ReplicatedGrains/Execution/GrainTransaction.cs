@@ -101,6 +101,13 @@ internal sealed class GrainTransaction : GrainFactoryBase, IDisposable
 
     public MemberKeys Members { get; }
 
+    /// <summary>By default a cache of this transaction alone, which therefore never has a hit.</summary>
+    public DecodedStateCache DecodedStates
+    {
+        get => field ??= new();
+        init;
+    }
+
     /// <summary>Why the transaction's outermost call runs.</summary>
     public InvocationKind Kind =>
         _work is not null ? InvocationKind.Scheduled

@@ -51,6 +51,7 @@ internal sealed class ReplicatedGrainService(GrainClasses classes, ReminderClock
     private static readonly byte[] EncodedRemind = GrainCall.Remind.Encode();
 
     private readonly OrderedStore _store = new();
+    private readonly DecodedStateCache _decodedStates = new(); // only a runner loads grains
     private readonly Queue<(long Sequence, List<GrainCallTrace> Calls)> _recorded = [];
     private Instant _lastCalledAt;
     private HashSet<string> _changed = [];
@@ -519,11 +520,13 @@ internal sealed class ReplicatedGrainService(GrainClasses classes, ReminderClock
         Func<GrainTransaction, ReadOnlyMemory<byte>> run
     )
     {
+        _decodedStates.BeginTransaction();
         var budget = new CallBudget(Meter.CallSteps);
         using var transaction = new GrainTransaction(classes, Values, operation, caller, budget, Members)
         {
             ListedClients = ListedClients,
             Monitor = _monitor,
+            DecodedStates = _decodedStates,
         };
         try
         {

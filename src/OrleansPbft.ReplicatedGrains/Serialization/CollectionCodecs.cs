@@ -176,6 +176,7 @@ internal sealed class SequenceCodec<TCollection, T>(Type created, Codecs codecs)
             throw;
         }
 
+        items.Capacity = count; // a grain can read the capacity, which must be that of a copy
         decoder.Leave();
         return (TCollection)_create(items);
     }

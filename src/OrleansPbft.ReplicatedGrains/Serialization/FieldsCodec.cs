@@ -33,7 +33,7 @@ internal sealed class FieldsCodec(Type owner, MemberSet<object> members) : Codec
     }
 
     public override object? Copy(ref ValueCopier copier, object? value) =>
-        members.Copy(ref copier, value!, RuntimeHelpers.GetUninitializedObject(Type), Bytes);
+        members.Copy(ref copier, value!, copier.Target ?? RuntimeHelpers.GetUninitializedObject(Type), Bytes);
 
     public override bool Matches(object? snapshot, object? value) => members.Access.Matches(ref snapshot!, ref value!);
 

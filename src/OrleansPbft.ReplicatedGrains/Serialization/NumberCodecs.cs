@@ -119,6 +119,8 @@ internal sealed class DecimalCodec : NumberCodec<decimal>
 {
     private const int MaxShortChars = 19;
 
+    public override decimal Copy(ref ValueCopier copier, decimal value) => WithoutSignOfZero(value);
+
     public override bool Matches(decimal snapshot, decimal value) =>
         Unsafe.BitCast<decimal, UInt128>(snapshot) == Unsafe.BitCast<decimal, UInt128>(value);
 
@@ -152,11 +154,13 @@ internal sealed class DecimalCodec : NumberCodec<decimal>
     public override decimal ReadValue(ref ValueDecoder decoder) =>
         decoder.Next == MessagePackType.Integer
             ? (decimal)decoder.ReadInteger()
-            : ParseNumber(decoder.Reader, decoder.ReadNumber());
+            : WithoutSignOfZero(ParseNumber(decoder.Reader, decoder.ReadNumber()));
 
     protected override bool TryParse(ReadOnlySpan<byte> text, out decimal value) =>
         TryParseShort(text, out value)
         || (Utf8Parser.TryParse(text, out value, out var length) && length == text.Length);
+
+    private static decimal WithoutSignOfZero(decimal value) => decimal.IsNegative(value) && value == 0 ? -value : value;
 
     /// <param name="text">A valid number of JSON, or nothing.</param>
     private static bool TryParseShort(ReadOnlySpan<byte> text, out decimal value)

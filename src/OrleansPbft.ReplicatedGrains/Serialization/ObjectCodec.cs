@@ -143,7 +143,12 @@ internal sealed class ObjectCodec<T> : Codec<T>, IObjectCodec
             return FindDerived(value).Codec is { } codec ? (T?)codec.CopyObject(ref copier, value) : copier.GiveUp<T>();
         return _hasIgnored && !copier.IsSnapshot
             ? copier.GiveUp<T>()
-            : _members.Copy(ref copier, value, CreateBlank(), TokenBytes + Bytes);
+            : _members.Copy(
+                ref copier,
+                value,
+                copier.Pool is { } pool && !typeof(T).IsValueType ? (T)pool.NextObject(Type) : CreateBlank(),
+                TokenBytes + Bytes
+            );
     }
 
     public override bool Matches(T? snapshot, T? value)
@@ -215,6 +220,7 @@ internal sealed class ObjectCodec<T> : Codec<T>, IObjectCodec
     /// <param name="isRead">Which members of <paramref name="stored"/> have a value; null if all have.</param>
     private T Construct(ref ValueDecoder decoder, T stored, bool[]? isRead)
     {
+        decoder.HasUsedDefaults = true;
         var missing = isRead is null ? null : _members.Members[Array.IndexOf(isRead, false)].Name;
         // The feed has every member of the grain's class, so a default would stand for a value that the grain lacks.
         if (missing is not null && decoder.Use == ValueUse.Feed)

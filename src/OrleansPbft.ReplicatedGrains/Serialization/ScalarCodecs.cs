@@ -69,10 +69,14 @@ internal sealed class StringCodec : ScalarCodec<string>
     public override string ReadValue(ref ValueDecoder decoder) =>
         decoder.Next == MessagePackType.String ? decoder.ReadString() : throw Mismatch();
 
-    public override string? Copy(ref ValueCopier copier, string? value) =>
-        value is null || (copier.TryShare(value.Length) && (copier.IsSnapshot || ServiceState.IsUnicode(value)))
-            ? value
-            : copier.GiveUp<string>();
+    public override string? Copy(ref ValueCopier copier, string? value)
+    {
+        if (value is null || !copier.TryShare(value.Length))
+            return null;
+        if (copier.IsSnapshot)
+            return value;
+        return copier.Pool?.NextString(value) ?? (ServiceState.IsUnicode(value) ? value : copier.GiveUp<string>());
+    }
 
     public override bool Matches(string? snapshot, string? value) => snapshot == value;
 }

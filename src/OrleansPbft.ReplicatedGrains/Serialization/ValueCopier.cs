@@ -1,3 +1,5 @@
+using System.Runtime.CompilerServices;
+
 namespace OrleansPbft.ReplicatedGrains;
 
 /// <summary>The limits while one value is copied from object to object.</summary>
@@ -5,20 +7,34 @@ namespace OrleansPbft.ReplicatedGrains;
 /// Copying runs no code of the application, and refuses nothing. The copier gives up on a value that is unusual or near
 /// a limit, and its caller then encodes the value. So only the writer has the rules for what can be kept.
 /// </remarks>
-/// <param name="isSnapshot">True if no grain will see the copy, which is only compared or written.</param>
+/// <param name="isSnapshot">
+/// True if the value need not be checked: its copy is only compared or written, or the value is a checked copy itself.
+/// </param>
 internal struct ValueCopier(bool isSnapshot)
 {
+    public const int MaxBytes = 1 << 20;
+
+    private const int StringOverheadBytes = 32;
     private const int MaxDepth = (ValueEncoder.MaxDepth / 2) - 1; // a dictionary can take two levels when it is written
-    private const int MaxBytes = 1 << 20;
     private const int BytesPerStep = 32;
 
     private long _bytes;
     private long _sharedChars;
+    private long _strings;
     private int _depth;
 
     public readonly bool IsSnapshot => isSnapshot;
 
     public bool HasGivenUp { get; private set; }
+
+    /// <inheritdoc cref="ValueDecoder.Target"/>
+    public object? Target { get; init; }
+
+    /// <summary>Supplies the objects for the copy of a stored value; null to make objects and share strings.</summary>
+    public CopyPool? Pool { get; init; }
+
+    /// <summary>About how many bytes the copy takes, with its strings.</summary>
+    public readonly long Memory => _bytes + (sizeof(char) * _sharedChars) + (StringOverheadBytes * _strings);
 
     /// <summary>Copies a value, and charges the current call. Returns false if the value must be encoded.</summary>
     public static bool TryCopy(Codec codec, object? value, bool isSnapshot, out object? copy)
@@ -32,6 +48,7 @@ internal struct ValueCopier(bool isSnapshot)
     }
 
     /// <summary>Goes one level down, into an object of this size. Returns false if the copier has given up.</summary>
+    [MethodImpl(MethodImplOptions.AggressiveInlining)]
     public bool TryEnter(long bytes)
     {
         HasGivenUp |= ++_depth > MaxDepth || _bytes + bytes > MaxBytes;
@@ -42,10 +59,12 @@ internal struct ValueCopier(bool isSnapshot)
     public void Leave() => _depth--;
 
     /// <summary>Counts a string that the copy shares. Returns false if the copier has given up.</summary>
+    [MethodImpl(MethodImplOptions.AggressiveInlining)]
     public bool TryShare(int chars)
     {
         HasGivenUp |= _sharedChars + chars > MaxBytes;
         _sharedChars += HasGivenUp ? 0 : chars;
+        _strings++;
         return !HasGivenUp;
     }
 

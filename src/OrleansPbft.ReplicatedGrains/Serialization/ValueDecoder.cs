@@ -15,7 +15,7 @@ internal ref struct ValueDecoder(ValueReader reader, ReadOnlyMemory<byte> bytes,
 
     public MessagePackReader Pack = new(bytes);
 
-    private long _uncharged;
+    private long _charged;
     private int _depth;
 
     public readonly ValueReader Reader => reader;
@@ -33,6 +33,12 @@ internal ref struct ValueDecoder(ValueReader reader, ReadOnlyMemory<byte> bytes,
     /// <summary>True while a constructor of the application runs. Its exceptions say nothing about the input.</summary>
     public bool IsConstructing { get; set; }
 
+    /// <summary>True once an object has lacked a member, which then has its default.</summary>
+    public bool HasUsedDefaults { get; set; }
+
+    /// <summary>The memory that reading has taken so far, in bytes.</summary>
+    public long Memory { get; private set; }
+
     public static string ToText(ReadOnlySpan<byte> utf8) =>
         Ascii.IsValid(utf8) ? Encoding.Latin1.GetString(utf8) // only widens the bytes
         : Utf8.IsValid(utf8) ? Encoding.UTF8.GetString(utf8)
@@ -44,16 +50,19 @@ internal ref struct ValueDecoder(ValueReader reader, ReadOnlyMemory<byte> bytes,
     [MethodImpl(MethodImplOptions.AggressiveInlining)]
     public void Allocate(long memory)
     {
-        if ((_uncharged += memory) > MaxUnchargedBytes)
-            Charge();
+        if ((Memory += memory) - _charged > MaxUnchargedBytes)
+            ChargeUpTo(Memory - (Memory % MaxUnchargedBytes));
     }
 
-    public void Charge()
+    /// <summary>Charges the current call for memory, in the same portions as while a value is read.</summary>
+    public static void Charge(long memory)
     {
-        if (use != ValueUse.Record)
-            GrainMeter.Allocate(_uncharged);
-        _uncharged = 0;
+        for (; memory > 0; memory -= MaxUnchargedBytes)
+            GrainMeter.Allocate(Math.Min(memory, MaxUnchargedBytes));
     }
+
+    /// <summary>Charges for the rest of the memory, once the value has been read.</summary>
+    public void Finish() => ChargeUpTo(Memory);
 
     /// <summary>Goes one level down, to read members or elements.</summary>
     public void Enter()
@@ -80,4 +89,11 @@ internal ref struct ValueDecoder(ValueReader reader, ReadOnlyMemory<byte> bytes,
             MessagePackType.Integer => Encoding.ASCII.GetBytes(ReadInteger().ToString(CultureInfo.InvariantCulture)),
             _ => [],
         };
+
+    private void ChargeUpTo(long memory)
+    {
+        if (use != ValueUse.Record)
+            Charge(memory - _charged);
+        _charged = memory;
+    }
 }

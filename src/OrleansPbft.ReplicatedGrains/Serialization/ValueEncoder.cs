@@ -50,6 +50,9 @@ internal ref struct ValueEncoder(PackBuffer buffer, ValueUse use, ObjectOwners? 
 
     public readonly Span<byte> Scratch => Buffer.Scratch;
 
+    /// <summary>For a state, the memory that reading the bytes so far will be charged.</summary>
+    public readonly long StateMemory => MaxStateMemory - _memoryLeft;
+
     /// <summary>
     /// True if reading the value calls a constructor or compares objects, which may fail. Such a state is read once
     /// before it is kept.

@@ -41,6 +41,29 @@ internal sealed record ValueReader(IGrainReferenceFactory? References, bool IsEx
     }
 
     /// <inheritdoc cref="ReadStored"/>
+    /// <param name="memory">The memory that was charged; null if some members were not in the bytes.</param>
+    public object? ReadState(
+        Codec codec,
+        ReadOnlyMemory<byte> bytes,
+        in ValueName what,
+        object? target,
+        out long? memory
+    )
+    {
+        var decoder = new ValueDecoder(this, bytes, ValueUse.State) { Target = target };
+        try
+        {
+            var value = Decode(codec, ref decoder);
+            memory = decoder.HasUsedDefaults || value is PartialFields ? null : decoder.Memory;
+            return value;
+        }
+        catch (CodecException mismatch)
+        {
+            throw Refuse(what, mismatch);
+        }
+    }
+
+    /// <inheritdoc cref="ReadStored"/>
     public object? ReadPayload(Codec codec, Payload payload, in ValueName what) =>
         ReadStored(codec, payload.Bytes, ValueUse.Message, what);
 
@@ -90,10 +113,15 @@ internal sealed record ValueReader(IGrainReferenceFactory? References, bool IsEx
     public object? Decode(Codec codec, ReadOnlyMemory<byte> bytes, ValueUse use, object? target = null)
     {
         var decoder = new ValueDecoder(this, bytes, use) { Target = target };
+        return Decode(codec, ref decoder);
+    }
+
+    private static object? Decode(Codec codec, ref ValueDecoder decoder)
+    {
         try
         {
             var value = codec.ReadObject(ref decoder);
-            decoder.Charge();
+            decoder.Finish();
             return decoder.Pack.End ? value : throw StoredForm.Damaged();
         }
         // The library's messages may differ between its versions.

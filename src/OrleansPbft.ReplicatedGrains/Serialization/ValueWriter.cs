@@ -23,6 +23,21 @@ internal static class ValueWriter
         return buffer.Bytes.WrittenSpan.ToArray();
     }
 
+    /// <inheritdoc cref="Encode"/>
+    /// <param name="memory">The memory that reading the state will be charged.</param>
+    public static byte[] EncodeState(
+        Codec codec,
+        object? value,
+        in ValueName what,
+        ObjectOwners owners,
+        out long memory
+    )
+    {
+        using var buffer = PackBuffer.Rent();
+        memory = Write(buffer, codec, value, ValueUse.State, what, owners);
+        return buffer.Bytes.WrittenSpan.ToArray();
+    }
+
     /// <summary>Writes a value that is stored until its receiver reads it.</summary>
     /// <inheritdoc cref="Encode" path="/exception"/>
     public static Payload ToPayload(Codec codec, object? value, in ValueName what)
@@ -51,7 +66,8 @@ internal static class ValueWriter
         return JsonElement.Parse(json.Span);
     }
 
-    private static void Write(
+    /// <returns>The <see cref="ValueEncoder.StateMemory"/>.</returns>
+    private static long Write(
         PackBuffer buffer,
         Codec codec,
         object? value,
@@ -67,6 +83,7 @@ internal static class ValueWriter
             encoder.Finish();
             if (encoder is { Use: ValueUse.State, ReadingRunsCode: true })
                 GrainTransaction.Current?.Reader.Decode(codec, buffer.Bytes.WrittenMemory, use);
+            return encoder.StateMemory;
         }
         catch (CodecException loss)
         {

@@ -62,7 +62,7 @@ internal class PersistentState<TState>(GrainActivation activation, GrainFacet fa
 
     private TrackedValue Load()
     {
-        var value = new TrackedValue(activation.RequireLoaded(), facet.Codec);
+        var value = new TrackedValue(activation.RequireLoaded(), facet.Codec, facet.Name);
         return activation.Record.Find(facet.Name) is { } bytes ? value.Load(bytes) : value.LoadDefault(CreateDefault);
     }
 

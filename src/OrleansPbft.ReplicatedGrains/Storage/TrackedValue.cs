@@ -4,7 +4,8 @@ namespace OrleansPbft.ReplicatedGrains;
 /// An object, such as a state or a collection element, that was deserialized for a grain call. The grain may change the
 /// object in place, so changes are detected by serializing the object again and comparing the bytes.
 /// </summary>
-internal sealed class TrackedValue(GrainActivation activation, Codec codec)
+/// <param name="member">For a state, its name in the grain's record; null for an element of a collection.</param>
+internal sealed class TrackedValue(GrainActivation activation, Codec codec, string? member = null)
 {
     private ReadOnlyMemory<byte> _clean;
     private ValueSnapshot? _marked;
@@ -16,7 +17,8 @@ internal sealed class TrackedValue(GrainActivation activation, Codec codec)
     public TrackedValue Load(ReadOnlyMemory<byte> bytes)
     {
         var reads = activation.Transaction.EnvironmentReads;
-        (Value, _clean) = (Read(bytes), bytes);
+        Value = member is null ? Read(bytes) : activation.ReadState(member, codec, bytes);
+        _clean = bytes;
         // A property that the stored value lacks may have been initialized from the clock or from random values. Take a
         // snapshot then, so that a read-only method is not blamed for that difference.
         if (activation.Transaction.OnLoaded(reads))
@@ -43,7 +45,9 @@ internal sealed class TrackedValue(GrainActivation activation, Codec codec)
 
     /// <summary>Serializes the value, which counts as unchanged from then on.</summary>
     public ReadOnlyMemory<byte> Write(ObjectOwners owners) =>
-        _clean = ValueWriter.Encode(codec, Value, ValueUse.State, What, owners);
+        _clean = member is null
+            ? ValueWriter.Encode(codec, Value, ValueUse.State, What, owners)
+            : activation.WriteState(member, codec, Value, owners);
 
     /// <summary>
     /// Serializes the value, and returns the bytes if they differ from what was last loaded or written; otherwise

@@ -37,7 +37,7 @@ internal sealed class MemoryBudget(ProtocolOptions protocol, HttpOptions http, l
 
     // The heap needed regardless of the settings: the garbage collector's youngest generation, Orleans, telemetry, long
     // polls, and the tables of clients' keys and signatures.
-    private const long BaseHeapBytes = 192 * MiB;
+    private const long BaseHeapBytes = 160 * MiB;
 
     /// <summary>The parts, each with the most that it can hold.</summary>
     public IReadOnlyList<Part> Parts =>
@@ -47,7 +47,7 @@ internal sealed class MemoryBudget(ProtocolOptions protocol, HttpOptions http, l
             new("changed rows that are not stored yet, or a state transfer", Changes, Native: 3 * UnsavedBytes),
             new(
                 "cached rows and gaps, and RocksDB's buffers and cache",
-                Tables * (stateCacheBytes + (2 * EmptyRanges.MaxBytes)),
+                Tables * (stateCacheBytes + (2 * EmptyRanges.MaxBytes) + KeyTails.MaxBytes),
                 RocksDatabase.MemoryBytes
             ),
             new("the indexes of a state that fills the quota", StateBytes / 64, Native: StateBytes / 128),
@@ -61,8 +61,8 @@ internal sealed class MemoryBudget(ProtocolOptions protocol, HttpOptions http, l
                 http.MaxOperationsInFlight * HttpApi.MaxBodyBytes(protocol.MaxRequestBytes)
             ),
             new(
-                "the program, and the grain call that it runs",
-                BaseHeapBytes + GrainMeter.MaxBytes,
+                "the program, its decoded states of grains, and the call that it runs",
+                BaseHeapBytes + GrainMeter.MaxBytes + ReplicatedGrains.DecodedStateCache.MaxBytes,
                 RuntimeBytes + ReplicatedGrains.GrainStack.ThreadBytes
             ),
         ];

@@ -1,6 +1,9 @@
+using System.Diagnostics.CodeAnalysis;
 using System.Numerics;
 using System.Runtime.CompilerServices;
 using System.Runtime.InteropServices;
+using System.Runtime.Intrinsics;
+using System.Runtime.Intrinsics.X86;
 
 namespace OrleansPbft.Core;
 
@@ -28,12 +31,15 @@ internal static class Blake3Xof
     private static ReadOnlySpan<uint> IV =>
         [0x6A09E667, 0xBB67AE85, 0x3C6EF372, 0xA54FF53A, 0x510E527F, 0x9B05688C, 0x1F83D9AB, 0x5BE0CD19];
 
-    /// <summary>Fills <paramref name="output"/>, whose length must be a multiple of 1,024 bytes.</summary>
-    public static void Hash(ReadOnlySpan<byte> input, Span<byte> output)
+    /// <summary>
+    /// Fills <paramref name="output"/>, whose length must be a multiple of 1,024 bytes. The words of neighbouring
+    /// blocks are interleaved, as the vectors have computed them. <see cref="Deinterleave"/> gives the standard order.
+    /// </summary>
+    public static void HashInterleaved(ReadOnlySpan<byte> input, Span<byte> output)
     {
         Invariant.RequireAtMost(input.Length, MaxInputBytes, "the input is one chunk");
         Span<Vector<uint>> chainingValue = stackalloc Vector<uint>[IV.Length];
-        Span<Vector<uint>> state = stackalloc Vector<uint>[BlockWords];
+        var state = MemoryMarshal.Cast<byte, Vector<uint>>(output);
         Span<uint> block = stackalloc uint[BlockWords];
         for (var i = 0; i < IV.Length; i++)
             chainingValue[i] = new(IV[i]);
@@ -49,22 +55,24 @@ internal static class Blake3Xof
         block.Clear();
         input.CopyTo(MemoryMarshal.AsBytes(block));
         var lanes = Vector<uint>.Count;
-        for (var counters = Vector<uint>.Indices; !output.IsEmpty; counters += new Vector<uint>((uint)lanes))
+        for (var counters = Vector<uint>.Indices; !state.IsEmpty; counters += new Vector<uint>((uint)lanes))
         {
             Compress(chainingValue, block, counters, (uint)input.Length, flags | ChunkEnd | Root, state);
-            Transpose(MemoryMarshal.Cast<Vector<uint>, uint>(state), MemoryMarshal.Cast<byte, uint>(output));
-            output = output[(lanes * BlockBytes)..];
+            state = state[BlockWords..];
         }
     }
 
     /// <summary>Turns one vector for each word into one block for each lane.</summary>
-    private static void Transpose(ReadOnlySpan<uint> vectors, Span<uint> blocks)
+    public static void Deinterleave(ReadOnlySpan<byte> interleaved, Span<byte> output)
     {
-        for (var lane = 0; lane < Vector<uint>.Count; lane++)
+        var from = MemoryMarshal.Cast<byte, uint>(interleaved);
+        var to = MemoryMarshal.Cast<byte, uint>(output);
+        var lanes = Vector<uint>.Count;
+        for (var block = 0; block < to.Length / BlockWords; block++)
         {
-            var block = blocks.Slice(lane * BlockWords, BlockWords);
-            for (var word = 0; word < block.Length; word++)
-                block[word] = vectors[(word * Vector<uint>.Count) + lane];
+            var first = (block / lanes * lanes * BlockWords) + (block % lanes);
+            for (var word = 0; word < BlockWords; word++)
+                to[(block * BlockWords) + word] = from[first + (word * lanes)];
         }
     }
 
@@ -137,7 +145,10 @@ internal static class Blake3Xof
     }
 
     [MethodImpl(MethodImplOptions.AggressiveInlining)]
-    private static Vector<uint> RotateRight(Vector<uint> value, int bits) => (value >> bits) | (value << (32 - bits));
+    private static Vector<uint> RotateRight(Vector<uint> value, [ConstantExpected] byte bits) =>
+        Avx512F.VL.IsSupported && Vector<uint>.Count == Vector256<uint>.Count
+            ? Avx512F.VL.RotateRight(value.AsVector256(), bits).AsVector()
+            : (value >> bits) | (value << (32 - bits));
 
     private static byte[] CreateSchedule()
     {

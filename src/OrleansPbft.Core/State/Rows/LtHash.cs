@@ -23,6 +23,10 @@ internal sealed class LtHash
 
     private readonly byte[] _lanes;
 
+    // The sum of the short elements that are not in _lanes yet, in the order of Blake3Xof.HashInterleaved. Reordering
+    // the sum once is cheaper than reordering each element.
+    private byte[]? _interleaved;
+
     /// <summary>Makes the hash of the empty set.</summary>
     public LtHash() => _lanes = new byte[Bytes];
 
@@ -33,10 +37,23 @@ internal sealed class LtHash
     [field: ThreadStatic]
     public static (long Elements, long Bytes) HashedByThisThread { get; private set; }
 
-    public ReadOnlySpan<byte> Encoded => _lanes;
+    /// <summary>The 2,048 bytes. Once they have been read, several threads may read them again.</summary>
+    public ReadOnlySpan<byte> Encoded
+    {
+        get
+        {
+            if (_interleaved is null)
+                return _lanes;
+            Span<byte> lanes = stackalloc byte[Bytes];
+            Blake3Xof.Deinterleave(_interleaved, lanes);
+            Combine(_lanes, lanes, isRemoval: false);
+            _interleaved = null;
+            return _lanes;
+        }
+    }
 
     /// <summary>The BLAKE3 digest of <see cref="Encoded"/>, as a short stand-in for the 2,048 bytes.</summary>
-    public Digest Checksum => ContentDescriptor.Of(_lanes).Digest;
+    public Digest Checksum => ContentDescriptor.Of(Encoded).Digest;
 
     /// <summary>
     /// Adds one element: the number of a state's table, followed by the bytes of an entry of that table.
@@ -46,23 +63,25 @@ internal sealed class LtHash
     public void Remove(byte table, ReadOnlySpan<byte> bytes) => Change(table, bytes, isRemoval: true);
 
     /// <summary>Adds the elements of another set. The two sets must be disjoint.</summary>
-    public void Add(LtHash other) => Combine(other._lanes, isRemoval: false);
+    public void Add(LtHash other) => Combine(_lanes, other.Encoded, isRemoval: false);
 
     /// <summary>Removes the elements of a subset.</summary>
-    public void Remove(LtHash other) => Combine(other._lanes, isRemoval: true);
+    public void Remove(LtHash other) => Combine(_lanes, other.Encoded, isRemoval: true);
 
-    private static void Expand(ReadOnlySpan<byte> element, Span<byte> lanes)
+    /// <summary>Writes an element's hash, and returns the sum that has the same order of lanes.</summary>
+    private byte[] Expand(ReadOnlySpan<byte> element, Span<byte> lanes)
     {
         if (element.Length <= Blake3Xof.MaxInputBytes)
         {
-            Blake3Xof.Hash(element, lanes);
-            return;
+            Blake3Xof.HashInterleaved(element, lanes);
+            return _interleaved ??= new byte[Bytes];
         }
 
         var hasher = _hasher ??= Hasher.New();
         hasher.Reset();
         hasher.Update(element);
         hasher.Finalize(lanes);
+        return _lanes;
     }
 
     private void Change(byte table, ReadOnlySpan<byte> bytes, bool isRemoval)
@@ -71,16 +90,16 @@ internal sealed class LtHash
         var element = ArrayPool<byte>.Shared.Rent(1 + bytes.Length); // one Update hashes a long element twice as fast
         element[0] = table;
         bytes.CopyTo(element.AsSpan(1));
-        Expand(element.AsSpan(0, 1 + bytes.Length), lanes);
+        var sum = Expand(element.AsSpan(0, 1 + bytes.Length), lanes);
         ArrayPool<byte>.Shared.Return(element);
-        Combine(lanes, isRemoval);
+        Combine(sum, lanes, isRemoval);
         HashedByThisThread = (HashedByThisThread.Elements + 1, HashedByThisThread.Bytes + 1 + bytes.Length);
     }
 
-    private void Combine(ReadOnlySpan<byte> lanes, bool isRemoval)
+    private static void Combine(Span<byte> target, ReadOnlySpan<byte> lanes, bool isRemoval)
     {
         Invariant.Require(BitConverter.IsLittleEndian, "the lanes are in this machine's byte order");
-        var sum = MemoryMarshal.Cast<byte, Vector<ushort>>(_lanes.AsSpan());
+        var sum = MemoryMarshal.Cast<byte, Vector<ushort>>(target);
         var other = MemoryMarshal.Cast<byte, Vector<ushort>>(lanes);
         for (var i = 0; i < sum.Length; i++)
             sum[i] = isRemoval ? sum[i] - other[i] : sum[i] + other[i];

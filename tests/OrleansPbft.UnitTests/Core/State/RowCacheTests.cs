@@ -38,6 +38,7 @@ public sealed class RowCacheTests
     public void Appended_rows_need_few_look_ups_and_do_not_displace_the_rows_in_use()
     {
         Store(first: 0, count: Capacity / 2);
+        Read(first: 0, count: Capacity / 2);
 
         Assert.InRange(CountMisses(() => Store(first: 1000, count: 10 * Capacity)), 0, KeyTails.MissesBeforeScan);
         Assert.Equal(0, CountMisses(() => Read(first: 0, count: Capacity / 2)));

@@ -1,0 +1,130 @@
+using OrleansPbft.Core;
+
+namespace OrleansPbft.ReplicatedGrains;
+
+/// <summary>
+/// Keeps the recently used large states of grains as objects, because copying a state is several times quicker than
+/// decoding it (ADR 0066). Not thread-safe.
+/// </summary>
+/// <remarks>
+/// <para><b>No result and no charge depends on this cache.</b> An entry is used only for exactly the bytes that it
+/// stands for, so nothing has to be invalidated. Grains get copies, and are charged as if the bytes were decoded. A
+/// state is not cached if decoding it runs code of the application, or if <see cref="ValueCopier"/> gives up.</para>
+/// <para>Copies share their strings with the entry, whereas decoding makes new strings. A grain could tell the
+/// difference with <c>ReferenceEquals</c>. So an entry has strings of its own (<see cref="CopyPool"/>), and
+/// serves a transaction only once.</para>
+/// </remarks>
+internal sealed class DecodedStateCache
+{
+    /// <summary>About how much memory the cache may take.</summary>
+    public const long MaxBytes = 32 << 20;
+
+    /// <summary>A state with fewer stored bytes is decoded about as quickly as it is found and copied.</summary>
+    private const int MinStateBytes = 1024;
+
+    private const int EntryOverheadBytes = 256;
+
+    private readonly Dictionary<StateId, LinkedListNode<Entry>> _entries = [];
+    private readonly LinkedList<Entry> _byLastUse = [];
+    private long _transaction;
+
+    public long Bytes { get; private set; }
+
+    public void BeginTransaction() => _transaction++;
+
+    /// <summary>Decodes a member of a grain's record.</summary>
+    /// <param name="target">For a grain's fields, the grain; otherwise null.</param>
+    /// <inheritdoc cref="ValueReader.ReadStored" path="/exception"/>
+    public object? Read(StateId id, Codec codec, ReadOnlyMemory<byte> stored, ValueReader reader, object? target)
+    {
+        if (stored.Length >= MinStateBytes && Use(id, stored) is { } entry)
+        {
+            ValueDecoder.Charge(entry.DecodingMemory);
+            var copier = new ValueCopier(isSnapshot: true) { Target = target };
+            var copy = codec.CopyObject(ref copier, entry.Value);
+            Invariant.Require(!copier.HasGivenUp, "a copy can be copied again");
+            return copy;
+        }
+
+        var value = reader.ReadState(codec, stored, id.Name, target, out var memory);
+        Keep(id, codec, stored, value, memory);
+        return value;
+    }
+
+    /// <summary>Encodes a member of a grain's record.</summary>
+    /// <inheritdoc cref="ValueWriter.Encode" path="/exception"/>
+    public byte[] Write(StateId id, Codec codec, object? value, ObjectOwners owners)
+    {
+        var stored = ValueWriter.EncodeState(codec, value, id.Name, owners, out var memory);
+        Keep(id, codec, stored, value, memory);
+        return stored;
+    }
+
+    private Entry? Use(StateId id, ReadOnlyMemory<byte> stored)
+    {
+        if (
+            !_entries.TryGetValue(id, out var node)
+            || node.Value.LastTransaction == _transaction
+            || !node.Value.Stored.AsSpan().SequenceEqual(stored.Span)
+        )
+            return null;
+        node.Value.LastTransaction = _transaction;
+        _byLastUse.Remove(node);
+        _byLastUse.AddLast(node);
+        return node.Value;
+    }
+
+    /// <param name="decodingMemory">What decoding the bytes is charged; null if decoding may run other code.</param>
+    private void Keep(StateId id, Codec codec, ReadOnlyMemory<byte> stored, object? value, long? decodingMemory)
+    {
+        if (stored.Length is < MinStateBytes or > ValueCopier.MaxBytes || decodingMemory is not { } memory)
+            return;
+        var previous = _entries.GetValueOrDefault(id)?.Value;
+        if (previous?.Stored.AsSpan().SequenceEqual(stored.Span) == true)
+            return;
+        Remove(id);
+
+        var pool = previous?.Pool ?? new();
+        var copier = new ValueCopier(isSnapshot: false) { Pool = pool };
+        var copy = codec.CopyObject(ref copier, value);
+        if (copier.HasGivenUp)
+            return;
+
+        pool.Finish();
+
+        // The bytes may be a slice of a much larger record, which the entry must not keep alive.
+        var bytes = previous?.Stored.Length == stored.Length ? previous.Stored : new byte[stored.Length];
+        stored.CopyTo(bytes);
+        var entry = new Entry(id, bytes, copy, pool, memory)
+        {
+            Bytes = EntryOverheadBytes + (sizeof(char) * id.Grain.Key.Length) + stored.Length + copier.Memory,
+            LastTransaction = _transaction,
+        };
+        _entries.Add(id, _byLastUse.AddLast(entry));
+        Bytes += entry.Bytes;
+        while (Bytes > MaxBytes)
+            Remove(_byLastUse.First!.Value.Id);
+    }
+
+    private void Remove(StateId id)
+    {
+        if (!_entries.Remove(id, out var node))
+            return;
+        _byLastUse.Remove(node);
+        Bytes -= node.Value.Bytes;
+    }
+
+    private sealed record Entry(StateId Id, byte[] Stored, object? Value, CopyPool Pool, long DecodingMemory)
+    {
+        public long Bytes { get; init; }
+
+        public long LastTransaction { get; set; }
+    }
+}
+
+/// <summary>Identifies a grain's fields, or one of its states.</summary>
+/// <param name="Member">The name in the <see cref="GrainRecord"/>.</param>
+internal readonly record struct StateId(GrainPath Grain, string Member)
+{
+    public ValueName Name => new("The state", Grain);
+}

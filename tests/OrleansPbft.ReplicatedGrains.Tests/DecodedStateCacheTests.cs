@@ -1,0 +1,107 @@
+namespace OrleansPbft.ReplicatedGrains.Tests;
+
+/// <summary>A grain cannot tell whether its state was decoded, or copied from the cache.</summary>
+public sealed class DecodedStateCacheTests
+{
+    private static readonly Codecs Codecs = Codecs.For(typeof(DecodedStateCacheTests).Assembly);
+    private static readonly Codec Codec = Codecs.Of<List<Line>>();
+    private static readonly ValueReader Reader = new(References: null);
+    private static readonly StateId Id = new(new("Order", "1"), "state");
+
+    private readonly DecodedStateCache _cache = new();
+
+    [Theory]
+    [InlineData(50)]
+    [InlineData(1500)]
+    public void A_warm_cache_gives_the_values_and_charges_of_a_cold_cache(int count)
+    {
+        var random = new Random(count);
+        List<byte[]> versions = [_cache.Write(Id, Codec, Lines(count), new())];
+        for (var call = 0; call < 60; call++)
+        {
+            // An earlier version returns when a call or a trial is rolled back.
+            var stored = versions[random.Next(4) == 0 ? random.Next(versions.Count) : versions.Count - 1];
+            var (warm, cold) = (Load(_cache, stored), Load(new(), stored));
+
+            Assert.Equal(cold.Charges, warm.Charges);
+            Assert.Equal(cold.Lines.Capacity, warm.Lines.Capacity);
+            Assert.Equal(cold.Lines.Select(Observe), warm.Lines.Select(Observe));
+
+            warm.Lines[random.Next(count)].Price = -0.00m * call;
+            warm.Lines.Insert(random.Next(count), new() { Text = "literal", Note = call % 2 == 0 ? "literal" : null });
+            if (random.Next(4) > 0)
+                versions.Add(_cache.Write(Id, Codec, warm.Lines, new()));
+            warm.Lines[0].Price++; // a change that is never saved
+        }
+
+        static object Observe(Line line) =>
+            (
+                line,
+                decimal.IsNegative(line.Price),
+                ReferenceEquals(line.Text, "literal"),
+                ReferenceEquals(line.Text, line.Note)
+            );
+    }
+
+    [Fact]
+    public void Only_different_transactions_share_strings()
+    {
+        var stored = _cache.Write(Id, Codec, Lines(50), new());
+
+        var (first, second) = (Load(_cache, stored).Lines, Load(_cache, stored).Lines);
+        var again = (List<Line>)_cache.Read(Id, Codec, stored, Reader, target: null)!;
+
+        Assert.Same(first[0].Text, second[0].Text); // so the cache was used
+        Assert.NotSame(second[0].Text, again[0].Text);
+    }
+
+    [Fact]
+    public void A_state_whose_constructors_supply_defaults_is_not_cached()
+    {
+        var older = Lines(100).ConvertAll(static line => new OlderLine(line.Text));
+
+        Load(_cache, ValueWriter.Encode(Codecs.Of<List<OlderLine>>(), older, ValueUse.State, "The state"));
+
+        Assert.Equal(0, _cache.Bytes);
+    }
+
+    [Fact]
+    public void The_cache_stays_within_its_limit()
+    {
+        List<Line> large = [new() { Text = new('x', 500_000) }];
+
+        for (var key = 0; key < 30; key++)
+            _cache.Write(Id with { Member = $"{key}" }, Codec, large, new());
+
+        Assert.InRange(_cache.Bytes, DecodedStateCache.MaxBytes * 9 / 10, DecodedStateCache.MaxBytes);
+    }
+
+    private static List<Line> Lines(int count) =>
+        [.. Enumerable.Range(0, count).Select(static i => new Line { Text = $"line {i}", Price = 9.95m + i })];
+
+    private static (List<Line> Lines, (int Steps, long Bytes) Charges) Load(DecodedStateCache cache, byte[] stored)
+    {
+        var budget = new CallBudget();
+        cache.BeginTransaction();
+        GrainMeter.Use(budget);
+        try
+        {
+            return ((List<Line>)cache.Read(Id, Codec, stored, Reader, target: null)!, (budget.Steps, budget.Bytes));
+        }
+        finally
+        {
+            GrainMeter.Use(null);
+        }
+    }
+
+    private sealed record OlderLine(string Text);
+
+    private sealed record Line
+    {
+        public string Text { get; init; } = "";
+
+        public string? Note { get; init; }
+
+        public decimal Price { get; set; }
+    }
+}
