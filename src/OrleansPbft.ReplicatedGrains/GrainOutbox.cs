@@ -204,6 +204,9 @@ public sealed class GrainOutbox
                 timeout is { } time ? transaction.Timestamp.Plus(time).Microseconds : null,
                 transaction.Origin
             )
+            {
+                Class = KnownTypes.NameIfGeneric(type),
+            }
         );
         transaction.Ordered.HasChangedOutbox = true;
         return id;

@@ -31,7 +31,11 @@ internal static class StoredForm
 
     /// <summary>True for the exceptions with which MessagePack's reader and this class refuse bytes.</summary>
     public static bool IsDamage(Exception failure) =>
-        failure is EndOfStreamException or MessagePackSerializationException or OverflowException;
+        failure
+            is EndOfStreamException
+                or MessagePackSerializationException
+                or OverflowException
+                or ArgumentOutOfRangeException;
 
     /// <inheritdoc cref="FromJson(ReadOnlySpan{byte}, IBufferWriter{byte})"/>
     public static byte[] FromJson(ReadOnlySpan<byte> json)
@@ -88,14 +92,15 @@ internal static class StoredForm
     public static byte[] ToJson(ReadOnlyMemory<byte> stored, bool dropsLabels = false) =>
         TryToJson(stored, dropsLabels) ?? throw new InvalidDataException("A stored value is damaged.");
 
-    /// <summary>Like <see cref="ToJson"/>, but returns null if the bytes are not one stored value.</summary>
-    public static byte[]? TryToJson(ReadOnlyMemory<byte> stored, bool dropsLabels = false)
+    /// <summary>Like <see cref="ToJson"/>, but returns null if the bytes are not one stored value,
+    /// or if the JSON exceeds <paramref name="maxBytes"/>.</summary>
+    public static byte[]? TryToJson(ReadOnlyMemory<byte> stored, bool dropsLabels = false, int maxBytes = int.MaxValue)
     {
         using var buffer = JsonBuffer.Rent();
         var reader = new MessagePackReader(stored);
         try
         {
-            WriteJson(ref reader, buffer.Writer, dropsLabels);
+            WriteJson(ref reader, buffer.Writer, dropsLabels, maxBytes);
             return reader.End ? buffer.Written.ToArray() : null;
         }
         catch (Exception failure) when (IsDamage(failure))
@@ -202,7 +207,7 @@ internal static class StoredForm
         return counts;
     }
 
-    private static void WriteJson(ref MessagePackReader reader, Utf8JsonWriter json, bool dropsLabels)
+    private static void WriteJson(ref MessagePackReader reader, Utf8JsonWriter json, bool dropsLabels, int maxBytes)
     {
         switch (reader.NextMessagePackType)
         {
@@ -212,7 +217,7 @@ internal static class StoredForm
                 {
                     var key = RequireUtf8(ReadUtf8(ref reader));
                     json.WritePropertyName(dropsLabels ? WithoutLabel(key) : key);
-                    WriteJson(ref reader, json, dropsLabels);
+                    WriteJson(ref reader, json, dropsLabels, maxBytes);
                 }
 
                 json.WriteEndObject();
@@ -220,7 +225,7 @@ internal static class StoredForm
             case MessagePackType.Array when json.CurrentDepth < MaxDepth:
                 json.WriteStartArray();
                 for (var left = reader.ReadArrayHeader(); left > 0; left--)
-                    WriteJson(ref reader, json, dropsLabels);
+                    WriteJson(ref reader, json, dropsLabels, maxBytes);
                 json.WriteEndArray();
                 break;
             case MessagePackType.String:
@@ -245,6 +250,8 @@ internal static class StoredForm
             default:
                 throw Damaged();
         }
+
+        ArgumentOutOfRangeException.ThrowIfGreaterThan(json.BytesCommitted + json.BytesPending, maxBytes);
     }
 
     /// <summary>The default encoder would escape the plus sign of a time's offset, and those of Base64.</summary>

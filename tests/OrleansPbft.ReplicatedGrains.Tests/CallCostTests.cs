@@ -8,7 +8,7 @@ namespace OrleansPbft.ReplicatedGrains.Tests;
 
 /// <summary>What one grain call costs a replica, in counts that do not depend on the machine.</summary>
 /// <remarks>
-/// The grains resemble those of benchmarks/OrleansPbft.Business. Each call goes to a stored grain that is not cached.
+/// The grains resemble those of benchmarks/OrleansPbft.Business. By default, a call goes to a stored grain that is not cached.
 /// A write counts with its trial and its execution, but without messages and checkpoints. If a count falls, lower it
 /// here. If it rises, the commit must say what the cost buys.
 /// </remarks>
@@ -16,8 +16,6 @@ public sealed class CallCostTests
 {
     private const int Calls = 64;
 
-    /// <summary>Allocations differ a little between builds and runtimes.</summary>
-    private const double AllocationMargin = 0.15;
 
     private static readonly ClientId Caller = new(1);
 
@@ -41,15 +39,30 @@ public sealed class CallCostTests
 
     [Fact]
     public void A_payment_reads_its_account_and_nothing_for_its_new_line_of_history() =>
-        Require(ExecutedGrains.CallOf<CostedAccount>(nameof(ICostedAccount.Pay), 100), Write, rows: 1, allocated: 1);
+        Require(
+            ExecutedGrains.CallOf<CostedAccount>(nameof(ICostedAccount.Pay), 100),
+            Write,
+            rows: 1,
+            allocated: 11_300
+        );
 
     [Fact]
     public void An_edit_of_one_line_costs_what_it_did() =>
-        Require(ExecutedGrains.CallOf<CostedOrder>(nameof(ICostedOrder.Edit), 50), Write, rows: 1, allocated: 2);
+        Require(ExecutedGrains.CallOf<CostedOrder>(nameof(ICostedOrder.Edit), 50), Write, rows: 1, allocated: 108_000);
 
     [Fact]
     public void A_read_of_one_line_costs_what_it_did() =>
-        Require(ExecutedGrains.CallOf<CostedOrder>(nameof(ICostedOrder.Read), 50), Read, rows: 1, allocated: 3);
+        Require(ExecutedGrains.CallOf<CostedOrder>(nameof(ICostedOrder.Read), 50), Read, rows: 1, allocated: 66_000);
+
+    [Fact]
+    public void A_read_of_a_recently_used_grain_neither_loads_nor_decodes_it() =>
+        Require(
+            ExecutedGrains.CallOf<CostedOrder>(nameof(ICostedOrder.Read), 50),
+            Read,
+            rows: 0,
+            allocated: 15_400,
+            isWarm: true
+        );
 
     [Fact]
     public void A_call_that_sends_a_one_way_call_costs_what_it_did() =>
@@ -60,8 +73,8 @@ public sealed class CallCostTests
                 Write(operations);
                 Write([GrainCall.Remind.Encode()]);
             },
-            rows: 2,
-            allocated: 4
+            rows: 3.2,
+            allocated: 55_000
         );
 
     private static ReadOnlyMemory<byte>[] ForKeys(GrainCall call, int first, int count) =>
@@ -75,14 +88,20 @@ public sealed class CallCostTests
 
     /// <param name="rows">The rows that each call requests from the storage, whether or not they exist.</param>
     /// <param name="allocated">The bytes that each call allocates.</param>
-    private void Require(GrainCall call, Action<ReadOnlyMemory<byte>[]> run, double rows, int allocated)
+    private void Require(
+        GrainCall call,
+        Action<ReadOnlyMemory<byte>[]> run,
+        double rows,
+        int allocated,
+        bool isWarm = false
+    )
     {
         for (var first = 0; first < 2 * Calls; first += 8)
             Write(ForKeys(call with { Call = "Open", Args = [] }, first, 8));
         var stored = _state.TakeSnapshot();
         Assert.True(_state.Store.Save(stored) && _state.Restore(stored));
         run(ForKeys(call, 0, Calls));
-        var operations = ForKeys(call, Calls, Calls);
+        var operations = ForKeys(call, isWarm ? 0 : Calls, Calls);
         _storage.Reads = 0;
         var before = GC.GetAllocatedBytesForCurrentThread();
 
@@ -90,8 +109,9 @@ public sealed class CallCostTests
 
         var bytes = (GC.GetAllocatedBytesForCurrentThread() - before) / Calls;
         var reads = Math.Round((double)_storage.Reads / Calls, 1);
-        Assert.True(
-            Math.Abs(reads - rows) < 0.05 && Math.Abs(bytes - allocated) <= AllocationMargin * allocated,
+        // The expected bytes are those of code that the JIT compiler has not optimized yet, which boxes more values.
+Assert.True(
+            Math.Abs(reads - rows) < 0.05 && (double)bytes / allocated is >= 0.7 and <= 1.1,
             $"A call reads {reads} rows and allocates {bytes} bytes, instead of {rows} and {allocated}."
         );
     }

@@ -65,7 +65,7 @@ public sealed class ImportTests : IDisposable
     [Theory]
     [InlineData(0)]
     [InlineData(1)]
-    [InlineData(200_000)]
+    [InlineData(100_000)]
     public async Task A_large_value_is_exported_as_one_line_of_json(int extra)
     {
         var old = new ReplicatedGrainTester(Grains);

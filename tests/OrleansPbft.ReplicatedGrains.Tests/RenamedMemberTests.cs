@@ -48,6 +48,7 @@ public sealed class RenamedMemberTests
 
     [Theory]
     [InlineData("(~outbox/.*)#0:cents", "has the waiting request")]
+    [InlineData("(~event/Cashbox.*inner.*)#0:cents", "has a kept event Wrapped<Remittance> that cannot be read")]
     [InlineData("(~outbox/.*)Remittance", "its class is gone")]
     [InlineData("(\"item\":..)#0:cents", "its item cannot be read")]
     [InlineData("(\"args\":...)#0:cents", "has the waiting call")]
@@ -61,15 +62,29 @@ public sealed class RenamedMemberTests
     }
 
     [Fact]
+    public void A_subscriber_whose_class_has_other_ids_gets_an_error_instead_of_swapped_values()
+    {
+        var codecs = Codecs.For(typeof(Swapped).Assembly);
+        var item = ValueWriter.ToPayload(codecs.Of<Remittance>(), new Remittance(7), "The item");
+
+        var refusal = Assert.Throws<OperationRejectedException>(() =>
+            new ValueReader(References: null).ReadPayload(codecs.Of<Swapped>(), item, "The item")
+        );
+
+        Assert.Contains("Use the writer's ids", refusal.Message);
+    }
+
+    [Fact]
     public async Task A_projection_gets_names_and_defaults_and_cannot_ask_for_a_member_that_the_class_lacks()
     {
         await Box.Send(701);
-        Upgrade(",\"limit\":500", "");
+        Upgrade(",\"limit\":500,\"serial\":[^}]*", "");
         var changes = new ChangeReader(_grains, ["Cashbox/$fields"]);
 
         var fields = Assert.Single(await changes.ScanAsync("", Cancelled)).Find(GrainRecord.Fields)!.Value;
 
         Assert.Equal(new Projected(701, 500), Read<Projected>());
+        Assert.Contains("call the grain", Assert.Throws<OperationRejectedException>(Read<WithSerial>).Message);
         Assert.Contains("no member 'limt'", Assert.Throws<OperationRejectedException>(Read<Mistyped>).Message);
         Assert.Contains("\"sent\":701,\"limit\":500", $"{await _grains.GetStateAsync<ICashbox>("a", Cancelled)}");
 
@@ -78,7 +93,7 @@ public sealed class RenamedMemberTests
     }
 
     [Fact]
-    public async Task A_projection_is_filled_again_after_the_stored_members_have_changed()
+    public async Task A_projection_is_filled_again_after_the_program_has_changed()
     {
         await Box.Send(1);
         var changes = new ChangeReader(_grains, ["Cashbox/$fields"]);
@@ -86,10 +101,7 @@ public sealed class RenamedMemberTests
         _grains.Import(_grains.Export());
         Assert.NotNull(await changes.ReadAsync(position, Cancelled));
 
-        Upgrade(
-            new GrainClass(typeof(Cashbox)).StoredShape.ToHex(),
-            new GrainClass(typeof(Wallet)).StoredShape.ToHex()
-        );
+        Upgrade("Cashbox 0000", "Cashbox 1111");
 
         Assert.Null(await changes.ReadAsync(position, Cancelled));
     }
@@ -120,8 +132,14 @@ public sealed class RenamedMemberTests
 
     private sealed record Mistyped(int Sent, long Limt = 0);
 
+    private sealed record WithSerial(Guid Serial);
+
+    private sealed record Wrapped<T>(T Inner);
+
+    private sealed record Swapped([property: Id(1)] int Cents = 0, [property: Id(0)] int Fee = 0);
+
     [AllowRead(GrainData.Events | GrainData.Changes | GrainData.State)]
-    public sealed class Cashbox(Func<long>? machineClock = null) : ReplicatedGrain, ICashbox
+    public sealed class Cashbox([Trusted] Func<long>? machineClock = null) : ReplicatedGrain, ICashbox
     {
         private readonly List<string> _received = [];
 
@@ -129,6 +147,8 @@ public sealed class RenamedMemberTests
         public int Sent { get; set; }
 
         public long Limit { get; set; } = 500;
+
+        public Guid Serial { get; } = Guid.NewGuid();
 
         public async Task Send(int cents)
         {
@@ -139,6 +159,7 @@ public sealed class RenamedMemberTests
             await GrainFactory.GetGrain<ICashbox>(Key).Receive(remittance);
             Outbox.SendToAll(remittance, OnAnswer, TimeSpan.FromDays(1));
             Publish(remittance);
+            Publish(new Wrapped<Remittance>(remittance));
         }
 
         public Task Receive(Remittance remittance) => Note("call", remittance);

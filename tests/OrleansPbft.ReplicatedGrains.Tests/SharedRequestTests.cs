@@ -128,6 +128,7 @@ public sealed class SharedRequestTests
             _service.TakeNotes(notes);
             _service.OnApplied(context, notes.WrittenMemory, trace: null);
             _service.TakeNotes(new());
+            ((IStateMachine)_service).EndBatch();
         }
 
         return System.Text.Encoding.UTF8.GetString(results.ToArray().AsSpan(OperationResults.MinBytes(1)));

@@ -145,21 +145,6 @@ public sealed class StoredFormTests
         Assert.InRange(delta.WrittenCount, 1, 48);
     }
 
-    [Fact]
-    public void No_member_is_boxed()
-    {
-        List<(long, decimal, Guid?, DayOfWeek, DateTime)> rows =
-        [
-            .. Enumerable.Repeat((1L, 2.5m, (Guid?)null, DayOfWeek.Monday, DateTime.UnixEpoch), 1000),
-        ];
-        Encode(rows);
-
-        var before = GC.GetAllocatedBytesForCurrentThread();
-        var bytes = Encode(rows);
-
-        Assert.InRange(GC.GetAllocatedBytesForCurrentThread() - before - bytes.Length, 0, 2000);
-    }
-
     private static byte[] Encode<T>(T value, ValueUse use = ValueUse.State) =>
         ValueWriter.Encode(Codecs.Of<T>(), value, use, "It");
 

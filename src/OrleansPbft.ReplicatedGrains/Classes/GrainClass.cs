@@ -1,5 +1,4 @@
 using System.Reflection;
-using System.Text;
 using Orleans.Concurrency;
 using OrleansPbft.Client;
 
@@ -140,22 +139,6 @@ internal sealed class GrainClass
             .Concat(Fields.Children.Select(child => (Path: Name + child.Step, child.Codec)))
             .Concat(Methods.SelectMany(entry => entry.Method.ValuesIn(Name)))
             .SelectMany(static root => Codecs.Walk(root.Path, root.Codec));
-
-    /// <summary>A digest of the names, ids and types of all stored members.</summary>
-    public Digest StoredShape =>
-        Digest.Of(
-            Encoding.UTF8.GetBytes(
-                string.Join(
-                    '\n',
-                    Facets
-                        .Select(static facet => facet.Codec)
-                        .Append(Fields)
-                        .SelectMany(static root => Codecs.Walk("", root))
-                        .Select(static part => part.Codec.Shape)
-                        .OfType<string>()
-                )
-            )
-        );
 
     public GrainContract Contract =>
         new(

@@ -41,24 +41,20 @@ internal sealed class BuiltInCalls(GrainTransaction transaction, ImmutableArray<
             nameof(GrainCall.Exists) => Write(
                 transaction.State.Contains(PathIn(call, RequireReadable(call, GrainData.Keys, hasKey: true)).ToString())
             ),
-            nameof(GrainCall.GetState) => GetState(
-                call,
-                RequireReadable(call, GrainData.State, hasKey: true),
-                isOrdered
-            ),
+            nameof(GrainCall.GetState) => GetState(call, RequireReadable(call, GrainData.State, hasKey: true)),
             nameof(GrainCall.ReadEvents) => Write(ReadEvents(call)),
             nameof(GrainCall.WaitForEvents) => WaitForEvents(call),
             nameof(GrainCall.LatestEvent) => Write(
                 LogOf(Required<string>(call, 0), key: null, isForPosition: true).Log.Latest
             ),
             nameof(GrainCall.ReadChanges) => Write(
-                Feed.Read(new(transaction, isOrdered), RequireSources(call), Argument<EventPosition>(call, 1))
+                Feed.Read(new(transaction), RequireSources(call), Argument<EventPosition>(call, 1))
             ),
             nameof(GrainCall.ScanValues) => Write(
-                Feed.Scan(new(transaction, isOrdered), RequireSources(call), Required<string>(call, 1))
+                Feed.Scan(new(transaction), RequireSources(call), Required<string>(call, 1))
             ),
             nameof(GrainCall.ReadValue) => Write(
-                Feed.ReadPart(new(transaction, isOrdered), RequireLocation(call), Argument<int>(call, 1))
+                Feed.ReadPart(new(transaction), RequireLocation(call), Argument<int>(call, 1))
             ),
             nameof(GrainCall.IsWaiting) => Write(
                 new OutboxStore(transaction.State)
@@ -242,8 +238,8 @@ internal sealed class BuiltInCalls(GrainTransaction transaction, ImmutableArray<
     /// Returns a grain's stored fields and states as JSON, with member names in place of numeric ids, and only the
     /// count of each collection. Returns a JSON null if the grain does not exist.
     /// </summary>
-    private byte[] GetState(GrainCall call, GrainClass grain, bool isOrdered) =>
+    private byte[] GetState(GrainCall call, GrainClass grain) =>
         PathIn(call, grain) is var path && transaction.State.FindBytes(path.ToString()) is { } stored
-            ? new StateView(transaction, isOrdered).ToJson(grain, path, stored)
+            ? new StateView(transaction).ToJson(grain, path, stored)
             : Write<object?>(null);
 }

@@ -361,6 +361,9 @@ internal sealed class GrainTransaction : GrainFactoryBase, IDisposable
         Append(
             publisher.Path.Name,
             new(default, default, publisher.Path.Key, GrainEvent.NameOf(type), data, GrainEvent.NamespaceOf(type))
+            {
+                Class = KnownTypes.NameIfGeneric(type),
+            }
         );
     }
 

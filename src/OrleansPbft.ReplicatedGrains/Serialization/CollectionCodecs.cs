@@ -425,6 +425,9 @@ internal sealed class MultidimensionalArrayCodec<TArray, T>(Codecs codecs) : Cod
     {
         var array = (Array)(object)value;
         encoder.Own(array);
+        if (array.Length > ServiceState.MaxBytes)
+            encoder.RequireSize(array.Length); // refuses the array before it is copied
+
         encoder.Pack.WriteArrayHeader(2);
         encoder.Enter();
         Lengths.Write(ref encoder, [.. Enumerable.Range(0, array.Rank).Select(array.GetLength)]);

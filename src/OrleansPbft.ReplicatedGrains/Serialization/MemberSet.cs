@@ -59,7 +59,7 @@ internal abstract class MemberSet
     {
         var name = ValueDecoder.ToText(key);
         if (decoder.HasLabels && name.Split(':', 2) is [[StoredForm.LabelMark, .. var id], var labelled])
-            name = id.Length > 0 && (_indexes.ContainsKey(id) || Retired.Contains(id)) ? id : labelled;
+            name = ChooseKey(id, labelled);
         if (isDerived && name == Discriminator)
             return -1;
         if (_indexes.TryGetValue(name, out var index))
@@ -82,6 +82,18 @@ internal abstract class MemberSet
 
     private byte[][] EncodeKeys(ValueUse use) =>
         Array.ConvertAll(Members, member => Encoding.UTF8.GetBytes(member.KeyFor(use)));
+
+    /// <summary>Prefers the id in a message's key to the name, unless the two mean different members.</summary>
+    private string ChooseKey(string id, string name)
+    {
+        if (id.Length == 0 || !_indexes.TryGetValue(id, out var index))
+            return Retired.Contains(id) ? id : name;
+        return _indexes.GetValueOrDefault(name, index) == index
+            ? id
+            : throw new CodecException(
+                $"was written with the id {id} for '{name}', which here is the id of '{Members[index].Name}'. Use the writer's ids."
+            );
+    }
 
     /// <summary>Maps a name to a member. Returns the other member that has this name already, if any.</summary>
     private Member? Register(string name, int index) =>

@@ -225,7 +225,8 @@ internal sealed class ObjectCodec<T> : Codec<T>, IObjectCodec
         // The feed has every member of the grain's class, so a default would stand for a value that the grain lacks.
         if (missing is not null && decoder.Use == ValueUse.Feed)
             throw new CodecException(
-                $"has no member '{missing}' in the grain's class. Correct that name in {TypeNames.Describe(Type)}, or remove the member."
+                $"has no member '{missing}' in the grain's class. Correct that name in {TypeNames.Describe(Type)}, or remove the member. "
+                    + "If the member is new and its default is a time, a random value or the caller, call the grain, so that it stores the member."
             );
         if (_constructor is null)
             return missing is null || typeof(T).IsValueType ? stored : throw Lacks(missing);

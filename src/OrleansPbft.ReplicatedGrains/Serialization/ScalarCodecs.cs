@@ -227,12 +227,7 @@ internal sealed class EnumCodec<T> : ScalarCodec<T>, IEnumCodec
 
     public override T Copy(ref ValueCopier copier, T value) => value;
 
-    public override string Format(T value) =>
-        _names.GetValueOrDefault(value)
-        ?? string.Join(
-            ", ",
-            $"{value}".Split(", ").Select(flag => Array.Find(_members, member => member.Field == flag).Name ?? flag)
-        );
+    public override string Format(T value) => _names.GetValueOrDefault(value) ?? FormatUnnamed(value);
 
     public override T Parse(ValueReader reader, string text)
     {
@@ -248,6 +243,16 @@ internal sealed class EnumCodec<T> : ScalarCodec<T>, IEnumCodec
 
     // In a stored state, a number might mean another member in this version.
     protected override bool AcceptsNumbers(ValueReader reader) => !reader.IsExact;
+
+    /// <summary>Writes flags or a number, unless a renamed member has the same text.</summary>
+    private string FormatUnnamed(T value)
+    {
+        var text = string.Join(
+            ", ",
+            $"{value}".Split(", ").Select(flag => Array.Find(_members, member => member.Field == flag).Name ?? flag)
+        );
+        return Parse(new(References: null), text).Equals(value) ? text : throw Changed();
+    }
 }
 
 /// <summary>A reference to a replicated grain, such as <c>"Account/alice"</c>.</summary>

@@ -20,7 +20,7 @@ internal enum ValueUse
     /// </summary>
     Message,
 
-    /// <summary>A state for a projection. It has the keys of a message, so it may be larger than any state.</summary>
+    /// <summary>A state for a projection. Its keys are the current names, so it may be larger than any state.</summary>
     Feed,
 
     /// <summary>A record of this library, such as a reminder. The request pays for it, and not the grain call.</summary>

@@ -53,8 +53,16 @@ internal static class ValueWriter
     {
         using var buffer = PackBuffer.Rent();
         Write(buffer, codec, value, ValueUse.Json, what, owners: null);
-        var json = StoredForm.ToJson(buffer.Bytes.WrittenMemory);
-        GrainMeter.ChargeEncoded(Math.Max(0, json.Length - buffer.Bytes.WrittenCount));
+        return ConvertToJson(buffer.Bytes.WrittenMemory, dropsLabels: false, what);
+    }
+
+    /// <summary>Converts a value that was just encoded, and charges for the bytes that JSON adds.</summary>
+    /// <exception cref="OperationRejectedException">The JSON is too large.</exception>
+    public static byte[] ConvertToJson(ReadOnlyMemory<byte> encoded, bool dropsLabels, in ValueName what)
+    {
+        var json = StoredForm.TryToJson(encoded, dropsLabels, ServiceState.MaxBytes)
+            ?? throw new OperationRejectedException($"{what} takes more than {ServiceState.MaxBytes} bytes.");
+        GrainMeter.ChargeEncoded(Math.Max(0, json.Length - encoded.Length));
         return json;
     }
 

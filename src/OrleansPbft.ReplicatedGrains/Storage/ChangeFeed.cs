@@ -27,15 +27,14 @@ internal sealed class ChangeFeed(ServiceState state, GrainClasses classes)
         location.StartsWith('~') ? CollectionHeader.OwnerOf(location) : GrainPath.Parse(location);
 
     /// <summary>
-    /// If an upgrade has changed which classes the feed covers, or the members that they store, marks all earlier
-    /// positions in the feed as expired. Readers may have missed changes or new defaults, and the expiry makes them copy
-    /// all data again with <see cref="Scan"/>.
+    /// After an upgrade, marks all earlier positions in the feed as expired. Readers may have missed changes or new
+    /// defaults, and the expiry makes them copy all data again with <see cref="Scan"/>.
     /// </summary>
     public void FollowClasses(GrainOperation operation)
     {
-        if ((state.Get<string[]>(ClassesKey) ?? []).SequenceEqual(classes.FedShapes))
+        if ((state.Get<string[]>(ClassesKey) ?? []).SequenceEqual(classes.FedVersions))
             return;
-        state.Put(ClassesKey, classes.FedShapes);
+        state.Put(ClassesKey, classes.FedVersions);
         _log.Expire(operation.NextPosition());
         operation.Topics.Add(EventLog.Changes);
     }

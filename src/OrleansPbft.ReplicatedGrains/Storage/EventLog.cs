@@ -17,7 +17,7 @@ internal sealed record StoredEvent(
     /// <inheritdoc cref="GrainEventDocument.Publisher"/>
     public string? Publisher { get; init; }
 
-    /// <summary>For an item of a stream, the <see cref="KnownTypes.NameOf"/> of the stream's type argument.</summary>
+    /// <summary>The <see cref="KnownTypes.NameOf"/> of a stream item or a generic event, for upgrade checks.</summary>
     public string? Class { get; init; }
 
     /// <summary>Converts the event for a subscriber. That needs no class of the application.</summary>

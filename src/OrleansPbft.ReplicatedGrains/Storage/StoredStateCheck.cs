@@ -54,7 +54,7 @@ internal sealed class StoredStateCheck(
                 losses.Add(path.Name, $"{path}: {loss}");
         }
 
-        foreach (var work in new Reminders(service.Values).All)
+        foreach (var work in new Reminders(service.Values).All.SelectMany(check.WithLaterDeliveries))
         {
             if (check.FindLoss(work) is { } loss)
                 losses.TryAdd(
@@ -156,6 +156,18 @@ internal sealed class StoredStateCheck(
     /// </summary>
     private static string? Passes<T>(T _) => null;
 
+    /// <summary>A stream stores only the next delivery of an item. The later subscribers are checked too.</summary>
+    private IEnumerable<ScheduledWork> WithLaterDeliveries(ScheduledWork work)
+    {
+        var subscriptions = new Subscriptions(transaction.State);
+        for (
+            var next = work;
+            next is not null;
+            next = next is StreamItem item ? subscriptions.NextDelivery(item) : null
+        )
+            yield return next;
+    }
+
     private string? FindLoss(GrainPath path, Func<GrainClass, string?> find)
     {
         if (transaction.Classes.Find(path.Name) is not { } grain || grain.Name != path.Name)
@@ -203,10 +215,8 @@ internal sealed class StoredStateCheck(
     private string? FindLoss(GrainClass grain, OutboxRequest request)
     {
         ReadAnswers(grain, request.Callback, request.Answers);
-        if (TypesKnownTo(grain).Find(request) is { ContainsGenericParameters: false } type)
-            return Passes(_reader.ReadPayload(grain.Codecs.Of(type), request.Data, "that"));
-        return request.Name.AsSpan().ContainsAny('<', '`')
-            ? null // a generic class cannot be found by this name
+        return TypesKnownTo(grain).Find(request) is { } type
+            ? Passes(_reader.ReadPayload(grain.Codecs.Of(type), request.Data, "that"))
             : $"its class is gone. If the class was renamed, give it [Alias(\"{request.Name}\")].";
     }
 
@@ -264,8 +274,8 @@ internal sealed class StoredStateCheck(
         if (TypesKnownTo(grain).Find(published) is not { } type)
         {
             if (published.Class is { } name)
-                return $"{grain.Name} has kept stream items of the class {name}, which is gone. Give a renamed class its old full name as an [Alias], or put {retire}.";
-            // An event of a .NET type, a generic type or an anonymous type cannot be found by its name. Nor can an item
+                return $"{grain.Name} has kept {kind}s of the class {name}, which is gone. Give a renamed class its old full name as an [Alias], or put {retire}.";
+            // An event of a .NET type or an anonymous type cannot be found by its name. Nor can an item
             // that 1.0.0-rc.1 has exported.
             return
                 published.Namespace?.Split('.')[0] == "System"

@@ -27,13 +27,7 @@ internal static class GrainsService
     public static void AddReplicatedGrains(this IServiceCollection services)
     {
         services.AddMetrics();
-        services.TryAddSingleton(static provider => new GrainClasses(TypesIn(provider), provider)
-        {
-            Profiler = MethodMetrics.CreateProfiler(
-                provider.GetRequiredService<IMeterFactory>(),
-                provider.GetRequiredService<TimeProvider>()
-            ),
-        });
+        services.TryAddSingleton(CreateClasses);
         services.AddPbftSerializer();
         services.TryAddSingleton<ReminderClock>();
         services.TryAddSingleton<GrainMonitor>();
@@ -67,4 +61,22 @@ internal static class GrainsService
         provider
             .GetRequiredService<IOptions<TypeManifestOptions>>()
             .Value.InterfaceImplementations.Where(GrainClassCheck.IsGrain);
+
+    private static GrainClasses CreateClasses(IServiceProvider provider)
+    {
+        var classes = new GrainClasses(TypesIn(provider), provider)
+        {
+            Profiler = MethodMetrics.CreateProfiler(
+                provider.GetRequiredService<IMeterFactory>(),
+                provider.GetRequiredService<TimeProvider>()
+            ),
+        };
+        if (classes.Fed.Length > 0)
+        {
+            var program = new ApplicationProgram(provider, [new ReplicatedGrainService(classes)]).Identify();
+            classes.Program = Digest.Of(System.Text.Encoding.UTF8.GetBytes(program.ToString()));
+        }
+
+        return classes;
+    }
 }
