@@ -81,7 +81,7 @@ public sealed class GrainProjectionBuilder
                 $"{typeof(TRow).Name} has a mapping already. Give each its own class of rows.",
                 nameof(map)
             );
-        var codec = Codecs.For(map.Method.Module.Assembly).Of(typeof(TValue));
+        var codec = Codecs.For(map.Method.Module.Assembly).Of<TValue>();
         if (
             Codecs.Walk(typeof(TValue).Name, codec).FirstOrDefault(static part => part.Codec.Problem is not null) is
             (var path, { } unsupported)

@@ -76,10 +76,10 @@ internal sealed record OutboxHandler(
             try
             {
                 var answer = await handler(
-                    (TRequest)reader.ReadPayload(codecs.Of(typeof(TRequest)), request.Data, "The request")!,
+                    (TRequest)reader.ReadPayload(codecs.Of<TRequest>(), request.Data, "The request")!,
                     context
                 );
-                var json = ValueWriter.ToJson(codecs.Of(typeof(TAnswer)), answer, "The answer");
+                var json = ValueWriter.ToJson(codecs.Of<TAnswer>(), answer, "The answer");
                 return json.Length <= OutboxStore.MaxValueBytes
                     ? new(context.Member, Encoding.UTF8.GetString(json.Span), Error: null)
                     : throw new InvalidOperationException(

@@ -42,7 +42,7 @@ public abstract class ReplicatedJournaledGrain<TState, TEvent> : ReplicatedGrain
         {
             if (_unconfirmed.Count == 0 || _tentative is not null)
                 return _tentative ?? State;
-            var copy = (TState)Activation.Copy(Activation.Class.Codecs.Of(typeof(TState)), State)!;
+            var copy = (TState)Activation.Copy(Activation.Class.Codecs.Of<TState>(), State)!;
             foreach (var @event in _unconfirmed)
                 TransitionState(copy, Journal.Copy(@event)); // the state may keep parts of an event, and change them
             return _tentative = copy;

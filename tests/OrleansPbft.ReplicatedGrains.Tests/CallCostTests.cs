@@ -16,7 +16,6 @@ public sealed class CallCostTests
 {
     private const int Calls = 64;
 
-
     private static readonly ClientId Caller = new(1);
 
     private readonly TestStorage _storage = new();
@@ -110,7 +109,7 @@ public sealed class CallCostTests
         var bytes = (GC.GetAllocatedBytesForCurrentThread() - before) / Calls;
         var reads = Math.Round((double)_storage.Reads / Calls, 1);
         // The expected bytes are those of code that the JIT compiler has not optimized yet, which boxes more values.
-Assert.True(
+        Assert.True(
             Math.Abs(reads - rows) < 0.05 && (double)bytes / allocated is >= 0.7 and <= 1.1,
             $"A call reads {reads} rows and allocates {bytes} bytes, instead of {rows} and {allocated}."
         );
@@ -192,7 +191,7 @@ Assert.True(
     {
         private long _balance;
 
-        public async Task Add(int amount) => _balance += amount;
+        public Task Add(int amount) => Task.FromResult(_balance += amount);
 
         public Task AddLater(int amount) => Add(amount);
 

@@ -58,9 +58,7 @@ public sealed class KeptValueTests
     {
         var json = JsonElement.Parse("""{"$type":"\ud800"}""");
 
-        var refusal = Assert.Throws<OperationRejectedException>(() =>
-            Reader.ReadAll(Codecs.Of(typeof(Step)), json, "It")
-        );
+        var refusal = Assert.Throws<OperationRejectedException>(() => Reader.ReadAll(Codecs.Of<Step>(), json, "It"));
 
         Assert.Equal("It cannot be read: $ is not valid Unicode.", refusal.Message);
     }
@@ -69,7 +67,7 @@ public sealed class KeptValueTests
     public void An_enum_whose_members_share_a_name_cannot_be_kept() =>
         Assert.EndsWith(
             "Two of its members have the name 'Gray' in JSON. Rename one.",
-            Codecs.Of(typeof(Shade)).Problem,
+            Codecs.Of<Shade>().Problem,
             StringComparison.Ordinal
         );
 
@@ -147,7 +145,7 @@ public sealed class KeptValueTests
         child.Parent = child;
 
         var refusal = Assert.Throws<OperationRejectedException>(() =>
-            ValueWriter.ToElement(Codecs.Of(typeof(Order)), child, "It")
+            ValueWriter.ToElement(Codecs.Of<Order>(), child, "It")
         );
 
         Assert.Contains("keep the parent's key instead", refusal.Message, StringComparison.Ordinal);
@@ -159,7 +157,7 @@ public sealed class KeptValueTests
             "It cannot be kept: DateTime is a local time",
             Assert
                 .Throws<OperationRejectedException>(() =>
-                    ValueWriter.ToElement(Codecs.Of(typeof(DateTime)), DateTime.UnixEpoch.ToLocalTime(), "It")
+                    ValueWriter.ToElement(Codecs.Of<DateTime>(), DateTime.UnixEpoch.ToLocalTime(), "It")
                 )
                 .Message,
             StringComparison.Ordinal
@@ -176,7 +174,7 @@ public sealed class KeptValueTests
         );
     }
 
-    private static T Read<T>(string json) => (T)Reader.ReadAll(Codecs.Of(typeof(T)), JsonElement.Parse(json), "It")!;
+    private static T Read<T>(string json) => (T)Reader.ReadAll(Codecs.Of<T>(), JsonElement.Parse(json), "It")!;
 
     private static void Keeps<T>(T value, string json)
     {

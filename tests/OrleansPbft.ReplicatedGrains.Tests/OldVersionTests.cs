@@ -86,7 +86,7 @@ public sealed class OldVersionTests
     public void A_retired_name_cannot_be_used_again() =>
         Assert.Contains(
             "has the member cents, and also retires",
-            Codecs.For(typeof(Reused).Assembly).Of(typeof(Reused)).Problem
+            Codecs.For(typeof(Reused).Assembly).Of<Reused>().Problem
         );
 
     private static string Entry(string key, string json) =>

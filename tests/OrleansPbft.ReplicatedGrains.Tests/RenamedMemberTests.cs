@@ -53,7 +53,7 @@ public sealed class RenamedMemberTests
     [InlineData("(\"item\":..)#0:cents", "its item cannot be read")]
     [InlineData("(\"args\":...)#0:cents", "has the waiting call")]
     [InlineData("(~event/~stream.*)#0:cents", "has a kept stream item Remittance that cannot be read")]
-    [InlineData("(\"class\":\".*)Remittance", "has kept stream items of the class")]
+    [InlineData("(~stream.*\"class\":\".*)Remittance", "has kept stream items of the class")]
     public async Task An_upgrade_that_could_not_read_a_waiting_value_is_refused(string pattern, string problem)
     {
         await Box.Send(7);
@@ -78,7 +78,7 @@ public sealed class RenamedMemberTests
     public async Task A_projection_gets_names_and_defaults_and_cannot_ask_for_a_member_that_the_class_lacks()
     {
         await Box.Send(701);
-        Upgrade(",\"limit\":500,\"serial\":[^}]*", "");
+        Upgrade(",\"limit\":500,\"1\":[^}]*", "");
         var changes = new ChangeReader(_grains, ["Cashbox/$fields"]);
 
         var fields = Assert.Single(await changes.ScanAsync("", Cancelled)).Find(GrainRecord.Fields)!.Value;
@@ -148,6 +148,7 @@ public sealed class RenamedMemberTests
 
         public long Limit { get; set; } = 500;
 
+        [Id(1)]
         public Guid Serial { get; } = Guid.NewGuid();
 
         public async Task Send(int cents)

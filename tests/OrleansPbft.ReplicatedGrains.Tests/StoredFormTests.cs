@@ -124,11 +124,7 @@ public sealed class StoredFormTests
             var stored = GrainRecord.Join([("state", Encode(new LarderState { Label = new(letter, 200_000) }))]);
             var budget = new CallBudget();
             using var read = new GrainTransaction(classes, new(new()), operation: null, caller: null, budget);
-            return (
-                Digest.Of(new StateView(read, isOrdered: false).ToFeed("Larder/a", stored)),
-                budget.Steps,
-                budget.Bytes
-            );
+            return (Digest.Of(new StateView(read).ToFeed("Larder/a", stored)), budget.Steps, budget.Bytes);
         }
     }
 

@@ -9,10 +9,7 @@ namespace OrleansPbft.Client;
 /// </summary>
 internal sealed class GrainCallJson : JsonConverter<GrainCall>
 {
-    /// <summary>
-    /// Limits the cost of parsing. An argument may take only two bytes in the call, but is parsed into a JSON document
-    /// of its own.
-    /// </summary>
+    /// <summary>Limits the memory of a decoded call, in which an argument may have taken only two bytes.</summary>
     private const int MaxArguments = 256;
 
     public override GrainCall Read(ref Utf8JsonReader reader, Type typeToConvert, JsonSerializerOptions options)
@@ -80,14 +77,13 @@ internal sealed class GrainCallJson : JsonConverter<GrainCall>
         Require(reader.Read() && reader.TokenType == JsonTokenType.StartArray);
         // This converter rejects duplicate property names inside an argument.
         var strict = (JsonConverter<JsonElement>)options.GetConverter(typeof(JsonElement));
-        List<JsonElement> arguments = [];
-        while (reader.Read() && reader.TokenType != JsonTokenType.EndArray)
-        {
-            Require(arguments.Count < MaxArguments);
-            arguments.Add(strict.Read(ref reader, typeof(JsonElement), options));
-        }
-
-        return [.. arguments];
+        var list = strict.Read(ref reader, typeof(JsonElement), options);
+        Require(list.GetArrayLength() <= MaxArguments);
+        var arguments = new JsonElement[list.GetArrayLength()];
+        var index = 0;
+        foreach (var argument in list.EnumerateArray())
+            arguments[index++] = argument;
+        return arguments;
     }
 
     private static void Require(bool isExpected)

@@ -3,12 +3,11 @@ using System.Collections.Immutable;
 namespace OrleansPbft.Core;
 
 /// <summary>
-/// Has a job load the rows of a proposed batch into the tables' caches, while the replica votes on that batch or tries
-/// its grain calls (ADR 0067).
+/// Has a job load the rows of a proposed batch into the tables' caches, while the replica votes on that batch, tries
+/// its grain calls, or executes earlier batches (ADR 0067). The batch is executed once the job has ended.
 /// </summary>
 /// <remarks>
-/// Nothing waits for the job: execution reads whichever rows are not cached yet. A faulty primary can cause at most one
-/// job for each sequence number, whose keys and bytes are limited.
+/// A faulty primary can cause at most one job for each sequence number, whose keys and bytes are limited.
 /// </remarks>
 internal sealed class Prefetcher(ReplicaContext context, ReplicatedState state) : ReplicaComponent(context)
 {
@@ -18,20 +17,34 @@ internal sealed class Prefetcher(ReplicaContext context, ReplicatedState state) 
     /// <summary>How many batches ahead of execution rows are loaded, and how many jobs run at once.</summary>
     public const int MaxJobs = 4;
 
+    /// <summary>How many keys RocksDB looks up together.</summary>
+    public const int KeysPerRead = 32;
+
+    private readonly List<(SequenceNumber Sequence, Job Job)> _jobs = [];
     private SequenceNumber _lastSeen;
     private SequenceNumber _activeUntil;
     private long _misses;
 
-    private int RunningJobs => Context.Jobs.Count(static job => job is Job<PrefetchResult> { IsDone: false });
+    public bool IsLoading(SequenceNumber sequence)
+    {
+        foreach (var (loaded, job) in _jobs)
+        {
+            if (loaded == sequence && !job.IsDone)
+                return true;
+        }
+
+        return false;
+    }
 
     public override void Poll()
     {
+        _jobs.RemoveAll(static entry => entry.Job.IsDone);
         var next = SequenceNumber.Max(_lastSeen, state.LastExecuted).Next;
         for (; next <= state.LastExecuted.Plus(MaxJobs) && FindBatch(next) is { } batch; next = next.Next)
         {
             _lastSeen = next;
-            if (!Replica.NeedsState && IsWorthAJob(next, batch) && RunningJobs < MaxJobs)
-                Start(batch);
+            if (!Replica.NeedsState && IsWorthAJob(next, batch) && _jobs.Count < MaxJobs)
+                _jobs.Add((next, Start(batch)));
         }
     }
 
@@ -59,21 +72,10 @@ internal sealed class Prefetcher(ReplicaContext context, ReplicatedState state) 
         IRowReader rows
     )
     {
-        // The storage finds sorted keys faster. And execution takes the keys in another order, so the two threads
-        // seldom read the same row at the same time.
-        var keys = predicted.ToArray();
-        Array.Sort(keys, static (left, right) => left.Key.SequenceCompareTo(right.Key));
-        var bytes = 0L;
         try
         {
-            foreach (var (service, key) in keys)
-            {
-                if (caches[service].Find(key) is null)
-                    bytes += RowCache.MemoryOf(caches[service].Load(key, checkpoint, rows));
-                // All jobs together fill about half of a cache, so they do not evict each other's rows.
-                if (bytes > caches[service].MaxBytes / (2 * MaxJobs))
-                    break;
-            }
+            foreach (var service in predicted.GroupBy(entry => caches[entry.Service], static entry => entry.Key))
+                Load(service.Key, service, checkpoint, rows);
         }
         catch (DamagedStateException)
         {
@@ -81,6 +83,21 @@ internal sealed class Prefetcher(ReplicaContext context, ReplicatedState state) 
         }
 
         return default;
+    }
+
+    private static void Load(RowCache cache, IEnumerable<byte[]> keys, StateSnapshot checkpoint, IRowReader rows)
+    {
+        // Neighbouring keys share the storage's blocks of filters and indexes.
+        var missing = keys.Where(key => cache.Find(key) is null).ToArray();
+        Array.Sort(missing, static (left, right) => left.SequenceCompareTo(right));
+
+        // All jobs together fill about half of a cache, so they do not evict each other's rows.
+        var room = cache.MaxBytes / (2 * MaxJobs);
+        foreach (var chunk in missing.Chunk(KeysPerRead))
+        {
+            if ((room -= cache.LoadAll(chunk, checkpoint, rows)) < 0)
+                return;
+        }
     }
 
     private Batch? FindBatch(SequenceNumber sequence) =>
@@ -103,12 +120,12 @@ internal sealed class Prefetcher(ReplicaContext context, ReplicatedState state) 
         return sequence <= _activeUntil;
     }
 
-    private void Start(Batch batch)
+    private Job<PrefetchResult> Start(Batch batch)
     {
         var checkpoint = state.Checkpoint;
         var caches = state.Caches;
         var services = state.Services;
-        Context.StartJob(checkpoint, rows => Load(PredictKeys(batch, services), caches, checkpoint, rows));
+        return Context.StartJob(checkpoint, rows => Load(PredictKeys(batch, services), caches, checkpoint, rows));
     }
 }
 

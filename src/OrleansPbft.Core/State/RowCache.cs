@@ -58,18 +58,17 @@ internal sealed class RowCache(StateSnapshot checkpoint, byte table, long maxByt
     /// <param name="rows">Reads the rows of <paramref name="source"/>.</param>
     /// <returns>The row, or a removal if the key has no row.</returns>
     /// <inheritdoc cref="IRowReader.Get"/>
-    public Row Load(ReadOnlySpan<byte> key, StateSnapshot source, IRowReader rows)
-    {
-        var row = rows.Get(table, key) ?? Row.Removal(key);
-        lock (_gate)
-        {
-            _misses++;
-            // Another thread may have loaded the same row meanwhile.
-            if (source == _checkpoint && !_recent.Contains(row) && !_older.Contains(row))
-                Add(row);
-        }
+    public Row Load(ReadOnlySpan<byte> key, StateSnapshot source, IRowReader rows) =>
+        Keep(rows.Get(table, key) ?? Row.Removal(key), source);
 
-        return row;
+    /// <summary>Like <see cref="Load"/>, for several keys at once. Returns the memory that their rows take.</summary>
+    /// <inheritdoc cref="IRowReader.Get"/>
+    public long LoadAll(byte[][] keys, StateSnapshot source, IRowReader rows)
+    {
+        var bytes = 0L;
+        foreach (var (key, row) in keys.Zip(rows.MultiGet(table, keys)))
+            bytes += MemoryOf(Keep(row ?? Row.Removal(key), source));
+        return bytes;
     }
 
     /// <summary>Follows the table to its next checkpoint.</summary>
@@ -88,6 +87,20 @@ internal sealed class RowCache(StateSnapshot checkpoint, byte table, long maxByt
                     Add(after);
             }
         }
+    }
+
+    private Row Keep(Row row, StateSnapshot source)
+    {
+        lock (_gate)
+        {
+            _misses++;
+
+            // Another thread may have loaded the same row meanwhile.
+            if (source == _checkpoint && !_recent.Contains(row) && !_older.Contains(row))
+                Add(row);
+        }
+
+        return row;
     }
 
     /// <summary>Adds a row whose key is not cached. The row stays even if it alone exceeds the limit.</summary>

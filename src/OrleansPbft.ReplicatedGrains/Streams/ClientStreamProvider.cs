@@ -130,7 +130,7 @@ internal sealed partial class ClientStreamProvider(Func<Task<IPbftClient>> conne
             _ = grain?.Deactivated.ContinueWith(_ => UnsubscribeAsync(), TaskScheduler.Default);
             try
             {
-                var codec = Codecs.For(typeof(T).Assembly).Of(typeof(T));
+                var codec = Codecs.For(typeof(T).Assembly).Of<T>();
                 await using var pages = grains
                     .WatchAsync(stream.Log, stream.Key, position, _ended.Token)
                     .GetAsyncEnumerator(_ended.Token);

@@ -39,7 +39,7 @@ internal sealed class ReplicatedStream<T>(StreamPath path) : AsyncStream<T>(path
     {
         var grain = GrainTransaction.Running;
         var (transaction, type) = (grain.Transaction, TypeNames.Describe(typeof(T)));
-        var data = ValueWriter.ToPayload(grain.Class.Codecs.Of(typeof(T)), item, "The item");
+        var data = ValueWriter.ToPayload(grain.Class.Codecs.Of<T>(), item, "The item");
         // Steps that can fail come before the first write, because the grain may catch the exception and continue.
         var subscribers = new Subscriptions(transaction.State).SubscribersOf(Path, transaction.Classes);
         var published = transaction.Append(

@@ -35,7 +35,7 @@ internal sealed class RocksDatabase : IDisposable
         level0_slowdown_writes_trigger=40; level0_stop_writes_trigger=60;
         memtable_whole_key_filtering=true; memtable_prefix_bloom_size_ratio=0.02;
         memtable_max_range_deletions=256;
-        block_based_table_factory={filter_policy=bloomfilter:10:false; block_cache={capacity={{BlockCacheBytes}}; num_shard_bits=0};
+        block_based_table_factory={filter_policy=bloomfilter:10:false; block_cache={capacity={{BlockCacheBytes}}; num_shard_bits=3};
         index_type=kTwoLevelIndexSearch; partition_filters=true; metadata_block_size=32768}
         """;
 

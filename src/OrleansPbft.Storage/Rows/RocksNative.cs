@@ -78,6 +78,18 @@ internal static unsafe partial class RocksNative
     );
 
     [LibraryImport(Library)]
+    public static partial void rocksdb_multi_get(
+        nint db,
+        nint options,
+        nuint count,
+        ReadOnlySpan<nint> keys,
+        ReadOnlySpan<nuint> keyLengths,
+        Span<nint> values,
+        Span<nuint> valueLengths,
+        Span<nint> errors
+    );
+
+    [LibraryImport(Library)]
     public static partial byte* rocksdb_pinnableslice_value(nint slice, out nuint length);
 
     [LibraryImport(Library)]

@@ -61,6 +61,43 @@ internal sealed unsafe class RocksSnapshot : IEngineSnapshot
         }
     }
 
+    public Row?[] MultiGet(byte space, byte[][] keys)
+    {
+        var joined = new byte[keys.Sum(static key => 1 + key.Length)];
+        var starts = new nint[keys.Length];
+        var keyLengths = Array.ConvertAll(keys, static key => (nuint)(1 + key.Length));
+        var values = new nint[keys.Length];
+        var valueLengths = new nuint[keys.Length];
+        var errors = new nint[keys.Length];
+        fixed (byte* first = joined)
+        {
+            for (int i = 0, offset = 0; i < keys.Length; offset += (int)keyLengths[i++])
+            {
+                joined[offset] = space;
+                keys[i].CopyTo(joined, offset + 1);
+                starts[i] = (nint)(first + offset);
+            }
+
+            using (KeepOpen())
+                rocksdb_multi_get(_db, _getting, (nuint)keys.Length, starts, keyLengths, values, valueLengths, errors);
+        }
+
+        // Every value and every error must be freed, so a failure is thrown last.
+        var rows = new Row?[keys.Length];
+        DamagedStateException? failure = null;
+        for (var i = 0; i < keys.Length; i++)
+        {
+            if (errors[i] != 0)
+                failure = Fail(errors[i]);
+            if (values[i] == 0)
+                continue;
+            rows[i] = RowOf(keys[i], new((byte*)values[i], (int)valueLengths[i]));
+            rocksdb_free(values[i]);
+        }
+
+        return failure is null ? rows : throw failure;
+    }
+
     public IEnumerable<Row> Scan(byte space, KeyRange keys, bool isDescending = false)
     {
         var cursor = new ScanCursor(_tombstones[space], keys, isDescending, range => _tombstones.Add(space, range));

@@ -58,6 +58,11 @@ public sealed class RocksEngineTests : IDisposable
                     Row.EncodeAll([.. real.Scan(space, keys, isDescending)])
                 );
                 Assert.Equal(expected.Get(space, keys.From)?.Version, real.Get(space, keys.From)?.Version);
+                byte[][] several = [.. Enumerable.Range(0, 40).Select(_ => KeyOf(random.Next(3000)))];
+                Assert.Equal(
+                    several.Select(key => expected.Get(space, key)?.Version),
+                    real.MultiGet(space, several).Select(static row => row?.Version)
+                );
             }
         }
 
@@ -155,6 +160,38 @@ public sealed class RocksEngineTests : IDisposable
 
         (string, DateTime)[] Files() =>
             [.. Directory.GetFiles(State).Order().Select(static file => (file, File.GetLastWriteTimeUtc(file)))];
+    }
+
+    /// <summary>A file ends with its filters and indexes, so most of the damaged places are near the end.</summary>
+    [Fact]
+    public void A_batched_read_never_takes_a_damaged_row_for_a_missing_row()
+    {
+        Save(Rows);
+        var path = Directory.GetFiles(State, "*.sst").Single();
+        var bytes = File.ReadAllBytes(path);
+        var keys = Array.ConvertAll(Rows, static row => row.Key.ToArray());
+        var failures = 0;
+        for (var fromEnd = 100; fromEnd < bytes.Length; fromEnd += fromEnd / 4)
+        {
+            bytes[^fromEnd]++;
+            File.WriteAllBytes(path, bytes);
+            bytes[^fromEnd]--;
+            using var engine = Open(isReadOnly: true);
+            using var rows = engine.TakeSnapshot();
+            foreach (var chunk in keys.Chunk(Prefetcher.KeysPerRead))
+            {
+                try
+                {
+                    Assert.DoesNotContain(rows.MultiGet(0, chunk), static row => row is null);
+                }
+                catch (DamagedStateException)
+                {
+                    failures++;
+                }
+            }
+        }
+
+        Assert.NotEqual(0, failures);
     }
 
     [Fact]

@@ -47,7 +47,15 @@ internal static class TableScenarios
         StoreAndEvict(OldValue);
         var old = buffer.Checkpoint;
 
-        Start(() => table.Cache.Load("key"u8, old, old.Rows));
+        Start(() =>
+            table.Cache.LoadAll(
+                [
+                    [.. "key"u8],
+                ],
+                old,
+                old.Rows
+            )
+        );
         StoreAndEvict(NewValue);
         JoinAll();
 

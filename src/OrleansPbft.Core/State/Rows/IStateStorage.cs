@@ -10,6 +10,10 @@ internal interface IRowReader
     /// <exception cref="DamagedStateException">The storage cannot read a row.</exception>
     Row? Get(byte space, ReadOnlySpan<byte> key);
 
+    /// <summary>Looks up several keys, which on disk is quicker than one by one. The result has their order.</summary>
+    /// <inheritdoc cref="Get"/>
+    Row?[] MultiGet(byte space, byte[][] keys) => Array.ConvertAll(keys, key => Get(space, key));
+
     /// <summary>Enumerates rows in key order. A scan that meets damage throws, and never ends silently.</summary>
     /// <inheritdoc cref="Get"/>
     IEnumerable<Row> Scan(byte space, KeyRange keys, bool isDescending = false);

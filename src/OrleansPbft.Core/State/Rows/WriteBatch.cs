@@ -96,14 +96,21 @@ internal sealed class RowOverlay(IReadOnlyList<WriteBatch> batches, IRowReader b
 
     public Row? Get(byte space, ReadOnlySpan<byte> key)
     {
-        var (changes, rest) = _layers;
-        for (var i = changes.Count - 1; i >= 0; i--)
+        var layers = _layers;
+        return layers.TryGetChange(space, key, out var row) ? row : layers.Below.Get(space, key);
+    }
+
+    public Row?[] MultiGet(byte space, byte[][] keys)
+    {
+        var layers = _layers;
+        var rows = layers.Below.MultiGet(space, keys);
+        for (var i = 0; i < keys.Length; i++)
         {
-            if (changes[i].Space == space && changes[i].TryGet(key, out var row))
-                return row;
+            if (layers.TryGetChange(space, keys[i], out var changed))
+                rows[i] = changed;
         }
 
-        return rest.Get(space, key);
+        return rows;
     }
 
     public IEnumerable<Row> Scan(byte space, KeyRange keys, bool isDescending = false) =>
@@ -127,5 +134,18 @@ internal sealed class RowOverlay(IReadOnlyList<WriteBatch> batches, IRowReader b
             : changes[last].Scan(part, isDescending, older => ScanUpTo(last - 1, older));
     }
 
-    private sealed record Layers(IReadOnlyList<WriteBatch> Batches, IRowReader Below);
+    private sealed record Layers(IReadOnlyList<WriteBatch> Batches, IRowReader Below)
+    {
+        public bool TryGetChange(byte space, ReadOnlySpan<byte> key, out Row? row)
+        {
+            for (var i = Batches.Count - 1; i >= 0; i--)
+            {
+                if (Batches[i].Space == space && Batches[i].TryGet(key, out row))
+                    return true;
+            }
+
+            row = null;
+            return false;
+        }
+    }
 }

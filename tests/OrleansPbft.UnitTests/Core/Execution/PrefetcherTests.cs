@@ -1,6 +1,6 @@
 namespace OrleansPbft.Core.Tests;
 
-/// <summary>Jobs load the rows of proposed batches, within limits, and nothing waits for them.</summary>
+/// <summary>Jobs load the rows of proposed batches, within limits.</summary>
 public sealed class PrefetcherTests
 {
     private const int Keys = 100;
@@ -14,7 +14,7 @@ public sealed class PrefetcherTests
         var proposal = Proposal(2, Puts(2));
 
         replica.Step(proposal);
-        Assert.Single(_jobs.Waiting).Run();
+        InlineScheduler.Instance.Start(Assert.Single(_jobs.Waiting));
         Assert.Equal(2 * Keys, MissesOf(replica));
 
         replica.Execute(proposal);
@@ -22,14 +22,17 @@ public sealed class PrefetcherTests
     }
 
     [Fact]
-    public void Jobs_that_never_end_neither_pile_up_nor_delay_execution()
+    public void Jobs_do_not_pile_up_and_a_batch_waits_only_for_its_own()
     {
         var replica = StartWithMisses();
 
-        for (var sequence = 2; sequence < 12; sequence++)
-            replica.Execute(Proposal(sequence, Puts(sequence)));
+        for (var sequence = 2; sequence < 8; sequence++)
+            replica.Commit(Proposal(sequence, Puts(sequence)));
+        Assert.Equal((Prefetcher.MaxJobs, 1), (_jobs.Waiting.Count, replica.State.LastExecuted.Value));
 
-        Assert.Equal(Prefetcher.MaxJobs, _jobs.Waiting.Count);
+        InlineScheduler.Instance.Start(_jobs.Waiting.Dequeue());
+        replica.Tick(TimeSpan.Zero);
+        Assert.Equal(2, replica.State.LastExecuted.Value);
     }
 
     [Fact]
@@ -39,9 +42,11 @@ public sealed class PrefetcherTests
 
         for (var sequence = 2; sequence < 12; sequence++)
         {
-            while (_jobs.Waiting.TryDequeue(out var job))
+            var proposal = Proposal(sequence, Puts(1));
+            replica.Step(proposal);
+            while (sequence < 8 && _jobs.Waiting.TryDequeue(out var job))
                 InlineScheduler.Instance.Start(job);
-            replica.Execute(Proposal(sequence, Puts(1)));
+            replica.Execute(proposal);
         }
 
         Assert.Empty(_jobs.Waiting);
@@ -54,9 +59,9 @@ public sealed class PrefetcherTests
 
         replica.Step(Proposal(2, Puts(2)));
         var before = MissesOf(replica);
-        Assert.Single(_jobs.Waiting).Run();
+        InlineScheduler.Instance.Start(Assert.Single(_jobs.Waiting));
 
-        Assert.InRange(MissesOf(replica) - before, 1, Keys / 8);
+        Assert.InRange(MissesOf(replica) - before, 1, Prefetcher.KeysPerRead);
     }
 
     [Fact]
@@ -66,7 +71,7 @@ public sealed class PrefetcherTests
         var whole = KeyValueOperation.Get(new('k', Keys));
 
         replica.Step(Proposal(2, Enumerable.Range(0, Keys).Select(length => whole[..length])));
-        Assert.Single(_jobs.Waiting).Run();
+        InlineScheduler.Instance.Start(Assert.Single(_jobs.Waiting));
 
         Assert.Equal(Keys, MissesOf(replica));
     }
