@@ -134,7 +134,11 @@ internal static class Commands
             CustomParser = ParseRows,
         };
         var seconds = Positive("--seconds", "The duration of a system's turn in a round.", 3);
-        var warmUp = Positive("--warm-up", "The seconds of warm-up for each federation and kind of call.", 8);
+        var warmUp = Positive(
+            "--warm-up",
+            "The seconds of warm-up for each federation and kind of call. The first kind gets four times as long.",
+            6
+        );
         var accounts = Positive("--accounts", "The number of accounts that Pay uses.", 100_000);
         var noBaseline = new Option<bool>("--no-baseline") { Description = "Leave out the baseline." };
         var noPostgres = new Option<bool>("--no-postgres") { Description = "Leave out PostgreSQL and the plot." };

@@ -1,5 +1,6 @@
 using System.Buffers;
 using System.Text;
+using System.Text.Json.Serialization;
 using Microsoft.Extensions.DependencyInjection;
 using OrleansPbft.Core;
 using OrleansPbft.Services;
@@ -141,12 +142,33 @@ public sealed class StoredFormTests
         Assert.InRange(delta.WrittenCount, 1, 48);
     }
 
+    [Fact]
+    public void A_member_that_would_be_read_as_the_name_of_a_derived_type_is_refused() =>
+        Assert.Contains(
+            "Give the member another name",
+            Assert.Throws<OperationRejectedException>(() => Encode(new Tagged())).Message
+        );
+
+    [Fact]
+    public void A_number_that_would_be_read_as_a_renamed_enum_value_is_refused() =>
+        Assert.Throws<OperationRejectedException>(() => Encode((Grade)1));
+
     private static byte[] Encode<T>(T value, ValueUse use = ValueUse.State) =>
         ValueWriter.Encode(Codecs.Of<T>(), value, use, "It");
 
     private static object? Decode<T>(byte[] bytes) => Reader.ReadStored(Codecs.Of<T>(), bytes, ValueUse.State, "It");
 
     private sealed record Link(Link? Next, int Value = 0);
+
+    private enum Grade
+    {
+        [JsonStringEnumMemberName("1")]
+        Best,
+    }
+
+    private record Tagged([property: JsonPropertyName("$type")] string Kind = "plain");
+
+    private sealed record Retagged : Tagged;
 
     private sealed class Line
     {

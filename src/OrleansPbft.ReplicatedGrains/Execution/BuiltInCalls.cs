@@ -131,7 +131,7 @@ internal sealed class BuiltInCalls(GrainTransaction transaction, ImmutableArray<
                 )
             )
                 throw new OperationRejectedException(
-                    $"{name} has no {(member.EndsWith('/') ? "collection" : "state")} '{member.TrimEnd('/')}'. {grain.Name} has: {string.Join(", ", grain.Facets.Select(static facet => facet.Name).Concat(grain.Fields.Members.Members is [] ? [] : ["fields"]))}."
+                    $"{name} has no {(member.EndsWith('/') ? "collection" : "state")} '{member.TrimEnd('/')}'. {grain.Name} has: {string.Join(", ", grain.Facets.Select(static facet => $"the {(facet.IsCollection ? "collection" : "state")} '{facet.Name}'").Concat(grain.Fields.Members.Members is [] ? [] : ["its own fields, for MapFields"]))}."
                 );
         }
 

@@ -9,6 +9,9 @@ internal abstract class MemberSet
     /// <summary>The member that names a derived type.</summary>
     public const string Discriminator = "$type";
 
+    public const string DiscriminatorProblem =
+        $"has a member {Discriminator}, but that key names a derived type. Give the member another name.";
+
     private readonly Dictionary<string, int> _indexes = new(StringComparer.Ordinal);
     private readonly Lazy<Codec[]> _codecs;
     private readonly byte[][]?[] _keys = new byte[Enum.GetValues<ValueUse>().Length][][];
@@ -18,6 +21,7 @@ internal abstract class MemberSet
     {
         Retired = [.. (retired ?? []).Distinct().Order(StringComparer.Ordinal)];
         Members = [.. members];
+        HasDiscriminator = Members.Any(static member => member.Name == Discriminator);
         _codecs = new(() => Array.ConvertAll(Members, member => codecs.Of(member.Field.FieldType)));
         foreach (var (index, member) in Members.Index())
         {
@@ -36,6 +40,9 @@ internal abstract class MemberSet
 
     public string[] Retired { get; }
 
+    /// <summary>True if a member has the name <see cref="Discriminator"/>.</summary>
+    public bool HasDiscriminator { get; }
+
     /// <inheritdoc cref="Codec.Problem"/>
     public string? Problem { get; }
 
@@ -48,8 +55,6 @@ internal abstract class MemberSet
         $"{{ {string.Join(", ", Members.Select(static one => $"{(one.StoredName == one.Name ? "" : $"[{one.StoredName}] ")}{one.Name}: {TypeNames.Describe(one.Field.FieldType)}"))} }}";
 
     protected Codec[] FieldCodecs => _codecs.Value;
-
-    protected bool Has(string name) => _indexes.ContainsKey(name);
 
     /// <summary>The keys of the members in UTF-8.</summary>
     protected byte[][] KeysFor(ValueUse use) => _keys[(int)use] ??= EncodeKeys(use);
@@ -117,8 +122,8 @@ internal sealed class MemberSet<T>(IEnumerable<Member> members, Codecs codecs, I
         encoder.Pack.WriteMapHeader((included?.AsSpan().Count(true) ?? keys.Length) + (discriminator is null ? 0 : 1));
         if (discriminator is not null)
         {
-            if (Has(Discriminator))
-                throw new CodecException($"has a member {Discriminator}, but that key names the derived type.");
+            if (HasDiscriminator)
+                throw new CodecException(DiscriminatorProblem);
             encoder.WriteString(Discriminator);
             encoder.WriteString(discriminator);
         }

@@ -80,6 +80,7 @@ internal sealed class ObjectCodec<T> : Codec<T>, IObjectCodec
 
     public override string? Problem =>
         _members.Problem
+        ?? (HasMemberLikeDiscriminator ? MemberSet.DiscriminatorProblem : null)
         ?? _derived
             .Value.CountBy(static derived => derived.Name)
             .Where(static derived => derived.Value > 1)
@@ -99,6 +100,9 @@ internal sealed class ObjectCodec<T> : Codec<T>, IObjectCodec
             ? null
             : $"{TypeNames.Describe(Type)} {_members.Shape}{string.Concat(_derived.Value.Select(static derived => $" or {derived.Name}: {derived.Codec.Type.Name}"))}";
 
+    /// <summary>True if a reader would take a member of the declared type for the name of a derived type.</summary>
+    private bool HasMemberLikeDiscriminator => _members.HasDiscriminator && _derived.Value.Length > 0;
+
     private ConstructorInvoker Invoker => field ??= ConstructorInvoker.Create(_constructor!);
 
     /// <summary>The constructor's parameters, each with the index of its member, or -1.</summary>
@@ -107,6 +111,8 @@ internal sealed class ObjectCodec<T> : Codec<T>, IObjectCodec
 
     public override void WriteValue(ref ValueEncoder encoder, T value)
     {
+        if (HasMemberLikeDiscriminator)
+            throw new CodecException(MemberSet.DiscriminatorProblem);
         if (IsDeclared(value))
             WriteMembers(ref encoder, value, discriminator: null);
         else if (FindDerived(value) is (var name, { } codec))
@@ -225,7 +231,7 @@ internal sealed class ObjectCodec<T> : Codec<T>, IObjectCodec
         // The feed has every member of the grain's class, so a default would stand for a value that the grain lacks.
         if (missing is not null && decoder.Use == ValueUse.Feed)
             throw new CodecException(
-                $"has no member '{missing}' in the grain's class. Correct that name in {TypeNames.Describe(Type)}, or remove the member. "
+                $"has no member '{missing}' in the grain's class. Correct that name in {TypeNames.Describe(Type)}, or remove the member. A [JsonPropertyName] in the grain's class replaces the name. "
                     + "If the member is new and its default is a time, a random value or the caller, call the grain, so that it stores the member."
             );
         if (_constructor is null)

@@ -49,6 +49,8 @@ internal static class OrderedKey
         {
             null => throw new ArgumentNullException(nameof(key)),
             string text => text,
+            int number => Encode((long)number),
+            long number => Encode(number),
             Guid or ClientId => $"{key}",
             decimal number => EncodeDecimal(number),
             DateTime time => Encode(time.Ticks),

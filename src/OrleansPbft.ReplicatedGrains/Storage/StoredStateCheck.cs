@@ -15,7 +15,7 @@ internal sealed class StoredStateCheck(
 )
 {
     public const string Remedy =
-        "Keep each stored member with its type, and each stored enum value. Give a renamed member its old [Id] or [JsonPropertyName], "
+        "Keep each stored member with its type, and each stored enum value. Give a renamed member its old [Id], or if it was stored without an id, its old name as [JsonPropertyName]. Give "
         + "a renamed enum value [JsonStringEnumMemberName], and a new constructor parameter a default. "
         + "To drop a member on purpose, name it in [Retired] on its class.";
 

@@ -11,7 +11,7 @@ const orders = {
   'time per call': (row) => row.seconds / row.calls,
   'steps per call': (row) => row.steps / row.calls,
   'written per call': (row) => row.bytesWritten / row.calls,
-  'most steps': (row) => row.maxSteps,
+  'most steps ever': (row) => row.maxSteps,
 };
 
 export class ProfileTable {

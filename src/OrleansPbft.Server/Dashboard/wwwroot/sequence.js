@@ -33,7 +33,7 @@ export function drawSequence(trace, layout) {
 }
 
 function drawBands(layout) {
-  const widthOf = (band) => band.kind.length * 7; // a letter takes about 7 units
+  const widthOf = (band) => band.kind.length * 9; // a bold letter takes up to 9 units
   const isNarrow = layout.bands.some((band) => band.x2 - band.x1 < widthOf(band));
   const names = [];
   const group = svg('g', { class: 'bands' });
