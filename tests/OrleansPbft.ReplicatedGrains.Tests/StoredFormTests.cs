@@ -130,6 +130,22 @@ public sealed class StoredFormTests
     }
 
     [Fact]
+    public void A_constructor_that_supplies_defaults_for_a_reader_changes_nothing_and_sees_no_real_caller()
+    {
+        var classes = new GrainClasses([typeof(Herald)], new ServiceCollection().BuildServiceProvider());
+        using var read = new GrainTransaction(classes, new(new()), operation: null, caller: null, new());
+
+        var json = new StateView(read).ToJson(
+            classes.Get("Herald"),
+            new("Herald", "a"),
+            StoredForm.FromJson("""{"$fields":{}}"""u8)
+        );
+
+        Assert.Equal("""{"$fields":{"fee":5}}"""u8, json);
+        Assert.Equal(0, read.State.Revision);
+    }
+
+    [Fact]
     public void A_small_change_of_a_long_list_gives_a_small_delta()
     {
         List<Line> lines = [.. Enumerable.Range(0, 1000).Select(static i => new Line { Count = i, Price = 9.95m + i })];
@@ -159,6 +175,29 @@ public sealed class StoredFormTests
     private static object? Decode<T>(byte[] bytes) => Reader.ReadStored(Codecs.Of<T>(), bytes, ValueUse.State, "It");
 
     private sealed record Link(Link? Next, int Value = 0);
+
+    public interface IHerald : IReplicatedGrain, IGrainWithStringKey
+    {
+        Task<string> Describe();
+    }
+
+    public sealed class Herald : ReplicatedGrain, IHerald
+    {
+        [Id(0)]
+        private readonly int _fee;
+
+        [Id(1)]
+        private readonly string? _owner;
+
+        public Herald()
+        {
+            _fee = Exists ? 5 : 7;
+            _owner = CallerName;
+            Publish("constructed");
+        }
+
+        public Task<string> Describe() => Task.FromResult($"{_owner} {_fee}");
+    }
 
     private enum Grade
     {

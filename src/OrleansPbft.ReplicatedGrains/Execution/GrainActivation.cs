@@ -17,7 +17,7 @@ internal sealed class GrainActivation
     private bool _isClosed;
 
     /// <summary>Loads a grain: runs its constructor, and gives its fields their stored values.</summary>
-    /// <param name="isBlank">True to load nothing, so that the fields keep their defaults.</param>
+    /// <param name="isBlank">True to load nothing of an existing grain, so that the fields keep their defaults.</param>
     public GrainActivation(GrainTransaction transaction, GrainClass grain, GrainPath path, bool isBlank = false)
     {
         Transaction = transaction;
@@ -25,7 +25,7 @@ internal sealed class GrainActivation
         Path = path;
         _recordKey = path.ToString();
         Record = new(isBlank ? null : transaction.State.FindBytes(_recordKey));
-        Exists = Record.Members.Count > 0;
+        Exists = isBlank || Record.Members.Count > 0;
         _facets = grain.Facets is [] ? [] : Array.ConvertAll(grain.Facets, facet => facet.Create(this, facet));
         _injected = grain.Constructor.Resolve(this);
         Instance = Construct();

@@ -84,7 +84,11 @@ internal sealed class GrainTransaction : GrainFactoryBase, IDisposable
     public ClientInfo? User { get; private set; }
 
     /// <summary>The name and roles of the caller's key; null if it has none.</summary>
-    public ClientInfo? ClientInfo => field ??= Caller is { } caller ? new ClientDirectory(State).Find(caller) : null;
+    public ClientInfo? ClientInfo
+    {
+        get => field ??= Caller is { } caller ? new ClientDirectory(State).Find(caller) : null;
+        init;
+    }
 
     /// <summary>The name and roles that the access rules see.</summary>
     public ClientInfo? CallerInfo => User ?? ClientInfo;

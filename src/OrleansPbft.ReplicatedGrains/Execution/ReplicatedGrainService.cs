@@ -347,7 +347,7 @@ internal sealed class ReplicatedGrainService(GrainClasses classes, ReminderClock
     public ReplicatedGrainService CopyRecord(GrainPath grain)
     {
         var path = classes.Resolve(grain).Path.ToString();
-        var copy = new ReplicatedGrainService(classes);
+        var copy = new ReplicatedGrainService(classes) { Members = Members };
         if (Values.FindBytes(path) is { } record)
             copy.Values.PutBytes(path, record.Span);
         return copy;

@@ -26,7 +26,7 @@ internal abstract class Codec(Type type)
     /// <summary>The codecs of its members or elements, each with the step of the path that leads there.</summary>
     public virtual IEnumerable<(string Step, Codec Codec)> Children => [];
 
-    /// <summary>Describes its JSON layout in one line; null if the name of the type implies it.</summary>
+    /// <summary>Describes its stored layout in one line; null if the name of the type implies it.</summary>
     public virtual string? Shape => null;
 
     /// <summary>String or Number if every value is one, and so can be a property name; otherwise Undefined.</summary>

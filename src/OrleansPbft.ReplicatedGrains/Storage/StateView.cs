@@ -2,6 +2,7 @@ using System.Runtime.CompilerServices;
 using System.Text.Json;
 using System.Text.Json.Nodes;
 using OrleansPbft.Client;
+using OrleansPbft.Core;
 using OrleansPbft.Services;
 
 namespace OrleansPbft.ReplicatedGrains;
@@ -12,8 +13,8 @@ namespace OrleansPbft.ReplicatedGrains;
 /// </summary>
 /// <remarks>
 /// A default that comes from the clock, from random numbers or from the caller has no value until a call stores it. To
-/// find such members, the constructors run in two different, made-up calls. A member that differs is left out. So the
-/// view depends only on the stored bytes and on the program.
+/// find such members, the constructors run in two different, made-up calls (probes). A member that differs is left out.
+/// So the view depends only on the stored bytes, the program and the cluster's members.
 /// </remarks>
 internal sealed class StateView(GrainTransaction transaction)
 {
@@ -63,6 +64,7 @@ internal sealed class StateView(GrainTransaction transaction)
         if (
             !LastConversions.TryGetValue(transaction.Classes, out var known)
             || known.Location != location
+            || known.Members != transaction.Members
             || !known.Stored.Span.SequenceEqual(stored.Span)
         )
         {
@@ -72,7 +74,7 @@ internal sealed class StateView(GrainTransaction transaction)
                 : Array.Find(grain.Facets, facet => facet.IsCollection && facet.Name == collection) is { } entries
                     ? Convert(grain, path, entries.Codec, stored)
                 : null;
-            known = new(location, stored, converted, _steps);
+            known = new(location, transaction.Members, stored, converted, _steps);
             if (stored.Length >= MinRememberedBytes)
                 LastConversions.AddOrUpdate(transaction.Classes, known);
         }
@@ -122,6 +124,19 @@ internal sealed class StateView(GrainTransaction transaction)
 
     private byte[] Convert(GrainClass grain, GrainPath path, Codec codec, ReadOnlyMemory<byte> stored)
     {
+        try
+        {
+            return ConvertInProbes(grain, path, codec, stored);
+        }
+        catch (Exception failure) when (!ReplicatedState.IsOfThisMachine(failure))
+        {
+            GrainMeter.Charge(MaxChargedSteps);
+            throw;
+        }
+    }
+
+    private byte[] ConvertInProbes(GrainClass grain, GrainPath path, Codec codec, ReadOnlyMemory<byte> stored)
+    {
         var first = ConvertIn(FirstProbe, out var hasDefaults);
         var second = hasDefaults ? ConvertIn(SecondProbe, out _) : first;
         if (first.AsSpan().SequenceEqual(second))
@@ -141,12 +156,15 @@ internal sealed class StateView(GrainTransaction transaction)
                 writing = new();
             using var probe = new GrainTransaction(
                 transaction.Classes,
-                transaction.State,
+                new(new OrderedStore()), // a constructor can publish events and set reminders, which must not last
                 new(call),
                 call.Client,
                 reading,
                 transaction.Members
-            );
+            )
+            {
+                ClientInfo = new($"{call.Client}", $"caller-{call.Seed}", []),
+            };
             var value = probe.Reader.ReadState(codec, stored, what, target: null, out var memory);
             usesDefaults = memory is null;
             if (value is PartialFields fields)
@@ -166,5 +184,11 @@ internal sealed class StateView(GrainTransaction transaction)
 
     private sealed record CollectionSummary(int Count);
 
-    private sealed record Conversion(string Location, ReadOnlyMemory<byte> Stored, byte[]? Converted, long Steps);
+    private sealed record Conversion(
+        string Location,
+        MemberKeys Members,
+        ReadOnlyMemory<byte> Stored,
+        byte[]? Converted,
+        long Steps
+    );
 }
