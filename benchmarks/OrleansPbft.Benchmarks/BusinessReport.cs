@@ -106,10 +106,11 @@ internal sealed class BusinessReport : IDisposable
 
         // The JIT compiler optimizes only code that has run often. Few callers make many small batches, so the code
         // that runs once for a batch is optimized too. That takes a thousand batches, which all kinds of call share.
-        var seconds = _options.WarmUpSeconds * (_results is [] ? 4 : 1);
         foreach (var federation in _federations.Values)
         {
-            await federation.Load.RunAsync(CallsOf(kind, callers: 4, seconds));
+            if (_results is [])
+                await federation.Load.RunAsync(CallsOf(kind, callers: 4, 3 * _options.WarmUpSeconds));
+            await federation.Load.RunAsync(CallsOf(kind, callers: 64, _options.WarmUpSeconds));
             await federation.Load.SettleAsync();
         }
 

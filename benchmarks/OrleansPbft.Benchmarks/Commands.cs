@@ -137,7 +137,7 @@ internal static class Commands
         var warmUp = Positive(
             "--warm-up",
             "The seconds of warm-up for each federation and kind of call. The first kind gets four times as long.",
-            6
+            7
         );
         var accounts = Positive("--accounts", "The number of accounts that Pay uses.", 100_000);
         var noBaseline = new Option<bool>("--no-baseline") { Description = "Leave out the baseline." };

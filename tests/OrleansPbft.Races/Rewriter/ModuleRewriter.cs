@@ -54,7 +54,7 @@ internal sealed class ModuleRewriter(ModuleDefinition module, TypeDefinition sub
             "TokenBuckets",
         ],
         ["OrleansPbft.Security.dll"] = ["SessionKeys", "KeyExchange"],
-        ["OrleansPbft.Core.dll"] = ["TableBuffer", "TableLease"],
+        ["OrleansPbft.Core.dll"] = ["TableBuffer", "TableLease", "RowCache"],
     };
 
     private bool IsLeftOut(TypeDefinition type) =>

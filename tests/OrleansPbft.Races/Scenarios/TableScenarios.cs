@@ -47,15 +47,8 @@ internal static class TableScenarios
         StoreAndEvict(OldValue);
         var old = buffer.Checkpoint;
 
-        Start(() =>
-            table.Cache.LoadAll(
-                [
-                    [.. "key"u8],
-                ],
-                old,
-                old.Rows
-            )
-        );
+        var key = "key"u8.ToArray();
+        Start(() => table.Cache.LoadAll([key], old, old.Rows));
         StoreAndEvict(NewValue);
         JoinAll();
 
