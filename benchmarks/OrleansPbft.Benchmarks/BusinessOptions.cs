@@ -31,7 +31,9 @@ internal sealed record BusinessRow(WorkloadKind Kind, int Callers)
 
     public string Title => $"{Work}, {Callers:N0} {(Callers == 1 ? "caller" : "callers")}";
 
-    /// <summary>Parses one row, such as "Pay:64", or the usual rows of a kind, such as "Pay". Null if invalid.</summary>
+    /// <summary>
+    /// Parses one row, such as "Pay:64", or the usual rows of a kind, such as "Pay". Null if invalid.
+    /// </summary>
     public static BusinessRow[]? Parse(string text)
     {
         var parts = text.Split(':', 2);

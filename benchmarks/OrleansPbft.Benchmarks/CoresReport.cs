@@ -64,7 +64,9 @@ internal static class CoresReport
             ]);
     }
 
-    /// <summary>Returns the numbers of the cores that this process may use. In a container, they need not begin at 0.</summary>
+    /// <summary>
+    /// Returns the numbers of the cores that this process may use. In a container, they need not begin at 0.
+    /// </summary>
     private static int[] ReadAvailableCores()
     {
         using var process = Process.GetCurrentProcess();

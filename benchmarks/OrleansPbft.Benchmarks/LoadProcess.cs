@@ -89,7 +89,9 @@ internal sealed class LoadProcess(Process process, IEnumerable<Process> servers)
             .Where(static line => line.Contains("ctxt_switches:", StringComparison.Ordinal))
             .Sum(static line => long.Parse(line.Split(':')[1], CultureInfo.InvariantCulture));
 
-    /// <summary>Reads the processor time of a thread with the <see cref="NodeThreadName"/>; 0 for other threads.</summary>
+    /// <summary>
+    /// Reads the processor time of a thread with the <see cref="NodeThreadName"/>; 0 for other threads.
+    /// </summary>
     private static long NodeNanosecondsOf(string thread) =>
         File.ReadAllText($"{thread}/comm").StartsWith(NodeThreadName, StringComparison.Ordinal)
             ? long.Parse(File.ReadAllText($"{thread}/schedstat").Split(' ')[0])

@@ -80,7 +80,9 @@ internal sealed class MeasuredPostgres : IDisposable
         await PsqlAsync($"--set=keys={fill.Keys}", $"--file={Scripts}/{script}.sql");
     }
 
-    /// <summary>Runs a workload with a connection for each caller, and waits until the standbys have caught up.</summary>
+    /// <summary>
+    /// Runs a workload with a connection for each caller, and waits until the standbys have caught up.
+    /// </summary>
     public async Task<Measurement> MeasureAsync(Workload workload)
     {
         await _workspace.RunAsync(

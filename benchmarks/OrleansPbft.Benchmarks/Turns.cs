@@ -22,7 +22,9 @@ internal static class Turns
         return results;
     }
 
-    /// <summary>Formats the ratio of a figure's two medians, with the range of that ratio in the single rounds.</summary>
+    /// <summary>
+    /// Formats the ratio of a figure's two medians, with the range of that ratio in the single rounds.
+    /// </summary>
     public static string Ratio(List<Measurement> rounds, List<Measurement> others, Func<Measurement, double> figure)
     {
         var ratios = rounds.Zip(others, (round, other) => figure(round) / figure(other)).ToList();

@@ -194,7 +194,9 @@ public sealed record ProtocolOptions
     /// </summary>
     internal int MinHistoryBytes { get; init; } = DefaultMinHistoryBytes;
 
-    /// <summary>How many look-ups make a job of the <see cref="Prefetcher"/> worth its start. Only tests lower it.</summary>
+    /// <summary>
+    /// How many look-ups make a job of the <see cref="Prefetcher"/> worth its start. Only tests lower it.
+    /// </summary>
     internal int MinPrefetchedRows { get; init; } = 64;
 
     /// <summary>How many bytes a replica puts into one answer of a state transfer. Only tests lower it.</summary>

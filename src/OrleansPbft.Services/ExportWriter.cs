@@ -20,7 +20,9 @@ internal sealed class ExportWriter(Stream output, Stream spool, JavaScriptEncode
     private readonly ArrayBufferWriter<byte> _furtherParts = new();
     private string? _joined; // the key of the further parts
 
-    /// <summary>Takes the next row. The rows of each table must come together, and in the order of their keys.</summary>
+    /// <summary>
+    /// Takes the next row. The rows of each table must come together, and in the order of their keys.
+    /// </summary>
     public void Write(string service, Row row)
     {
         if (service != ExportedEntry.GrainsTable)

@@ -6,7 +6,9 @@ using Microsoft.Extensions.Diagnostics.Metrics.Testing;
 
 namespace OrleansPbft.ReplicatedGrains.Tests;
 
-/// <summary>Checks what docs/guides/slow-grains.md says is counted. Three replicas try each call of a logbook.</summary>
+/// <summary>
+/// Checks what docs/guides/slow-grains.md says is counted. Three replicas try each call of a logbook.
+/// </summary>
 public sealed class MethodProfilerTests : LogbookRig
 {
     private MethodTotals[] Methods => Grains.Profiler.Snapshot().Methods;

@@ -56,7 +56,9 @@ internal interface IEndorsedService : IStateMachine
     /// <param name="reason">The sizes and the remedy, as sentences for people.</param>
     void OnTooLarge(ReadOnlySpan<byte> operation, in OperationContext context, string reason) { }
 
-    /// <summary>Shows the value of a row as text in UTF-8, or returns null. The bytes may be hostile. Thread-safe.</summary>
+    /// <summary>
+    /// Shows the value of a row as text in UTF-8, or returns null. The bytes may be hostile. Thread-safe.
+    /// </summary>
     byte[]? ToText(ReadOnlyMemory<byte> value) => null;
 
     /// <summary>Names an operation for people, such as <c>Account/alice.Deposit</c>. It never throws.</summary>

@@ -21,7 +21,9 @@ internal sealed class ReadQueue
         reads.Enqueue(read);
     }
 
-    /// <summary>Returns the oldest read of each of the next clients that are not throttled. The reads stay queued.</summary>
+    /// <summary>
+    /// Returns the oldest read of each of the next clients that are not throttled. The reads stay queued.
+    /// </summary>
     public List<Read> Peek(int maxReads, IReplicaScheduler scheduler)
     {
         List<Read> next = [];

@@ -65,7 +65,9 @@ internal sealed class KeyTails(byte table)
 
     private sealed class Tail
     {
-        /// <summary>The checkpoint has no greater key in this group. Null until a scan has proven such a bound.</summary>
+        /// <summary>
+        /// The checkpoint has no greater key in this group. Null until a scan has proven such a bound.
+        /// </summary>
         public byte[]? End { get; set; }
 
         public long Misses { get; set; }

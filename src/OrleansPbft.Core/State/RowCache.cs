@@ -39,7 +39,9 @@ internal sealed class RowCache(StateSnapshot checkpoint, byte table, long maxByt
 
     public static int MemoryOf(Row row) => row.Encoded.Length + RowOverheadBytes;
 
-    /// <summary>Returns a cached row, which is a removal if the key has no row; null if the key is not cached.</summary>
+    /// <summary>
+    /// Returns a cached row, which is a removal if the key has no row; null if the key is not cached.
+    /// </summary>
     public Row? Find(ReadOnlySpan<byte> key)
     {
         lock (_gate)

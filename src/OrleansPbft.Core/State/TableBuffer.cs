@@ -187,7 +187,9 @@ internal sealed class TableBuffer
         }
     }
 
-    /// <summary>The rows that one checkpoint interval has changed. Only scans need them sorted, so that is put off.</summary>
+    /// <summary>
+    /// The rows that one checkpoint interval has changed. Only scans need them sorted, so that is put off.
+    /// </summary>
     private sealed class ChangedRows
     {
         /// <summary>The most keys that one scan may have to sort.</summary>

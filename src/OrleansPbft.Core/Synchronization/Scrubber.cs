@@ -13,7 +13,9 @@ internal sealed class Scrubber(ReplicaContext context, IStateStorage storage) : 
     /// <summary>The approximate longest duration of one pass over the whole state: a day.</summary>
     private const int RoundSeconds = 86_400;
 
-    /// <summary>The pace is in <see cref="StateRange.Weight"/>, because a small row costs far more than its bytes.</summary>
+    /// <summary>
+    /// The pace is in <see cref="StateRange.Weight"/>, because a small row costs far more than its bytes.
+    /// </summary>
     private const int MinWeightPerSecond = 64 << 10;
 
     private Job<bool>? _check;

@@ -53,7 +53,9 @@ internal sealed class GrainClasses
     /// <summary>Identifies the application's code, if a class is fed. The host sets it before the first call.</summary>
     public Digest Program { get; set; }
 
-    /// <summary>The names in <see cref="Fed"/>, each with the <see cref="Program"/> that supplies its defaults.</summary>
+    /// <summary>
+    /// The names in <see cref="Fed"/>, each with the <see cref="Program"/> that supplies its defaults.
+    /// </summary>
     public string[] FedVersions => field ??= Array.ConvertAll(Fed, name => $"{name} {Program.ToHex()}");
 
     /// <summary>

@@ -2,7 +2,9 @@ using System.Reflection;
 
 namespace OrleansPbft.ReplicatedGrains;
 
-/// <summary>Finds the class of a stored event, stream item or request, among the types that a grain's code can name.</summary>
+/// <summary>
+/// Finds the class of a stored event, stream item or request, among the types that a grain's code can name.
+/// </summary>
 internal sealed class KnownTypes(GrainClass grain)
 {
     private readonly Dictionary<(string Name, string? Namespace), Type?> _events = [];
@@ -24,7 +26,9 @@ internal sealed class KnownTypes(GrainClass grain)
             .Where(static assembly => !TypeNames.IsOfPlatform(assembly))
             .SelectMany(static assembly => assembly.GetTypes());
 
-    /// <summary>A type's <c>[Alias]</c>, or else its full name with its type arguments, and without assemblies.</summary>
+    /// <summary>
+    /// A type's <c>[Alias]</c>, or else its full name with its type arguments, and without assemblies.
+    /// </summary>
     public static string NameOf(Type type) => (type.IsGenericType ? null : TypeNames.AliasOf(type)) ?? type.ToString();
 
     /// <summary>The <see cref="NameOf"/> of a generic type without anonymous parts; otherwise null.</summary>

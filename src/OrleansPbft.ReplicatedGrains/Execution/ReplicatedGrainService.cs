@@ -387,7 +387,9 @@ internal sealed class ReplicatedGrainService(GrainClasses classes, ReminderClock
 
     bool IHistorySource.IsNamed(ClientId client) => new ClientDirectory(Values).Contains(client);
 
-    /// <summary>Returns the key of the called grain's record: <c>Account/alice</c> for <c>Account/alice.Deposit</c>.</summary>
+    /// <summary>
+    /// Returns the key of the called grain's record: <c>Account/alice</c> for <c>Account/alice.Deposit</c>.
+    /// </summary>
     byte[] IPrefetchedService.PredictKey(ReadOnlySpan<byte> operation) =>
         GrainCall.NameIn(operation) is { } name && name.LastIndexOf('.') is > 0 and var length
             ? Encoding.UTF8.GetBytes(name, 0, length)

@@ -116,7 +116,9 @@ internal abstract class Codec<T>(Type? type = null) : Codec(type ?? typeof(T))
 /// <summary>Marks the codec of a type whose values cannot be kept.</summary>
 internal interface IUnsupportedCodec;
 
-/// <typeparam name="T">The type, or <see cref="object"/> for a type such as a pointer that is no type argument.</typeparam>
+/// <typeparam name="T">
+/// The type, or <see cref="object"/> for a type such as a pointer that is no type argument.
+/// </typeparam>
 internal sealed class UnsupportedCodec<T>(Type type, string remedy) : Codec<T>(type), IUnsupportedCodec
 {
     public override string Problem => $"is of the type {TypeNames.Describe(Type)}, which cannot be kept. {remedy}";

@@ -123,7 +123,9 @@ internal sealed class FieldAccessors<T>(Member[] members, Codec[] codecs)
         return method.CreateDelegate<TDelegate>(codecs);
     }
 
-    /// <summary>The cast to the sealed class lets the JIT compiler call or inline the codec's methods directly.</summary>
+    /// <summary>
+    /// The cast to the sealed class lets the JIT compiler call or inline the codec's methods directly.
+    /// </summary>
     private void LoadCodec(ILGenerator il, int index)
     {
         il.Emit(OpCodes.Ldarg_0);

@@ -16,7 +16,9 @@ internal sealed record Member(FieldInfo Field, string Declared, string Name, str
     public const BindingFlags AnyInstance = BindingFlags.Instance | BindingFlags.Public | BindingFlags.NonPublic;
     public const BindingFlags Own = AnyInstance | BindingFlags.DeclaredOnly;
 
-    /// <summary>The label of every member in the feed. It is no id, and tells members from a dictionary's keys.</summary>
+    /// <summary>
+    /// The label of every member in the feed. It is no id, and tells members from a dictionary's keys.
+    /// </summary>
     public const string FeedLabel = "#.:";
 
     public string Step { get; } = "." + Name;

@@ -59,7 +59,9 @@ internal abstract class MemberSet
     /// <summary>The keys of the members in UTF-8.</summary>
     protected byte[][] KeysFor(ValueUse use) => _keys[(int)use] ??= EncodeKeys(use);
 
-    /// <summary>Finds the member of a key that is not the expected one. Returns -1 if its value is to be skipped.</summary>
+    /// <summary>
+    /// Finds the member of a key that is not the expected one. Returns -1 if its value is to be skipped.
+    /// </summary>
     protected int Find(in ValueDecoder decoder, ReadOnlySpan<byte> key, bool isDerived)
     {
         var name = ValueDecoder.ToText(key);
@@ -188,7 +190,9 @@ internal sealed class MemberSet<T>(IEnumerable<Member> members, Codecs codecs, I
         return isRead.AsSpan().Contains(false) ? isRead : null;
     }
 
-    /// <summary>Gives the fields of <paramref name="copy"/> copies of the values in <paramref name="original"/>.</summary>
+    /// <summary>
+    /// Gives the fields of <paramref name="copy"/> copies of the values in <paramref name="original"/>.
+    /// </summary>
     public T? Copy(ref ValueCopier copier, T original, T copy, long bytes)
     {
         if (Problem is not null || !copier.TryEnter(bytes))

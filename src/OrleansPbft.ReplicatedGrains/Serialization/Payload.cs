@@ -4,7 +4,9 @@ using OrleansPbft.Services;
 
 namespace OrleansPbft.ReplicatedGrains;
 
-/// <summary>A value of the application inside a record of this library, encoded as a <see cref="ValueUse.Message"/>.</summary>
+/// <summary>
+/// A value of the application inside a record of this library, encoded as a <see cref="ValueUse.Message"/>.
+/// </summary>
 internal readonly record struct Payload(byte[] Bytes)
 {
     public static Payload Null { get; } = new([MessagePack.MessagePackCode.Nil]);

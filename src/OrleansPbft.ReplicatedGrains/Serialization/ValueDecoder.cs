@@ -10,7 +10,9 @@ namespace OrleansPbft.ReplicatedGrains;
 /// <summary>The input and the limits while one value is read. The input may be damaged or hostile.</summary>
 internal ref struct ValueDecoder(ValueReader reader, ReadOnlyMemory<byte> bytes, ValueUse use)
 {
-    /// <summary>Memory is charged in portions, because finding the call's budget takes as long as reading a value.</summary>
+    /// <summary>
+    /// Memory is charged in portions, because finding the call's budget takes as long as reading a value.
+    /// </summary>
     private const int MaxUnchargedBytes = 16 << 10;
 
     public MessagePackReader Pack = new(bytes);

@@ -5,7 +5,9 @@ using OrleansPbft.Services;
 
 namespace OrleansPbft.ReplicatedGrains;
 
-/// <summary>What a value is encoded for. That decides the keys of members with an <c>[Id]</c>, and the limits.</summary>
+/// <summary>
+/// What a value is encoded for. That decides the keys of members with an <c>[Id]</c>, and the limits.
+/// </summary>
 internal enum ValueUse
 {
     /// <summary>An argument or a result on its way to or from JSON. The keys are names.</summary>
@@ -23,7 +25,9 @@ internal enum ValueUse
     /// <summary>A state for a projection. Its keys are the current names, so it may be larger than any state.</summary>
     Feed,
 
-    /// <summary>A record of this library, such as a reminder. The request pays for it, and not the grain call.</summary>
+    /// <summary>
+    /// A record of this library, such as a reminder. The request pays for it, and not the grain call.
+    /// </summary>
     Record,
 }
 
@@ -59,7 +63,9 @@ internal ref struct ValueEncoder(PackBuffer buffer, ValueUse use, ObjectOwners? 
     /// </summary>
     public bool ReadingRunsCode { get; set; }
 
-    /// <summary>How many of the enclosing values have a type with <c>[Immutable]</c>. Their parts may be shared.</summary>
+    /// <summary>
+    /// How many of the enclosing values have a type with <c>[Immutable]</c>. Their parts may be shared.
+    /// </summary>
     public int ImmutableDepth { get; set; }
 
     private PackBuffer Buffer { get; } = buffer;

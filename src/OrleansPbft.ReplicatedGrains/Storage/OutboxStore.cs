@@ -58,7 +58,9 @@ internal sealed record OutboxRequest(
     string? Origin
 )
 {
-    /// <summary>For a generic class, its <see cref="KnownTypes.NameOf"/>, which <see cref="Name"/> does not tell.</summary>
+    /// <summary>
+    /// For a generic class, its <see cref="KnownTypes.NameOf"/>, which <see cref="Name"/> does not tell.
+    /// </summary>
     public string? Class { get; init; }
 
     public OutboxCallback End(long due, OutboxStatus status, StoredAnswer[] answers) =>

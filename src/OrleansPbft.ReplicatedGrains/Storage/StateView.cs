@@ -49,7 +49,9 @@ internal sealed class StateView(GrainTransaction transaction)
         return ValueWriter.ConvertToJson(GrainRecord.Join(members), dropsLabels: true, new("The state", path));
     }
 
-    /// <summary>Converts a grain's record or a collection entry for a projection; null if its collection is retired.</summary>
+    /// <summary>
+    /// Converts a grain's record or a collection entry for a projection; null if its collection is retired.
+    /// </summary>
     /// <remarks>
     /// A projection reads a large value in many parts, so the last such conversion is kept. A read that finds the
     /// conversion is charged the same.

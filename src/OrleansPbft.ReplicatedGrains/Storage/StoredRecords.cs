@@ -10,7 +10,9 @@ internal static class StoredRecords
 
     private static readonly ValueReader Reader = new(References: null);
 
-    /// <exception cref="OperationRejectedException">The record is too large, or has text that is not Unicode.</exception>
+    /// <exception cref="OperationRejectedException">
+    /// The record is too large, or has text that is not Unicode.
+    /// </exception>
     public static byte[] Encode<T>(T record) =>
         ValueWriter.Encode(Codecs.ForRecords.Of<T>(), record, ValueUse.Record, What);
 

@@ -28,7 +28,9 @@ internal sealed class StreamDelivery(ReplicatedGrain instance, StreamItem item) 
     public static Task DeliverAsync(ReplicatedGrain instance, StreamItem item) =>
         new StreamDelivery(instance, item).DeliverAsync();
 
-    /// <summary>Finds the <see cref="IAsyncObserver{T}"/> of a class that gets an item; null if there is none.</summary>
+    /// <summary>
+    /// Finds the <see cref="IAsyncObserver{T}"/> of a class that gets an item; null if there is none.
+    /// </summary>
     public static Type? ObserverFor(GrainClass grain, StreamItem item)
     {
         var observed = Array.FindAll(grain.Type.GetInterfaces(), static contract =>
