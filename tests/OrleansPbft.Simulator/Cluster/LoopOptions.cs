@@ -41,7 +41,7 @@ internal sealed record LoopOptions
     /// </summary>
     public Instant GoesOnAt(Instant instant)
     {
-        foreach (var pause in Pauses)
+        foreach (var pause in Pauses.OrderBy(static pause => pause.At))
         {
             var from = VirtualTime.Start.Plus(pause.At);
             if (instant >= from && instant < from.Plus(pause.For))
