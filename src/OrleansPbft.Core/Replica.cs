@@ -51,11 +51,12 @@ internal sealed class Replica : IReplicaState
         // the primary before the request pool sends it requests. The pacemaker checks the view's time-outs only after
         // execution and the pool are up to date.
         // The components that run grain code come last, because no batch can be executed while that code runs.
+        var prefetcher = new Prefetcher(_context, state);
         _components =
         [
             _jobs = new(_context),
-            new Prefetcher(_context, state),
-            _executor = new(_context, state),
+            prefetcher,
+            _executor = new(_context, state, prefetcher),
             _checkpointer = new(_context, state.Store),
             _stateTransfer = new(_context, state),
             _collector = new(_context, state.Endorsed),

@@ -3,7 +3,8 @@ namespace OrleansPbft.Core;
 /// <summary>
 /// Executes committed batches in the order of their sequence numbers, each once, and replies to their clients.
 /// </summary>
-internal sealed class Executor(ReplicaContext context, ReplicatedState state) : ReplicaComponent(context)
+internal sealed class Executor(ReplicaContext context, ReplicatedState state, Prefetcher prefetcher)
+    : ReplicaComponent(context)
 {
     private readonly EffectBuffer _discarded = new(); // receives the replies while CanReply is false
     private (CheckpointBuilder Builder, Job<StateSnapshot?> Job)? _checkpoint;
@@ -24,7 +25,10 @@ internal sealed class Executor(ReplicaContext context, ReplicatedState state) : 
     public long StateSize => state.Size;
 
     /// <summary>Now, if a committed batch is ready but the scheduler has postponed it. Otherwise never.</summary>
-    public override Instant NextDue => NextBatch is null || Replica.RunningJob is not null ? Instant.Never : Now;
+    public override Instant NextDue =>
+        NextBatch is null || Replica.RunningJob is not null || prefetcher.IsLoading(LastExecuted.Next)
+            ? Instant.Never
+            : Now;
 
     /// <summary>True unless a committed batch waits to be executed.</summary>
     public bool IsIdle => NextBatch is null;
@@ -90,7 +94,12 @@ internal sealed class Executor(ReplicaContext context, ReplicatedState state) : 
             return;
         AdvanceCheckpoint();
         var sequence = LastExecuted.Next;
-        if (Context.Events.Count > 0 || NextBatch is not { } batch || !Context.Scheduler.TryBeginBatch())
+        if (
+            Context.Events.Count > 0
+            || NextBatch is not { } batch
+            || prefetcher.IsLoading(sequence)
+            || !Context.Scheduler.TryBeginBatch()
+        )
             return;
         using var measured = Measure(WorkloadKind.Batch);
         var isExecuted = state.Execute(

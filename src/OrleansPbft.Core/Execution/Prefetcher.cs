@@ -4,7 +4,7 @@ namespace OrleansPbft.Core;
 
 /// <summary>
 /// Has a job load the rows of a proposed batch into the tables' caches, while the replica votes on that batch, tries
-/// its grain calls, or executes earlier batches (ADR 0067). Execution reads the rows that are not cached yet.
+/// its grain calls, or executes earlier batches (ADR 0067). The batch is executed once the job has ended.
 /// </summary>
 /// <remarks>
 /// A faulty primary can cause at most one job for each sequence number, whose keys and bytes are limited.
@@ -20,20 +20,31 @@ internal sealed class Prefetcher(ReplicaContext context, ReplicatedState state) 
     /// <summary>How many keys RocksDB looks up together.</summary>
     public const int KeysPerRead = 32;
 
-    private readonly List<Job> _jobs = [];
+    private readonly List<(SequenceNumber Sequence, Job Job)> _jobs = [];
     private SequenceNumber _lastSeen;
     private SequenceNumber _activeUntil;
     private long _misses;
 
+    public bool IsLoading(SequenceNumber sequence)
+    {
+        foreach (var (loaded, job) in _jobs)
+        {
+            if (loaded == sequence && !job.IsDone)
+                return true;
+        }
+
+        return false;
+    }
+
     public override void Poll()
     {
-        _jobs.RemoveAll(static job => job.IsDone);
+        _jobs.RemoveAll(static entry => entry.Job.IsDone);
         var next = SequenceNumber.Max(_lastSeen, state.LastExecuted).Next;
         for (; next <= state.LastExecuted.Plus(MaxJobs) && FindBatch(next) is { } batch; next = next.Next)
         {
             _lastSeen = next;
             if (!Replica.NeedsState && IsWorthAJob(next, batch) && _jobs.Count < MaxJobs)
-                _jobs.Add(Start(batch));
+                _jobs.Add((next, Start(batch)));
         }
     }
 

@@ -22,14 +22,17 @@ public sealed class PrefetcherTests
     }
 
     [Fact]
-    public void Jobs_that_never_end_neither_pile_up_nor_delay_execution()
+    public void Jobs_do_not_pile_up_and_a_batch_waits_only_for_its_own()
     {
         var replica = StartWithMisses();
 
-        for (var sequence = 2; sequence < 12; sequence++)
-            replica.Execute(Proposal(sequence, Puts(sequence)));
+        for (var sequence = 2; sequence < 8; sequence++)
+            replica.Commit(Proposal(sequence, Puts(sequence)));
+        Assert.Equal((Prefetcher.MaxJobs, 1), (_jobs.Waiting.Count, replica.State.LastExecuted.Value));
 
-        Assert.Equal(Prefetcher.MaxJobs, _jobs.Waiting.Count);
+        InlineScheduler.Instance.Start(_jobs.Waiting.Dequeue());
+        replica.Tick(TimeSpan.Zero);
+        Assert.Equal(2, replica.State.LastExecuted.Value);
     }
 
     [Fact]

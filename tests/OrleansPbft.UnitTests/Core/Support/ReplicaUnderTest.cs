@@ -160,13 +160,19 @@ internal sealed class ReplicaUnderTest
     /// </summary>
     public void Execute(PrePrepare proposal)
     {
+        Commit(proposal);
+        Assert.Equal(proposal.Sequence, Replica.LastExecuted);
+    }
+
+    /// <summary>Delivers a proposal and all votes for it.</summary>
+    public void Commit(PrePrepare proposal)
+    {
         List<Effect> all = [.. Step(proposal)];
         for (var i = 1; i < Options.Cluster.Replicas; i++)
             all.AddRange(Step(Make.Prepare(proposal, i)));
         for (var i = 0; i < Options.Cluster.Replicas; i++)
             all.AddRange(Step(Make.Commit(proposal, i)));
         Effects = [.. all];
-        Assert.Equal(proposal.Sequence, Replica.LastExecuted);
     }
 
     /// <summary>What this step broadcast of one kind.</summary>
