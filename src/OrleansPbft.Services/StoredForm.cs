@@ -40,7 +40,7 @@ internal static class StoredForm
     /// <inheritdoc cref="FromJson(ReadOnlySpan{byte}, IBufferWriter{byte})"/>
     public static byte[] FromJson(ReadOnlySpan<byte> json)
     {
-        using var buffer = PackBuffer.Rent();
+        using var buffer = MessagePackBuffer.Rent();
         FromJson(json, buffer.Bytes);
         return buffer.Bytes.WrittenSpan.ToArray();
     }

@@ -59,8 +59,8 @@ public sealed class CodecPropertyTests
         Assert.True(old.MatchesObject(copy, value));
 
         // The cache of decoded states charges what the writer has predicted.
-        ValueWriter.EncodeState(old, value, "It", new(), out var predicted);
-        Reader.ReadState(old, stored, "It", target: null, out var charged);
+        ValueWriter.EncodeMeasured(old, value, ValueUse.State, "It", new(), out var predicted);
+        Reader.ReadMeasured(old, stored, ValueUse.State, "It", target: null, out var charged);
         Assert.Equal(predicted, charged);
         return stored;
     }

@@ -82,7 +82,7 @@ internal sealed class RowCache(StateSnapshot checkpoint, byte table, long maxByt
             _checkpoint = next;
             foreach (var (before, after) in changes)
             {
-                // A row that was appended without a look-up (see KeyTails) stays out. Otherwise a growing log, which is
+                // A row that was appended without a look-up (see KeyUpperBounds) stays out. Otherwise a growing log, which is
                 // hardly ever read, would displace the rows that are in use.
                 var isInUse = Remove(after) || !before.IsRemoval;
                 if (isInUse && !after.IsRemoval)

@@ -16,7 +16,7 @@ internal sealed class TableBuffer
 {
     private readonly byte _table;
     private readonly Action? _onDamage;
-    private readonly KeyTails _tails;
+    private readonly KeyUpperBounds _upperBounds;
     private readonly object _reading = new(); // held during each read, so that a lease can be revoked between two reads
     private ChangedRows _changed = new(); // in the current checkpoint interval
     private ChangedRows _sealed = new(); // in the previous interval, until its checkpoint is computed
@@ -31,7 +31,7 @@ internal sealed class TableBuffer
     public TableBuffer(StateSnapshot checkpoint, int table, long cacheBytes, Action? onDamage)
     {
         _table = (byte)table;
-        _tails = new(_table);
+        _upperBounds = new(_table);
         Cache = new(checkpoint, _table, cacheBytes);
         _onDamage = onDamage;
         _checkpoint = checkpoint;
@@ -144,7 +144,7 @@ internal sealed class TableBuffer
         _checkpoint = checkpoint;
         Cache.MoveTo(checkpoint, _sealed.All);
         foreach (var change in _sealed.All)
-            _tails.OnStored(change.After.KeySpan);
+            _upperBounds.OnStored(change.After.KeySpan);
         _sealed.Clear();
         _empty = _empty.RemoveShort(out _);
     }
@@ -154,13 +154,13 @@ internal sealed class TableBuffer
 
     private Row ReadStored(ReadOnlySpan<byte> key)
     {
-        if (_tails.IsBeyondEnd(key))
+        if (_upperBounds.IsBeyondEnd(key))
             return Row.Removal(key);
         try
         {
             var row = Cache.Load(key, _checkpoint, _checkpoint.Rows);
             if (row.IsRemoval)
-                _tails.OnMissing(key, _checkpoint.Rows);
+                _upperBounds.OnMissing(key, _checkpoint.Rows);
             return row;
         }
         catch (DamagedStateException)

@@ -15,6 +15,20 @@ namespace OrleansPbft.ReplicatedGrains;
 /// <typeparam name="TKey">What its comparer compares, if it has one.</typeparam>
 internal abstract class CollectionCodec<TCollection, TKey>(Type created) : Codec<TCollection>
 {
+    /// <summary>
+    /// Hashes with a secret key. Null for strings, which .NET protects itself, and for types that the library lacks.
+    /// </summary>
+    private static readonly IEqualityComparer<TKey>? CollisionResistant = default(TKey)
+        is int
+            or uint
+            or long
+            or ulong
+            or Guid
+            or DateTime
+            or DateTimeOffset
+        ? MessagePackSecurity.UntrustedData.GetEqualityComparer<TKey>()
+        : null;
+
     private readonly Type _created = created;
     private readonly bool _isImmutable = IsImmutable(created);
     private readonly bool _isView =
@@ -33,6 +47,12 @@ internal abstract class CollectionCodec<TCollection, TKey>(Type created) : Codec
 
     /// <summary>The order of a sorted collection. Strings are ordinal, as they are everywhere in a grain.</summary>
     protected static IComparer<TKey> Order => OrdinalComparer<TKey>.Simplest;
+
+    /// <summary>
+    /// The comparer for a new hash table; null for the default. A replica decodes keys that callers have chosen, and
+    /// collisions cost time but no steps. The order of a table's entries does not depend on their hash codes.
+    /// </summary>
+    protected static IEqualityComparer<TKey>? Equality => GrainTransaction.Current is null ? null : CollisionResistant;
 
     /// <summary>The name of a generic collection without its type arguments; empty for an array.</summary>
     protected static string KindOf(Type collection) => collection.IsArray ? "" : collection.Name.Split('`')[0];
@@ -71,6 +91,7 @@ internal abstract class CollectionCodec<TCollection, TKey>(Type created) : Codec
     private static bool IsDefault(object? comparer, bool isStored) =>
         comparer is null
         || comparer == EqualityComparer<TKey>.Default
+        || comparer == CollisionResistant
         || comparer == Order
         || comparer == OrdinalComparer<TKey>.Instance
         || (comparer == Comparer<TKey>.Default && (!isStored || typeof(TKey) != typeof(string)));
@@ -115,7 +136,7 @@ internal sealed class SequenceCodec<TCollection, T>(Type created, Codecs codecs)
     private readonly Func<List<T>, IReadOnlyCollection<T>> _create = KindOf(created) switch
     {
         nameof(List<>) => static items => items,
-        nameof(HashSet<>) => static items => items.Aggregate(new HashSet<T>(), Added),
+        nameof(HashSet<>) => static items => items.Aggregate(new HashSet<T>(Equality), Added),
         nameof(SortedSet<>) => static items => items.Aggregate(new SortedSet<T>(Order), Added),
         nameof(Queue<>) => static items => new Queue<T>(items),
         nameof(Stack<>) => static items => new Stack<T>(Enumerable.Reverse(items)),
@@ -271,7 +292,7 @@ internal sealed class DictionaryCodec<TCollection, TKey, TValue>(Type created, C
     {
         nameof(SortedDictionary<,>) => static () => new SortedDictionary<TKey, TValue>(Order),
         nameof(SortedList<,>) => static () => new SortedList<TKey, TValue>(Order),
-        _ => static () => new Dictionary<TKey, TValue>(),
+        _ => static () => new Dictionary<TKey, TValue>(Equality),
     };
 
     private readonly long _entryBytes = MemorySize.InNode(MemorySize.OfValue(typeof(KeyValuePair<TKey, TValue>)));

@@ -152,7 +152,9 @@ internal sealed class ObjectCodec<T> : Codec<T>, IObjectCodec
             : _members.Copy(
                 ref copier,
                 value,
-                copier.Pool is { } pool && !typeof(T).IsValueType ? (T)pool.NextObject(Type) : CreateBlank(),
+                copier.Recycler is { } recycler && !typeof(T).IsValueType
+                    ? (T)recycler.NextObject(Type)
+                    : CreateBlank(),
                 TokenBytes + Bytes
             );
     }

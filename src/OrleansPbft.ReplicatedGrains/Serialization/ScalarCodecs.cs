@@ -77,7 +77,7 @@ internal sealed class StringCodec : ScalarCodec<string>
             return null;
         if (copier.IsSnapshot)
             return value;
-        return copier.Pool?.NextString(value) ?? (ServiceState.IsUnicode(value) ? value : copier.GiveUp<string>());
+        return copier.Recycler?.NextString(value) ?? (ServiceState.IsUnicode(value) ? value : copier.GiveUp<string>());
     }
 
     public override bool Matches(string? snapshot, string? value) => snapshot == value;

@@ -31,7 +31,7 @@ internal struct ValueCopier(bool isSnapshot)
     public object? Target { get; init; }
 
     /// <summary>Supplies the objects for the copy of a stored value; null to make objects and share strings.</summary>
-    public CopyPool? Pool { get; init; }
+    public ObjectRecycler? Recycler { get; init; }
 
     /// <summary>About how many bytes the copy takes, with its strings.</summary>
     public readonly long Memory => _bytes + (sizeof(char) * _sharedChars) + (StringOverheadBytes * _strings);

@@ -33,7 +33,7 @@ internal enum ValueUse
 
 /// <summary>The output and the limits while one value is written.</summary>
 /// <param name="owners">For a state, the objects that the grain's states hold; otherwise null.</param>
-internal ref struct ValueEncoder(PackBuffer buffer, ValueUse use, ObjectOwners? owners, ValueName what)
+internal ref struct ValueEncoder(MessagePackBuffer buffer, ValueUse use, ObjectOwners? owners, ValueName what)
 {
     /// <summary>How deep a value may be. The JSON around an argument or a result has up to four more levels.</summary>
     public const int MaxDepth = ServiceJson.MaxDepth - 4;
@@ -68,7 +68,7 @@ internal ref struct ValueEncoder(PackBuffer buffer, ValueUse use, ObjectOwners? 
     /// </summary>
     public int ImmutableDepth { get; set; }
 
-    private PackBuffer Buffer { get; } = buffer;
+    private MessagePackBuffer Buffer { get; } = buffer;
 
     /// <summary>Flushes the writer, and returns the number of bytes so far.</summary>
     public int Flush()

@@ -20,37 +20,23 @@ internal sealed record ValueReader(IGrainReferenceFactory? References, bool IsEx
     public ClientId? Signer { get; init; }
 
     /// <summary>Reads a value in the stored form.</summary>
-    /// <param name="target">The <see cref="ValueDecoder.Target"/>.</param>
     /// <exception cref="OperationRejectedException">The bytes are not a value of that type.</exception>
-    public object? ReadStored(
+    public object? ReadStored(Codec codec, ReadOnlyMemory<byte> bytes, ValueUse use, in ValueName what) =>
+        ReadMeasured(codec, bytes, use, what, target: null, out _);
+
+    /// <inheritdoc cref="ReadStored"/>
+    /// <param name="target">The <see cref="ValueDecoder.Target"/>.</param>
+    /// <param name="memory">The memory that was charged; null if some members were not in the bytes.</param>
+    public object? ReadMeasured(
         Codec codec,
         ReadOnlyMemory<byte> bytes,
         ValueUse use,
-        in ValueName what,
-        object? target = null
-    )
-    {
-        try
-        {
-            return Decode(codec, bytes, use, target);
-        }
-        catch (CodecException mismatch)
-        {
-            throw Refuse(what, mismatch);
-        }
-    }
-
-    /// <inheritdoc cref="ReadStored"/>
-    /// <param name="memory">The memory that was charged; null if some members were not in the bytes.</param>
-    public object? ReadState(
-        Codec codec,
-        ReadOnlyMemory<byte> bytes,
         in ValueName what,
         object? target,
         out long? memory
     )
     {
-        var decoder = new ValueDecoder(this, bytes, ValueUse.State) { Target = target };
+        var decoder = new ValueDecoder(this, bytes, use) { Target = target };
         try
         {
             var value = Decode(codec, ref decoder);
@@ -96,7 +82,7 @@ internal sealed record ValueReader(IGrainReferenceFactory? References, bool IsEx
     /// <exception cref="CodecException">The JSON is not a value of that type.</exception>
     public object? DecodeJson(Codec codec, ReadOnlySpan<byte> json)
     {
-        using var buffer = PackBuffer.Rent();
+        using var buffer = MessagePackBuffer.Rent();
         try
         {
             StoredForm.FromJson(json, buffer.Bytes);
@@ -110,9 +96,9 @@ internal sealed record ValueReader(IGrainReferenceFactory? References, bool IsEx
     }
 
     /// <exception cref="CodecException">The bytes are not a value of that type.</exception>
-    public object? Decode(Codec codec, ReadOnlyMemory<byte> bytes, ValueUse use, object? target = null)
+    public object? Decode(Codec codec, ReadOnlyMemory<byte> bytes, ValueUse use)
     {
-        var decoder = new ValueDecoder(this, bytes, use) { Target = target };
+        var decoder = new ValueDecoder(this, bytes, use);
         return Decode(codec, ref decoder);
     }
 

@@ -16,25 +16,21 @@ internal static class ValueWriter
         ValueUse use,
         in ValueName what,
         ObjectOwners? owners = null
-    )
-    {
-        using var buffer = PackBuffer.Rent();
-        Write(buffer, codec, value, use, what, use == ValueUse.State ? owners ?? new() : null);
-        return buffer.Bytes.WrittenSpan.ToArray();
-    }
+    ) => EncodeMeasured(codec, value, use, what, owners, out _);
 
     /// <inheritdoc cref="Encode"/>
     /// <param name="memory">The memory that reading the state will be charged.</param>
-    public static byte[] EncodeState(
+    public static byte[] EncodeMeasured(
         Codec codec,
         object? value,
+        ValueUse use,
         in ValueName what,
-        ObjectOwners owners,
+        ObjectOwners? owners,
         out long memory
     )
     {
-        using var buffer = PackBuffer.Rent();
-        memory = Write(buffer, codec, value, ValueUse.State, what, owners);
+        using var buffer = MessagePackBuffer.Rent();
+        memory = Write(buffer, codec, value, use, what, use == ValueUse.State ? owners ?? new() : null);
         return buffer.Bytes.WrittenSpan.ToArray();
     }
 
@@ -51,7 +47,7 @@ internal static class ValueWriter
     /// <inheritdoc cref="Encode" path="/exception"/>
     public static ReadOnlyMemory<byte> ToJson(Codec codec, object? value, in ValueName what)
     {
-        using var buffer = PackBuffer.Rent();
+        using var buffer = MessagePackBuffer.Rent();
         Write(buffer, codec, value, ValueUse.Json, what, owners: null);
         return ConvertToJson(buffer.Bytes.WrittenMemory, dropsLabels: false, what);
     }
@@ -76,7 +72,7 @@ internal static class ValueWriter
 
     /// <returns>The <see cref="ValueEncoder.StateMemory"/>.</returns>
     private static long Write(
-        PackBuffer buffer,
+        MessagePackBuffer buffer,
         Codec codec,
         object? value,
         ValueUse use,

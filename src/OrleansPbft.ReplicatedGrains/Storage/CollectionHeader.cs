@@ -67,7 +67,7 @@ internal readonly record struct CollectionHeader(long Id, int Count, long Head)
 
     public byte[] Encode()
     {
-        using var buffer = PackBuffer.Rent();
+        using var buffer = MessagePackBuffer.Rent();
         var writer = new MessagePackWriter(buffer.Bytes);
         writer.WriteArrayHeader(3);
         writer.Write(Id);

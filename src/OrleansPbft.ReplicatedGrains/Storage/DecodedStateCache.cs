@@ -11,7 +11,7 @@ namespace OrleansPbft.ReplicatedGrains;
 /// stands for, so nothing has to be invalidated. Grains get copies, and are charged as if the bytes were decoded. A
 /// state is not cached if decoding it runs code of the application, or if <see cref="ValueCopier"/> gives up.</para>
 /// <para>Copies share their strings with the entry, whereas decoding makes new strings. A grain could tell the
-/// difference with <c>ReferenceEquals</c>. So an entry has strings of its own (<see cref="CopyPool"/>), and
+/// difference with <c>ReferenceEquals</c>. So an entry has strings of its own (<see cref="ObjectRecycler"/>), and
 /// serves a transaction only once.</para>
 /// </remarks>
 internal sealed class DecodedStateCache
@@ -46,7 +46,7 @@ internal sealed class DecodedStateCache
             return copy;
         }
 
-        var value = reader.ReadState(codec, stored, id.Name, target, out var memory);
+        var value = reader.ReadMeasured(codec, stored, ValueUse.State, id.Name, target, out var memory);
         Keep(id, codec, stored, value, memory);
         return value;
     }
@@ -55,7 +55,7 @@ internal sealed class DecodedStateCache
     /// <inheritdoc cref="ValueWriter.Encode" path="/exception"/>
     public byte[] Write(StateId id, Codec codec, object? value, ObjectOwners owners)
     {
-        var stored = ValueWriter.EncodeState(codec, value, id.Name, owners, out var memory);
+        var stored = ValueWriter.EncodeMeasured(codec, value, ValueUse.State, id.Name, owners, out var memory);
         Keep(id, codec, stored, value, memory);
         return stored;
     }
@@ -84,18 +84,18 @@ internal sealed class DecodedStateCache
             return;
         Remove(id);
 
-        var pool = previous?.Pool ?? new();
-        var copier = new ValueCopier(isSnapshot: false) { Pool = pool };
+        var recycler = previous?.Recycler ?? new();
+        var copier = new ValueCopier(isSnapshot: false) { Recycler = recycler };
         var copy = codec.CopyObject(ref copier, value);
         if (copier.HasGivenUp)
             return;
 
-        pool.Finish();
+        recycler.Finish();
 
         // The bytes may be a slice of a much larger record, which the entry must not keep alive.
         var bytes = previous?.Stored.Length == stored.Length ? previous.Stored : new byte[stored.Length];
         stored.CopyTo(bytes);
-        var entry = new Entry(id, bytes, copy, pool, memory)
+        var entry = new Entry(id, bytes, copy, recycler, memory)
         {
             Bytes = EntryOverheadBytes + (sizeof(char) * id.Grain.Key.Length) + stored.Length + copier.Memory,
             LastTransaction = _transaction,
@@ -114,7 +114,7 @@ internal sealed class DecodedStateCache
         Bytes -= node.Value.Bytes;
     }
 
-    private sealed record Entry(StateId Id, byte[] Stored, object? Value, CopyPool Pool, long DecodingMemory)
+    private sealed record Entry(StateId Id, byte[] Stored, object? Value, ObjectRecycler Recycler, long DecodingMemory)
     {
         public long Bytes { get; init; }
 

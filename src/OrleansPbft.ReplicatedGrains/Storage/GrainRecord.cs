@@ -72,7 +72,7 @@ internal sealed class GrainRecord
     /// <summary>Joins members that are encoded already into a map.</summary>
     public static byte[] Join(List<(string Name, ReadOnlyMemory<byte> Bytes)> members)
     {
-        using var buffer = PackBuffer.Rent();
+        using var buffer = MessagePackBuffer.Rent();
         return Join(members, buffer).ToArray();
     }
 
@@ -110,7 +110,7 @@ internal sealed class GrainRecord
             return;
         }
 
-        using var buffer = PackBuffer.Rent();
+        using var buffer = MessagePackBuffer.Rent();
         var bytes = Join(_members, buffer);
         if (bytes.Length > ServiceState.MaxBytes)
             throw new OperationRejectedException(
@@ -119,7 +119,10 @@ internal sealed class GrainRecord
         state.PutBytes(path, bytes);
     }
 
-    private static ReadOnlySpan<byte> Join(List<(string Name, ReadOnlyMemory<byte> Bytes)> members, PackBuffer buffer)
+    private static ReadOnlySpan<byte> Join(
+        List<(string Name, ReadOnlyMemory<byte> Bytes)> members,
+        MessagePackBuffer buffer
+    )
     {
         var writer = new MessagePackWriter(buffer.Bytes);
         writer.WriteMapHeader(members.Count);

@@ -167,7 +167,7 @@ internal sealed class StateView(GrainTransaction transaction)
             {
                 ClientInfo = new($"{call.Client}", $"caller-{call.Seed}", []),
             };
-            var value = probe.Reader.ReadState(codec, stored, what, target: null, out var memory);
+            var value = probe.Reader.ReadMeasured(codec, stored, ValueUse.State, what, target: null, out var memory);
             usesDefaults = memory is null;
             if (value is PartialFields fields)
             {

@@ -40,7 +40,7 @@ public sealed class RowCacheTests
         Store(first: 0, count: Capacity / 2);
         Read(first: 0, count: Capacity / 2);
 
-        Assert.InRange(CountMisses(() => Store(first: 1000, count: 10 * Capacity)), 0, KeyTails.MissesBeforeScan);
+        Assert.InRange(CountMisses(() => Store(first: 1000, count: 10 * Capacity)), 0, KeyUpperBounds.MissesBeforeScan);
         Assert.Equal(0, CountMisses(() => Read(first: 0, count: Capacity / 2)));
     }
 

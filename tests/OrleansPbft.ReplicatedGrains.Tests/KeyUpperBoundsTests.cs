@@ -5,13 +5,13 @@ using OrleansPbft.Core.Tests;
 namespace OrleansPbft.ReplicatedGrains.Tests;
 
 /// <summary>A table that knows where its groups of keys end reads fewer rows, and never overlooks a row.</summary>
-public sealed class KeyTailsTests
+public sealed class KeyUpperBoundsTests
 {
     private readonly TestStorage _storage = new();
     private readonly StateStore _store;
     private readonly StateBuffer _buffer;
 
-    public KeyTailsTests()
+    public KeyUpperBoundsTests()
     {
         _store = new(_storage);
         _buffer = new(StateSnapshot.Empty([""], _storage), cacheBytes: 0);
@@ -32,7 +32,7 @@ public sealed class KeyTailsTests
                 Complete(Seal());
         }
 
-        Assert.Equal(KeyTails.MissesBeforeScan, _storage.Reads);
+        Assert.Equal(KeyUpperBounds.MissesBeforeScan, _storage.Reads);
     }
 
     [Theory]

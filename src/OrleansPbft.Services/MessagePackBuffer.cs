@@ -3,14 +3,14 @@ using System.Buffers;
 namespace OrleansPbft.Services;
 
 /// <summary>The output buffer of a MessagePack writer. Each thread reuses one instance.</summary>
-internal sealed class PackBuffer : IDisposable
+internal sealed class MessagePackBuffer : IDisposable
 {
     private const int MaxKeptBytes = 256 << 10;
 
     [ThreadStatic]
-    private static PackBuffer? _free;
+    private static MessagePackBuffer? _free;
 
-    private PackBuffer() { }
+    private MessagePackBuffer() { }
 
     /// <summary>The output, which is valid until <see cref="Dispose"/>.</summary>
     public ArrayBufferWriter<byte> Bytes { get; } = new();
@@ -19,7 +19,7 @@ internal sealed class PackBuffer : IDisposable
     public byte[] Scratch { get; } = new byte[StoredForm.MaxScalarBytes];
 
     /// <summary>Gets an empty buffer. Uses may be nested.</summary>
-    public static PackBuffer Rent()
+    public static MessagePackBuffer Rent()
     {
         (var buffer, _free) = (_free ?? new(), null);
         return buffer;

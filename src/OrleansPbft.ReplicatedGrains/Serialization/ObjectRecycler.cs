@@ -6,7 +6,7 @@ namespace OrleansPbft.ReplicatedGrains;
 /// Supplies the objects and strings for a long-lived copy that is replaced again and again. Each new copy overwrites
 /// the previous copy's objects, in the same order, so that the garbage collector need not move new objects.
 /// </summary>
-internal sealed class CopyPool
+internal sealed class ObjectRecycler
 {
     private readonly List<object?> _objects = [];
     private int _used;

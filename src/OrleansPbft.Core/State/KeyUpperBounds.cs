@@ -11,7 +11,7 @@ namespace OrleansPbft.Core;
 /// checkpoint proves where a group ends, and each row that enters a later checkpoint moves that end. So no result
 /// depends on the cache.
 /// </remarks>
-internal sealed class KeyTails(byte table)
+internal sealed class KeyUpperBounds(byte table)
 {
     /// <summary>A scan costs as much as several look-ups, so it pays only for a group that often misses.</summary>
     public const int MissesBeforeScan = 8;
@@ -22,7 +22,7 @@ internal sealed class KeyTails(byte table)
     private const int MaxGroups = 1024;
     private const int MaxKeyBytes = 128; // a longer key belongs to no group
 
-    private readonly Dictionary<Row, Tail> _byPrefix = new(Row.ByKey);
+    private readonly Dictionary<Row, Group> _byPrefix = new(Row.ByKey);
 
     /// <summary>Returns true if the checkpoint certainly has no row with this key.</summary>
     public bool IsBeyondEnd(ReadOnlySpan<byte> key) => Find(key)?.IsBefore(key) == true;
@@ -33,37 +33,37 @@ internal sealed class KeyTails(byte table)
     {
         if (key.Length > MaxKeyBytes)
             return;
-        if (Find(key) is not { } tail)
+        if (Find(key) is not { } group)
         {
             if (_byPrefix.Count == MaxGroups)
                 _byPrefix.Clear();
-            _byPrefix.Add(Row.Removal(PrefixOf(key)), tail = new());
+            _byPrefix.Add(Row.Removal(PrefixOf(key)), group = new());
         }
 
         // The scans become ever rarer, because they are in vain if keys are inserted in random order.
-        if (++tail.Misses < MissesBeforeScan || !BitOperations.IsPow2(tail.Misses))
+        if (++group.Misses < MissesBeforeScan || !BitOperations.IsPow2(group.Misses))
             return;
         var rest = KeyRange.OfPrefix(PrefixOf(key)).AtLeast(key.ToArray());
         if (!checkpoint.ScanWithRemovals(table, rest, isDescending: false).Any())
-            tail.End = rest.From;
+            group.End = rest.From;
     }
 
     /// <summary>Must be called for each changed key when the table moves on to the next checkpoint.</summary>
     public void OnStored(ReadOnlySpan<byte> key)
     {
-        if (Find(key) is { } tail && tail.IsBefore(key))
-            tail.End = key.ToArray();
+        if (Find(key) is { } group && group.IsBefore(key))
+            group.End = key.ToArray();
     }
 
     private static ReadOnlySpan<byte> PrefixOf(ReadOnlySpan<byte> key) => key[..(key.LastIndexOf((byte)'/') + 1)];
 
-    private Tail? Find(ReadOnlySpan<byte> key) =>
+    private Group? Find(ReadOnlySpan<byte> key) =>
         key.Length <= MaxKeyBytes
-        && _byPrefix.GetAlternateLookup<ReadOnlySpan<byte>>().TryGetValue(PrefixOf(key), out var tail)
-            ? tail
+        && _byPrefix.GetAlternateLookup<ReadOnlySpan<byte>>().TryGetValue(PrefixOf(key), out var group)
+            ? group
             : null;
 
-    private sealed class Tail
+    private sealed class Group
     {
         /// <summary>
         /// The checkpoint has no greater key in this group. Null until a scan has proven such a bound.
