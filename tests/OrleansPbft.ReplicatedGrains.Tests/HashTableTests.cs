@@ -29,12 +29,14 @@ public sealed class HashTableTests
     {
         private Dictionary<long, int> _counts = [];
 
+        [Trusted]
         public Task<bool> Replace(HashSet<long> tags)
         {
             _counts = tags.ToDictionary(static tag => tag, static _ => 1);
             return Task.FromResult(IsDefault(tags.Comparer));
         }
 
+        [Trusted]
         public Task<(bool HasDefaultComparer, Dictionary<long, int> Counts)> Read() =>
             Task.FromResult((IsDefault(_counts.Comparer), _counts));
 
