@@ -30,6 +30,10 @@ internal static class Doctor
         "Other members may have lost acknowledged writes, as by starting from old copies of their journals. Stop this replica's silo and keep its journal, "
         + "or the next checkpoint replaces its state. If it has writes that the cluster lacks, recover from it (docs/guides/backups.md).";
 
+    private const string MembershipTableRemedy =
+        "Restart no single silo, because it could not join the others again. If the table's store cannot be reached, bring it back. "
+        + "If the table was deleted or has lost data, stop all silos of the Orleans cluster, and only then start them. The replicas lose nothing.";
+
     private const string SplitRemedy =
         "Answers since that checkpoint may be wrong, so tell the clients' owners. Then stop all silos that report this, copy their journals, delete the file "
         + "'states-differ' in each journal, and start them: they execute those calls again. If they split again, see docs/guides/health.md#a-split.";
@@ -96,14 +100,24 @@ internal static class Doctor
                 "It should catch up by itself. If it does not, read its log, and check whether its machine is overloaded."
             )),
         ]);
-        return [.. found, .. CallFindings.Of(status)];
+        return [.. found, .. CallFindings.Of(status), .. BacklogFindings.Of(status)];
     }
 
-    /// <summary>Examines the clock, the state and the disk of one replica's machine.</summary>
+    /// <summary>Examines the clock, the state, the disk and the membership table of one replica's silo.</summary>
     public static IEnumerable<Finding> ExamineMachine(int replica, ReplicaHealthDocument health)
     {
         if (ExamineClock(replica, health.ClockOffsetSeconds, health) is { } clock)
             yield return clock;
+        if (health.MembershipTableProblem is { } problem)
+        {
+            yield return new(
+                "membership-table",
+                replica,
+                $"The silo of replica {replica} cannot rely on Orleans' membership table. {problem}",
+                MembershipTableRemedy
+            );
+        }
+
         if (health.IsAheadOfQuorum)
             yield return new("history", replica, health.Detail, HistoryRemedy);
         // The agreed time is the timestamp of the last executed batch. Compare it with the median of all replicas'
@@ -319,10 +333,20 @@ internal static class Doctor
                 "unreachable",
                 id,
                 $"Replica {id} does not answer. {why}".TrimEnd(),
-                "Start its silo. If that runs, check the network and the firewall on the way to it."
+                RemedyForSilence(status, replica)
             ),
             _ => null,
         };
+    }
+
+    private static string RemedyForSilence(StatusDocument status, ReplicaStatusDocument replica)
+    {
+        if (status.Replicas.Any(static other => other.Health?.MembershipTableProblem is not null))
+            return "Repair the membership table first. Until then, a restarted silo cannot join the others.";
+        return replica.HasNoSilo
+            ? "Start its silo. If that runs, it has not joined this Orleans cluster: read its log, and run 'pbft doctor' there. "
+                + "If the membership table was lost, stop all silos, and only then start them."
+            : "Start its silo. If that runs, check the network and the firewall on the way to it.";
     }
 
     /// <summary>
@@ -382,7 +406,7 @@ internal static class Doctor
                 "Synchronize the clock of that machine, for example with NTP. The silo needs no restart."
             );
 
-    private static string Duration(double seconds) =>
+    public static string Duration(double seconds) =>
         seconds switch
         {
             < 120 => Invariant($"{seconds:0} s"),

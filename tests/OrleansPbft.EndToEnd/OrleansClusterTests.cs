@@ -148,7 +148,7 @@ public sealed class OrleansClusterTests
 
         await silos
             .BeginAnother(0, "--Pbft:JournalDirectory=copy")
-            .AssertRefusesAsync(1, "replica-0 seems to run already");
+            .AssertRefusesAsync(1, "This silo seems to run already");
         await others
             .BeginAnother(3, $"--Pbft:Silos:File={silos.PathOf("silos.json")}")
             .AssertRefusesAsync(1, "Start all silos from folders that were made together.");

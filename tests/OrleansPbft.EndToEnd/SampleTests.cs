@@ -71,7 +71,7 @@ public sealed class SampleTests
             await SiloPort.AssertOnlyReplicasGetInAsync(11111, Path.Combine(keys, "replica-1"));
             await ProgramProcess
                 .Start("Warehouse", [keys, "0"], ("Pbft__JournalDirectory", "copy"))
-                .AssertRefusesAsync(1, "replica-0 seems to run already");
+                .AssertRefusesAsync(1, "This silo seems to run already");
             await ProgramProcess.Start("Warehouse", [keys, "4"]).AssertRefusesAsync(1, "There is no folder");
 
             await silos[1].TypeAsync("apples 5\n"u8.ToArray()); // also closes standard input, so the silo stops

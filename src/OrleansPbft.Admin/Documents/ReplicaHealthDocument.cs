@@ -20,7 +20,7 @@ public sealed record ReplicaHealthDocument
 
     /// <summary>
     /// True if the cluster can work without this replica, because a quorum of its peers is available and connected to
-    /// each other.
+    /// each other. False while there is a <see cref="MembershipTableProblem"/>.
     /// </summary>
     public required bool IsSafeToStop { get; init; }
 
@@ -63,8 +63,23 @@ public sealed record ReplicaHealthDocument
     /// </summary>
     public DivergenceDocument? Divergence { get; init; }
 
+    /// <summary>
+    /// Says that the replica's silo cannot read Orleans' membership table, or that the table has lost data. The silo
+    /// could then not rejoin its peers after a restart. Null if the table is intact, or the silos share no table.
+    /// </summary>
+    public string? MembershipTableProblem { get; init; }
+
     /// <summary>The size and integrity of the replica's state. Null until the replica has started to run.</summary>
     public StateStorageDocument? Storage { get; init; }
+
+    /// <summary>
+    /// The reminder, one-way call, stream item or callback that has been due longest, including the time of its
+    /// retries. Null if none is due.
+    /// </summary>
+    public WaitingWorkDocument? OldestWork { get; init; }
+
+    /// <summary>The oldest unanswered request from a grain to an external system. Null if there is none.</summary>
+    public WaitingWorkDocument? OldestRequest { get; init; }
 
     /// <summary>
     /// The newest problem of each <see cref="CallProblemDocument.Kind"/> in the last hour. A restart or a new epoch
@@ -75,6 +90,20 @@ public sealed record ReplicaHealthDocument
         get => field ?? [];
         init;
     }
+}
+
+/// <summary>Work of the replicated grains that has not been done yet (docs/guides/health.md).</summary>
+[Experimental("PBFT902")]
+public sealed record WaitingWorkDocument
+{
+    /// <summary>How many seconds the work has waited, by the replica's clock.</summary>
+    public required double AgeSeconds { get; init; }
+
+    /// <summary>
+    /// The grain type and method, or the class of a request and the members that it waits for. Only members of the
+    /// cluster get this value.
+    /// </summary>
+    public string? Name { get; init; }
 }
 
 /// <summary>The size and integrity of one replica's stored state (docs/guides/storage.md).</summary>

@@ -271,6 +271,9 @@ public sealed record ReplicaStatusDocument
     /// The digest of the replicated code in the replica's silo, in 64 hexadecimal digits. Null in a local cluster.
     /// </summary>
     public string? Program { get; init; }
+
+    /// <summary>True if the replica is silent because no active silo of the asked silo's Orleans cluster has it.</summary>
+    public bool HasNoSilo { get; init; }
 }
 
 /// <summary>Reads and writes the JSON of statuses.</summary>

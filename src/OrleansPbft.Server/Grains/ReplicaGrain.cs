@@ -33,7 +33,8 @@ internal sealed class ReplicaGrain(
     GrainRoutes routes,
     IGrainFactory grains,
     ILogger<ReplicaGrain> log,
-    NodeThread? federationThread = null
+    NodeThread? federationThread = null,
+    MembershipTableMonitor? membershipTable = null
 ) : Grain, IReplicaGrain, IDisposable
 {
     /// <summary>
@@ -187,6 +188,7 @@ internal sealed class ReplicaGrain(
             Epoch = cluster.Info.Epoch,
             Member = cluster.ReplicaOf(Key) is { } id ? cluster.NameOf(id) : null,
             Program = _node.Epochs?.ProgramDigest,
+            Health = membershipTable?.AddProblem(status.Health) ?? status.Health,
         };
     }
 

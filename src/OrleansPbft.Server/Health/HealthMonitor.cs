@@ -5,7 +5,7 @@ using OrleansPbft.Node;
 namespace OrleansPbft.Server;
 
 /// <summary>Answers this silo's health probes, and warns the operator of problems before the probes fail.</summary>
-internal sealed class HealthMonitor(CurrentEpoch epochs, SiloNodes nodes, TimeProvider time, ILogger<HealthMonitor> log)
+internal sealed class HealthMonitor(CurrentEpoch epochs, SiloNodes nodes, TimeProvider time, ILogger<HealthMonitor> log, MembershipTableMonitor? membershipTable = null)
     : PeriodicService(HealthTracker.Interval, time)
 {
     private static readonly TimeSpan RepeatAfter = TimeSpan.FromMinutes(10);
@@ -16,8 +16,22 @@ internal sealed class HealthMonitor(CurrentEpoch epochs, SiloNodes nodes, TimePr
     /// <summary>Called once a second if the silo's only replica has halted (stopped for good after an error).</summary>
     public Action? OnHalted { get; set; }
 
-    /// <summary>Healthy if a replica of this silo can vote and has a quorum.</summary>
-    public HealthCheckResult CheckReadiness() =>
+    /// <summary>
+    /// Healthy if a replica of this silo can vote and has a quorum. A problem with Orleans' membership table makes the
+    /// silo only degraded, because the silo still serves its clients.
+    /// </summary>
+    public HealthCheckResult CheckReadiness()
+    {
+        var replicas = CheckReplicas();
+        return membershipTable is { HasProblem: true }
+            ? new(
+                replicas.Status == HealthStatus.Healthy ? HealthStatus.Degraded : replicas.Status,
+                $"{replicas.Description} Orleans' membership table is lost or cannot be read. Run 'pbft doctor' before you restart any silo."
+            )
+            : replicas;
+    }
+
+    private HealthCheckResult CheckReplicas() =>
         nodes
             .All.Select(static replica => replica.Health)
             .MaxBy(static health => (health.IsReady, health.FaultTolerance))
@@ -62,7 +76,8 @@ internal sealed class HealthMonitor(CurrentEpoch epochs, SiloNodes nodes, TimePr
         LogReadiness();
         if (nodes.All is [var replica, ..])
         {
-            foreach (var finding in Doctor.ExamineMachine(replica.Id.Index, replica.Health))
+            var health = membershipTable?.AddProblem(replica.Health) ?? replica.Health;
+            foreach (var finding in Doctor.ExamineMachine(replica.Id.Index, health))
                 Warn(finding);
         }
 
@@ -71,7 +86,7 @@ internal sealed class HealthMonitor(CurrentEpoch epochs, SiloNodes nodes, TimePr
 
     private void LogReadiness()
     {
-        var readiness = CheckReadiness();
+        var readiness = CheckReplicas();
         var unavailable = nodes.All.Min(static replica =>
             (int?)replica.Health.Peers.Count(static peer => peer.State != PeerHealthDocument.Available)
         );

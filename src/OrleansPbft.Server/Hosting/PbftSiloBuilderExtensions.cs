@@ -4,6 +4,7 @@ using Microsoft.Extensions.DependencyInjection.Extensions;
 using Microsoft.Extensions.Options;
 using Orleans.Configuration;
 using Orleans.Connections.Security;
+using Orleans.Metadata;
 using Orleans.Runtime.GrainDirectory;
 using OrleansPbft;
 using OrleansPbft.Client;
@@ -72,10 +73,7 @@ public static class PbftSiloBuilderExtensions
     /// Runs one replica on this silo, beside the application's own grains. The other replicas are on other silos of
     /// the same Orleans cluster.
     /// </summary>
-    /// <param name="builder">
-    /// The silo's builder. The silo is renamed after its member, as in <c>pbft-alice-1f0c88ab</c>, because the other
-    /// silos find the replica by that name.
-    /// </param>
+    /// <param name="builder">The silo's builder.</param>
     /// <param name="folder">
     /// The path of the member's folder. <c>pbft keys init --access Open</c> creates a folder for each member.
     /// </param>
@@ -248,9 +246,7 @@ public static class PbftSiloBuilderExtensions
         }
 
         builder.Choose(new(nameof(AddPbftReplica), folder));
-        builder.Services.PostConfigure<Orleans.Configuration.SiloOptions>(silo =>
-            silo.SiloName = ReplicaPlacement.NameOf(folder.Member, folder.File.Id)
-        );
+        builder.Services.AddSingleton<IGrainPropertiesProvider, ReplicaSilos.Announcement>();
         // A closed silo connection makes PrimaryMonitor check whether the primary is still alive. PostConfigure places
         // this middleware inside any TLS middleware, so that an unauthenticated connection cannot trigger that check.
         builder.Services.PostConfigure<SiloConnectionOptions>(static connections =>
@@ -260,7 +256,9 @@ public static class PbftSiloBuilderExtensions
         });
         builder
             .Services.AddSingleton<PrimaryMonitor>()
-            .AddHostedService<DuplicateSiloCheck>()
+            .AddSingleton<ILifecycleParticipant<ISiloLifecycle>, DuplicateSiloCheck>()
+            .AddSingleton<MembershipTableMonitor>()
+            .AddHostedService(static provider => provider.GetRequiredService<MembershipTableMonitor>())
             .AddHostedService<PredecessorCleanup>();
         builder.Services.AddSingleton(static provider => new ReplyRouter
         {
@@ -366,6 +364,7 @@ public static class PbftSiloBuilderExtensions
         services.AddSingleton<HostClock>();
         services.AddSingleton<ReplyMonitor>();
         services.TryAddSingleton<ReplyRouter>();
+        services.TryAddSingleton<ReplicaSilos>();
         services.AddSingleton<GrainRoutes>();
         services.AddSingleton<GatewayMailboxes>();
         services.AddPlacementDirector<MemberSiloPlacement, ReplicaPlacement>();

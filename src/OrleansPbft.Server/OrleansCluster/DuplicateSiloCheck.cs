@@ -1,65 +1,77 @@
-using System.Net.Sockets;
+using System.Diagnostics;
+using Microsoft.Extensions.Options;
+using Orleans.Configuration;
 
 namespace OrleansPbft.Server;
 
 /// <summary>
-/// Checks that this silo's replica does not already run in another process, before the silo joins its Orleans cluster.
-/// Two processes with the same signing key could cast conflicting votes, and Orleans would declare the first process
-/// dead.
+/// Keeps this silo from starting while another silo runs the same member, or a member of another PBFT cluster. Two
+/// processes with the same signing key could cast conflicting votes.
 /// </summary>
-internal sealed class DuplicateSiloCheck(ReplicaFolder folder, TimeProvider time, IMembershipTable? table = null)
-    : LifecycleService
+/// <remarks>
+/// The check runs after Orleans has either reached each active silo of the membership table, or has declared that silo
+/// dead. So the rows of crashed silos do not count, whatever listens at their addresses now.
+/// </remarks>
+internal sealed class DuplicateSiloCheck(
+    ReplicaFolder folder,
+    ReplicaSilos silos,
+    ILocalSiloDetails local,
+    IClusterMembershipService membership,
+    IClusterManifestProvider manifests,
+    IOptions<ClusterMembershipOptions> options
+) : ILifecycleParticipant<ISiloLifecycle>
 {
-    // For this long after its last heartbeat, a silo that is marked dead may only be paused, and may still resume.
-    private static readonly TimeSpan MaxPaused = TimeSpan.FromMinutes(1);
+    private static readonly TimeSpan PollInterval = TimeSpan.FromMilliseconds(10);
 
-    public override async Task StartingAsync(CancellationToken cancellationToken)
+    public void Participate(ISiloLifecycle lifecycle)
     {
-        if (table is null)
-            return;
-        var name = ReplicaPlacement.NameOf(folder.Member, folder.File.Id);
-        var silos = await ReadAsync(table, cancellationToken);
+        lifecycle.Subscribe<DuplicateSiloCheck>(ServiceLifecycleStage.ValidateInitialConnectivity + 1, CheckAsync);
+        // Two silos that start together both pass the first check. The second to become active sees the other here.
+        lifecycle.Subscribe<DuplicateSiloCheck>(ServiceLifecycleStage.Active, CheckAsync);
+    }
 
-        // Several silos may have used an address in turn. Only the latest silo can still answer there.
-        var latest = silos
-            .GroupBy(static silo => silo.SiloAddress.Endpoint)
-            .Select(static silos => silos.MaxBy(static silo => silo.SiloAddress.Generation)!);
-        foreach (var silo in latest)
+    private async Task CheckAsync(CancellationToken cancellationToken)
+    {
+        await WaitForManifestsAsync(cancellationToken);
+        foreach (var silo in silos.Active.Where(silo => IsElsewhere(silo.Address)))
         {
-            var isOfReplica = silo.SiloName.StartsWith(ReplicaPlacement.NameStart, StringComparison.Ordinal);
-            var isOfOtherCluster =
-                isOfReplica
-                && silo.Status == SiloStatus.Active
-                && !silo.SiloName.EndsWith(name[^9..], StringComparison.Ordinal);
-            var isGone = silo.Status == SiloStatus.Dead && time.GetUtcNow().UtcDateTime - silo.IAmAliveTime > MaxPaused;
-            if (
-                isGone
-                || (!isOfOtherCluster && silo.SiloName != name)
-                || await PrimaryMonitor.DialAsync(silo.SiloAddress.Endpoint, cancellationToken) != SocketError.Success
-            )
-                continue;
-            throw new CannotJoinException(
-                isOfOtherCluster
-                    ? $"The silo at {silo.SiloAddress.Endpoint} has another cluster file than this one. Start all silos from folders that were made together."
-                    : $"The silo of {folder.Member} seems to run already: something answers at {silo.SiloAddress.Endpoint}, where it ran last. Two processes with one key could "
-                        + "contradict each other. Stop that one first, or give this one the folder of another member. If it is another program, stop it, or wait for a minute."
-            );
+            if (silo.Cluster != folder.File.Id.ToString())
+            {
+                throw new CannotJoinException(
+                    $"The silo at {silo.Address.Endpoint} has another cluster file than this one. Start all silos from folders that were made together."
+                );
+            }
+
+            if (silo.Member == folder.Member)
+            {
+                throw new CannotJoinException(
+                    $"The silo of {folder.Member} runs already, at {silo.Address.Endpoint}. Two processes with one key could contradict each other. "
+                        + "Stop that silo first, or give this silo the folder of another member."
+                );
+            }
         }
     }
 
-    private static async Task<MembershipEntry[]> ReadAsync(IMembershipTable table, CancellationToken cancellationToken)
+    private async Task WaitForManifestsAsync(CancellationToken cancellationToken)
     {
-        try
+        var began = Stopwatch.GetTimestamp();
+        while (membership.CurrentSnapshot.Members.Values.FirstOrDefault(LacksManifest) is { } unknown)
         {
-            await table.InitializeMembershipTableAsync(tryInitTableVersion: true, cancellationToken);
-            return [.. (await table.ReadAllAsync(cancellationToken)).Members.Select(static member => member.Item1)];
-        }
-        catch (Exception failure) // the application's membership provider can throw anything
-        {
-            throw new CannotJoinException(
-                $"The list of this cluster's silos cannot be read: {failure.Message}",
-                failure
-            );
+            if (Stopwatch.GetElapsedTime(began) > options.Value.MaxJoinAttemptTime)
+            {
+                throw new CannotJoinException(
+                    $"The active silo at {unknown.SiloAddress.Endpoint} does not say which replica it has. Check that silo, and the network on the way to it."
+                );
+            }
+
+            await Task.Delay(PollInterval, cancellationToken);
         }
     }
+
+    private bool LacksManifest(ClusterMember silo) =>
+        silo.Status == SiloStatus.Active
+        && IsElsewhere(silo.SiloAddress)
+        && !manifests.Current.Silos.ContainsKey(silo.SiloAddress);
+
+    private bool IsElsewhere(SiloAddress silo) => !silo.Endpoint.Equals(local.SiloAddress.Endpoint);
 }

@@ -12,7 +12,7 @@ namespace OrleansPbft.Server;
 internal sealed class OrleansMemberNetwork(
     ReplicaFolder folder,
     IGrainFactory grains,
-    IClusterMembershipService silos,
+    ReplicaSilos silos,
     StatusCollector status,
     TimeProvider time,
     SiloClients clients,
@@ -36,7 +36,7 @@ internal sealed class OrleansMemberNetwork(
     protected override EpochSource EpochSourceOf(EpochContext cluster, ReplicaId peer) =>
         async (from, cancelled) =>
         {
-            if (ReplicaPlacement.TryFind(peer, cluster, silos) is null)
+            if (silos.TryFind(peer, cluster) is null)
                 return [];
             var page = await grains.AskAsync<byte[]>(
                 cluster,

@@ -1,4 +1,6 @@
 using System.Net.Sockets;
+using Microsoft.Extensions.Options;
+using Orleans.Configuration;
 
 namespace OrleansPbft.Server;
 
@@ -11,26 +13,64 @@ namespace OrleansPbft.Server;
 /// (findings/a-restarted-silo-leaves-its-old-row-active.sh). No other silo can join meanwhile, because a joining silo
 /// must reach every active silo.
 /// </remarks>
-internal sealed class PredecessorCleanup(ILocalSiloDetails local, IMembershipTable? table = null) : LifecycleService
+internal sealed class PredecessorCleanup(
+    ILocalSiloDetails local,
+    IOptions<EndpointOptions> endpoints,
+    IMembershipTable? table = null
+) : LifecycleService
 {
     public override async Task StartingAsync(CancellationToken cancellationToken)
     {
         if (table is null)
             return;
-        while (true)
+        var read = await OpenAsync(table, cancellationToken);
+        // A dead row counts too, because its silo may only be paused.
+        if (read.Members.Any(row => row.Item1.SiloAddress.Endpoint.Equals(local.SiloAddress.Endpoint)))
+            RequireFreePort();
+        while (read.Members.FirstOrDefault(row => IsLivePredecessor(row.Item1)) is var (entry, etag))
         {
-            var read = await table.ReadAllAsync(cancellationToken);
-            if (read.Members.FirstOrDefault(row => IsLivePredecessor(row.Item1)) is not var (entry, etag))
-                return;
-
-            // This silo does not listen yet. If the address answers, the row is of a running silo, and this silo will
-            // fail to get its port.
-            if (await PrimaryMonitor.DialAsync(entry.SiloAddress.Endpoint, cancellationToken) == SocketError.Success)
-                return;
-
             // The write fails only if another silo's write has succeeded, so there is no need to wait before the next try.
             entry.Status = SiloStatus.Dead;
             await table.UpdateRowAsync(entry, etag, read.Version.Next(), cancellationToken);
+            read = await table.ReadAllAsync(cancellationToken);
+        }
+    }
+
+    private static async Task<MembershipTableData> OpenAsync(IMembershipTable table, CancellationToken cancellationToken)
+    {
+        try
+        {
+            await table.InitializeMembershipTableAsync(tryInitTableVersion: true, cancellationToken);
+            return await table.ReadAllAsync(cancellationToken);
+        }
+        catch (Exception failure) when (!cancellationToken.IsCancellationRequested) // a provider can throw anything
+        {
+            throw new CannotJoinException(
+                $"The list of this cluster's silos cannot be read: {failure.Message.TrimEnd('.')}. "
+                    + "Make Orleans' membership table available, and start this silo again.",
+                failure
+            );
+        }
+    }
+
+    /// <summary>
+    /// Makes sure that the predecessor has ended. Orleans would share the port with a running silo, and declare that
+    /// silo dead. Dialling the port would prove nothing, because a service mesh's proxy accepts any connection.
+    /// </summary>
+    private void RequireFreePort()
+    {
+        var address = endpoints.Value.SiloListeningEndpoint ?? local.SiloAddress.Endpoint;
+        using var socket = new Socket(address.AddressFamily, SocketType.Stream, ProtocolType.Tcp);
+        try
+        {
+            socket.Bind(address);
+        }
+        catch (SocketException taken) when (taken.SocketErrorCode == SocketError.AddressAlreadyInUse)
+        {
+            throw new CannotJoinException(
+                $"This silo seems to run already: another program uses its port {address.Port}. Stop that program first.",
+                taken
+            );
         }
     }
 

@@ -17,7 +17,7 @@ namespace OrleansPbft.Server;
 internal sealed class PrimaryMonitor(
     CurrentEpoch epochs,
     IGrainFactory grains,
-    IClusterMembershipService silos,
+    ReplicaSilos silos,
     ILogger<PrimaryMonitor> log
 )
 {
@@ -40,26 +40,19 @@ internal sealed class PrimaryMonitor(
             }
         );
 
-    /// <summary>
-    /// Dials a silo and hangs up. Returns <see cref="SocketError.Success"/> if something listens there.
-    /// </summary>
-    public static async Task<SocketError> DialAsync(IPEndPoint address, CancellationToken cancellationToken)
+    /// <summary>Dials a silo and hangs up. Returns true if its machine says that nothing listens there.</summary>
+    private static async Task<bool> IsRefusedAsync(IPEndPoint address)
     {
-        using var late = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken);
-        late.CancelAfter(DialTimeout);
+        using var late = new CancellationTokenSource(DialTimeout);
         using var socket = new Socket(SocketType.Stream, ProtocolType.Tcp);
         try
         {
             await socket.ConnectAsync(address, late.Token);
-            return SocketError.Success;
+            return false;
         }
-        catch (SocketException failure)
+        catch (Exception failure) when (failure is SocketException or OperationCanceledException)
         {
-            return failure.SocketErrorCode;
-        }
-        catch (OperationCanceledException) when (!cancellationToken.IsCancellationRequested)
-        {
-            return SocketError.TimedOut;
+            return failure is SocketException { SocketErrorCode: SocketError.ConnectionRefused };
         }
     }
 
@@ -86,15 +79,12 @@ internal sealed class PrimaryMonitor(
         if (epochs.Value is not { Cluster: var cluster, Replica: { } replica })
             return;
         var primary = replica.Monitor.Primary;
-        if (primary == replica.Id || ReplicaPlacement.TryFind(primary, cluster, silos) is not { } silo)
+        if (primary == replica.Id || silos.TryFind(primary, cluster) is not { } silo)
             return;
         var call = grains.GetGrain<IReplicaGrain>(cluster.GrainKeyOf(primary)).DeliverAll(replica.Id.Index, []);
         call.Ignore(); // the TCP probe below decides whether the primary is gone
         await Task.Delay(CallTimeout);
-        if (
-            !call.IsCompletedSuccessfully
-            && await DialAsync(silo.Endpoint, CancellationToken.None) == SocketError.ConnectionRefused
-        )
+        if (!call.IsCompletedSuccessfully && await IsRefusedAsync(silo.Endpoint))
             replica.OnGone(primary);
     }
 }

@@ -13,7 +13,8 @@ internal sealed class StatusCollector(
     IGrainFactory grains,
     IOptions<PbftOptions> options,
     TimeProvider time,
-    IPeers peers
+    IPeers peers,
+    ReplicaSilos silos
 )
 {
     /// <summary>The state of a replica that does not answer.</summary>
@@ -90,7 +91,12 @@ internal sealed class StatusCollector(
             AnswerTimeout,
             time,
             cancellationToken
-        ) ?? ReplicaStatusDocument.Without(id.Index, Silent) with { Member = cluster.NameOf(id) };
+        );
+        status ??= ReplicaStatusDocument.Without(id.Index, Silent) with
+        {
+            Member = cluster.NameOf(id),
+            HasNoSilo = !cluster.Hosted.Contains(id) && silos.TryFind(id, cluster) is null,
+        };
         return status.Health is { } health ? status with { Health = peers.AddLinkProblems(health) } : status;
     }
 }

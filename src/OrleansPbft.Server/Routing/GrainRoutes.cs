@@ -10,7 +10,7 @@ internal sealed class GrainRoutes(
     CurrentEpoch epochs,
     IGrainFactory grains,
     ReplyRouter replies,
-    IClusterMembershipService silos,
+    ReplicaSilos silos,
     TimeProvider time,
     ILogger<ReplicaRouter> log
 )

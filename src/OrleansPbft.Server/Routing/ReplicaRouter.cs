@@ -32,7 +32,7 @@ internal sealed class ReplicaRouter
         SiloEpoch epoch,
         IGrainFactory grains,
         ReplyRouter here,
-        IClusterMembershipService members,
+        ReplicaSilos silos,
         TimeProvider time,
         ILogger<ReplicaRouter> log
     )
@@ -66,7 +66,7 @@ internal sealed class ReplicaRouter
             // attempt.
             IReplicaGrain Reached()
             {
-                ReplicaPlacement.Find(other, cluster, members);
+                silos.Find(other, cluster);
                 return grain;
             }
 

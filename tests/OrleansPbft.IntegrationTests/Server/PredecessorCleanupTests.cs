@@ -1,5 +1,7 @@
 using System.Net;
 using System.Net.Sockets;
+using Microsoft.Extensions.Options;
+using Orleans.Configuration;
 
 namespace OrleansPbft.Server.Tests;
 
@@ -11,9 +13,10 @@ public sealed class PredecessorCleanupTests : IDisposable
     public async Task Silos_that_restart_together_leave_none_of_their_old_rows_active_and_touch_no_other_row()
     {
         var table = new MembershipFile(Path.Combine(_folder.FullName, "silos.json"), "test");
-        using var running = new TcpListener(IPAddress.Loopback, port: 0);
-        running.Start();
-        int[] ports = [1, 2, ((IPEndPoint)running.LocalEndpoint).Port]; // the last silo is started by mistake
+        using var proxy = new TcpListener(IPAddress.Loopback, port: 0);
+        proxy.Start();
+        int[] ports = [1, 2, ((IPEndPoint)proxy.LocalEndpoint).Port]; // a proxy answers at the last silo's address
+        var endpoints = Options.Create(new EndpointOptions { SiloListeningEndpoint = new(IPAddress.Loopback, 0) });
         SiloAddress[] others = [AddressOf(port: 1, generation: 3), AddressOf(port: 9, generation: 1)];
         foreach (var address in ports.Select(static port => AddressOf(port, generation: 1)).Concat(others))
         {
@@ -32,7 +35,7 @@ public sealed class PredecessorCleanupTests : IDisposable
         await Task.WhenAll(
             ports.Select(port =>
                 Task.Run(() =>
-                    new PredecessorCleanup(new RestartedSilo(port, haveRead), table).StartingAsync(
+                    new PredecessorCleanup(new RestartedSilo(port, haveRead), endpoints, table).StartingAsync(
                         TestContext.Current.CancellationToken
                     )
                 )
@@ -40,7 +43,7 @@ public sealed class PredecessorCleanupTests : IDisposable
         );
 
         Assert.Equal(
-            others.Append(AddressOf(ports[^1], generation: 1)),
+            others,
             (await table.ReadAll())
                 .Members.Where(static row => row.Item1.Status == SiloStatus.Active)
                 .Select(static row => row.Item1.SiloAddress)

@@ -1,89 +1,47 @@
-using System.Diagnostics;
-using System.Net;
-using Microsoft.Extensions.DependencyInjection;
-using Microsoft.Extensions.Hosting;
-using Microsoft.Extensions.Logging;
-using Orleans.Configuration;
+using OrleansPbft.Admin;
 using OrleansPbft.Server.Tests.Support;
 using OrleansPbft.Tests;
+using StackExchange.Redis;
+using static OrleansPbft.Server.Tests.Support.ClusteredSilos;
 
 namespace OrleansPbft.Server.Tests;
 
 /// <summary>Silos find each other through the clustering that the application uses: here a real Redis.</summary>
 [Trait("Category", "Long")]
-public sealed class RedisTests : IDisposable
+public sealed class RedisTests
 {
-    private const string Missing =
-        "There is no redis-server here. Install it (Debian: apt-get install redis-server). CI sets PBFT_REQUIRE_REDIS=1 and needs one.";
-
-    private readonly MemberFolders _folders = new();
-    private readonly int _port = TestPorts.Reserve();
-
     [Fact]
-    public async Task Four_silos_serve_clients_and_one_may_end()
+    public async Task Four_silos_serve_clients_also_without_their_table_and_one_may_end()
     {
-        using var redis = StartRedis();
-        var hosts = Enumerable.Range(0, 4).Select(Build).ToArray();
-        try
-        {
-            await Task.WhenAll(hosts.Select(static host => host.StartAsync(TestContext.Current.CancellationToken)));
-            await PutAsync(hosts[1], "one");
-            await hosts[3].StopAsync(TestContext.Current.CancellationToken);
-            await PutAsync(hosts[2], "two");
-        }
-        finally
-        {
-            foreach (var host in hosts)
-                await ((IAsyncDisposable)host).DisposeAsync();
-            redis.Kill();
-        }
+        using var redis = RedisServer.Start();
+        await using var silos = new ClusteredSilos(silo => silo.UseRedisClustering($"127.0.0.1:{redis.Port}"));
+        var hosts = await silos.StartAllAsync();
+        await using var admin = await ConnectionMultiplexer.ConnectAsync($"127.0.0.1:{redis.Port},allowAdmin=true");
+
+        await admin.GetServers()[0].SwapDatabasesAsync(0, 1);
+        var without = await WaitForStatusAsync(hosts[0], static status =>
+            status.Replicas.All(static replica => replica.Health is { IsReady: true, MembershipTableProblem: not null })
+        );
+        Assert.Equal(1, await IncrementAsync(hosts[1]));
+        await admin.GetServers()[0].SwapDatabasesAsync(0, 1);
+
+        Assert.Empty(without.SafeToStop);
+        Assert.Contains(Doctor.Examine(without), static finding =>
+            finding.Cause.Contains("may have expired or been deleted", StringComparison.Ordinal)
+        );
+        await WaitForStatusAsync(hosts[0], static status => status.SafeToStop.Count == 4);
+        await silos.StopAsync(hosts[3]);
+        Assert.Equal(2, await IncrementAsync(hosts[2]));
+        Assert.Empty(silos.Aborts);
     }
 
     [Fact]
     public async Task A_store_that_cannot_be_reached_is_reported()
     {
-        var host = Build(0);
-        var refused = await Assert.ThrowsAsync<CannotJoinException>(() =>
-            host.StartAsync(TestContext.Current.CancellationToken)
-        );
+        await using var silos = new ClusteredSilos(static silo => silo.UseRedisClustering($"127.0.0.1:{TestPorts.Reserve()}"));
+
+        var refused = await Assert.ThrowsAsync<CannotJoinException>(() => silos.StartAsync(silos.Folders[0]));
+
         Assert.Contains("The list of this cluster's silos cannot be read", refused.Message, StringComparison.Ordinal);
-        await ((IAsyncDisposable)host).DisposeAsync();
-    }
-
-    public void Dispose() => _folders.Dispose();
-
-    private static async Task PutAsync(IHost host, string key) =>
-        await new KeyValueClient(host.Services.GetRequiredService<IGrainFactory>().GetPbftClient("caller")).PutAsync(
-            key,
-            "value"u8.ToArray(),
-            cancellationToken: TestContext.Current.CancellationToken
-        );
-
-    private IHost Build(int replica)
-    {
-        var builder = Host.CreateApplicationBuilder(new HostApplicationBuilderSettings { DisableDefaults = true });
-        builder.Logging.ClearProviders();
-        builder.UseOrleans(silo =>
-        {
-            silo.UseRedisClustering($"127.0.0.1:{_port}")
-                .Configure<ClusterOptions>(static cluster => cluster.ClusterId = cluster.ServiceId = "pbft")
-                .ConfigureEndpoints(IPAddress.Loopback, TestPorts.Reserve(), TestPorts.Reserve());
-            silo.AddPbftReplica(_folders[replica]);
-        });
-        return builder.Build();
-    }
-
-    private Process StartRedis()
-    {
-        try
-        {
-            string[] arguments = ["--port", $"{_port}", "--bind", "127.0.0.1", "--save", "", "--appendonly", "no"];
-            return Process.Start(new ProcessStartInfo("redis-server", arguments) { RedirectStandardOutput = true })!;
-        }
-        catch (System.ComponentModel.Win32Exception)
-        {
-            Assert.SkipUnless(Environment.GetEnvironmentVariable("PBFT_REQUIRE_REDIS") == "1", Missing);
-            throw;
-        }
     }
 }

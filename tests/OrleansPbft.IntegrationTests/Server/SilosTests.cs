@@ -43,6 +43,7 @@ public sealed class SilosTests : IAsyncLifetime
         );
         _orleans = builder.Build();
         await _orleans.DeployAsync();
+        await WaitUntilAllAreFoundAsync();
     }
 
     [Fact]
@@ -132,6 +133,7 @@ public sealed class SilosTests : IAsyncLifetime
         await _orleans.StopSiloAsync(_orleans.Silos.Except(others).Single(), TestContext.Current.CancellationToken);
         _misplaced = 0;
         await _orleans.StartAdditionalSiloAsync();
+        await WaitUntilAllAreFoundAsync();
 
         foreach (var silo in others)
         {
@@ -184,6 +186,13 @@ public sealed class SilosTests : IAsyncLifetime
         var visits = await store.GetAsync("visits", ordered: true, TestContext.Current.CancellationToken);
         Assert.Equal("41"u8, visits.Result.Value.Span);
     }
+
+    private Task WaitUntilAllAreFoundAsync() =>
+        TestSilo.Eventually(() =>
+            Task.FromResult(
+                _orleans.GetActiveSilos().All(static silo => silo.ServiceProvider.GetRequiredService<ReplicaSilos>().Active.Length == Replicas)
+            )
+        );
 
     private static string ToJson(TraceDocument? trace) =>
         JsonSerializer.Serialize(trace, TraceJson.Default.TraceDocument!);
