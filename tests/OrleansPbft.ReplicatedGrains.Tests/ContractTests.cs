@@ -15,8 +15,8 @@ public sealed class ContractTests
     [Theory]
     [InlineData(typeof(Grain<Deep>), "Box.state.inner[].any is of the type Object, which cannot be kept. Use a number")]
     [InlineData(
-        typeof(Grain<Holder<ImmutableHashSet<string>>>),
-        "Box.state.value is of the type ImmutableHashSet<String>, which cannot be kept. Use a List"
+        typeof(Grain<Holder<ImmutableQueue<string>>>),
+        "Box.state.value is of the type ImmutableQueue<String>, which cannot be kept. Write ImmutableList<String> instead."
     )]
     [InlineData(
         typeof(Grain<Holder<StringBuilder>>),

@@ -265,6 +265,10 @@ public sealed class RefusalTests : IDisposable
                 _ = (sizes[text], sizes.Count, sizes.GetValueOrDefault(text), set.Contains(text), set.Order().First(), Has(sizes));
                 foreach (var size in sizes) number++; // PBFT016
                 _ = sizes.Keys; // PBFT016
+                _ = (sizes.ToImmutableSortedDictionary().Keys, sizes.SetItems(sizes), set.SetEquals(set));
+                _ = set.ToImmutableDictionary(name => number++); // PBFT016
+                _ = set.ToImmutableSortedDictionary(name => name, name => number++); // PBFT016
+                _ = set.Append(text); // PBFT016
                 _ = string.Join(",", set); // PBFT016
                 IReadOnlySet<string> view = set; // PBFT016
                 _ = new[] { 1 }.SelectMany(_ => ImmutableHashSet.Create(text)); // PBFT016

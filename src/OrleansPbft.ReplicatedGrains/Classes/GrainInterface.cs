@@ -9,7 +9,7 @@ namespace OrleansPbft.ReplicatedGrains;
 /// <summary>The interface of a replicated grain: its name, and the format of its keys.</summary>
 internal sealed class GrainInterface
 {
-    private const int MaxKeyChars = 1024;
+    public const int MaxKeyChars = 1024;
 
     private static readonly ConditionalWeakTable<Type, GrainInterface> Known = [];
 

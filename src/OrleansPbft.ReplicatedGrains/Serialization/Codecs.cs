@@ -66,6 +66,11 @@ internal sealed class Codecs
         (typeof(LinkedList<>), []),
         (typeof(ImmutableArray<>), []),
         (typeof(ImmutableList<>), []),
+        (typeof(ImmutableStack<>), []),
+        (typeof(ImmutableHashSet<>), []),
+        (typeof(ImmutableDictionary<,>), []),
+        (typeof(ImmutableSortedSet<>), []),
+        (typeof(ImmutableSortedDictionary<,>), []),
     }
         .SelectMany(static one => one.Interfaces.Append(one.Created).Select(declared => (declared, one.Created)))
         .ToDictionary();
@@ -211,6 +216,22 @@ internal sealed class Codecs
             ? Of(type) is not IUnsupportedCodec
         : FindRemedy(type) is null && !type.IsAbstract;
 
+    /// <summary>Names the supported type that is closest to a generic type of .NET or Orleans; null for none.</summary>
+    private static string? FindSubstitute(Type type) =>
+        type.Name.Split('`')[0] switch
+        {
+            "ObserverManager" => nameof(ReplicatedObserverManager<>),
+            "FrozenSet" or "IImmutableSet" => nameof(ImmutableHashSet),
+            "FrozenDictionary" or "IImmutableDictionary" => nameof(ImmutableDictionary),
+            "IImmutableList" or "IImmutableQueue" or "ImmutableQueue" => nameof(ImmutableList),
+            "IImmutableStack" => nameof(ImmutableStack),
+            "ConcurrentDictionary" => nameof(Dictionary<,>),
+            "ConcurrentQueue" or "BlockingCollection" => nameof(Queue<>),
+            "ConcurrentStack" => nameof(Stack<>),
+            "ConcurrentBag" => nameof(List<>),
+            _ => null,
+        };
+
     /// <summary>Advises what to use instead of an unsupported type; null if its fields can be stored.</summary>
     private static string? FindRemedy(Type type)
     {
@@ -221,8 +242,8 @@ internal sealed class Codecs
             return $"Only a reference to a replicated grain can. Declare it as an interface that extends {nameof(IReplicatedGrain)}.";
         if (type.IsDefined(typeof(InlineArrayAttribute)) || type.IsDefined(typeof(UnsafeValueTypeAttribute)))
             return "Use an array.";
-        if (type.Name.StartsWith("ObserverManager`", StringComparison.Ordinal) && TypeNames.IsOfPlatform(type.Assembly))
-            return "Keep the observers in a HashSet, or in a Dictionary with the time of their last subscription.";
+        if (type.IsGenericType && TypeNames.IsOfPlatform(type) && FindSubstitute(type) is { } substitute)
+            return $"Write {substitute}<{string.Join(", ", type.GetGenericArguments().Select(TypeNames.Describe))}> instead.";
         if (type.Name == "IGrainTimer")
             return "Use this.RegisterOrUpdateReminder.";
         if (type.Name == "Stopwatch")

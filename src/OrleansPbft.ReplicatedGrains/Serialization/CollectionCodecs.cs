@@ -50,9 +50,16 @@ internal abstract class CollectionCodec<TCollection, TKey>(Type created) : Codec
 
     /// <summary>
     /// The comparer for a new hash table; null for the default. A replica decodes keys that callers have chosen, and
-    /// collisions cost time but no steps. The order of a table's entries does not depend on their hash codes.
+    /// collisions cost time but no steps. The order in which entries are written does not depend on hash codes.
     /// </summary>
     protected static IEqualityComparer<TKey>? Equality => GrainTransaction.Current is null ? null : CollisionResistant;
+
+    /// <summary>
+    /// True if the collection enumerates in the order of hash codes, which differs between processes. Its elements are
+    /// written in the order of their bytes. It is never copied, because the charge for a copy that gives up halfway
+    /// would depend on the order.
+    /// </summary>
+    protected bool IsUnordered { get; } = KindOf(created) is nameof(ImmutableHashSet) or nameof(ImmutableDictionary);
 
     /// <summary>The name of a generic collection without its type arguments; empty for an array.</summary>
     protected static string KindOf(Type collection) => collection.IsArray ? "" : collection.Name.Split('`')[0];
@@ -64,7 +71,10 @@ internal abstract class CollectionCodec<TCollection, TKey>(Type created) : Codec
 
     /// <summary>True if a collection can be copied and compared without running code of the application.</summary>
     protected bool IsPlain(object collection) =>
-        collection.GetType() == _created && !_comparesObjects && IsDefault(ComparerOf(collection), isStored: true);
+        collection.GetType() == _created
+        && !_comparesObjects
+        && !IsUnordered
+        && IsDefault(ComparerOf(collection), isStored: true);
 
     /// <summary>Refuses a collection that would behave otherwise when it is read back.</summary>
     protected void Check(ref ValueEncoder encoder, object value)
@@ -133,7 +143,7 @@ internal sealed class SequenceCodec<TCollection, T>(Type created, Codecs codecs)
     /// <summary>A damaged header may claim more elements than there are.</summary>
     private const int MaxReservedBytes = 8 << 10;
 
-    private readonly Func<List<T>, IReadOnlyCollection<T>> _create = KindOf(created) switch
+    private readonly Func<List<T>, IEnumerable<T>> _create = KindOf(created) switch
     {
         nameof(List<>) => static items => items,
         nameof(HashSet<>) => static items => items.Aggregate(new HashSet<T>(Equality), Added),
@@ -143,6 +153,11 @@ internal sealed class SequenceCodec<TCollection, T>(Type created, Codecs codecs)
         nameof(LinkedList<>) => static items => new LinkedList<T>(items),
         nameof(ImmutableArray) => static items => items.ToImmutableArray(),
         nameof(ImmutableList) => static items => items.ToImmutableList(),
+        nameof(ImmutableStack) => static items => ImmutableStack.CreateRange(Enumerable.Reverse(items)),
+        nameof(ImmutableHashSet) => static items =>
+            items.Aggregate(ImmutableHashSet.CreateBuilder(Equality), Added).ToImmutable(),
+        nameof(ImmutableSortedSet) => static items =>
+            items.Aggregate(ImmutableSortedSet.CreateBuilder(Order), Added).ToImmutable(),
         _ => static items => items.ToArray(),
     };
 
@@ -238,6 +253,8 @@ internal sealed class SequenceCodec<TCollection, T>(Type created, Codecs codecs)
         {
             HashSet<T> set => set.Comparer,
             SortedSet<T> set => set.Comparer,
+            ImmutableHashSet<T> set => set.KeyComparer,
+            ImmutableSortedSet<T> set => set.KeyComparer,
             _ => null,
         };
 
@@ -263,13 +280,17 @@ internal sealed class SequenceCodec<TCollection, T>(Type created, Codecs codecs)
     private void WriteEnumerated(ref ValueEncoder encoder, IEnumerable<T> items)
     {
         var (start, count) = (encoder.Flush(), 0);
+        List<int>? bounds = IsUnordered ? [start] : null;
         foreach (var item in items)
         {
             encoder.RequireMemory(_elementBytes);
             WriteElement(ref encoder, item);
+            bounds?.Add(encoder.Flush());
             count++;
         }
 
+        if (bounds is not null)
+            encoder.SortElements(bounds);
         encoder.InsertHeader(start, count, isMap: false);
     }
 
@@ -292,6 +313,8 @@ internal sealed class DictionaryCodec<TCollection, TKey, TValue>(Type created, C
     {
         nameof(SortedDictionary<,>) => static () => new SortedDictionary<TKey, TValue>(Order),
         nameof(SortedList<,>) => static () => new SortedList<TKey, TValue>(Order),
+        nameof(ImmutableDictionary) => static () => ImmutableDictionary.CreateBuilder<TKey, TValue>(Equality),
+        nameof(ImmutableSortedDictionary) => static () => ImmutableSortedDictionary.CreateBuilder<TKey, TValue>(Order),
         _ => static () => new Dictionary<TKey, TValue>(Equality),
     };
 
@@ -318,6 +341,7 @@ internal sealed class DictionaryCodec<TCollection, TKey, TValue>(Type created, C
                 ? null
                 : new HashSet<string>(StringComparer.Ordinal);
         var (start, count) = (encoder.Flush(), 0);
+        List<int>? bounds = IsUnordered ? [start] : null;
         foreach (var entry in value)
         {
             encoder.Enter();
@@ -337,9 +361,12 @@ internal sealed class DictionaryCodec<TCollection, TKey, TValue>(Type created, C
             }
 
             encoder.Leave();
+            bounds?.Add(encoder.Flush());
             count++;
         }
 
+        if (bounds is not null)
+            encoder.SortElements(bounds);
         encoder.InsertHeader(start, count, isMap: keys is not null);
     }
 
@@ -359,7 +386,7 @@ internal sealed class DictionaryCodec<TCollection, TKey, TValue>(Type created, C
         }
 
         decoder.Leave();
-        return (TCollection)dictionary;
+        return Finish(dictionary);
     }
 
     public override TCollection? Copy(ref ValueCopier copier, TCollection? value)
@@ -378,7 +405,7 @@ internal sealed class DictionaryCodec<TCollection, TKey, TValue>(Type created, C
         }
 
         copier.Leave();
-        return (TCollection)copy;
+        return Finish(copy);
     }
 
     public override bool Matches(TCollection? snapshot, TCollection? value) =>
@@ -398,8 +425,27 @@ internal sealed class DictionaryCodec<TCollection, TKey, TValue>(Type created, C
         {
             SortedDictionary<TKey, TValue> sorted => sorted.Comparer,
             SortedList<TKey, TValue> sorted => sorted.Comparer,
+            ImmutableDictionary<TKey, TValue> hashed => Combine(hashed.KeyComparer, hashed.ValueComparer),
+            ImmutableSortedDictionary<TKey, TValue> sorted => Combine(sorted.KeyComparer, sorted.ValueComparer),
             _ => ((Dictionary<TKey, TValue>)collection).Comparer,
         };
+
+    /// <summary>
+    /// An immutable dictionary also has a comparer for its values. If that is not the default, the result is the pair
+    /// of comparers, which is refused like any other custom comparer.
+    /// </summary>
+    private static object Combine(object ofKeys, object ofValues) =>
+        ofValues == EqualityComparer<TValue>.Default ? ofKeys : (ofKeys, ofValues);
+
+    private static TCollection Finish(IDictionary<TKey, TValue> filled) =>
+        (TCollection)(
+            filled switch
+            {
+                ImmutableDictionary<TKey, TValue>.Builder builder => builder.ToImmutable(),
+                ImmutableSortedDictionary<TKey, TValue>.Builder builder => builder.ToImmutable(),
+                _ => filled,
+            }
+        );
 
     private static void WriteKey(ref ValueEncoder encoder, string name, HashSet<string>? earlier)
     {

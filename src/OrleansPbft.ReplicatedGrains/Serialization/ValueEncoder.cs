@@ -1,6 +1,7 @@
 using System.Runtime.CompilerServices;
 using System.Runtime.InteropServices;
 using MessagePack;
+using OrleansPbft.ReplicatedGrains.CompilerServices;
 using OrleansPbft.Services;
 
 namespace OrleansPbft.ReplicatedGrains;
@@ -103,6 +104,24 @@ internal ref struct ValueEncoder(MessagePackBuffer buffer, ValueUse use, ObjectO
         bytes[length..].CopyTo(header);
         bytes[..length].CopyTo(bytes[header.Length..]);
         header.CopyTo(bytes);
+    }
+
+    /// <summary>Sorts the elements that were written last, by their bytes.</summary>
+    /// <param name="bounds">What <see cref="Flush"/> returned before the first element, and after each element.</param>
+    public readonly void SortElements(List<int> bounds)
+    {
+        Costs.Sort(bounds.Count);
+        var target = MemoryMarshal.AsMemory(Buffer.Bytes.WrittenMemory).Span[bounds[0]..];
+        var unsorted = target.ToArray();
+        var elements = new ReadOnlyMemory<byte>[bounds.Count - 1];
+        for (var i = 0; i < elements.Length; i++)
+            elements[i] = unsorted.AsMemory(bounds[i] - bounds[0], bounds[i + 1] - bounds[i]);
+        Array.Sort(elements, static (left, right) => left.Span.SequenceCompareTo(right.Span));
+        foreach (var element in elements)
+        {
+            element.Span.CopyTo(target);
+            target = target[element.Length..];
+        }
     }
 
     public void WriteString(string text)

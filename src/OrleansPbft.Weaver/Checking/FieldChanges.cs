@@ -25,6 +25,7 @@ internal sealed class FieldChanges(TypeHierarchy types)
         "Remove",
         "Reverse",
         "Sort",
+        "Subscribe",
         "TryAdd",
         "UnionWith",
     ];
@@ -164,7 +165,7 @@ internal sealed class FieldChanges(TypeHierarchy types)
                         index == 0
                         && method.DeclaringType
                             is { Namespace: "System.Collections.Generic" }
-                                or { Name: "Array" or "Span`1" }
+                                or { Name: "Array" or "Span`1" or "ReplicatedObserverManager`2" }
                         && method is not { Name: "Reverse", DeclaringType.Name: "SortedSet`1" }
                         && Mutators.Any(start => method.Name.StartsWith(start, StringComparison.Ordinal))
                     )

@@ -39,9 +39,15 @@ internal static class HashOrderRules
         && AllowList.IsUnordered(ListedMembers.TypeOf(type.GetElementType()));
 
     private static bool IgnoresOrder(Instruction consumer) =>
-        consumer.Operand
-            is MethodReference
-            {
-                Name: "All" or "Any" or "Contains" or "Count" or "GetValueOrDefault" or "Order" or "ThrowIfNull"
-            };
+        consumer.Operand is MethodReference called
+        && called.Name switch
+        {
+            "All" or "Any" or "Contains" or "Count" or "GetValueOrDefault" or "Order" or "ThrowIfNull" => true,
+            // A record's ToString appends each member, which for a collection gives only the name of its type.
+            "Append" => called.DeclaringType.FullName == "System.Text.StringBuilder",
+            "ToImmutableSortedDictionary" or "ToImmutableSortedSet" => called.Parameters.Count == 1,
+            // Such as Union. A selector would see the elements in the order of their hash codes.
+            _ => IsUnordered(called.DeclaringType)
+                && !called.Parameters.Any(static parameter => parameter.ParameterType.PlainName() == "Func"),
+        };
 }

@@ -39,7 +39,7 @@ internal static class Rules
         ),
         [HashOrder] = (
             "is in the order of hash codes, which differs between processes",
-            "To enumerate, use Dictionary, HashSet or a sorted collection."
+            "Enumerate set.Order() or dictionary.ToImmutableSortedDictionary(). If the keys are not comparable, declare a HashSet or a Dictionary."
         ),
         [Globalization] = (
             "depends on the machine's ICU library",

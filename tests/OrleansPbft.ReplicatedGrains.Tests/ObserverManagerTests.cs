@@ -1,0 +1,131 @@
+using System.Threading.Channels;
+using Orleans.Concurrency;
+using OrleansPbft.Testing;
+using OrleansPbft.Tests;
+
+namespace OrleansPbft.ReplicatedGrains.Tests;
+
+public sealed class ObserverManagerTests
+{
+    private readonly ReplicatedGrainTester _tester = new(typeof(Intercom));
+    private readonly IGrainFactory _grains;
+    private readonly IIntercom _intercom;
+
+    public ObserverManagerTests()
+    {
+        _grains = _tester.GetGrainFactory();
+        _intercom = _grains.GetGrain<IIntercom>("hall");
+    }
+
+    [Fact]
+    public async Task A_subscription_lasts_until_it_expires_by_the_agreed_time()
+    {
+        var (ada, bob) = (new Listener(_grains), new Listener(_grains));
+        await _intercom.Subscribe(ada.Reference);
+        await _intercom.Subscribe(bob.Reference);
+
+        _tester.Time += TimeSpan.FromMinutes(4);
+        await _intercom.Subscribe(ada.Reference);
+        await _intercom.Announce("both");
+        _tester.Time += TimeSpan.FromMinutes(2);
+        await _intercom.Announce("renewed");
+        Assert.Equal(1, await _intercom.Count());
+        await _intercom.Subscribe(bob.Reference);
+        await _intercom.Announce("back");
+
+        await ada.ExpectAsync("both", "renewed", "back");
+        await bob.ExpectAsync("both", "back");
+    }
+
+    [Fact]
+    public async Task A_notification_that_is_too_large_fails_the_call_and_removes_nobody()
+    {
+        var ada = new Listener(_grains);
+        await _intercom.Subscribe(ada.Reference);
+
+        var refusal = await Assert.ThrowsAsync<PbftOperationException>(() =>
+            _intercom.Announce(new('x', EventLog.MaxEventBytes))
+        );
+        await _intercom.Announce("short");
+
+        Assert.Contains($"{EventLog.MaxEventBytes}", refusal.Message, StringComparison.Ordinal);
+        await ada.ExpectAsync("short");
+    }
+
+    [Fact]
+    public async Task Subscriptions_survive_an_export_in_the_documented_form()
+    {
+        await _intercom.Subscribe(new Listener(_grains).Reference);
+        var (export, imported) = (_tester.Export(), new ReplicatedGrainTester(typeof(Intercom)));
+
+        imported.Import(export);
+
+        Assert.Equal(1, await imported.GetGrain<IIntercom>("hall").Count());
+        Assert.Matches(
+            """{"subscriptions":{("[^"]+"):{"observer":\1,"renewed":"2026-[^"]+Z"}},"expirationDuration":"00:05:00"}""",
+            export
+        );
+    }
+
+    [Fact]
+    public void An_identity_has_one_observer_and_a_notification_may_change_the_subscriptions()
+    {
+        var manager = new ReplicatedObserverManager<string, int>(TimeSpan.MaxValue);
+        manager.Subscribe("ada", 1);
+        manager.Subscribe("ada", 2);
+        manager.Subscribe("bob", 3);
+
+        manager.Notify(observer => manager.Subscribe($"after {observer}", 4), static observer => observer != 3);
+        manager.Unsubscribe("bob");
+
+        Assert.Equal("[ada, 2] [after 2, 4]", string.Join(' ', manager.Observers));
+        manager.Clear();
+        Assert.Empty(manager);
+    }
+
+    private sealed class Listener : IResident
+    {
+        private readonly Channel<string> _heard = Channel.CreateUnbounded<string>();
+
+        public Listener(IGrainFactory grains) => Reference = grains.CreateObjectReference<IResident>(this);
+
+        public IResident Reference { get; }
+
+        public Task OnRing(string visitor) => _heard.Writer.WriteAsync(visitor).AsTask();
+
+        public async Task ExpectAsync(params string[] visitors)
+        {
+            foreach (var visitor in visitors)
+                Assert.Equal(visitor, await _heard.Reader.ReadAsync(TestContext.Current.CancellationToken).InTime());
+        }
+    }
+}
+
+public interface IIntercom : IReplicatedGrain, IGrainWithStringKey
+{
+    Task Subscribe(IResident resident);
+
+    Task Announce(string visitor);
+
+    [ReadOnly]
+    Task<int> Count();
+}
+
+public sealed class Intercom : ReplicatedGrain, IIntercom
+{
+    private readonly ReplicatedObserverManager<IResident> _residents = new(TimeSpan.FromMinutes(5));
+
+    public Task Subscribe(IResident resident)
+    {
+        _residents.Subscribe(resident, resident);
+        return Task.CompletedTask;
+    }
+
+    public Task Announce(string visitor)
+    {
+        _ = _residents.Notify(resident => resident.OnRing(visitor)); // not awaited, as is usual in Orleans
+        return Task.CompletedTask;
+    }
+
+    public Task<int> Count() => Task.FromResult(_residents.Count);
+}
