@@ -36,6 +36,8 @@ internal static class StatusView
         yield return Screen.Cell(Summarize(status), status.FaultTolerance > 0 ? null : Screen.Warning);
         foreach (var line in DescribeStorage(status))
             yield return Screen.Cell(line);
+        foreach (var waiting in BacklogFindings.Of(status, minSeconds: 0))
+            yield return Screen.Cell(waiting.Cause);
         foreach (var note in status.Replicas.SelectMany(NotesOf))
             yield return Screen.Cell(note, Screen.Warning);
         if (status.FindContradiction() is { } contradiction)

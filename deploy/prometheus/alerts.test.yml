@@ -319,6 +319,24 @@ tests:
         exp_samples:
           - { labels: '{alertname="PbftGrainCallsDiffer"}', value: 1 }
 
+  - name: Scheduled work and the outbox are stuck at one cluster, and briefly late at another
+    interval: 1m
+    input_series:
+      - { series: 'up{job="orleanspbft"}', values: 1x150 }
+      - { series: 'pbft_scheduled_age_seconds{instance="a"}', values: 0+60x20 }
+      - { series: 'pbft_scheduled_age_seconds{instance="b"}', values: 0x6 60+60x3 0x10 }
+      - { series: 'pbft_outbox_age_seconds{instance="a"}', values: 0+60x20 }
+      - { series: 'pbft_outbox_age_seconds{instance="b"}', values: 59x20 }
+    promql_expr_test:
+      - eval_time: 5m
+        expr: *firing
+        exp_samples: []
+      - eval_time: 10m
+        expr: *firing
+        exp_samples:
+          - { labels: '{alertname="PbftScheduledWorkLate"}', value: 1 }
+          - { labels: '{alertname="PbftOutboxLate"}', value: 1 }
+
   - name: Links are down, flap, queue and drop
     interval: 1m
     input_series:

@@ -256,6 +256,24 @@ groups:
           summary: Replica {{ $labels.pbft_replica }} at {{ $labels.instance }} reports a grain call as {{ $labels.pbft_problem }}.
           remedy: '"pbft doctor --endpoint" at that silo names the grain and the method, and shows what differed.'
 
+      - alert: PbftScheduledWorkLate
+        expr: pbft_scheduled_age_seconds > 60
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: Scheduled work has waited for {{ $value | humanizeDuration }}, says {{ $labels.instance }}.
+          remedy: '"pbft doctor" names the method. Read docs/guides/health.md#waiting-work.'
+
+      - alert: PbftOutboxLate
+        expr: pbft_outbox_age_seconds > 60
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: A request of the outbox has waited for {{ $value | humanizeDuration }}, says {{ $labels.instance }}.
+          remedy: '"pbft doctor" names the member, whose operator sees the cause with "pbft grains outbox list".'
+
       - alert: PbftLinkDown
         expr: rate(pbft_link_dials_total{pbft_outcome="Failed"}[2m]) > 0
         for: 5m

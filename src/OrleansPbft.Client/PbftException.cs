@@ -200,7 +200,11 @@ public sealed class PbftNoReceiptException(long? ledgerIndex, string message, Ex
     public long? LedgerIndex { get; } = ledgerIndex;
 }
 
-/// <summary>A subscriber is so far behind that the replicas no longer keep its next events.</summary>
+/// <summary>
+/// A subscriber cannot go on from its position, and never will. Either the replicas no longer keep its next events, or
+/// the position is of another history: of another cluster, or of an event that a recovery or a restore has lost.
+/// </summary>
+/// <remarks>Rebuild what you have derived from the events, and go on after <see cref="ResumeAfter"/>.</remarks>
 public sealed class PbftEventsExpiredException : PbftException
 {
     /// <summary>Creates the exception, with a message that says how to resume the subscription.</summary>
@@ -209,14 +213,24 @@ public sealed class PbftEventsExpiredException : PbftException
     public PbftEventsExpiredException(string grain, EventPosition resumeAfter)
         : this(
             resumeAfter,
-            $"The events of {grain} up to {resumeAfter} are no longer kept, so this subscriber has missed some. Read the grains' current state, and go on after that position or a later one."
+            $"The events of {grain} up to {resumeAfter} are no longer kept, so this subscriber may have missed some. Read the grains' current state, and go on after that position or a later one."
         ) { }
 
     internal PbftEventsExpiredException(EventPosition resumeAfter, string message)
         : base("events-expired", message, mayHaveExecuted: false) => ResumeAfter = resumeAfter;
 
     /// <summary>
-    /// The position of the last dropped event. A subscription can resume after this position or a later one.
+    /// A position after which a subscription can resume. If the refused position is older than all kept events, this
+    /// position precedes those events. Otherwise this position is the newest one.
     /// </summary>
     public EventPosition ResumeAfter { get; }
+
+    /// <summary>Creates the exception for a page that refuses the subscriber's position.</summary>
+    internal static PbftEventsExpiredException Of(string log, EventPage refusal) =>
+        refusal.IsForeign
+            ? new(
+                refusal.Position,
+                $"The events of {log} have never had this subscriber's position. It is of another history: of another cluster or grain type, or from before a recovery, a restore or an import. Read the grains' current state, and go on after {refusal.Position}."
+            )
+            : new(log, refusal.Position);
 }

@@ -21,7 +21,7 @@ internal sealed class ReplicaMonitor : ILoopObserver
     private readonly LoopContext _context;
     private readonly ProtocolOptions _options;
     private readonly ReplicaLoop _loop;
-    private readonly IStateMachine[] _services;
+    private readonly IBacklogSource? _backlog;
     private readonly LedgerService? _ledger;
     private readonly ReplicaResources _resources;
     private readonly ILogger _log;
@@ -56,7 +56,7 @@ internal sealed class ReplicaMonitor : ILoopObserver
         _loop = loop;
         _context = context;
         _options = context.Options;
-        _services = services;
+        _backlog = services.OfType<IBacklogSource>().FirstOrDefault();
         _ledger = services.OfType<LedgerService>().SingleOrDefault();
         _resources = resources;
         _log = resources.Log;
@@ -119,6 +119,8 @@ internal sealed class ReplicaMonitor : ILoopObserver
             Disk = _resources.Disk?.Describe(_health.FlushTime, _loop.FlushWait),
             Divergence = _divergence,
             Storage = _hasStepped ? DescribeStorage() : null,
+            OldestWork = DescribeWaiting(_backlog?.OldestWork),
+            OldestRequest = DescribeWaiting(_backlog?.OldestRequest),
             CallProblems = Array.ConvertAll(CallProblems, static problem => problem with { Cause = null }),
         };
 
@@ -258,6 +260,12 @@ internal sealed class ReplicaMonitor : ILoopObserver
             OnEnded?.Invoke();
     }
 
+    /// <remarks>The age follows this machine's clock, because the agreed time stands still without requests.</remarks>
+    private WaitingWorkDocument? DescribeWaiting(WaitingWork? work) =>
+        _hasStepped && work is not null && _context.Clock.WallNow.Since(new(work.Since)).TotalSeconds is >= 0 and var age
+            ? new() { AgeSeconds = age, Name = work.Name }
+            : null;
+
     private StateStorageDocument DescribeStorage()
     {
         var stats = _stats;
@@ -266,7 +274,7 @@ internal sealed class ReplicaMonitor : ILoopObserver
             SizeBytes = stats.StateSize,
             QuotaBytes = _options.MaxStateBytes,
             Ledger = _ledgerDocument,
-            Outbox = _services.OfType<IOutboxCounts>().FirstOrDefault()?.Waiting,
+            Outbox = _backlog?.Waiting,
             IsDamaged = stats.IsStateDamaged,
             Repairs = Volatile.Read(ref _repairs),
             TransferredBytes = stats.Transfer?.Done,

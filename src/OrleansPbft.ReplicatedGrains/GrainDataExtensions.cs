@@ -80,9 +80,9 @@ public static class GrainDataExtensions
     /// <param name="cancellationToken">Ends the subscription.</param>
     /// <returns>An endless sequence of events. The exceptions are thrown during its enumeration.</returns>
     /// <exception cref="PbftEventsExpiredException">
-    /// The next events were already deleted. Replicas retain the latest 16 MiB of events of each grain type.
+    /// The next events were already deleted. Replicas retain the latest 16 MiB of events of each grain type. Or
+    /// <paramref name="after"/> is of another history, such as from before a recovery that has lost its event.
     /// </exception>
-    /// <exception cref="PbftOperationException"><paramref name="after"/> is beyond the newest event.</exception>
     /// <exception cref="UnauthorizedAccessException">The client may not read these events.</exception>
     /// <exception cref="PbftException">
     /// The cluster did not answer, or refused the request for another reason.
@@ -116,22 +116,24 @@ public static class GrainDataExtensions
     }
 
     /// <summary>
-    /// Gets the position of the newest event of a grain type. To show a state with live updates, first get the
-    /// position, then read the state, and then watch the events after the position.
+    /// Gets the position after which the future events of a grain or a grain type come. To show a state with live
+    /// updates, first get the position, then read the state, and then watch the events after the position.
     /// </summary>
-    /// <returns>The position; the default value if the grain type has never published an event.</returns>
-    /// <exception cref="UnauthorizedAccessException">
-    /// The client may not read the events of all grains of this type.
-    /// </exception>
+    /// <param name="client">The client that signs the read.</param>
+    /// <param name="key">The key that you will pass to <see cref="WatchAsync"/>; null for all grains.</param>
+    /// <param name="cancellationToken">Cancels the wait.</param>
+    /// <returns>The position, which is usually that of the newest event.</returns>
+    /// <exception cref="UnauthorizedAccessException">The client may not read these events.</exception>
     /// <exception cref="PbftException">
     /// The cluster did not answer, or refused the request for another reason.
     /// </exception>
     public static Task<EventPosition> GetLatestEventPositionAsync<TGrain>(
         this IPbftClient client,
+        string? key = null,
         CancellationToken cancellationToken = default
     )
         where TGrain : IReplicatedGrain =>
-        ReadAsync<EventPosition>(client, GrainCall.LatestEvent(NameOf<TGrain>()), cancellationToken);
+        ReadAsync<EventPosition>(client, GrainCall.LatestEvent(NameOf<TGrain>(), key), cancellationToken);
 
     /// <summary>Replaces the name and the roles of a client.</summary>
     /// <param name="authority">

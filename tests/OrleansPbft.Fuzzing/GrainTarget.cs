@@ -49,7 +49,7 @@ internal sealed class GrainTarget : ITarget
         .ListKeys "Sink",null,10
         .Exists "Sink","1+a"
         .ReadEvents "Sink","1+a","0.0.0"
-        .LatestEvent "Sink"
+        .LatestEvent "Sink","1+a"
         .SetRoles "000000000000000000000000000000ff","name",["role"]
         .RemoveRoles "000000000000000000000000000000ff"
         .ListClients ""

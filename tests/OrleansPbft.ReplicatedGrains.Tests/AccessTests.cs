@@ -75,8 +75,12 @@ public sealed class AccessTests
         await Assert.ThrowsAsync<UnauthorizedAccessException>(async () =>
             await _grains.WatchAsync<IWallet>(cancellationToken: Cancelled).FirstAsync(Cancelled)
         );
+        await _grains.GetLatestEventPositionAsync<IWallet>("ann", Cancelled);
         _grains.SignInAs("bob", "member");
         await Assert.ThrowsAsync<UnauthorizedAccessException>(() => _grains.GetStateAsync<IWallet>("ann", Cancelled));
+        await Assert.ThrowsAsync<UnauthorizedAccessException>(() =>
+            _grains.GetLatestEventPositionAsync<IWallet>("ann", Cancelled)
+        );
         await Assert.ThrowsAsync<UnauthorizedAccessException>(async () =>
             await _grains.WatchAsync<IWallet>("ann", cancellationToken: Cancelled).FirstAsync(Cancelled)
         );

@@ -19,11 +19,11 @@ public sealed class ChargeTests
 
     [Fact]
     [Trait("Category", "Long")]
-    public async Task A_call_can_set_thousands_of_reminders_but_not_more()
+    public async Task A_call_can_replace_a_thousand_reminders_but_not_many_more()
     {
-        await Busy.Set(4_000);
+        await Busy.Set(1_000);
 
-        Assert.Matches(Stopped, (await Assert.ThrowsAsync<PbftOperationException>(() => Busy.Set(6_000))).Message);
+        Assert.Matches(Stopped, (await Assert.ThrowsAsync<PbftOperationException>(() => Busy.Set(1_200))).Message);
     }
 
     [Fact]

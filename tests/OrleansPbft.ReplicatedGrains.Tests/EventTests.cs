@@ -1,3 +1,5 @@
+using Microsoft.Extensions.DependencyInjection;
+using OrleansPbft.Client;
 using OrleansPbft.Testing;
 using OrleansPbft.Tests;
 
@@ -20,7 +22,7 @@ public sealed class EventTests
         var events = await TakeAsync(3);
 
         Assert.Equal(["a", "a", "b"], events.Select(static one => one.Key));
-        Assert.Equal(events[^1].Position, await _grains.GetLatestEventPositionAsync<IBell>(Cancelled));
+        Assert.Equal(events[^1].Position, await _grains.GetLatestEventPositionAsync<IBell>(key: null, Cancelled));
         Assert.True(events[0].TryGet<Rung>(out var rung) && rung == new Rung(0, ""));
         Assert.False(events[0].TryGet<string>(out _));
     }
@@ -53,23 +55,76 @@ public sealed class EventTests
     }
 
     [Fact]
-    public async Task A_position_that_the_cluster_has_not_reached_is_refused()
+    public void A_position_of_another_history_is_refused_before_and_after_its_sequence_number_is_reused()
     {
-        await Bell("a").Ring(1, 0);
+        var (lost, restored) = (new ExecutedGrains(typeof(Bell)), new ExecutedGrains(typeof(Bell)));
+        var log = new EventLog(restored.Service.Values, "Bell");
+        var survivor = RingIn(lost);
+        Assert.Equal(survivor, RingIn(restored));
+        var foreign = RingIn(lost);
+        restored.Now = restored.Now.Plus(TimeSpan.FromSeconds(1));
 
-        var refusal = await Assert.ThrowsAsync<PbftOperationException>(() => TakeAsync(1, after: new(99_999, 0, 0)));
+        for (var later = 0; later < 3; later++)
+        {
+            Assert.True(log.Read("a", foreign).IsForeign);
+            Assert.False(log.Accepts(foreign));
+            Assert.Equal(later, log.Read("a", survivor).Events.Count);
+            Assert.Equal(foreign.Sequence + later, RingIn(restored).Sequence);
+        }
 
-        Assert.StartsWith("The cluster's events have not reached 99999.0.0", refusal.Message, StringComparison.Ordinal);
+        static EventPosition RingIn(ExecutedGrains grains)
+        {
+            grains.Call(ExecutedGrains.CallOf<Bell>(nameof(IBell.Ring), 1, 0));
+            return new EventLog(grains.Service.Values, "Bell").Latest;
+        }
     }
 
     [Fact]
-    public void A_position_of_an_event_of_another_class_is_accepted()
+    [Trait("Category", "Long")]
+    public async Task A_local_cluster_that_is_restored_from_its_copy_refuses_only_the_lost_positions()
     {
-        var state = new Services.ServiceState(new());
-        var position = new EventPosition(7, 0, 0);
-        new EventLog(state, "Gong").Append(new(position, default, "a", "Rung", Payload.Null), []);
+        var root = Directory.CreateTempSubdirectory("orleanspbft-restore-").FullName;
+        var (original, copy) = (Path.Combine(root, "original"), Path.Combine(root, "copy"));
+        try
+        {
+            var survivor = await RingInAsync(original, static _ => Task.CompletedTask);
+            foreach (var file in Directory.GetFiles(original, "*", SearchOption.AllDirectories))
+            {
+                var target = new FileInfo(Path.Combine(copy, Path.GetRelativePath(original, file)));
+                target.Directory!.Create();
+                File.Copy(file, target.FullName);
+            }
 
-        Assert.Equal(position, new EventLog(state, "Bell").Read(key: null, position).Position);
+            var lost = await RingInAsync(original, static _ => Task.CompletedTask);
+
+            await RingInAsync(copy, async client =>
+            {
+                while (await client.GetLatestEventPositionAsync<IBell>("a", Cancelled) <= lost)
+                    await client.GetGrain<IBell>("a").Ring(1, 0);
+
+                Assert.NotEqual(lost, (await NextAsync(survivor)).Position);
+                var refusal = await Assert.ThrowsAsync<PbftEventsExpiredException>(() => NextAsync(lost));
+                Assert.Contains("another history", refusal.Message, StringComparison.Ordinal);
+
+                Task<GrainEvent> NextAsync(EventPosition after) =>
+                    client.WatchAsync<IBell>("a", after, Cancelled).FirstAsync(Cancelled).InTime();
+            });
+        }
+        finally
+        {
+            Directory.Delete(root, recursive: true);
+        }
+
+        static async Task<EventPosition> RingInAsync(string folder, Func<IPbftClient, Task> then)
+        {
+            using var silo = await HostTests.StartAsync(typeof(Bell), options => options.JournalDirectory = folder);
+            var client = silo.Services.GetRequiredService<GrainClient>().Client;
+            await client.GetGrain<IBell>("a").Ring(1, 0);
+            var position = await client.GetLatestEventPositionAsync<IBell>("a", Cancelled);
+            await then(client);
+            await silo.StopAsync(Cancelled);
+            return position;
+        }
     }
 
     [Fact]

@@ -1,3 +1,4 @@
+using Microsoft.Extensions.DependencyInjection;
 using OrleansPbft.Client;
 using OrleansPbft.Core;
 
@@ -47,22 +48,60 @@ public sealed class FairnessTests : LogbookRig
     {
         Grains.Call(Later("fickle", "call"), Other);
         Grains.RunScheduled();
-        Submit(Other, WorkLanes.ProbationItems + 1 + 2 + 4 + 8, static _ => Later("a", "call"));
+        Submit(Other, FairQueue.ProbationItems + 1 + 2 + 4 + 8, static _ => Later("a", "call"));
 
-        Assert.Equal(WorkLanes.ProbationItems + 4, Grains.RunScheduled());
+        Assert.Equal(FairQueue.ProbationItems + 4, Grains.RunScheduled());
     }
 
     [Fact]
-    public void A_backlog_of_sound_work_does_not_delay_another_client()
+    [Trait("Category", "Long")]
+    public void A_backlog_of_50_000_deliveries_does_not_delay_another_client()
     {
-        Submit(Flooder, 30, static i => CallOf($"subscriber {i}", nameof(ILogbook.Follow), "source"));
-        Submit(Flooder, 30, static _ => Later("source", "item"));
+        Submit(Flooder, 500, static i => CallOf($"subscriber {i}", nameof(ILogbook.Follow), "source"));
+        for (var i = 0; i < 100; i++)
+            Grains.Call(Later("source", "item"), Flooder);
         Grains.Call(Later("a", "callback"), Other);
         Grains.Now = Grains.Now.Plus(TimeSpan.FromSeconds(2));
 
         Poll(1);
 
         Assert.Equal("callback", Read("a"));
+        Assert.Equal("Logbook.OnNextAsync", Grains.Service.OldestWork?.Name);
+    }
+
+    [Theory]
+    [InlineData("fickle", "reminder", "ReceiveReminder")]
+    [InlineData("fickle", "call", "NoteOneWay")]
+    [InlineData("fickle", "item", "OnNextAsync")]
+    [InlineData("huge", "reminder", "ReceiveReminder")]
+    [InlineData("huge", "callback", "OnAnswer")]
+    public void Work_keeps_its_age_through_retries_and_a_restart(string key, string kind, string method)
+    {
+        Schedule(key, kind);
+        var expected = new WaitingWork($"Logbook.{method}", Scheduled.Single().Due);
+        Assert.Equal(expected, Grains.Service.OldestWork);
+
+        RunScheduledAfter(seconds: 10);
+        RunScheduledAfter(seconds: 10);
+        Schedule("a", "call"); // younger, but due before the next retry
+
+        Assert.Equal(expected, Grains.Service.OldestWork);
+        var restarted = new ReplicatedGrainService(new([], new ServiceCollection().BuildServiceProvider()));
+        Assert.True(restarted.Restore(Grains.Service.State.Fork()));
+        Assert.Equal(expected, restarted.OldestWork);
+    }
+
+    [Fact]
+    public void The_oldest_request_of_the_outbox_is_reported_until_it_ends()
+    {
+        var sent = Grains.Now;
+        Schedule("a", "callback");
+        Schedule("b", "callback");
+        Assert.Equal(new("LogbookRequest for member", sent.Microseconds), Grains.Service.OldestRequest);
+
+        RunScheduledAfter(seconds: 2);
+
+        Assert.Null(Grains.Service.OldestRequest);
     }
 
     [Theory]
@@ -82,7 +121,8 @@ public sealed class FairnessTests : LogbookRig
         Clock.IsStopped = true;
         RunScheduledAfter(seconds: 10);
         Assert.Equal(5, CountLines("fickle"));
-        Assert.Empty(Grains.Service.Values.Keys(WorkLanes.Prefix));
+        Assert.Empty(Grains.Service.Values.Keys(FairQueue.Prefix));
+        Assert.Null(Grains.Service.OldestWork);
     }
 
     [Fact]
@@ -98,10 +138,12 @@ public sealed class FairnessTests : LogbookRig
         Assert.Matches("will not get it again.* next$", Read("a"));
     }
 
-    [Fact]
-    public void A_lane_stays_on_probation_while_its_only_postponed_item_keeps_differing()
+    [Theory]
+    [InlineData("call")]
+    [InlineData("reminder")]
+    public void A_lane_stays_on_probation_while_its_only_postponed_item_keeps_differing(string kind)
     {
-        Grains.Call(Later("fickle", "call"), Flooder);
+        Grains.Call(Later("fickle", kind), Flooder);
         Grains.RunScheduled();
 
         RunScheduledAfter(seconds: 10);

@@ -169,6 +169,32 @@ public sealed class HostTests
     }
 
     [Fact]
+    [Trait("Category", "Long")]
+    public async Task A_replica_reports_a_reminder_that_keeps_failing_and_a_request_without_a_handler()
+    {
+        var began = DateTimeOffset.UtcNow;
+        using var silo = await StartAsync(typeof(Logbook), add: static builder =>
+        {
+            new MachineClock { IsStopped = true }.AddTo(builder.Services);
+            builder.Services.PostConfigure<TypeManifestOptions>(static types =>
+                types.InterfaceImplementations.Add(typeof(Buyer))
+            );
+        });
+        var grains = silo.Services.GetRequiredService<IGrainFactory>();
+        var replica = silo.Services.GetRequiredService<SiloNodes>().Replica(0);
+
+        await grains.GetGrain<ILogbook>("a").NoteLater("reminder", "throw");
+        await grains.GetGrain<IBuyer>("ada").Ask("replica-2", 1);
+
+        await EventuallyAsync(() => Task.FromResult(replica.Health.OldestRequest is not null));
+        var health = (await grains.GetGrain<IReplicaGrain>(0).GetStatus()).Health!;
+        Assert.Equal("Logbook.ReceiveReminder", health.OldestWork!.Name);
+        Assert.EndsWith(" for replica-2", health.OldestRequest!.Name, StringComparison.Ordinal);
+        Assert.InRange(health.OldestWork.AgeSeconds, 0, (DateTimeOffset.UtcNow - began).TotalSeconds);
+        await silo.StopAsync(TestContext.Current.CancellationToken);
+    }
+
+    [Fact]
     public async Task A_grain_that_replicas_could_disagree_about_stops_the_start()
     {
         var failure = await Assert.ThrowsAsync<OptionsValidationException>(() =>

@@ -1,5 +1,6 @@
 using System.Text.Json;
 using Microsoft.Extensions.DependencyInjection;
+using OrleansPbft.Client;
 using OrleansPbft.Core;
 using OrleansPbft.Server;
 using OrleansPbft.Testing;
@@ -144,6 +145,31 @@ public sealed class ImportTests : IDisposable
             Assert.Throws<InvalidDataException>(() => Import(old.Export())).Message,
             StringComparison.Ordinal
         );
+    }
+
+    [Fact]
+    public async Task No_position_from_before_an_import_or_of_another_import_is_accepted()
+    {
+        var old = new ReplicatedGrainTester(Grains);
+        var stream = new StreamPath("songs", "jazz");
+        var early = LatestIn(old);
+        await old.GetGrain<IRadio>("jazz").Play("left out");
+        var (grains, other) = (new ReplicatedGrainTester(Grains), new ReplicatedGrainTester(Grains));
+        grains.Import(Export(Import(old.Export())));
+        other.Import(Export(Import(old.Export() + Good)));
+        var start = LatestIn(grains);
+        await grains.GetGrain<IRadio>("jazz").Play("new");
+
+        Assert.All([early, LatestIn(old), LatestIn(other)], position => Assert.True(Read(position).IsExpired));
+        Assert.Single(Read(start).Events);
+
+        EventPosition LatestIn(ReplicatedGrainTester tester) =>
+            tester.Run(GrainCall.LatestEvent(stream.Log, stream.Key), isReadOnly: true).Deserialize<EventPosition>();
+
+        EventPage Read(EventPosition after) =>
+            grains
+                .Run(GrainCall.ReadEvents(stream.Log, stream.Key, after), isReadOnly: true)
+                .Deserialize<EventPage>(GrainClient.Json)!;
     }
 
     internal static string Export(StateSnapshot state) =>

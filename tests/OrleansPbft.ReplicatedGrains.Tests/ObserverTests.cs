@@ -1,5 +1,6 @@
 using System.Text.Json;
 using System.Threading.Channels;
+using Microsoft.Extensions.Logging.Testing;
 using OrleansPbft.Client;
 using OrleansPbft.Testing;
 using OrleansPbft.Tests;
@@ -77,6 +78,26 @@ public sealed class ObserverTests
             grains.Export(),
             StringComparison.Ordinal
         );
+    }
+
+    [Fact]
+    public async Task An_observer_that_has_got_a_lost_call_is_reported_and_gets_the_later_calls()
+    {
+        var (tester, log) = (new ReplicatedGrainTester(typeof(Doorbell)), new FakeLogger());
+        var grains = tester.GetGrainFactory(log);
+        var (bell, resident) = (grains.GetGrain<IDoorbell>("front"), new Resident());
+        await bell.Subscribe(grains.CreateObjectReference<IResident>(resident));
+        await bell.Ring("survivor");
+        var backup = tester.Export();
+        await bell.Ring("lost");
+        Assert.Equal(("survivor", "lost"), (await resident.NextAsync(), await resident.NextAsync()));
+
+        tester.Import(backup);
+
+        await HostTests.EventuallyAsync(() => Task.FromResult(log.Collector.Count > 0));
+        Assert.IsType<PbftEventsExpiredException>(log.LatestRecord.Exception);
+        await bell.Ring("later");
+        Assert.Equal("later", await resident.NextAsync());
     }
 
     private static async Task ObserveAsync(IGrainFactory grains)

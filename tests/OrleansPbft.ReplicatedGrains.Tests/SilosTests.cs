@@ -1,4 +1,5 @@
 using Microsoft.Extensions.DependencyInjection;
+using Microsoft.Extensions.Hosting;
 using Microsoft.Extensions.Logging;
 using Orleans.TestingHost;
 using OrleansPbft.Tests;
@@ -12,7 +13,7 @@ public sealed class SilosTests : IDisposable
     private readonly DirectoryInfo _folders = Directory.CreateTempSubdirectory("orleanspbft-members-");
 
     [Fact]
-    public async Task A_reminder_comes_although_the_silo_that_asks_first_is_gone()
+    public async Task When_the_silo_that_polls_is_gone_another_silo_polls_without_delay()
     {
         await using var cluster = await StartAsync();
         await cluster.StopSiloAsync(
@@ -27,6 +28,12 @@ public sealed class SilosTests : IDisposable
         await kettle.Boil();
 
         await HostTests.EventuallyAsync(kettle.HasBoiled);
+        var pollers = cluster
+            .GetActiveSilos()
+            .SelectMany(static silo => silo.ServiceProvider.GetServices<IHostedService>())
+            .OfType<Server.GrainsBackgroundService>()
+            .ToArray();
+        await HostTests.EventuallyAsync(() => Task.FromResult(pollers.Count(static poller => poller.Rank == 0) == 1));
 
         static bool Hosts(InProcessSiloHandle silo, int replica) =>
             silo.ServiceProvider.GetRequiredService<Server.CurrentEpoch>().Cluster.Hosted.Contains(new(replica));

@@ -203,8 +203,13 @@ public sealed class StreamTests
 
     [Fact]
     [Trait("Category", "Long")]
-    public async Task A_slow_client_holds_up_nobody_and_its_gap_is_an_error()
+    public async Task A_slow_client_gets_an_error_for_its_gap_and_a_quiet_stream_resumes()
     {
+        var quiet = new Inbox();
+        var subscription = await SongsOf(_grains, "folk").SubscribeAsync(quiet);
+        await _grains.GetGrain<IRadio>("folk").Play("first");
+        var first = await quiet.NextAsync();
+        await subscription.UnsubscribeAsync();
         var (slow, released) = (new Inbox(), new TaskCompletionSource());
         await SongsOf(_grains, "jazz")
             .SubscribeAsync(
@@ -217,12 +222,50 @@ public sealed class StreamTests
             );
         await Jazz.Play("a");
         await slow.NextAsync();
+        await Jazz.Play("missed");
 
         for (var bytes = 0; bytes <= EventLog.MaxBytes; bytes += 15 * 15_000)
             await _grains.GetGrain<IRadio>("rock").Repeat(new('x', 15_000), 15);
         released.SetResult();
 
-        await Assert.ThrowsAsync<PbftEventsExpiredException>(slow.NextAsync);
+        var gap = await Assert.ThrowsAsync<PbftEventsExpiredException>(slow.NextAsync);
+        await Jazz.Play("kept");
+        await _grains.GetGrain<IRadio>("folk").Play("second");
+        Assert.Equal("kept", (await ReadNextAsync("jazz", gap.ResumeAfter.ToStreamToken())).Item);
+        Assert.Equal("second", (await ReadNextAsync("folk", first.Token)).Item);
+    }
+
+    [Fact]
+    public async Task A_subscription_has_a_token_before_its_first_item_and_after_each()
+    {
+        await Jazz.Play("before");
+        var subscription = await SongsOf(_grains, "jazz").SubscribeAsync(new Inbox());
+        var start = subscription.GetCurrentToken();
+        await Jazz.Play("a");
+
+        var (item, token) = await ReadNextAsync("jazz", start);
+
+        Assert.Equal("a", item);
+        await HostTests.EventuallyAsync(() => Task.FromResult(subscription.GetCurrentToken().Equals(token)));
+        await subscription.UnsubscribeAsync();
+    }
+
+    [Fact]
+    public async Task The_token_of_a_lost_item_is_refused_and_that_of_a_surviving_item_resumes()
+    {
+        await Jazz.Play("survivor");
+        var backup = _grains.Export();
+        await Jazz.Play("lost");
+        var survivor = await ReadNextAsync("jazz", new EventSequenceTokenV2(0, 0));
+        var lost = await ReadNextAsync("jazz", survivor.Token);
+
+        _grains.Import(backup);
+        await Jazz.Play("new");
+
+        var refusal = await Assert.ThrowsAsync<PbftEventsExpiredException>(() => ReadNextAsync("jazz", lost.Token));
+        await Jazz.Play("later");
+        Assert.Equal("later", (await ReadNextAsync("jazz", refusal.ResumeAfter.ToStreamToken())).Item);
+        Assert.Equal("new", (await ReadNextAsync("jazz", survivor.Token)).Item);
     }
 
     [Fact]
@@ -287,6 +330,18 @@ public sealed class StreamTests
 
     private static IAsyncStream<string> SongsOf(IPbftClient client, string station) =>
         client.GetStreamProvider().GetStream<string>("songs", station);
+
+    private async Task<(string Item, StreamSequenceToken? Token)> ReadNextAsync(
+        string station,
+        StreamSequenceToken? after
+    )
+    {
+        var inbox = new Inbox();
+        var subscription = await SongsOf(_grains, station).SubscribeAsync(inbox, after);
+        var next = await inbox.NextAsync();
+        await subscription.UnsubscribeAsync();
+        return next;
+    }
 
     internal sealed class CountedClient(IPbftClient client, System.Runtime.CompilerServices.StrongBox<int> reads)
         : IPbftClient

@@ -93,10 +93,9 @@ internal static class GrainAttacks
                 GrainCall.ReadEvents(nameof(Archive), "0", after: null)
             )
             .OrderedAndRead(),
-        .. Of("WaitForEvents", "a future position, beside 5,000 logs", static _ =>
+        .. Of("WaitForEvents", "a position that the log has never had", static _ =>
                 GrainCall.WaitForEvents(nameof(Archive), key: null, new(int.MaxValue, 0, 0))
             )
-            .RejectedWith("have not reached")
             .OrderedAndRead(),
         .. Of("LatestEvent", "the feed of changes", static _ => GrainCall.LatestEvent(EventLog.Changes))
             .OrderedAndRead(),
@@ -124,7 +123,7 @@ internal static class GrainAttacks
         OfOutbox("Answer", "wrong signatures", static id =>
                 GrainCall.Answer(
                     id,
-                    new(AttackedFederation.FaultyMember, "1", null),
+                    new ReplicatedGrains.MemberAnswer(AttackedFederation.FaultyMember, OutboxStatus.Answered, "1"),
                     AdministrationAttacks.WrongSignature
                 )
             )
@@ -156,9 +155,6 @@ internal static class GrainAttacks
             .. Enumerable
                 .Range(0, Shelf.Capacity / 2000)
                 .Select(static part => Call<Shelf>("full", nameof(IShelf.Write), part * 2000, 2000)),
-            .. Enumerable
-                .Range(0, 10)
-                .Select(static part => Call<Shelf>($"streams{part}", nameof(IShelf.PublishToNamespaces), 500)),
             .. Enumerable.Repeat(
                 Call<Archive>("large", nameof(IArchive.Append), CharsPerWrite),
                 LargeChars / CharsPerWrite

@@ -27,7 +27,6 @@ public interface IShelf : IReplicatedGrain, IGrainWithStringKey
     [OneWay]
     Task WriteUntil(DateTimeOffset deadline, int count);
 
-    Task PublishToNamespaces(int count);
 
     Task<Guid> Order(string member, int chars);
 }
@@ -90,11 +89,6 @@ public sealed class Shelf([FromKeyedServices("items")] IDurableDictionary<int, l
     public Task WriteUntil(DateTimeOffset deadline, int count) =>
         Now < deadline ? Write(Random.Next(Capacity), count) : Task.CompletedTask;
 
-    public async Task PublishToNamespaces(int count)
-    {
-        for (var i = 0; i < count; i++)
-            await this.GetStreamProvider("streams").GetStream<int>(StreamId.Create($"{Key}-{i}", "key")).OnNextAsync(i);
-    }
 
     public Task<Guid> Order(string member, int chars) =>
         Task.FromResult(Outbox.Send(member, new Note(new('x', chars)), OnAnswer));

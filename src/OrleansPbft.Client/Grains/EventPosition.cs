@@ -10,9 +10,16 @@ namespace OrleansPbft;
 /// view changes. Text and JSON show the three numbers separated by dots, such as <c>"128.3.0"</c>. The default value
 /// precedes all events.
 /// </summary>
+/// <remarks>
+/// Resume only after a position that the same grain type or stream has given you. Other positions are refused with a
+/// <see cref="PbftEventsExpiredException"/>, as are those of events that a recovery has lost.
+/// </remarks>
 /// <param name="Sequence">The sequence number of the batch.</param>
 /// <param name="Operation">The index of the operation in that batch, from 0.</param>
-/// <param name="Index">Orders the events of that operation, from 0. The indexes may have gaps.</param>
+/// <param name="Index">
+/// Orders the events of that operation. The indexes may have gaps. They begin at a pseudo-random number, so that
+/// another cluster, or this cluster after a restore, has other positions.
+/// </param>
 [JsonConverter(typeof(Converter))]
 public readonly record struct EventPosition(long Sequence, int Operation, int Index) : IComparable<EventPosition>
 {

@@ -106,8 +106,11 @@ internal sealed record GrainCall(
     public static GrainCall WaitForEvents(string log, string? key, EventPosition after) =>
         With(nameof(WaitForEvents), log, key, after);
 
-    /// <summary>Asks for the <see cref="EventPosition"/> of the newest event of a log.</summary>
-    public static GrainCall LatestEvent(string log) => With(nameof(LatestEvent), log);
+    /// <summary>
+    /// Asks for the <see cref="EventPosition"/> after which the future events of a key come. A null key selects the
+    /// events of all keys.
+    /// </summary>
+    public static GrainCall LatestEvent(string log, string? key = null) => With(nameof(LatestEvent), log, key);
 
     /// <summary>
     /// Asks for a <see cref="ChangePage"/> with the stored grain data that has changed after a position in the log of
@@ -143,7 +146,8 @@ internal sealed record GrainCall(
     /// Submits a member's signed answer to a request in the grains' outbox. The result is false if the request is no
     /// longer waiting for that member.
     /// </summary>
-    public static GrainCall Answer(Guid request, MemberAnswer answer, byte[] signature) =>
+    /// <param name="answer">A <c>MemberAnswer</c>, which the project of the replicated grains declares.</param>
+    public static GrainCall Answer(Guid request, object answer, byte[] signature) =>
         With(nameof(Answer), request, answer, signature);
 
     /// <summary>

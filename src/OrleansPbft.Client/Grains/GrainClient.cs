@@ -132,7 +132,7 @@ internal sealed class GrainClient(IPbftClient client) : IGrainCaller
     /// <summary>
     /// Streams pages of events until cancelled. At least f + 1 replicas agree on each page. A page may be empty.
     /// </summary>
-    /// <exception cref="PbftEventsExpiredException">The next events are no longer kept.</exception>
+    /// <exception cref="PbftEventsExpiredException">The position is too old, or of another history.</exception>
     public async IAsyncEnumerable<EventPage> WatchAsync(
         string log,
         string? key,
@@ -144,7 +144,7 @@ internal sealed class GrainClient(IPbftClient client) : IGrainCaller
         {
             var page = await ReadPatientlyAsync<EventPage>(GrainCall.ReadEvents(log, key, after), cancellationToken);
             yield return page.IsExpired
-                ? throw new PbftEventsExpiredException(log.TrimStart('~'), page.Position)
+                ? throw PbftEventsExpiredException.Of(log.TrimStart('~'), page)
                 : page;
             after = page.Position;
             if (!page.HasMore)

@@ -39,17 +39,23 @@ public sealed record UserGrant(string Domain, IReadOnlyList<string> Roles);
 /// </param>
 internal sealed record GrainUser(string Name, string[] Roles);
 
-/// <summary>
-/// A member's answer to a request that a grain has put in the outbox. Through the outbox, grains ask members (the
-/// organisations that run the replicas) to call external systems.
-/// </summary>
-/// <param name="Json">The answer, or null if the member refuses the request.</param>
-/// <param name="Error">The reason for a refusal, or null if the member has answered.</param>
-internal sealed record MemberAnswer(string Member, string? Json, string? Error);
+/// <summary>Work of the grains that has not been done yet.</summary>
+/// <param name="Name">Describes the work for an operator.</param>
+/// <param name="Since">When the work was first due, in microseconds of agreed time. That may be in the future.</param>
+internal sealed record WaitingWork(string Name, long Since);
 
-/// <summary>Reports the backlog of a service's outbox, which holds the grains' requests to the members.</summary>
-internal interface IOutboxCounts
+/// <summary>
+/// Reports the backlog of a service's scheduled work, and of its outbox, which holds the grains' requests to the
+/// members.
+/// </summary>
+internal interface IBacklogSource
 {
+    /// <summary>The oldest reminder, one-way call, stream item or callback; null for none. Thread-safe.</summary>
+    WaitingWork? OldestWork { get; }
+
+    /// <summary>The oldest unanswered request of the outbox; null for none. Thread-safe.</summary>
+    WaitingWork? OldestRequest { get; }
+
     /// <summary>
     /// The number of unanswered requests by member name, without the members that have none. Thread-safe.
     /// </summary>
@@ -104,19 +110,20 @@ internal sealed record GrainEventDocument(
 }
 
 /// <summary>The next events for a subscriber.</summary>
-/// <param name="Position">
-/// The position after which the next page starts. If events of other grains were skipped, this can be later than the
-/// page's last event.
-/// </param>
+/// <param name="Position">The position after which the next page starts.</param>
 /// <param name="HasMore">True if there are events after that position.</param>
 /// <param name="IsExpired">
-/// True if the requested events are no longer kept. The position is then that of the last dropped event.
+/// True if the subscriber's position is refused. The page's position is then where the subscriber can go on.
+/// </param>
+/// <param name="IsForeign">
+/// True if the position is refused because the log has never had it, and not because it is too old.
 /// </param>
 internal sealed record EventPage(
     IReadOnlyList<GrainEventDocument> Events,
     EventPosition Position,
     bool HasMore,
-    bool IsExpired
+    bool IsExpired,
+    bool IsForeign = false
 );
 
 /// <summary>The type and the fields of an exception that a grain threw. The message is sent separately.</summary>

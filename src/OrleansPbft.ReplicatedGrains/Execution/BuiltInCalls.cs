@@ -44,9 +44,7 @@ internal sealed class BuiltInCalls(GrainTransaction transaction, ImmutableArray<
             nameof(GrainCall.GetState) => GetState(call, RequireReadable(call, GrainData.State, hasKey: true)),
             nameof(GrainCall.ReadEvents) => Write(ReadEvents(call)),
             nameof(GrainCall.WaitForEvents) => WaitForEvents(call),
-            nameof(GrainCall.LatestEvent) => Write(
-                LogOf(Required<string>(call, 0), key: null, isForPosition: true).Log.Latest
-            ),
+            nameof(GrainCall.LatestEvent) => Write(GetLatestEvent(call)),
             nameof(GrainCall.ReadChanges) => Write(
                 Feed.Read(new(transaction), RequireSources(call), Argument<EventPosition>(call, 1))
             ),
@@ -200,6 +198,12 @@ internal sealed class BuiltInCalls(GrainTransaction transaction, ImmutableArray<
         }
 
         return (new(transaction.State, name), key);
+    }
+
+    private EventPosition GetLatestEvent(GrainCall call)
+    {
+        var (log, key) = LogOf(Required<string>(call, 0), Argument<string?>(call, 1), isForPosition: true);
+        return log.LatestOf(key);
     }
 
     private EventPage ReadEvents(GrainCall call)

@@ -1,3 +1,5 @@
+using System.Buffers.Binary;
+using System.Security.Cryptography;
 using OrleansPbft.Services;
 
 namespace OrleansPbft.ReplicatedGrains;
@@ -14,7 +16,9 @@ internal sealed class GrainOperation(OperationContext context)
     public const int MaxTracedInBatch = 16;
 
     private const int MaxTracedCalls = 100;
+    private const int FirstIndexes = 2_000_000_000; // leaves room in an int for all positions of an operation
 
+    private int? _firstIndex;
     private int _positions;
 
     public OperationContext Context => context;
@@ -60,7 +64,21 @@ internal sealed class GrainOperation(OperationContext context)
     /// <summary>
     /// Returns a new position in the cluster-wide order of events, for the next event or one-way call.
     /// </summary>
-    public EventPosition NextPosition() => new(context.Sequence.Value, context.Position, _positions++);
+    /// <remarks>
+    /// A cluster that was restored or recovered reuses the sequence numbers of its lost batches, and cannot always know
+    /// that. So the indexes of an operation begin at a pseudo-random number from its batch's digest, much like the
+    /// sequence numbers of a TCP connection. Different histories then have different positions.
+    /// </remarks>
+    public EventPosition NextPosition() => new(context.Sequence.Value, context.Position, (_firstIndex ??= FirstIndexOf(context.Seed)) + _positions++);
+
+    /// <summary>Derives the first <see cref="EventPosition.Index"/> of an operation.</summary>
+    /// <remarks>The seed is hashed, so that subscribers cannot compute the grains' random numbers.</remarks>
+    public static int FirstIndexOf(ulong seed)
+    {
+        Span<byte> bytes = stackalloc byte[sizeof(ulong)];
+        BinaryPrimitives.WriteUInt64LittleEndian(bytes, seed);
+        return (int)(BinaryPrimitives.ReadUInt64LittleEndian(SHA256.HashData(bytes)) % FirstIndexes);
+    }
 
     /// <summary>Notes that a call begins; returns null if the call is not traced.</summary>
     public GrainCallTrace? Trace(GrainPath grain, string method, int depth)

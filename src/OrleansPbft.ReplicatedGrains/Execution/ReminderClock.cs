@@ -8,6 +8,7 @@ internal sealed class ReminderClock
 {
     private readonly Lock _gate = new();
     private Instant _due = Instant.Never;
+    private volatile bool _isPollUnderWay;
     private TaskCompletionSource _changed = new(TaskCreationOptions.RunContinuationsAsynchronously);
 
     /// <summary>When the first reminder is due, and a task that ends when that changes.</summary>
@@ -19,6 +20,11 @@ internal sealed class ReminderClock
                 return (_due, _changed.Task);
         }
     }
+
+    /// <summary>True if a replica has begun to try a poll, and no poll has been executed since.</summary>
+    public bool IsPollUnderWay => _isPollUnderWay;
+
+    public void OnPollBegan() => _isPollUnderWay = true;
 
     /// <summary>
     /// Records when a replica's earliest scheduled work is due. The due time only moves earlier, because the reporting
@@ -42,6 +48,7 @@ internal sealed class ReminderClock
     /// </param>
     public void OnPolled(long? microseconds, bool hasRun)
     {
+        _isPollUnderWay = false;
         var due = microseconds is { } next ? new Instant(next) : Instant.Never;
         lock (_gate)
         {

@@ -40,7 +40,7 @@ internal sealed class ReplicatedGrainService(GrainClasses classes, ReminderClock
         ICallRecorder,
         IWatchedService,
         IPrefetchedService,
-        IOutboxCounts
+        IBacklogSource
 {
     public const string TableName = ExportedEntry.GrainsTable;
 
@@ -66,6 +66,8 @@ internal sealed class ReplicatedGrainService(GrainClasses classes, ReminderClock
     private ICallMonitor? _monitor; // at a runner
     private bool _hasFollowedClasses; // caches that ChangeFeed.FollowClasses has run, and affects no result
     private volatile ImmutableSortedDictionary<string, int> _waiting = ImmutableSortedDictionary<string, int>.Empty;
+    private volatile WaitingWork? _oldestWork;
+    private volatile WaitingWork? _oldestRequest;
 
     public string Name => TableName;
 
@@ -88,6 +90,10 @@ internal sealed class ReplicatedGrainService(GrainClasses classes, ReminderClock
     public ProtocolOptions? Options { get; set; }
 
     public IReadOnlyDictionary<string, int> Waiting => _waiting;
+
+    public WaitingWork? OldestWork => _oldestWork;
+
+    public WaitingWork? OldestRequest => _oldestRequest;
 
     public IGrainServiceObserver? Observer { get; init; }
 
@@ -148,6 +154,7 @@ internal sealed class ReplicatedGrainService(GrainClasses classes, ReminderClock
         }
 
         OnOutboxChanged();
+        (_oldestWork, _oldestRequest) = (new Reminders(Values).Oldest, new OutboxStore(Values).Oldest);
         clock?.OnScheduled(_store.MayHaveHidden ? 0 : NextDue);
         return true;
     }
@@ -195,6 +202,10 @@ internal sealed class ReplicatedGrainService(GrainClasses classes, ReminderClock
             clock?.OnScheduled(NextDue);
         }
 
+        if ((_batchEffects & (OperationEffects.Polled | OperationEffects.Scheduled)) != 0)
+            _oldestWork = new Reminders(Values).Oldest;
+        if (_batchEffects.HasFlag(OperationEffects.ChangedOutbox))
+            _oldestRequest = new OutboxStore(Values).Oldest;
         _batchEffects = OperationEffects.None;
         if (_store.MayHaveHidden)
             clock?.OnScheduled(_lastCalledAt.Microseconds);
@@ -401,6 +412,8 @@ internal sealed class ReplicatedGrainService(GrainClasses classes, ReminderClock
         result.Write(answer.Span);
     }
 
+    private void OnPollBegan() => clock?.OnPollBegan();
+
     private void OnOutboxChanged()
     {
         _waiting = new OutboxStore(Values).Waiting;
@@ -566,6 +579,7 @@ internal sealed class ReplicatedGrainService(GrainClasses classes, ReminderClock
     /// <summary>Runs the reminders and one-way calls that are due, each as a transaction of its own.</summary>
     private ReminderAnswer RunScheduled(GrainOperation operation)
     {
+        _owner?.OnPollBegan();
         var scheduled = new Reminders(Values);
         var poll = scheduled.Poll;
         var suspect = scheduled.FindSuspect(operation.Context.Timestamp, HasOrphans);
@@ -602,7 +616,7 @@ internal sealed class ReplicatedGrainService(GrainClasses classes, ReminderClock
             var savepoint = Values.Save();
             try
             {
-                if (items % WorkLanes.ItemsPerTurn == 0) // includes the first item, so that every poll ends a turn
+                if (items % FairQueue.ItemsPerTurn == 0) // includes the first item, so that every poll ends a turn
                     scheduled.Lanes.EndTurn(Lane.Of(work), now);
                 RunScheduled(operation, scheduled, work);
             }
@@ -677,17 +691,14 @@ internal sealed class ReplicatedGrainService(GrainClasses classes, ReminderClock
     private void Postpone(ScheduledWork failed, Instant now)
     {
         var (scheduled, lane) = (new Reminders(Values), Lane.Of(failed) with { IsPostponed = false });
-        var probation = scheduled.Lanes.ProbationOf(lane);
-        scheduled.Add(Dequeue(failed, now).Postponed(now));
         if (failed.Postponements > 0)
         {
-            // Dequeuing the only postponed item has ended the probation, but that item is postponed again.
-            if (probation is not null)
-                scheduled.Lanes.SetProbation(lane, probation);
+            scheduled.PostponeAgain(failed, now);
             return;
         }
 
-        var failures = probation?.Failures ?? 0;
+        var failures = scheduled.Lanes.ProbationOf(lane)?.Failures ?? 0;
+        scheduled.Add(Dequeue(failed, now).Postponed(now));
         var (count, bytes) = (0, 0);
         while (
             count < failures
@@ -703,7 +714,7 @@ internal sealed class ReplicatedGrainService(GrainClasses classes, ReminderClock
 
         scheduled.Lanes.SetProbation(
             lane,
-            new(WorkLanes.ProbationItems, Math.Min(failures + count + 1, PollState.MaxLimit))
+            new(FairQueue.ProbationItems, Math.Min(failures + count + 1, PollState.MaxLimit))
         );
     }
 

@@ -1,3 +1,5 @@
+using System.Globalization;
+using System.Text;
 using System.Text.Json;
 using OrleansPbft.Services;
 
@@ -40,7 +42,15 @@ internal sealed record StoredEvent(
 /// subscriber remembers the position of the last event that it has read. Replicas do not track subscribers, so a slow
 /// subscriber cannot cause backpressure.
 /// </summary>
-internal sealed class EventLog(ServiceState state, string log)
+/// <remarks>
+/// <para>The log accepts only positions that it has had itself. So a position from another history, such as from before
+/// a restore, stays invalid however far the log grows (see <see cref="GrainOperation.NextPosition"/>).</para>
+/// <para>The events of other keys soon displace the last event of a quiet key. So the log keeps a <i>marker</i> with
+/// the position of each key's last dropped event, which proves that a reader at that position has missed nothing. The
+/// markers are limited too. They are written in generations, of which only the last two are kept.</para>
+/// </remarks>
+/// <param name="capacity">How many bytes of events are kept, and how many bytes of markers fill a generation.</param>
+internal sealed class EventLog(ServiceState state, string log, int capacity = EventLog.MaxBytes)
 {
     /// <summary>How many bytes of events are kept in each log.</summary>
     public const int MaxBytes = 16 << 20;
@@ -56,11 +66,17 @@ internal sealed class EventLog(ServiceState state, string log)
     /// <summary>The prefix of the log name of a stream namespace.</summary>
     public const string Streams = "~stream:";
 
-    private const int MaxEventBytes = 16 << 10;
+    /// <summary>Precedes the name of a log in the key of its header.</summary>
+    public const string HeaderPrefix = "~events/";
+
+    public const string MarkerPrefix = "~event-dropped/";
+
+    public const int MaxEventBytes = 16 << 10;
+
     private const int OverheadBytes = 200; // what an entry takes in memory besides its value
     private const int MaxPageBytes = 48 << 10;
     private const int MaxPageEvents = 1000;
-    private const string HeaderPrefix = "~events/";
+    private const int MarkerBytes = 40; // what a marker takes besides its key
     private const char AfterSlash = (char)('/' + 1);
 
     private readonly string _prefix = $"~event/{log}/"; // followed by the position, a slash, and the key
@@ -80,9 +96,8 @@ internal sealed class EventLog(ServiceState state, string log)
     /// if the key is null. A topic is a name that <see cref="Append"/> reports in order to wake such readers.
     /// </summary>
     /// <remarks>
-    /// A reader of one key is also woken whenever a quarter of the log's capacity has been written. The reader then
-    /// advances its position. Otherwise the events of other keys would push that position out of the log, and the
-    /// reader could not tell whether it had missed an event.
+    /// A reader of one key is also woken when a generation of markers begins. The reader then advances its position to
+    /// the start of that generation, so that the position outlasts the key's marker.
     /// </remarks>
     public string[] TopicsOf(string? key) => key is null ? [log] : [$"{log}/{key}", _header];
 
@@ -103,7 +118,7 @@ internal sealed class EventLog(ServiceState state, string log)
         var (header, position) = (Load(), published.Position.ToSortable());
         var bytes = header.Bytes + stored.Length + OverheadBytes;
         var dropped = header.Dropped;
-        var total = header.Total + stored.Length + OverheadBytes;
+        var total = header.Total;
         state.PutBytes($"{_prefix}{position}/{published.Key}", stored);
         if (log != Changes)
         {
@@ -111,45 +126,69 @@ internal sealed class EventLog(ServiceState state, string log)
             topics.Add($"{log}/{published.Key}");
         }
 
-        while (bytes > MaxBytes)
+        while (bytes > capacity)
         {
-            GrainMeter.Charge(3 * GrainTransaction.StepsPerEntry); // a large event displaces dozens of small ones
+            GrainMeter.Charge(4 * GrainTransaction.StepsPerEntry); // a large event displaces dozens of small ones
             var (entry, oldest) = state.RangeBytes(_prefix).First();
             var (at, key) = Split(entry[_prefix.Length..]);
             dropped = at > dropped ? at : dropped;
             state.Delete(entry);
             state.Delete(IndexOf(key) + at.ToSortable());
             bytes -= oldest.Length + OverheadBytes;
+            if (log != Changes)
+                total += PutMarker(MarkersOf(header.Total / capacity) + key, at);
         }
 
-        state.Put(_header, new Header(bytes, dropped, published.Position, total));
-        topics.Add(log);
-        if (total / (MaxBytes / 4) != header.Total / (MaxBytes / 4))
+        if (total / capacity > header.Total / capacity)
+        {
+            state.DeletePrefix(MarkersOf((header.Total / capacity) - 1));
+            header = header with { Forgotten = header.GenerationStart, GenerationStart = dropped };
             topics.Add(_header);
+        }
+
+        state.Put(_header, header with { Bytes = bytes, Dropped = dropped, Latest = published.Position, Total = total });
+        topics.Add(log);
     }
 
     /// <summary>
     /// Treats all events up to this position as dropped, so that a reader at an earlier position is told that it has
-    /// missed events.
+    /// missed events. The log must have no markers.
     /// </summary>
     public void Expire(EventPosition position) =>
-        state.Put(_header, Load() with { Dropped = position, Latest = position });
+        state.Put(_header, new Header(Load().Bytes, position, position, Total: 0, position, position));
+
+    /// <summary>Returns true if this log has had the position, and still keeps all later events.</summary>
+    public bool Accepts(EventPosition position) => Accepts(Load(), position);
+
+    /// <summary>
+    /// Returns the position of a reader that has read all events of a key, or of all keys if the key is null. The
+    /// position stays valid when the events of other keys are dropped.
+    /// </summary>
+    public EventPosition LatestOf(string? key)
+    {
+        if (key is null)
+            return Latest;
+        return state.Keys(IndexOf(key), isDescending: true).FirstOrDefault() is { } newest
+            ? EventPosition.Parse(newest)
+            : BoundsOf(Load(), key).Start;
+    }
 
     /// <summary>Reads the next page of events.</summary>
     /// <param name="key">The key whose events are read; null for all keys.</param>
     /// <param name="after">The subscriber's position; null for the oldest event that is kept.</param>
     /// <param name="limit">How many events at most.</param>
-    /// <exception cref="OperationRejectedException">The position is beyond the newest event of every log.</exception>
     public EventPage Read(string? key, EventPosition? after, int limit = MaxPageEvents)
     {
         var header = Load();
-        var position = after ?? header.Dropped;
-        if (position < header.Dropped)
-            return new([], header.Dropped, HasMore: false, IsExpired: true);
-        if (position > header.Latest && !PublishersIn(state).Any(other => HasReached(other, position)))
-            throw new OperationRejectedException(
-                $"The cluster's events have not reached {position}, so that position is mistyped, of another cluster, or from before a recovery. The newest event of {log} is at {header.Latest}."
-            );
+        var (dropped, start) = BoundsOf(header, key);
+        var position = after ?? start;
+        if (position != dropped && position != start && !Accepts(header, position))
+        {
+            return position < header.Dropped
+                ? new([], start, HasMore: false, IsExpired: true)
+                : new([], LatestOf(key), HasMore: false, IsExpired: true, IsForeign: true);
+        }
+
         var events = new List<GrainEventDocument>();
         var bytes = 0;
         var from = position.ToSortable() + AfterSlash;
@@ -166,7 +205,7 @@ internal sealed class EventLog(ServiceState state, string log)
             bytes += ServiceJson.Encode(events[^1]).Length;
         }
 
-        return new(events, position > header.Latest ? position : header.Latest, HasMore: false, IsExpired: false);
+        return new(events, events is [.., var last] ? last.Position : LatestOf(key), HasMore: false, IsExpired: false);
     }
 
     private static (EventPosition Position, string Key) Split(string entry) =>
@@ -174,17 +213,50 @@ internal sealed class EventLog(ServiceState state, string log)
             ? (EventPosition.Parse(position), key)
             : throw new FormatException($"{entry} is not the key of an event.");
 
-    private bool HasReached(string other, EventPosition position)
+    private bool Accepts(Header header, EventPosition position) =>
+        position == header.Latest
+        || position == header.Dropped
+        || (position > header.Dropped && state.Keys($"{_prefix}{position.ToSortable()}/").Any());
+
+    /// <summary>
+    /// Returns the two positions from which a reader gets all kept events of a key and misses none. No event of the key
+    /// was dropped after <c>Dropped</c>. <c>Start</c> is the same or later, and stays valid for longer.
+    /// </summary>
+    private (EventPosition Dropped, EventPosition Start) BoundsOf(Header header, string? key)
     {
-        GrainMeter.Charge(4 * GrainTransaction.StepsPerEntry); // for finding, loading and decoding a header
-        return new EventLog(state, other).Latest >= position;
+        if (key is null)
+            return (header.Dropped, header.Dropped);
+        var generation = header.Total / capacity;
+        var marker = state.FindBytes(MarkersOf(generation) + key) ?? state.FindBytes(MarkersOf(generation - 1) + key);
+        var dropped = marker is { } stored ? state.Decode<EventPosition>(stored) : header.Forgotten;
+        return (dropped, dropped > header.GenerationStart ? dropped : header.GenerationStart);
     }
+
+    /// <returns>By how many bytes the generation has grown.</returns>
+    private int PutMarker(string marker, EventPosition dropped)
+    {
+        var isNew = !state.Contains(marker);
+        state.Put(marker, dropped);
+        return isNew ? Encoding.UTF8.GetByteCount(marker) + MarkerBytes : 0;
+    }
+
+    private string MarkersOf(long generation) =>
+        string.Create(CultureInfo.InvariantCulture, $"{MarkerPrefix}{log}/{generation}/");
 
     private string IndexOf(string key) => $"~event-of/{new GrainPath(log, key).Prefix}";
 
     private Header Load() => state.Get<Header>(_header) ?? new(0, default, default, 0);
 
     /// <param name="Dropped">The position of the newest event that is no longer kept.</param>
-    /// <param name="Total">The bytes of all events ever appended, including the dropped events.</param>
-    private sealed record Header(int Bytes, EventPosition Dropped, EventPosition Latest, long Total);
+    /// <param name="Total">The bytes of all markers ever added, which give the number of their generation.</param>
+    /// <param name="GenerationStart">What <paramref name="Dropped"/> was when the current generation began.</param>
+    /// <param name="Forgotten">The same for the previous generation. No event up to here has a marker.</param>
+    private sealed record Header(
+        int Bytes,
+        EventPosition Dropped,
+        EventPosition Latest,
+        long Total,
+        EventPosition GenerationStart = default,
+        EventPosition Forgotten = default
+    );
 }

@@ -27,18 +27,22 @@ internal sealed class GrainImport(GrainClasses classes, OrderedStore store, Prot
         "~outbox-for/",
         "~outbox-count/",
         "~event-of/",
-        "~events/",
+        EventLog.HeaderPrefix,
+        EventLog.MarkerPrefix,
         "~room/",
         "~old/",
         "~feed",
         Reminders.PollKey,
-        WorkLanes.Prefix,
+        Reminders.ByAge,
+        FairQueue.Prefix,
     ];
     private static readonly string[] History = ["~event/", "~call/"];
 
     private readonly ServiceState _state = new(store);
     private readonly List<byte[]> _hidden = [];
     private readonly List<string> _fragmented = [];
+    private readonly SortedSet<string> _logs = new(StringComparer.Ordinal);
+    private ulong _checksum; // of all lines
 
     /// <summary>How many events and stored results of idempotent calls were left out.</summary>
     public long LeftOut { get; private set; }
@@ -54,6 +58,9 @@ internal sealed class GrainImport(GrainClasses classes, OrderedStore store, Prot
     {
         var entry = line.Entry;
         var text = Encoding.UTF8.GetString(entry.KeySpan);
+        _checksum = unchecked(_checksum + OperationRunner.SeedOf(Digest.Of(entry.Encoded), position: 0));
+        if (text.StartsWith(EventLog.HeaderPrefix, StringComparison.Ordinal))
+            _logs.Add(text[EventLog.HeaderPrefix.Length..]);
         if (Derived.Any(prefix => text.StartsWith(prefix, StringComparison.Ordinal)))
             return; // derived data is rebuilt from the other lines
         if (entry.KeySpan is [OrderedStore.HiddenMark, _, ..])
@@ -77,7 +84,7 @@ internal sealed class GrainImport(GrainClasses classes, OrderedStore store, Prot
 
     /// <summary>
     /// Deletes the leftover entries of cleared collections. A large collection is deleted gradually, so an export can
-    /// still contain such entries. Then converts the values that came in fragments.
+    /// still contain such entries. Then converts the values that came in fragments, and begins the logs of events.
     /// </summary>
     /// <param name="save">Moves the written rows out of memory.</param>
     /// <inheritdoc cref="ExportedEntry.JoinFragments" path="/exception"/>
@@ -89,6 +96,13 @@ internal sealed class GrainImport(GrainClasses classes, OrderedStore store, Prot
             Array.ForEach(keys, key => ExportedEntry.JoinFragments(_state, key));
             save();
         }
+
+        // An empty log would accept the default position, although its events were left out. So each log begins at a
+        // position that precedes all batches, and that no import of other lines has.
+        if (classes.Fed.Length > 0)
+            _logs.Add(EventLog.Changes);
+        foreach (var log in _logs)
+            new EventLog(_state, log).Expire(new(0, 1, GrainOperation.FirstIndexOf(_checksum)));
     }
 
     /// <summary>The second pass: checks that the grain classes can read the data of a line.</summary>

@@ -30,15 +30,20 @@ internal sealed record MemberKeys(ImmutableArray<string> Names, ImmutableArray<P
         && (Keys.IsEmpty || InputOf(request, answer).IsSignedBy(Keys[i], signature));
 }
 
+/// <summary>What a member reports about a request that a grain has put in the outbox.</summary>
+/// <param name="Text">The JSON of the answer for <see cref="OutboxStatus.Answered"/>; otherwise the reason.</param>
+internal sealed record MemberAnswer(string Member, OutboxStatus Status, string Text);
+
 /// <summary>A <see cref="MemberAnswer"/> that the replicas have accepted.</summary>
-/// <param name="Error">The reason for a refusal; null if the member has answered with the value.</param>
-internal sealed record StoredAnswer(string Member, Payload Value, string? Error);
+/// <param name="Error">The reason for the status; null if the member has answered with the value.</param>
+internal sealed record StoredAnswer(string Member, OutboxStatus Status, Payload Value, string? Error);
 
 /// <summary>A request of the outbox that waits for answers.</summary>
 /// <param name="Callback">The name of the grain method that receives the outcome.</param>
 /// <param name="Name">The name of the request's class.</param>
 /// <param name="Waiting">The members that have not answered.</param>
 /// <param name="Needed">How many equal answers decide the request: 1, or f + 1 if all members were asked.</param>
+/// <param name="Sent">When the grain sent the request, in the unit of <paramref name="Deadline"/>.</param>
 /// <param name="Deadline">
 /// When the request expires, in microseconds of the time that the replicas agree on; null for never.
 /// </param>
@@ -54,6 +59,7 @@ internal sealed record OutboxRequest(
     string[] Waiting,
     int Needed,
     StoredAnswer[] Answers,
+    long Sent,
     long? Deadline,
     string? Origin
 )
@@ -74,8 +80,16 @@ internal sealed record OutboxRequest(
 internal sealed class OutboxStore(ServiceState state)
 {
     public const string ById = "~outbox/";
-    public const int MaxWaiting = 10_000;
     public const int MaxValueBytes = 16 << 10;
+
+    /// <summary>
+    /// How many requests of one class may wait for one member. Each class has its own limit, so that the backlog of
+    /// one external system does not keep grains from calling another system.
+    /// </summary>
+    public const int MaxWaiting = 10_000;
+
+    /// <summary>JSON takes up to six characters for a stored byte, as in <c>\u003C</c>.</summary>
+    private const int MaxJsonChars = 6 * MaxValueBytes;
 
     private const string ByMember = "~outbox-for/";
     private const string Counts = "~outbox-count/";
@@ -83,13 +97,25 @@ internal sealed class OutboxStore(ServiceState state)
 
     public IEnumerable<OutboxRequest> All => state.Range<OutboxRequest>(ById).Select(static entry => entry.Value);
 
+    /// <summary>The request that has waited longest; null if there is none.</summary>
+    public WaitingWork? Oldest =>
+        state
+            .Keys(Counts)
+            .Select(member => For(member, default).First())
+            .Select(static request => new WaitingWork(
+                $"{request.Name} for {string.Join(", ", request.Waiting)}",
+                request.Sent
+            ))
+            .MinBy(static waiting => waiting.Since);
+
     /// <summary>How many requests wait for each member that has any.</summary>
     public ImmutableSortedDictionary<string, int> Waiting =>
         state
             .Range<int>(Counts)
+            .GroupBy(static entry => MemberIn(entry.Key[Counts.Length..]))
             .ToImmutableSortedDictionary(
-                static entry => entry.Key[Counts.Length..],
-                static entry => entry.Value,
+                static member => member.Key,
+                static member => member.Sum(static entry => entry.Value),
                 StringComparer.Ordinal
             );
 
@@ -105,6 +131,15 @@ internal sealed class OutboxStore(ServiceState state)
             : throw new OperationRejectedException($"{grain.Type.Name}.{name} must take an OutboxResult");
     }
 
+    /// <exception cref="OperationRejectedException">The request or answer is too large.</exception>
+    public static void RequireFits(Payload value, string what)
+    {
+        if (value.Bytes.Length > MaxValueBytes)
+            throw new OperationRejectedException(
+                $"{what} takes {value.Bytes.Length} bytes, and the limit is {MaxValueBytes}."
+            );
+    }
+
     public OutboxRequest? Find(Guid id) => state.Get<OutboxRequest>($"{ById}{id}");
 
     /// <summary>The requests that wait for a member, the oldest first.</summary>
@@ -115,7 +150,7 @@ internal sealed class OutboxStore(ServiceState state)
 
     /// <summary>A request that waits for somebody who is no longer a member; null if there is none.</summary>
     public (OutboxRequest Request, string Member)? FindOrphan(MemberKeys members) =>
-        state.Keys(Counts).FirstOrDefault(name => !members.Names.Contains(name)) is { } gone
+        state.Keys(Counts).Select(MemberIn).FirstOrDefault(name => !members.Names.Contains(name)) is { } gone
             ? (For(gone, default).First(), gone)
             : null;
 
@@ -124,20 +159,19 @@ internal sealed class OutboxStore(ServiceState state)
     /// </exception>
     public void Add(OutboxRequest request)
     {
-        if (request.Data.Bytes.Length > MaxValueBytes)
-            throw new OperationRejectedException($"The request {request.Name} takes more than {MaxValueBytes} bytes.");
+        RequireFits(request.Data, $"The request {request.Name}");
         // Skip members whose backlog is full, so that a member that is down does not block requests to all members. At
         // least 2f + 1 must remain, so that f + 1 correct members can answer.
-        var members = Array.FindAll(request.Waiting, member => state.Get<int>(Counts + member) < MaxWaiting);
+        var members = Array.FindAll(request.Waiting, member => state.Get<int>(CountOf(member, request)) < MaxWaiting);
         if (members.Length < Math.Min(request.Waiting.Length, (2 * request.Needed) - 1))
             throw new OperationRejectedException(
-                $"{MaxWaiting} requests wait for {string.Join(" and ", request.Waiting.Except(members))}. Try again once they are answered, or have expired."
+                $"{MaxWaiting} requests of the class {request.Name} wait for {string.Join(" and ", request.Waiting.Except(members))}. Try again once they are answered, or have expired."
             );
         state.Put($"{ById}{request.Id}", request with { Waiting = members });
         foreach (var member in members)
         {
             state.Put(IndexOf(member, request), request.Id);
-            state.Put(Counts + member, state.Get<int>(Counts + member) + 1);
+            state.Put(CountOf(member, request), state.Get<int>(CountOf(member, request)) + 1);
         }
 
         if (request.Deadline is { } deadline)
@@ -155,10 +189,14 @@ internal sealed class OutboxStore(ServiceState state)
         GrainMeter.Charge(StepsPerSignature);
         if (!transaction.Members.HasSigned(id, answer, signature))
             throw new OperationRejectedException($"The answer is not signed with the voting key of {answer.Member}.");
-        if (answer.Json is null == answer.Error is null || (answer.Json ?? answer.Error)!.Length > MaxValueBytes)
-            throw new OperationRejectedException(
-                $"A member gives an answer or a reason, of up to {MaxValueBytes} bytes."
-            );
+        var maxChars = answer.Status switch
+        {
+            OutboxStatus.Answered => MaxJsonChars,
+            OutboxStatus.Refused or OutboxStatus.AnswerUnusable or OutboxStatus.Cancelled => MaxValueBytes,
+            _ => throw new OperationRejectedException($"A member cannot report the status {answer.Status}."),
+        };
+        if (answer.Text.Length > maxChars)
+            throw new OperationRejectedException($"The answer has more than {maxChars} characters.");
         var answers = Normalize(transaction, request, answer);
         (transaction.Ordered.HasChangedOutbox, transaction.Ordered.HasScheduled) = (true, true);
         StopWaiting(request with { Answers = answers }, answer.Member, transaction.Timestamp);
@@ -175,7 +213,7 @@ internal sealed class OutboxStore(ServiceState state)
         request = request with { Waiting = Array.FindAll(request.Waiting, name => name != member) };
         StoredAnswer[] most =
         [
-            .. request.Answers.GroupBy(static answer => (answer.Value, answer.Error)).MaxBy(static same => same.Count())
+            .. request.Answers.GroupBy(VoteOf).MaxBy(static same => same.Count())
                 ?? Enumerable.Empty<StoredAnswer>(),
         ];
         if (most.Length < request.Needed && most.Length + request.Waiting.Length >= request.Needed)
@@ -190,11 +228,7 @@ internal sealed class OutboxStore(ServiceState state)
             scheduled.Cancel(request.End(deadline, OutboxStatus.Expired, []));
         scheduled.Add(
             most.Length >= request.Needed
-                ? request.End(
-                    now.Microseconds,
-                    most[0].Error is not null ? OutboxStatus.Refused : OutboxStatus.Answered,
-                    most
-                )
+                ? request.End(now.Microseconds, most[0].Status, most)
                 : request.End(now.Microseconds, most.Length == 0 ? OutboxStatus.Expired : OutboxStatus.Disagreed, [])
         );
     }
@@ -212,12 +246,14 @@ internal sealed class OutboxStore(ServiceState state)
     /// </summary>
     private static StoredAnswer[] Normalize(GrainTransaction transaction, OutboxRequest request, MemberAnswer answer)
     {
-        if (answer.Json is not { } json)
-            return [.. request.Answers, new(answer.Member, Payload.Null, answer.Error)];
+        if (answer.Status != OutboxStatus.Answered)
+            return [.. request.Answers, new(answer.Member, answer.Status, Payload.Null, answer.Text)];
         var codec = CallbackOf(transaction.Classes.Get(request.Grain), request.Callback).Answer;
         try
         {
-            var value = transaction.Reader.ReadAll(codec, Encoding.UTF8.GetBytes(json), "The answer");
+            var value = transaction.Reader.ReadAll(codec, Encoding.UTF8.GetBytes(answer.Text), "The answer");
+            var stored = Store(answer.Member, value);
+            RequireFits(stored.Value, "The answer");
             return
             [
                 .. request.Answers.Select(earlier =>
@@ -228,7 +264,7 @@ internal sealed class OutboxStore(ServiceState state)
                         )
                         : earlier
                 ),
-                Store(answer.Member, value),
+                stored,
             ];
         }
         catch (Exception failure)
@@ -243,8 +279,20 @@ internal sealed class OutboxStore(ServiceState state)
         }
 
         StoredAnswer Store(string member, object? value) =>
-            new(member, ValueWriter.ToPayload(codec, value, "The answer"), Error: null);
+            new(member, OutboxStatus.Answered, ValueWriter.ToPayload(codec, value, "The answer"), Error: null);
     }
+
+    /// <summary>
+    /// What must be equal in answers that agree. A grain may act on the reason for a refusal, so that counts. Other
+    /// reasons are only for people, and each operator writes a different text.
+    /// </summary>
+    private static (OutboxStatus, Payload, string?) VoteOf(StoredAnswer answer) =>
+        (answer.Status, answer.Value, answer.Status == OutboxStatus.Refused ? answer.Error : null);
+
+    private static string CountOf(string member, OutboxRequest request) => $"{Counts}{member}/{request.Name}";
+
+    /// <summary>Gets the member from a key of <see cref="CountOf"/> that has no prefix.</summary>
+    private static string MemberIn(string count) => count.Split('/')[0];
 
     private static string IndexOf(string member, OutboxRequest request) =>
         $"{ByMember}{member}/{request.Position.ToSortable()}";
@@ -252,9 +300,9 @@ internal sealed class OutboxStore(ServiceState state)
     private void RemoveIndex(string member, OutboxRequest request)
     {
         state.Delete(IndexOf(member, request));
-        if (state.Get<int>(Counts + member) - 1 is > 0 and var count)
-            state.Put(Counts + member, count);
+        if (state.Get<int>(CountOf(member, request)) - 1 is > 0 and var count)
+            state.Put(CountOf(member, request), count);
         else
-            state.Delete(Counts + member);
+            state.Delete(CountOf(member, request));
     }
 }

@@ -39,6 +39,9 @@ internal abstract record ScheduledWork(string Grain, string Key, string Name, lo
     /// <summary>How often in a row the replicas did not agree on the outcome of this work.</summary>
     public int Postponements { get; init; }
 
+    /// <summary>When the work was first due, if it has been retried or postponed since; otherwise null.</summary>
+    public long? WaitingSince { get; init; }
+
     /// <summary>Returns the work to schedule after the replicas did not agree on its outcome.</summary>
     /// <remarks>
     /// The work is never dropped, because it may be innocent: a faulty replica and a correct one that could not finish
@@ -48,6 +51,7 @@ internal abstract record ScheduledWork(string Grain, string Key, string Name, lo
         this with
         {
             Due = RetryAt(now, Postponements),
+            WaitingSince = WaitingSince ?? Due,
             Postponements = Postponements + 1,
         };
 
@@ -91,6 +95,7 @@ internal sealed record Reminder(
         && (Origin is null || ClientId.TryParse(Origin, out _))
         && First >= 0
         && Due >= First
+        && (WaitingSince is null || (WaitingSince >= First && WaitingSince <= Due))
         && Due < (DateTimeOffset.MaxValue - DateTimeOffset.UnixEpoch).TotalMicroseconds / 2
         && (Period == 0 || (Period >= MinPeriod.TotalMicroseconds && Period <= MaxTime.TotalMicroseconds));
 
@@ -121,6 +126,7 @@ internal sealed record Reminder(
                 Due = First + ((((now.Microseconds - First) / Period) + 1) * Period),
                 Failures = 0,
                 Postponements = 0,
+                WaitingSince = null,
             };
 
     public override string Describe() => "reminder";
@@ -129,6 +135,7 @@ internal sealed record Reminder(
         this with
         {
             Due = RetryAt(now, Failures),
+            WaitingSince = WaitingSince ?? Due,
             Failures = Failures + 1,
         };
 
@@ -234,6 +241,7 @@ internal sealed record OutboxCallback(
         this with
         {
             Due = RetryAt(now, Failures),
+            WaitingSince = WaitingSince ?? Due,
             Failures = Failures + 1,
         };
 }
@@ -255,7 +263,7 @@ internal sealed record PollState(int Limit, bool WasSuspect)
 /// <remarks>
 /// Work that must stay in order waits in a FIFO channel. Each sending grain has a channel for its one-way calls, and
 /// each stream has a channel for its items. The first item of each channel, and all other work, is listed in
-/// <see cref="WorkLanes"/>, which decides what runs next (ADR 0065).
+/// <see cref="FairQueue"/>, which decides what runs next (ADR 0065).
 /// </remarks>
 internal sealed class Reminders(ServiceState state)
 {
@@ -263,9 +271,16 @@ internal sealed class Reminders(ServiceState state)
 
     public const string PollKey = "~poll";
 
-    private const string Channels = ByTime + "channel/";
+    /// <summary>
+    /// The prefix of an index of the listed work, by the time when it was first due. The work that is not listed waits
+    /// in a channel, behind older work.
+    /// </summary>
+    public const string ByAge = "~age/";
 
-    public WorkLanes Lanes { get; } = new(state);
+    private const string Channels = ByTime + "channel/";
+    private const int StepsPerListing = 1600; // four rows, each at the price of changing a collection's entry
+
+    public FairQueue Lanes { get; } = new(state);
 
     public PollState Poll
     {
@@ -281,6 +296,12 @@ internal sealed class Reminders(ServiceState state)
 
     /// <summary>When the work that runs next is due, in microseconds; null if there is none.</summary>
     public long? FirstDue => new[] { Lanes.NextRegular?.Due, Lanes.NextSuspect?.Due }.Min();
+
+    /// <summary>The work that was due first, whether or not it has been tried since; null if there is none.</summary>
+    public WaitingWork? Oldest =>
+        state.Range<string>(ByAge).FirstOrDefault() is ({ } key, var name)
+            ? new(name, FairQueue.DueOf(key[ByAge.Length..]))
+            : null;
 
     public IEnumerable<ScheduledWork> All => state.Range<ScheduledWork>(ByTime).Select(static entry => entry.Value);
 
@@ -320,7 +341,7 @@ internal sealed class Reminders(ServiceState state)
         var first = prefix == ByTime ? null : state.Keys(prefix).FirstOrDefault();
         if (first is null || string.CompareOrdinal(id, first) <= 0)
         {
-            Lanes.Add(Lane.Of(work), prefix, id, now);
+            List(work, prefix, now);
             // The delivery of an error takes the place of the failed item, at the front of its channel.
             if (first is not null && FindFirst(prefix) is { } displaced)
                 Unlist(displaced);
@@ -335,8 +356,17 @@ internal sealed class Reminders(ServiceState state)
         var prefix = PrefixOf(work);
         Delete(prefix, work);
         if (FindFirst(prefix) is { } next)
-            Lanes.Add(Lane.Of(next), prefix, IdOf(next), now);
-        Lanes.Take(Lane.Of(work), IdOf(work));
+            List(next, prefix, now);
+        Lanes.CountTowardsProbation(Lane.Of(work));
+        Unlist(work);
+    }
+
+    /// <summary>Moves postponed work to a later time, because the replicas have again not agreed on it.</summary>
+    public void PostponeAgain(ScheduledWork work, Instant now)
+    {
+        Delete(ByTime, work);
+        Add(work.Postponed(now));
+        Unlist(work); // last, because a probation ends when no postponed work is listed
     }
 
     /// <summary>Removes a reminder or a callback before its turn.</summary>
@@ -351,7 +381,7 @@ internal sealed class Reminders(ServiceState state)
     {
         var id = IdOf(grain, name);
         if (state.Contains(id))
-            Cancel(state.Get<ScheduledWork>(ByTime + WorkLanes.IdOf(state.Get<long>(id), id))!);
+            Cancel(state.Get<ScheduledWork>(ByTime + FairQueue.IdOf(state.Get<long>(id), id))!);
     }
 
     public bool Has(GrainPath grain, string name) => state.Contains(IdOf(grain, name));
@@ -369,7 +399,10 @@ internal sealed class Reminders(ServiceState state)
     private static string IdOf(GrainPath grain, string name) => $"~reminder/{grain.Prefix}{name}";
 
     private static string IdOf(ScheduledWork work) =>
-        WorkLanes.IdOf(work.Due, work is QueuedWork queued ? queued.Position.ToSortable() : IdOf(work.Path, work.Name));
+        FairQueue.IdOf(work.Due, work is QueuedWork queued ? queued.Position.ToSortable() : IdOf(work.Path, work.Name));
+
+    private static string AgeKeyOf(ScheduledWork work) =>
+        ByAge + FairQueue.IdOf(work.WaitingSince ?? work.Due, IdOf(work));
 
     /// <summary>The prefix of the work's channel, or <see cref="ByTime"/> if the work has no channel.</summary>
     private static string PrefixOf(ScheduledWork work) =>
@@ -397,5 +430,17 @@ internal sealed class Reminders(ServiceState state)
             state.Delete(IdOf(work.Path, work.Name));
     }
 
-    private void Unlist(ScheduledWork work) => Lanes.Remove(Lane.Of(work), IdOf(work));
+    private void List(ScheduledWork work, string prefix, Instant now)
+    {
+        GrainMeter.Charge(StepsPerListing);
+        Lanes.Add(Lane.Of(work), prefix, IdOf(work), now);
+        state.Put(AgeKeyOf(work), $"{work.Grain}.{work.Method}");
+    }
+
+    private void Unlist(ScheduledWork work)
+    {
+        GrainMeter.Charge(StepsPerListing);
+        Lanes.Remove(Lane.Of(work), IdOf(work));
+        state.Delete(AgeKeyOf(work));
+    }
 }

@@ -33,6 +33,10 @@ internal sealed partial class ClientStreamProvider(Func<Task<IPbftClient>> conne
 
     public IAsyncStream<T> GetStream<T>(StreamId streamId) => new ClientStream<T>(this, StreamPath.Of(streamId));
 
+    /// <summary>Returns how far a subscription has come; null if another provider has made it.</summary>
+    public static StreamSequenceToken? FindToken<T>(StreamSubscriptionHandle<T> subscription) =>
+        subscription is ClientSubscription<T> own ? StreamPath.TokenOf(own.Position) : null;
+
     [LoggerMessage(
         4001,
         LogLevel.Error,
@@ -44,7 +48,7 @@ internal sealed partial class ClientStreamProvider(Func<Task<IPbftClient>> conne
         StreamPath stream,
         IAsyncObserver<T> observer,
         EventPosition? after,
-        Task<EventPosition>? previous = null
+        ClientSubscription<T>? previous = null
     )
     {
         ArgumentNullException.ThrowIfNull(observer);
@@ -55,20 +59,28 @@ internal sealed partial class ClientStreamProvider(Func<Task<IPbftClient>> conne
             );
         var (grain, client) = (Grain, await connect());
         var (grains, reader) = (new GrainClient(client), new ClientGrainFactory(client).Reader);
-        if (previous is null)
-            after ??= await grains.ReadAsync<EventPosition>(GrainCall.LatestEvent(stream.Log), CancellationToken.None);
+        var latest = GrainCall.LatestEvent(stream.Log, stream.Key);
+        var start = after ?? previous?.Position ?? await grains.ReadAsync<EventPosition>(latest, CancellationToken.None);
         var subscription = new ClientSubscription<T>(
             this,
             stream,
             observer,
             grain,
             services?.GetService<IGrainRuntime>()
-        );
+        )
+        {
+            Position = start,
+        };
         _subscriptions[subscription] = (stream, grain);
         subscription.Ended = Task.Run(async () =>
         {
-            var handled = previous is null ? default : await previous; // waits for the old observer's last item
-            return await subscription.RunAsync(grains, reader, after ?? handled);
+            if (previous is not null)
+            {
+                await previous.Ended; // waits for the old observer's last item
+                subscription.Position = after ?? previous.Position;
+            }
+
+            await subscription.RunAsync(grains, reader);
         });
         return subscription;
     }
@@ -112,12 +124,25 @@ internal sealed partial class ClientStreamProvider(Func<Task<IPbftClient>> conne
     {
         private readonly CancellationTokenSource _ended = new();
         private readonly TaskScheduler _scheduler = TaskScheduler.Current;
+        private readonly Lock _gate = new(); // guards Position
 
-        /// <summary>
-        /// Completes when the subscription ends, with the position up to which the observer has handled all items. The
-        /// task never faults.
-        /// </summary>
-        public Task<EventPosition>? Ended { get; set; }
+        /// <summary>Completes when the subscription ends. The task never faults.</summary>
+        public Task Ended { get; set; } = Task.CompletedTask;
+
+        /// <summary>The position up to which the observer has handled all items.</summary>
+        public EventPosition Position
+        {
+            get
+            {
+                lock (_gate)
+                    return field;
+            }
+            set
+            {
+                lock (_gate)
+                    field = value;
+            }
+        }
 
         public override StreamId StreamId => stream.Id;
 
@@ -125,14 +150,14 @@ internal sealed partial class ClientStreamProvider(Func<Task<IPbftClient>> conne
 
         public override Guid HandleId { get; } = Guid.NewGuid();
 
-        public async Task<EventPosition> RunAsync(GrainClient grains, ValueReader reader, EventPosition position)
+        public async Task RunAsync(GrainClient grains, ValueReader reader)
         {
             _ = grain?.Deactivated.ContinueWith(_ => UnsubscribeAsync(), TaskScheduler.Default);
             try
             {
                 var codec = Codecs.For(typeof(T).Assembly).Of<T>();
                 await using var pages = grains
-                    .WatchAsync(stream.Log, stream.Key, position, _ended.Token)
+                    .WatchAsync(stream.Log, stream.Key, Position, _ended.Token)
                     .GetAsyncEnumerator(_ended.Token);
                 while (await GrainFailure.RethrowAsync(pages.MoveNextAsync().AsTask(), reader))
                 {
@@ -142,16 +167,16 @@ internal sealed partial class ClientStreamProvider(Func<Task<IPbftClient>> conne
                     {
                         var item = (T)reader.ReadPayload(codec, Payload.Of(published), "The item")!;
                         await CallAsync(() => observer.OnNextAsync(item, StreamPath.TokenOf(published.Position)));
-                        position = published.Position;
+                        Position = published.Position;
                     }
 
-                    position = pages.Current.Position;
+                    Position = pages.Current.Position;
                 }
             }
             catch (Exception failure) when (!_ended.IsCancellationRequested)
             {
                 if (provider._log is { } log)
-                    LogEnded(log, failure, stream, position);
+                    LogEnded(log, failure, stream, Position);
                 await CallAsync(() => observer.OnErrorAsync(failure))
                     .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
             }
@@ -161,7 +186,6 @@ internal sealed partial class ClientStreamProvider(Func<Task<IPbftClient>> conne
             }
 
             await UnsubscribeAsync();
-            return position;
         }
 
         public override Task UnsubscribeAsync()
@@ -183,7 +207,7 @@ internal sealed partial class ClientStreamProvider(Func<Task<IPbftClient>> conne
                 stream,
                 observer,
                 token is null ? null : StreamPath.PositionOf(token),
-                Ended
+                this
             );
         }
 

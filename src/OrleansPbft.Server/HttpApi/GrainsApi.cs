@@ -108,7 +108,7 @@ internal static class GrainsApi
             after is null ? null
             : EventPosition.TryParse(after, out var parsed) ? parsed
             : throw new BadHttpRequestException("after must be the position of an event, such as 128.3.0.");
-        var client = silo.Clients.Grains;
+        var client = silo.Clients.Application;
         // Read once before the stream begins, so that a refusal gets an HTTP error status. A browser does not reconnect
         // after such a status.
         if (
@@ -118,7 +118,7 @@ internal static class GrainsApi
             return ProblemMapper.Answer(
                 StatusCodes.Status410Gone,
                 "events-expired",
-                new PbftEventsExpiredException(grain, expired.Position).Message
+                PbftEventsExpiredException.Of(grain, expired).Message
             );
         return TypedResults.ServerSentEvents(StreamAsync(client, grain, key, position, lifetime.ApplicationStopping));
     }
@@ -146,14 +146,13 @@ internal static class GrainsApi
                 {
                     EventId = $"{after = published.Position}",
                 };
-            // The listener resumes from its last position in the stream of all events. Events of other grains also
-            // advance that position, so send it even if no event matched.
+            // The listener resumes from the last id that it got. A quiet grain's position can change without an event.
             if (isFirst || page.Position != after)
                 yield return new($"{page.Position}", "position") { EventId = $"{after = page.Position}" };
         }
     }
 
-    private static ValueTask<object?> RequireGrainsAsync(
+    public static ValueTask<object?> RequireGrainsAsync(
         EndpointFilterInvocationContext invocation,
         EndpointFilterDelegate next
     ) =>
@@ -213,7 +212,7 @@ internal static class GrainsApi
             return tooLarge;
         // Get the client only after the grain was found, because creating the client requires a cluster with replicated
         // grains.
-        var signer = silo.Clients.Grains.Client;
+        var signer = silo.Clients.Application.Client;
         var answer = await new GrainClient(ReceiptFilter.Track(http, signer)).AskAsync(
             call,
             method.IsReadOnly,

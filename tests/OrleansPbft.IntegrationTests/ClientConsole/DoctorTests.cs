@@ -330,6 +330,33 @@ public sealed class DoctorTests
         Assert.True(examined > 10);
     }
 
+    [Theory]
+    [InlineData("work-late", 59, null)]
+    [InlineData("work-late", 60, "The oldest scheduled work has waited for 60 s: Pay.")]
+    [InlineData("outbox-late", 59, null)]
+    [InlineData("outbox-late", 600, "The oldest request of the outbox has waited for 10 min: Pay.")]
+    public void The_median_age_of_waiting_work_is_shown_and_reported_from_a_minute(string code, int age, string? cause)
+    {
+        var status = Status(Healthy(0), Waiting(1, age), Waiting(2, age), Waiting(3, 99_999));
+
+        AssertWarning(DoctorCommand.Describe(status), code, cause);
+        Assert.Contains(
+            cause ?? "has waited for 59 s: Pay.",
+            StatusView.Describe(status, new(TextReader.Null, TextWriter.Null, TextWriter.Null)).Text,
+            StringComparison.Ordinal
+        );
+
+        ReplicaStatusDocument Waiting(int id, int seconds)
+        {
+            var work = new WaitingWorkDocument { AgeSeconds = seconds, Name = "Pay" };
+            var health = Healthy(id).Health!;
+            return Healthy(id) with
+            {
+                Health = code == "work-late" ? health with { OldestWork = work } : health with { OldestRequest = work },
+            };
+        }
+    }
+
     private static ReplicaStatusDocument Healthy(int id) =>
         Replica(id, 5, "aa") with
         {

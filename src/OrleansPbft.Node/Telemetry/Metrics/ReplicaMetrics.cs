@@ -253,6 +253,12 @@ internal sealed class ReplicaMetrics : IDisposable
         Gauge("pbft.journal.flush.wait", "s", "How long the flush under way has lasted, or 0.", static health =>
             health.Disk?.FlushWaitSeconds
         );
+        Gauge("pbft.scheduled.age", "s", "How long the oldest scheduled work has been due, or 0.", static health =>
+            health.OldestWork?.AgeSeconds ?? 0
+        );
+        Gauge("pbft.outbox.age", "s", "How long the oldest request of the outbox has waited, or 0.", static health =>
+            health.OldestRequest?.AgeSeconds ?? 0
+        );
         Meter.CreateObservableGauge(
             "pbft.outbox.waiting",
             () =>

@@ -27,7 +27,7 @@ internal sealed record LaneHead(long Due, string Key);
 /// An item on which the replicas differ fails its whole poll. So suspect lanes wait in a rotation of their own, and
 /// their items run alone. A lane is suspect if it holds postponed items, or is on probation after such a failure.
 /// </remarks>
-internal sealed class WorkLanes(ServiceState state)
+internal sealed class FairQueue(ServiceState state)
 {
     public const string Prefix = "~lane/";
 
@@ -52,6 +52,8 @@ internal sealed class WorkLanes(ServiceState state)
     /// <summary>Returns an item's id, which sorts by the due time and then by the unique name.</summary>
     public static string IdOf(long due, string name) =>
         string.Create(CultureInfo.InvariantCulture, $"{due:D20}/{name}");
+
+    public static long DueOf(string id) => long.Parse(id.AsSpan(0, id.IndexOf('/')), CultureInfo.InvariantCulture);
 
     public bool IsSuspect(Lane lane) => lane.IsPostponed || state.Contains(Probations + lane);
 
@@ -85,15 +87,14 @@ internal sealed class WorkLanes(ServiceState state)
             Move(lane, place, new Place(now.Microseconds, state.Revision, place.IsSuspect).For(place.Time));
     }
 
-    /// <summary>Removes an item that has its turn, and counts the item towards the end of a probation.</summary>
-    public void Take(Lane lane, string id)
+    /// <summary>Counts an item that has its turn towards the end of a probation. Remove the item afterwards.</summary>
+    public void CountTowardsProbation(Lane lane)
     {
         var probation = ProbationOf(lane);
         if (probation is { ItemsLeft: > 1 })
             state.Put(Probations + lane, new Probation(probation.ItemsLeft - 1, Failures: 0));
         else if (probation is not null)
             state.Delete(Probations + lane);
-        Remove(lane, id);
     }
 
     /// <summary>Makes a regular lane suspect.</summary>
@@ -102,8 +103,6 @@ internal sealed class WorkLanes(ServiceState state)
         state.Put(Probations + lane, probation);
         Update(lane);
     }
-
-    private static long DueOf(string id) => long.Parse(id.AsSpan(0, id.IndexOf('/')), CultureInfo.InvariantCulture);
 
     private static string TurnOf(Place place) =>
         string.Create(

@@ -1,0 +1,27 @@
+using Orleans.Streams;
+using OrleansPbft.ReplicatedGrains;
+
+namespace OrleansPbft;
+
+/// <summary>Gets tokens with which a client or an ordinary grain resumes a stream of replicated grains.</summary>
+public static class StreamTokenExtensions
+{
+    /// <summary>
+    /// Gets the token up to which a subscription has handled all items. There is such a token also before the first
+    /// item, and after the subscription has ended. Any thread may call this method.
+    /// </summary>
+    /// <returns>The token for a later <c>SubscribeAsync</c>. An item that is still being handled comes again.</returns>
+    /// <exception cref="ArgumentException">
+    /// The subscription is of another stream provider, or of a replicated grain, which needs no token.
+    /// </exception>
+    public static StreamSequenceToken GetCurrentToken<T>(this StreamSubscriptionHandle<T> subscription) =>
+        ClientStreamProvider.FindToken(subscription)
+        ?? throw new ArgumentException(
+            "Pass the subscription of a client or an ordinary grain to a stream of replicated grains.",
+            nameof(subscription)
+        );
+
+    /// <summary>Converts a position, such as <see cref="PbftEventsExpiredException.ResumeAfter"/>.</summary>
+    /// <returns>The token with which a subscription gets the items after that position.</returns>
+    public static StreamSequenceToken ToStreamToken(this EventPosition position) => StreamPath.TokenOf(position);
+}

@@ -1,0 +1,56 @@
+using OrleansPbft.ReplicatedGrains;
+
+namespace OrleansPbft.Server;
+
+/// <summary>
+/// Decides when a silo polls, which means that it asks the cluster to run the due reminders and other scheduled work.
+/// </summary>
+/// <remarks>
+/// The primary's silo polls as soon as work is due. The replicas replace a primary that is down, so no work waits for
+/// a silo that is gone. The other silos stand by for a faulty primary, and poll only when the polls have stopped.
+/// </remarks>
+internal sealed class PollSchedule(ReminderClock clock)
+{
+    /// <summary>How much longer each silo stands by than the silo before it.</summary>
+    public static readonly TimeSpan Stagger = TimeSpan.FromMilliseconds(500);
+
+    /// <summary>
+    /// The extra wait for a poll that is under way. It is limited, because a faulty primary may never order that poll.
+    /// </summary>
+    public static readonly TimeSpan Patience = TimeSpan.FromSeconds(5);
+
+    private static readonly TimeSpan Recheck = TimeSpan.FromMilliseconds(100); // whether the primary has changed
+    private static readonly TimeSpan MinWait = TimeSpan.FromMilliseconds(1); // timers have no finer resolution
+    private static readonly TimeSpan MaxWait = TimeSpan.FromDays(1); // timers have a limit
+
+    private Task? _changed;
+    private DateTimeOffset _notBefore; // when the scheduled work last changed, or when its throttling ends
+
+    /// <param name="rank">After how many changes of the primary this silo's replica is the primary.</param>
+    /// <param name="throttled">
+    /// How long scheduled work must pause, because it has exceeded its share of the replicas' time. The replicas would
+    /// charge an earlier poll to the silo's client key, and so throttle the silo's other calls.
+    /// </param>
+    /// <returns>
+    /// How long to wait before asking again, or zero to poll now. The task ends when the scheduled work changes.
+    /// </returns>
+    public (TimeSpan Wait, Task Changed) Next(DateTimeOffset now, int rank, TimeSpan throttled)
+    {
+        var (due, changed) = clock.Next;
+        if (throttled > MinWait)
+            _notBefore = now + throttled;
+        else if (changed != _changed)
+            _notBefore = now;
+        _changed = changed;
+        if (due == Instant.Never)
+            return (MaxWait, changed);
+
+        // Work in a backlog is long overdue, so standing by counts from the last poll, and not only from the due time.
+        var dueAt = due.ToDateTimeOffset();
+        var wait = (dueAt > _notBefore ? dueAt : _notBefore) - now;
+        if (wait > TimeSpan.Zero)
+            return (wait < MaxWait ? wait : MaxWait, changed);
+        var standBy = (Stagger * rank) + (rank > 0 && clock.IsPollUnderWay ? Patience : TimeSpan.Zero);
+        return (-wait < standBy ? Recheck : TimeSpan.Zero, changed);
+    }
+}
