@@ -10,12 +10,13 @@ namespace OrleansPbft.ClientConsole.Commands;
 internal static class GrainsCommand
 {
     public static Command Create(CommandContext context) =>
-        new("grains", "Read the keys, states and events of grains; give clients roles.")
+        new("grains", "Read the data of grains; manage roles and the outbox.")
         {
             CreateKeys(context),
             CreateState(context),
             CreateWatch(context),
             RolesCommand.Create(context),
+            OutboxCommand.Create(context),
         };
 
     private static Command CreateKeys(CommandContext context)

@@ -1,4 +1,5 @@
 using System.CommandLine;
+using System.Text.Json.Nodes;
 using OrleansPbft.ClientConsole.Backups;
 using OrleansPbft.ClientConsole.Keys;
 using OrleansPbft.Core;
@@ -61,7 +62,7 @@ internal static class RecoverCommand
             var founders = Array.ConvertAll(parse.GetValue(members)!, static path => MemberFile.Load(path.FullName));
             using var storage = new RecoveryStorage();
             var program = parse.GetValue(build) ?? [];
-            var (old, state, report) = await RecoverStateAsync(sources, storage, program, context.Io, cancelled);
+            var (old, state, report, lost) = await RecoverStateAsync(sources, storage, program, context.Io, cancelled);
             var time = TimeOf(state, context.Io.Time.GetUtcNow(), parse.GetValue(resetTime));
             if (time != state.Header.Timestamp)
                 report =
@@ -73,6 +74,7 @@ internal static class RecoverCommand
             KeyFolder.Create(folder.FullName);
             BackupFile.Save(Path.Combine(folder.FullName, ConfigFolder.RecoveredState), file, start);
             file.Save(Path.Combine(folder.FullName, ConfigFolder.Cluster));
+            report = [.. report, .. ListOutgoing(state, lost, context.Io.Time.GetUtcNow(), folder)];
             return CommandOutput.Done(
                 [
                     .. report,
@@ -91,7 +93,7 @@ internal static class RecoverCommand
         });
     }
 
-    private static async Task<(ClusterFile Cluster, StateSnapshot State, string[] Report)> RecoverStateAsync(
+    private static async Task<Recovered> RecoverStateAsync(
         RecoverySources sources,
         RecoveryStorage storage,
         string[] command,
@@ -102,14 +104,35 @@ internal static class RecoverCommand
         if (command is [])
         {
             var recovery = new StateRecovery(sources, storage);
-            return (recovery.Cluster, recovery.Run(CreateBuiltIn), [.. recovery.Report]);
+            var recovered = recovery.Run(CreateBuiltIn);
+            var lost = OutgoingWork.FindLost(recovery.FindLeftOut(recovered));
+            return new(recovery.Cluster, recovered, [.. recovery.Report], lost);
         }
 
         using var silo = new SiloProgram();
         var result = await silo.RunAsync(command, new(sources, IsRecovery: true), io, cancelled);
         using var state = BackupFile.Open(silo.PathOf(OfflineTask.StateFile), isCertified: false);
-        return (state.Cluster, state.CopyTo(storage.Create()), result.Report);
+        return new(state.Cluster, state.CopyTo(storage.Create()), result.Report, result.LostRequests);
     }
+
+    /// <summary>Saves what the grains may already have sent to external systems, and returns a summary.</summary>
+    private static List<string> ListOutgoing(
+        StateSnapshot state,
+        JsonObject[]? lost,
+        DateTimeOffset now,
+        DirectoryInfo folder
+    )
+    {
+        var grains = IndexOf(ExportedEntry.GrainsTable, state);
+        if (grains < 0)
+            return [];
+        var agreed = state.Header.Timestamp.ToDateTimeOffset();
+        using var file = new StreamWriter(BackupFiles.CreatePrivate(Path.Combine(folder.FullName, OutgoingWork.FileName)));
+        return OutgoingWork.Write(state.OpenTables()[grains], lost, agreed > now ? agreed : now, file);
+    }
+
+    private static int IndexOf(string tableName, StateSnapshot state) =>
+        state.Header.Tables.Select(static table => table.Name).ToList().IndexOf(tableName);
 
     private static IStateMachine[] CreateBuiltIn(ClusterConfiguration configuration)
     {
@@ -196,7 +219,7 @@ internal static class RecoverCommand
         var sequence = state.Sequence.RoundUp(last.Options.CheckpointInterval);
         // Start a new ledger. The old ledger may have grown beyond this state, so continuing from here could contradict
         // the signed proofs of its entries that clients already hold.
-        var ledger = state.Header.Tables.Select(static table => table.Name).ToList().IndexOf(ILedger.TableName);
+        var ledger = IndexOf(ILedger.TableName, state);
         var buffer = new StateBuffer(state.Without(0, ledger, state.Header.Tables.Length - 1));
         new SessionTable(last.Options).State.CommitTo(buffer.Tables[0]);
         if (last.Access == AccessMode.Listed)
@@ -232,4 +255,11 @@ internal static class RecoverCommand
 
     private static ClientRegister RegisterOf(IEnumerable<ListedClient> clients) =>
         new(clients.Select(static client => (client.Key.ClientId, client.Name)));
+
+    private sealed record Recovered(
+        ClusterFile Cluster,
+        StateSnapshot State,
+        string[] Report,
+        JsonObject[]? LostRequests
+    );
 }

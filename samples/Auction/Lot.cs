@@ -114,6 +114,7 @@ public sealed class Lot : ReplicatedGrain, ILot, IRemindable
         var outcome = result.Status switch
         {
             OutboxStatus.Answered => $"Paid as {result.Answer}, says {result.Members[0]}.",
+            OutboxStatus.AnswerUnusable => $"Paid, says {result.Members[0]}.",
             OutboxStatus.Refused => $"Not paid: {result.Error}",
             _ => $"Nobody knows whether it was paid. Ask the bank for {result.Id}.",
         };

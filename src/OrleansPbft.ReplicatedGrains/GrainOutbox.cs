@@ -28,15 +28,30 @@ public enum OutboxStatus
 
     /// <summary>The members have answered so differently that no f + 1 can agree.</summary>
     Disagreed,
+
+    /// <summary>
+    /// The member's handler has succeeded, so the request was carried out. But its answer cannot be delivered, for
+    /// example because it exceeds 16 KiB.
+    /// </summary>
+    AnswerUnusable,
+
+    /// <summary>
+    /// The member's operator has ended the request, or the operators of f + 1 members have. The handler may
+    /// nevertheless have carried out the request.
+    /// </summary>
+    Cancelled,
 }
 
 /// <summary>The outcome of an outbox request, which the grain's callback receives once.</summary>
 /// <param name="Id">The id of the request. The member's handler saw the same id.</param>
 /// <param name="Status">How the request ended.</param>
 /// <param name="Answer">The answer; the default value unless the status is <see cref="OutboxStatus.Answered"/>.</param>
-/// <param name="Error">The reason if the status is <see cref="OutboxStatus.Refused"/>; otherwise null.</param>
+/// <param name="Error">
+/// The reason if the status is <see cref="OutboxStatus.Refused"/>, <see cref="OutboxStatus.AnswerUnusable"/> or
+/// <see cref="OutboxStatus.Cancelled"/>; otherwise null. It is the reason of the first of <paramref name="Members"/>.
+/// </param>
 /// <param name="Members">
-/// The names of the members that gave this answer or reason; empty for the other outcomes.
+/// The names of the members that reported this outcome; empty if the request expired or the members disagreed.
 /// </param>
 /// <typeparam name="TAnswer">The type of the answer.</typeparam>
 public sealed record OutboxResult<TAnswer>(
@@ -85,7 +100,7 @@ public sealed class GrainOutbox
     /// </param>
     /// <returns>The id of the request, which stays the same when the member tries again.</returns>
     /// <exception cref="OperationRejectedException">
-    /// An argument is invalid, 10,000 requests already wait for the member, or the call is read-only.
+    /// An argument is invalid, 10,000 requests of this class already wait for the member, or the call is read-only.
     /// </exception>
     /// <exception cref="ArgumentNullException">The request or the callback is null.</exception>
     /// <example>
@@ -132,7 +147,7 @@ public sealed class GrainOutbox
     /// <returns>The id of the request, which is the same for all members and attempts.</returns>
     /// <exception cref="OperationRejectedException">
     /// An argument is invalid, the call is read-only, or fewer than 2f + 1 members are below their limit of 10,000
-    /// waiting requests.
+    /// waiting requests of this class.
     /// </exception>
     /// <exception cref="ArgumentNullException">The request or the callback is null.</exception>
     public Guid SendToAll<TAnswer>(
@@ -201,6 +216,7 @@ public sealed class GrainOutbox
                 members,
                 needed,
                 [],
+                transaction.Timestamp.Microseconds,
                 timeout is { } time ? transaction.Timestamp.Plus(time).Microseconds : null,
                 transaction.Origin
             )

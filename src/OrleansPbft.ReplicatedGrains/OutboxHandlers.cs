@@ -10,7 +10,8 @@ namespace OrleansPbft;
 /// </summary>
 /// <param name="Id">
 /// The id of the request, which is the same in every attempt, also after a restart. Pass it to external systems as an
-/// idempotency key.
+/// idempotency key, unless the request has a key of its own, such as an invoice number. Such a key is safer, because a
+/// grain that sends the request again after a recovery from a backup gets a new id.
 /// </param>
 /// <param name="Member">The name of the member that is asked.</param>
 /// <param name="Attempt">
@@ -18,7 +19,10 @@ namespace OrleansPbft;
 /// was no earlier attempt.
 /// </param>
 /// <param name="Services">A scope of the silo's services, for this attempt.</param>
-/// <param name="CancellationToken">Cancelled at the request's deadline, after five minutes, and when the silo stops.</param>
+/// <param name="CancellationToken">
+/// Cancelled at the request's deadline, after five minutes, when the operator ends the request, and when the silo
+/// stops.
+/// </param>
 public sealed record OutboxContext(
     Guid Id,
     string Member,
@@ -35,7 +39,8 @@ public static class OutboxServiceCollectionExtensions
     /// <param name="handler">
     /// Carries out a request, and need not be deterministic. The handler runs at least once for each request, and for
     /// up to 16 requests at a time. After an exception other than <see cref="OutboxRefusedException"/>, it is retried
-    /// with a backoff from 1 s to 1 min.
+    /// with a backoff from 1 s to 1 min. It is never retried because of the answer that it has returned. Other handlers
+    /// do not wait for it.
     /// </param>
     /// <returns><paramref name="services"/>, for chaining.</returns>
     /// <exception cref="ArgumentNullException"><paramref name="handler"/> is null.</exception>
@@ -79,16 +84,27 @@ internal sealed record OutboxHandler(
                     (TRequest)reader.ReadPayload(codecs.Of<TRequest>(), request.Data, "The request")!,
                     context
                 );
-                var json = ValueWriter.ToJson(codecs.Of<TAnswer>(), answer, "The answer");
-                return json.Length <= OutboxStore.MaxValueBytes
-                    ? new(context.Member, Encoding.UTF8.GetString(json.Span), Error: null)
-                    : throw new InvalidOperationException(
-                        $"The answer takes {json.Length} bytes, and the limit is {OutboxStore.MaxValueBytes}."
-                    );
+                return Encode(context.Member, codecs, answer);
             }
             catch (OutboxRefusedException refusal)
             {
-                return new(context.Member, Json: null, GrainFailure.Shorten(refusal.Message));
+                return new(context.Member, OutboxStatus.Refused, GrainFailure.Shorten(refusal.Message));
             }
         });
+
+    /// <summary>Never throws, because an exception would repeat a handler that has succeeded.</summary>
+    private static MemberAnswer Encode<TAnswer>(string member, Codecs codecs, TAnswer answer)
+    {
+        try
+        {
+            var codec = codecs.Of<TAnswer>();
+            OutboxStore.RequireFits(ValueWriter.ToPayload(codec, answer, "The answer"), "The answer");
+            var json = ValueWriter.ToJson(codec, answer, "The answer");
+            return new(member, OutboxStatus.Answered, Encoding.UTF8.GetString(json.Span));
+        }
+        catch (Exception failure) // enumerating the application's collections can throw anything
+        {
+            return new(member, OutboxStatus.AnswerUnusable, GrainFailure.Shorten(failure.Message));
+        }
+    }
 }

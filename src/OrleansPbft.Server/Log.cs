@@ -30,9 +30,16 @@ internal static partial class Log
     [LoggerMessage(
         1411,
         LogLevel.Warning,
-        "The request {Request} {Id} of the outbox was handled, but no longer waited. It has expired, or an earlier answer was taken"
+        "The request {Request} {Id} of the outbox was handled, but no longer waited. It has expired, the operator has ended it, or an earlier answer was taken"
     )]
     public static partial void OutboxAnswerLate(this ILogger log, string request, Guid id);
+
+    [LoggerMessage(
+        1412,
+        LogLevel.Warning,
+        "The request {Request} {Id} of the outbox was carried out, but its grain cannot get the answer. {Reason}"
+    )]
+    public static partial void OutboxAnswerUnusable(this ILogger log, string request, Guid id, string reason);
 
     [LoggerMessage(1020, LogLevel.Critical, "This silo stops. {Reason}")]
     public static partial void StopsBesideAnotherSilo(this ILogger log, string reason);

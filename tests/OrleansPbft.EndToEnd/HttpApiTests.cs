@@ -370,6 +370,8 @@ public sealed class HttpApiTests(SiloFixture fixture) : IClassFixture<SiloFixtur
                 "/v1/live",
                 "/v1/members",
                 "/v1/members/voting-key",
+                "/v1/outbox",
+                "/v1/outbox/end",
                 "/v1/receipts/{index}",
                 "/v1/replicas/{id}",
                 "/v1/replicas/{id}/fault",

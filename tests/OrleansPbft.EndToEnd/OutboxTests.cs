@@ -1,5 +1,7 @@
 using System.Net;
 using System.Text;
+using System.Text.Json;
+using OrleansPbft.Security;
 using OrleansPbft.Tests;
 
 namespace OrleansPbft.EndToEnd;
@@ -14,7 +16,7 @@ public sealed class OutboxTests : IDisposable
         using OrleansPbft;
         using Purses;
 
-        var bank = new HttpClient(new SocketsHttpHandler { UseProxy = false }) { BaseAddress = new(Environment.GetEnvironmentVariable("BANK")!) };
+        var bank = new HttpClient(new SocketsHttpHandler { UseProxy = false }) { BaseAddress = new(Environment.GetEnvironmentVariable("BANK") ?? "http://127.0.0.1:9/") };
         return PbftHost.Run(args, silo => silo.Services.AddOutboxHandler<Payment, string>(
             (payment, context) => bank.GetStringAsync($"{context.Member}/{context.Id}", context.CancellationToken)));
 
@@ -39,7 +41,7 @@ public sealed class OutboxTests : IDisposable
                 public Task<string> Results() => Task.FromResult(_results);
 
                 private Task OnPaid(OutboxResult<string> result) =>
-                    _isOpen ? Task.FromResult(_results += $"[{result.Answer} says {result.Members[0]}]") : throw new InvalidOperationException("Not open.");
+                    _isOpen ? Task.FromResult(_results += $"[{result.Answer ?? result.Error} says {result.Members[0]}]") : throw new InvalidOperationException("Not open.");
             }
         }
         """;
@@ -51,6 +53,73 @@ public sealed class OutboxTests : IDisposable
     {
         _bank.Close();
         _folder.Delete(recursive: true);
+    }
+
+    [Fact]
+    public async Task Only_the_operator_of_the_addressed_member_ends_a_request_and_a_recovery_lists_it()
+    {
+        var program = await SiloBuild.BuildAsync(_folder, "purses", Source, "1.0.0");
+        await using var federation = await Federation.CreateAsync(
+            ["--service", "Grains"],
+            Federation.Quick,
+            program: program
+        );
+        await federation.StartAllAsync();
+        var (member, backup) = (federation.File.Current.Members[3].Name, federation.PathOf("backup.pbft"));
+        var (own, other) = (federation.PathOf(member), federation.PathOf(federation.File.Current.Members[0].Name));
+        await AskAsync(0, own, "call", "Purse", "alice", "Open");
+        var first = await PayAsync();
+        var saved = await AskAsync(0, own, "backup", "--out", backup);
+        var second = await PayAsync();
+        await federation.SettledAsync();
+
+        var list = await AskAsync(0, own, "grains", "outbox", "list", "--limit", "1");
+        Assert.Empty(JsonFields.Problems("grains outbox list", list));
+        Assert.Equal(first, $"{Assert.Single(list.GetProperty("requests").EnumerateArray()).GetProperty("id")}");
+        Assert.True(list.GetProperty("hasMore").GetBoolean());
+        var text = (await Federation.RunAsync(["--config", own, "grains", "outbox", "list"])).Output;
+        Assert.Contains($"{second}  Purses.Payment {{\"cents\":1}}", text, StringComparison.Ordinal);
+
+        await AskAsync(3, other, "grains", "outbox", "end", first, "--reason", "forged");
+        await AskAsync(2, own, "grains", "outbox", "end", "--reason", "all");
+        await AskAsync(3, own, "grains", "outbox", "end", "--type", "Purses.Mail", "--reason", "no mail");
+        var ended = await AskAsync(0, own, "grains", "outbox", "end", first, "--reason", "by id");
+        await AskAsync(0, own, "grains", "outbox", "end", "--type", "Purses.Payment", "--reason", "by type");
+        Assert.Empty(JsonFields.Problems("grains outbox end", ended));
+        await Poll.UntilNoneAsync(async () =>
+            $"{(await AskAsync(0, own, "call", "Purse", "alice", "Results")).GetProperty("result")}" is var results
+            && results == $"[by id says {member}][by type says {member}]"
+                ? null
+                : results
+        );
+
+        await federation.KillAllAsync();
+        var (founder, recovered) = (federation.PathOf("ann"), federation.PathOf("recovered"));
+        await Federation.RunAsync(["keys", "member", "--name", "ann", "--address", "ann:1", "--out", founder]);
+        var (_, report) = await Federation.RunAsync([
+            "cluster",
+            "recover",
+            $"--backup={backup}",
+            $"--journal={federation.JournalOf(3)}",
+            $"--until={saved.GetProperty("sequence")}",
+            $"--member={Path.Combine(founder, ConfigFolder.Member)}",
+            $"--out={recovered}",
+            "--",
+            "dotnet",
+            ProgramProcess.PathOf(program),
+        ]);
+        Assert.Matches($"(?s)waiting requests of the outbox.*{first}.*from lost calls.*{second}", report);
+        Assert.Equal(2, File.ReadLines(Path.Combine(recovered, "outgoing.jsonl")).Count());
+
+        async Task<string> PayAsync() =>
+            $"{(await AskAsync(0, own, "call", "Purse", "alice", "Pay", member)).GetProperty("result")}";
+
+        static async Task<JsonElement> AskAsync(int expectedExitCode, string folder, params string[] command)
+        {
+            var (exitCode, output) = await Federation.RunAsync(["--config", folder, "--json", .. command]);
+            Assert.True(exitCode == expectedExitCode, $"{string.Join(' ', command)}: {output}");
+            return JsonElement.Parse(output);
+        }
     }
 
     [Fact]

@@ -46,6 +46,8 @@ internal sealed class ExecutedGrains
     /// <summary>The size of the outcomes in the last batch.</summary>
     public int OutcomeBytes { get; private set; }
 
+    public Batch LastBatch { get; private set; } = BatchEncoding.Null;
+
     /// <summary>Is told of the calls that the replicas try; null for none.</summary>
     public ICallMonitor? Monitor { get; set; }
 
@@ -86,7 +88,7 @@ internal sealed class ExecutedGrains
     {
         var draft = BatchEncoding.Encode(Now, requests);
         EndorsedTrial[] trials = [.. _states.Select((state, index) => Drafts.Try(state, draft, new(index), Monitor))];
-        var batch = Drafts.Decide(trials);
+        var batch = LastBatch = Drafts.Decide(trials);
         OutcomeBytes = batch.Outcome!.Outcomes.Sum(static outcome => outcome.Length);
         Assert.InRange(OutcomeBytes, 0, _states[0].Options.MaxOutcomeBytes);
         foreach (var (state, trial) in _states.Zip(trials))

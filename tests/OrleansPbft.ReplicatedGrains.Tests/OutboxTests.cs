@@ -1,7 +1,10 @@
 using System.Collections.Concurrent;
 using Microsoft.Extensions.DependencyInjection;
+using Microsoft.Extensions.Hosting;
+using OrleansPbft.Admin;
 using OrleansPbft.Client;
 using OrleansPbft.Testing;
+using OrleansPbft.Tests;
 
 namespace OrleansPbft.ReplicatedGrains.Tests;
 
@@ -104,19 +107,21 @@ public sealed class OutboxTests
 
     [Fact]
     [Trait("Category", "Long")]
-    public async Task The_requests_for_one_member_are_limited_and_the_others_go_on()
+    public async Task The_requests_of_one_class_for_one_member_are_limited_and_the_others_go_on()
     {
         for (var sent = 0; sent < OutboxStore.MaxWaiting; sent += 500)
             await Ada.AskMany(First, 500);
 
         Assert.Contains(
-            "10000 requests wait for replica-0",
+            $"10000 requests of the class {typeof(Quote)} wait for replica-0",
             (await Assert.ThrowsAsync<PbftOperationException>(() => Ada.Ask(First, 1))).Message,
             StringComparison.Ordinal
         );
         await Ada.AskAll(1);
         _grains.AnswerOutbox(static (Quote _, string _) => 3, "replica-1", "replica-2");
-        Assert.Equal(["Answered 3 replica-1,replica-2"], await Ada.Results());
+        await Ada.Pay(First, 5);
+        _grains.AnswerOutbox(static (Payout _, string _) => "P1");
+        Assert.Equal(["Answered 3 replica-1,replica-2", "Answered 2 letters"], await Ada.Results());
     }
 
     [Fact]
@@ -135,7 +140,7 @@ public sealed class OutboxTests
             )
         );
         var ada = silo.Services.GetRequiredService<IGrainFactory>().GetGrain<IBuyer>("ada");
-        var (id, answer) = (await ada.Ask("replica-2", 7), new MemberAnswer("replica-2", "1", Error: null));
+        var (id, answer) = (await ada.Ask("replica-2", 7), new MemberAnswer("replica-2", OutboxStatus.Cancelled, "No."));
 
         var signature = MemberKeys
             .InputOf(id, answer)
@@ -153,8 +158,147 @@ public sealed class OutboxTests
         await silo.StopAsync(Cancelled);
     }
 
-    private bool Answer(Guid id, string member, string json) =>
-        _grains.Run(GrainCall.Answer(id, new(member, json, Error: null), []), isReadOnly: false).GetBoolean();
+    [Theory]
+    [InlineData((int)'я', 2800, "Answered 2800 letters")] // more than 16 KiB as JSON
+    [InlineData((int)'<', 16_381, "Answered 16381 letters")]
+    [InlineData((int)'x', 16_382, "AnswerUnusable The answer takes 16385 bytes, and the limit is 16384.")]
+    [InlineData(0xD800, 1, "AnswerUnusable The answer cannot be kept")]
+    public async Task A_handler_that_has_succeeded_runs_once_whatever_it_returns(int letter, int count, string result)
+    {
+        await Ada.Pay(First, 5);
+
+        Assert.Equal(1, _grains.AnswerOutbox((Payout _, string _) => new string((char)letter, count)));
+
+        Assert.StartsWith(result, Assert.Single(await Ada.Results()), StringComparison.Ordinal);
+        Assert.DoesNotContain("~outbox", _grains.Export(), StringComparison.Ordinal);
+    }
+
+    [Fact]
+    public async Task A_member_can_neither_invent_a_status_nor_store_a_larger_answer()
+    {
+        var id = await Ada.Pay(First, 5);
+
+        Assert.Throws<PbftOperationException>(() => Answer(id, First, "", OutboxStatus.Expired));
+        Assert.Throws<PbftOperationException>(() => Answer(id, First, "", (OutboxStatus)99));
+        Assert.Throws<PbftOperationException>(() => Answer(id, First, $"\"{new string('x', 16_382)}\""));
+        Assert.True(Answer(id, First, "\"x\""));
+    }
+
+    [Theory]
+    [InlineData(OutboxStatus.Cancelled, OutboxStatus.Cancelled, "Cancelled a replica-0,replica-1")]
+    [InlineData(OutboxStatus.Cancelled, OutboxStatus.AnswerUnusable, null)]
+    [InlineData(OutboxStatus.Refused, OutboxStatus.Refused, null)]
+    public async Task A_request_to_all_ends_with_f_plus_1_equal_statuses_and_only_refusals_need_equal_reasons(
+        OutboxStatus first,
+        OutboxStatus second,
+        string? result
+    )
+    {
+        var id = await Ada.AskAll(7);
+
+        Assert.True(Answer(id, First, "a", first));
+        Assert.True(Answer(id, "replica-1", "b", second));
+
+        _grains.RunReminders();
+        Assert.Equal(result, (await Ada.Results()).SingleOrDefault());
+    }
+
+    [Fact]
+    [Trait("Category", "Long")]
+    public async Task A_silo_reports_how_its_handler_ended_if_the_cluster_cannot_take_the_answer()
+    {
+        var runs = 0;
+        using var silo = await HostTests.StartAsync(
+            typeof(Buyer),
+            static options => options.Protocol = options.Protocol with { MaxRequestBytes = 8 << 10 },
+            add: builder =>
+                builder
+                    .Services.AddOutboxHandler<Payout, string>(PayAsync)
+                    .AddSingleton(new OutboxHandler(OutboxHandler.NameOf(typeof(Quote)), AnswerWithAnotherTypeAsync))
+        );
+        var ada = silo.Services.GetRequiredService<IGrainFactory>().GetGrain<IBuyer>("ada");
+
+        await Task.WhenAll(ada.Ask(First, 1), ada.Pay(First, 0), ada.Pay(First, 10_000), ada.Pay(First, 20_000));
+
+        await HostTests.EventuallyAsync(async () => (await ada.Results()).Length == 4);
+        Assert.Matches(
+            "^AnswerUnusable The answer cannot be read.*\nAnswerUnusable The answer takes 20003.*\n"
+                + "AnswerUnusable The request takes.*\nRefused я{200}$",
+            string.Join('\n', (await ada.Results()).Order(StringComparer.Ordinal))
+        );
+        Assert.Equal(4, runs);
+        await silo.StopAsync(Cancelled);
+
+        Task<string> PayAsync(Payout payout, OutboxContext context)
+        {
+            Interlocked.Increment(ref runs);
+            return payout.Cents == 0
+                ? throw new OutboxRefusedException(new('я', 4000))
+                : Task.FromResult(new string('x', payout.Cents));
+        }
+
+        Task<MemberAnswer> AnswerWithAnotherTypeAsync(OutboxRequest request, OutboxContext context, ValueReader reader)
+        {
+            Interlocked.Increment(ref runs);
+            return Task.FromResult(new MemberAnswer(context.Member, OutboxStatus.Answered, "[]"));
+        }
+    }
+
+    [Fact]
+    [Trait("Category", "Long")]
+    public async Task Thousands_of_hanging_requests_hold_up_no_other_handler_and_the_operator_lists_and_ends_them()
+    {
+        var hanging = new ConcurrentDictionary<Guid, Task>();
+        using var silo = await HostTests.StartAsync(typeof(Buyer), add: builder =>
+            builder
+                .AddPbftEndpoints("http://127.0.0.1:0")
+                .Services.AddOutboxHandler<Quote, int>(HangAsync)
+                .AddOutboxHandler<Payout, string>(
+                    static (payout, _) => payout.Cents > 0 ? Task.FromResult("P1") : throw new IOException("No line.")
+                )
+        );
+        var server = silo.Services.GetServices<IHostedService>().OfType<Server.EndpointServer>().Single();
+        var address = new Uri(server.Urls.First());
+        var ada = silo.Services.GetRequiredService<IGrainFactory>().GetGrain<IBuyer>("ada");
+        var failing = await ada.Pay("replica-3", 0);
+        for (var sent = 0; sent < 2000; sent += 250)
+            await ada.AskMany(First, 250);
+        await HostTests.EventuallyAsync(() => Task.FromResult(hanging.Count == 16));
+
+        await ada.Pay(First, 5);
+
+        await HostTests.EventuallyAsync(async () => await ada.Results() is ["Answered 2 letters"]);
+        await HostTests.EventuallyAsync(async () => await ListAsync(1) is [{ LastError: "No line." }]);
+        var oldest = await ListAsync(41);
+        Assert.Equal((failing, "Buyer", "ada"), (oldest[0].Id, oldest[0].Grain, oldest[0].Key));
+        Assert.Equal(
+            Enumerable.Range(0, 40).Select(static item => (item, item < 16 ? 1 : 0)),
+            oldest.Skip(1).Select(static request => (request.Data.GetProperty("item").GetInt32(), request.Attempts))
+        );
+        Assert.Equal(Buyer.Timeout, oldest[1].Deadline - oldest[1].Sent);
+
+        var ids = Array.ConvertAll(oldest, static request => request.Id);
+        var ended = await new OutboxEndRequest([.. ids, failing, Guid.Empty], "Closed.").SendAsync(address, Cancelled);
+
+        Assert.Equal(ids, ended);
+        await Assert.ThrowsAnyAsync<OperationCanceledException>(() => hanging[ids[1]].InTime());
+        await HostTests.EventuallyAsync(async () => (await ada.Results()).Length == 1 + ids.Length);
+        Assert.All((await ada.Results()).Skip(1), static result => Assert.Matches("^Cancelled Closed", result));
+        await HostTests.EventuallyAsync(async () => hanging.ContainsKey((await ListAsync(16))[^1].Id));
+        await silo.StopAsync(Cancelled);
+
+        async Task<int> HangAsync(Quote quote, OutboxContext context)
+        {
+            await (hanging[context.Id] = Task.Delay(Timeout.Infinite, context.CancellationToken));
+            return quote.Item;
+        }
+
+        ValueTask<OutboxRequestDocument[]> ListAsync(int count) =>
+            OutboxDocument.FetchAsync(address, Cancelled).Take(count).ToArrayAsync(Cancelled);
+    }
+
+    private bool Answer(Guid id, string member, string text, OutboxStatus status = OutboxStatus.Answered) =>
+        _grains.Run(GrainCall.Answer(id, new MemberAnswer(member, status, text), []), isReadOnly: false).GetBoolean();
 
     private static class Other
     {
@@ -164,6 +308,8 @@ public sealed class OutboxTests
 
 public sealed record Quote(int Item) : IOutboxRequest<int>;
 
+public sealed record Payout(int Cents) : IOutboxRequest<string>;
+
 public interface IBuyer : IReplicatedGrain, IGrainWithStringKey
 {
     Task<Guid> Ask(string member, int item);
@@ -171,6 +317,8 @@ public interface IBuyer : IReplicatedGrain, IGrainWithStringKey
     Task AskMany(string member, int count);
 
     Task<Guid> AskAll(int item);
+
+    Task<Guid> Pay(string member, int cents);
 
     Task SetBusy(bool isBusy);
 
@@ -196,9 +344,17 @@ public sealed class Buyer : ReplicatedGrain, IBuyer
 
     public Task<Guid> AskAll(int item) => Task.FromResult(Outbox.SendToAll(new Quote(item), OnQuote, Timeout));
 
+    public Task<Guid> Pay(string member, int cents) => Task.FromResult(Outbox.Send(member, new Payout(cents), OnPaid));
+
     public Task SetBusy(bool isBusy) => Task.FromResult(_isBusy = isBusy);
 
     public Task<string[]> Results() => Task.FromResult(_results.ToArray());
+
+    private Task OnPaid(OutboxResult<string> result)
+    {
+        _results.Add($"{result.Status} {result.Error ?? $"{result.Answer?.Length} letters"}");
+        return Task.CompletedTask;
+    }
 
     private Task OnQuote(OutboxResult<int> result)
     {

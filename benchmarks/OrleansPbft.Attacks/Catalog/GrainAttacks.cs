@@ -123,7 +123,7 @@ internal static class GrainAttacks
         OfOutbox("Answer", "wrong signatures", static id =>
                 GrainCall.Answer(
                     id,
-                    new ReplicatedGrains.MemberAnswer(AttackedFederation.FaultyMember, OutboxStatus.Answered, "1"),
+                    new MemberAnswer(AttackedFederation.FaultyMember, OutboxStatus.Answered, "1"),
                     AdministrationAttacks.WrongSignature
                 )
             )

@@ -151,7 +151,6 @@ public sealed class ReplicatedGrainTester : IPbftClient, IFailureSource
     /// <exception cref="PbftOperationException">
     /// An answer was refused, or a callback or other due work failed.
     /// </exception>
-    /// <exception cref="InvalidOperationException">An answer exceeds 16 KiB as JSON.</exception>
     /// <exception cref="ArgumentNullException">An argument is null.</exception>
     /// <example>
     /// <code>

@@ -39,7 +39,10 @@ internal sealed class OfflineTaskRunner(AddedServices services, IServiceProvider
             if (!task.IsRecovery)
                 return new(settings, [], [.. program.FindLosses(state), .. FindRefusals(file, state)]);
             BackupFile.Save(Path.Combine(directory, OfflineTask.StateFile), file, state);
-            return new(settings, [.. recovery.Report], []);
+            return new(settings, [.. recovery.Report], [])
+            {
+                LostRequests = OutgoingWork.FindLost(recovery.FindLeftOut(state)),
+            };
         }
         catch (Exception failure) when (failure is InvalidDataException or IOException or UnauthorizedAccessException)
         {

@@ -92,6 +92,7 @@ internal static class HttpApi
         api.MapLiveApi();
         api.MapKeyValueApi();
         api.MapGrainsApi();
+        api.MapOutboxApi();
         api.MapLedgerApi();
     }
 

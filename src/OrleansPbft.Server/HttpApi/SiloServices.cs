@@ -26,6 +26,7 @@ internal sealed record SiloServices(
     ReplicaFaults Faults,
     GrainClasses GrainClasses,
     GrainMonitor GrainMonitor,
+    OutboxWorker Outbox,
     IOptions<PbftOptions> Options,
     SiloEnvironment? Member = null,
     BackupSource? Backups = null,

@@ -28,29 +28,42 @@ internal static class GrainsService
     {
         services.AddMetrics();
         services.TryAddSingleton(CreateClasses);
-        services.AddPbftSerializer();
         services.TryAddSingleton<ReminderClock>();
         services.TryAddSingleton<GrainMonitor>();
+        services.TryAddSingleton(static provider => provider.GetRequiredService<SiloClients>().Application);
+        services.AddGrainForwarding(static provider => provider.GetRequiredService<SiloNodes>().Stopped);
+        services.TryAddSingleton<OutboxWorker>();
+        services.AddHostedService(static provider => provider.GetRequiredService<OutboxWorker>());
+        services.TryAddEnumerable(ServiceDescriptor.Singleton<IHostedService, GrainsBackgroundService>());
+    }
+
+    /// <summary>
+    /// Lets Orleans call replicated grains on a silo with or without a replica. The caller registers the
+    /// <see cref="GrainClasses"/>, and the <see cref="GrainClient"/> that signs the calls.
+    /// </summary>
+    /// <param name="stopped">Gets the token that ends the notification of grain observers.</param>
+    public static void AddGrainForwarding(
+        this IServiceCollection services,
+        Func<IServiceProvider, CancellationToken> stopped
+    )
+    {
+        services.AddPbftSerializer();
         // Register this activator before Orleans' default activator, which would fail on a grain whose persistent
         // states have no storage provider.
         services.Insert(0, ServiceDescriptor.Singleton<IConfigureGrainTypeComponents, GrainForwarder.Activator>());
-        services.TryAddSingleton(static provider => provider.GetRequiredService<SiloClients>().Grains);
         services.TryAddSingleton<OrleansReferences>();
-        services.TryAddSingleton(static provider => new ObserverDispatcher(
+        services.TryAddSingleton(provider => new ObserverDispatcher(
             provider.GetRequiredService<GrainClient>().Client,
             provider.GetRequiredService<ILogger<ObserverDispatcher>>(),
             (provider.GetRequiredService<IGrainFactory>(), new(provider.GetRequiredService<OrleansReferences>())),
-            provider.GetRequiredService<SiloNodes>().Stopped
-        ));
-        // The dispatcher, which notifies grain observers, is created lazily, because it requires a cluster with
-        // replicated grains.
-        services.TryAddSingleton(static provider => new Lazy<ObserverDispatcher>(
-            provider.GetRequiredService<ObserverDispatcher>
-        ));
-        services.TryAddEnumerable(ServiceDescriptor.Singleton<IHostedService, OutboxWorker>());
+            stopped(provider)
+        )
+        {
+            ForwardsToOrleans = () => provider.GetService<ApplicationSilos>()?.IsOldest() ?? true,
+        });
+        services.AddHostedService<ObserverStarter>();
         services.TryAddSingleton<IGrainCaller, OrleansCaller>();
         services.TryAddEnumerable(ServiceDescriptor.Singleton<IOutgoingGrainCallFilter, TransactionBoundary>());
-        services.TryAddEnumerable(ServiceDescriptor.Singleton<IHostedService, GrainsBackgroundService>());
     }
 
     /// <summary>

@@ -1,8 +1,12 @@
 using System.Collections.Concurrent;
+using System.Diagnostics.CodeAnalysis;
+using System.Text.Json;
+using OrleansPbft.Admin;
 using OrleansPbft.Client;
 using OrleansPbft.Core;
 using OrleansPbft.Node;
 using OrleansPbft.ReplicatedGrains;
+using OrleansPbft.Services;
 
 namespace OrleansPbft.Server;
 
@@ -29,7 +33,8 @@ internal sealed class OutboxWorker(
 ) : BackgroundService
 {
     private const int MaxAttemptsAtOnce = 16;
-    private const int PageSize = 100;
+    private const int MaxDisagreements = 3;
+    private const int MaxErrorChars = 200;
 
     private static readonly TimeSpan MaxAttempt = TimeSpan.FromMinutes(5);
     private static readonly TimeSpan MaxBackoff = TimeSpan.FromMinutes(1);
@@ -38,42 +43,83 @@ internal sealed class OutboxWorker(
     // change.
     private static readonly TimeSpan Recheck = TimeSpan.FromSeconds(5);
 
-    private readonly ConcurrentDictionary<Task, bool> _running = [];
+    private readonly ConcurrentDictionary<(Guid Request, string Member), Job> _jobs = [];
+
+    // Each handler has its own slots for attempts, so that an external system that hangs does not hold up the others.
+    private readonly ConcurrentDictionary<(string Member, string Handler), SemaphoreSlim> _slots = [];
 
     private GrainClient Client => clients.Grains;
+
+    /// <summary>This silo's member, or all members if all replicas run in this process.</summary>
+    private string[] Members
+    {
+        get
+        {
+            var cluster = epochs.Cluster;
+            return [.. cluster.Hosted.Select(replica => NameOf(cluster, replica))];
+        }
+    }
 
     /// <summary>The name under which grains know a replica's member.</summary>
     public static string NameOf(EpochContext cluster, ReplicaId replica) =>
         cluster.NameOf(replica) ?? MemberKeys.LocalName(replica.Index);
 
+    /// <summary>Lists the requests that wait for this silo's members, the oldest first.</summary>
+    /// <returns>One page; null if the silo runs no replica now.</returns>
+    public OutboxDocument? List(EventPosition after)
+    {
+        var members = Members;
+        var page = nodes.TryInspect(
+            (ReplicatedGrainService grains) =>
+                members
+                    .SelectMany(member => ReadPage(grains, member, after))
+                    .DistinctBy(static request => request.Id)
+                    .OrderBy(static request => request.Position)
+                    .Take(OutboxDocument.PageSize)
+                    .ToArray()
+        );
+        return page is null
+            ? null
+            : new(
+                Array.ConvertAll(page, Describe),
+                page.Length == OutboxDocument.PageSize ? page[^1].Position.ToString() : null
+            );
+    }
+
+    /// <summary>Answers a request as cancelled in the name of this silo's members, and stops its handler.</summary>
+    /// <returns>False if the request did not wait for any of these members.</returns>
+    public async Task<bool> EndAsync(Guid id, string reason, CancellationToken cancelled)
+    {
+        var (members, hasEnded) = (Members, false);
+        // If this silo's replica is behind and lacks the request, the cluster decides for whom the request waits.
+        foreach (var member in members.Intersect(Find(id)?.Waiting ?? members))
+        {
+            var answer = new MemberAnswer(member, OutboxStatus.Cancelled, GrainFailure.Shorten(reason));
+            hasEnded |= await SubmitAsync(id, answer, epochs.Cluster, cancelled);
+            _jobs.GetValueOrDefault((id, member))?.Cancel();
+        }
+
+        return hasEnded;
+    }
+
     protected override async Task ExecuteAsync(CancellationToken stoppingToken)
     {
         if (!epochs.Cluster.Replicates(GrainCall.Service))
             return;
-        Dictionary<string, (EventPosition After, SemaphoreSlim Slots)> members = [];
+        Dictionary<string, EventPosition> lastSeen = [];
         while (!stoppingToken.IsCancellationRequested)
         {
-            var (changed, cluster) = (monitor.OutboxChanged, epochs.Cluster);
-            foreach (var member in cluster.Hosted.Select(id => NameOf(cluster, id)))
+            var changed = monitor.OutboxChanged;
+            foreach (var member in Members)
             {
-                var (after, slots) = members.TryGetValue(member, out var known)
-                    ? known
-                    : (default, new(MaxAttemptsAtOnce));
-                foreach (var request in ReadAfter(member, after))
+                foreach (var request in ReadAfter(member, lastSeen.GetValueOrDefault(member)))
                 {
-                    // Thousands of requests may wait for one of the MaxAttemptsAtOnce slots, so their data is not kept
-                    // in memory. Each attempt reads the data again.
-                    var withoutData = request with { Data = default, Answers = [] };
-                    var task = Task.Run(
-                        () => HandleAsync(withoutData, member, slots, stoppingToken),
-                        CancellationToken.None
-                    );
-                    _running[task] = true;
-                    _ = task.ContinueWith(done => _running.TryRemove(done, out _), TaskScheduler.Default);
-                    (after, changed) = (request.Position, Task.CompletedTask); // there may be another page
+                    var job = new Job(request.Id, request.Name, member, isForAll: request.Needed > 1);
+                    _jobs[(job.Id, member)] = job;
+                    job.Completion = HandleAsync(job, stoppingToken);
+                    lastSeen[member] = request.Position;
+                    changed = Task.CompletedTask; // there may be another page
                 }
-
-                members[member] = (after, slots);
             }
 
             await changed
@@ -81,19 +127,39 @@ internal sealed class OutboxWorker(
                 .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         }
 
-        await Task.WhenAll(_running.Keys).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        var unfinished = _jobs.Values;
+        foreach (var job in unfinished)
+            job.Cancel();
+        await Task.WhenAll(unfinished.Select(static job => job.Completion))
+            .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
     }
+
+    private static IEnumerable<OutboxRequest> ReadPage(
+        ReplicatedGrainService grains,
+        string member,
+        EventPosition after
+    ) =>
+        grains.Waiting.ContainsKey(member)
+            ? new OutboxStore(grains.Values).For(member, after).Take(OutboxDocument.PageSize)
+            : [];
+
+    private static TimeSpan BackoffAfter(int attempts) =>
+        TimeSpan.FromSeconds(Math.Min(1 << Math.Min(attempts - 1, 10), MaxBackoff.TotalSeconds));
+
+    /// <summary>
+    /// True if the cluster will never take an answer, because the replicas cannot read it or it does not fit in a
+    /// request. Slow replicas can fail to agree on a sound answer, so that failure must repeat first.
+    /// </summary>
+    private static bool IsPermanent(Exception failure, int disagreements) =>
+        failure is PbftOperationException { Status: OperationStatus.NotAgreed }
+            ? disagreements >= MaxDisagreements
+            : failure is PbftOperationException or ArgumentException;
 
     private OutboxRequest[] ReadAfter(string member, EventPosition after)
     {
         try
         {
-            return nodes.TryInspect(
-                (ReplicatedGrainService grains) =>
-                    grains.Waiting.ContainsKey(member)
-                        ? new OutboxStore(grains.Values).For(member, after).Take(PageSize).ToArray()
-                        : []
-            ) ?? [];
+            return nodes.TryInspect((ReplicatedGrainService grains) => ReadPage(grains, member, after).ToArray()) ?? [];
         }
         catch (DamagedStateException)
         {
@@ -101,49 +167,74 @@ internal sealed class OutboxWorker(
         }
     }
 
-    private OutboxRequest Read(Guid id) =>
-        nodes.TryInspect((ReplicatedGrainService grains) => new OutboxStore(grains.Values).Find(id))
-        ?? throw new InvalidOperationException("This silo's replica does not have the request now.");
+    private OutboxRequest? Find(Guid id) =>
+        nodes.TryInspect((ReplicatedGrainService grains) => new OutboxStore(grains.Values).Find(id));
 
-    private async Task HandleAsync(OutboxRequest request, string member, SemaphoreSlim slots, CancellationToken stop)
+    private OutboxRequestDocument Describe(OutboxRequest request)
     {
-        MemberAnswer? answer = null;
-        for (var attempt = 1; ; attempt++)
-        {
-            await slots.WaitAsync(stop);
-            try
-            {
-                if (answer is null && !await Client.ReadAsync<bool>(GrainCall.IsWaiting(request.Id, member), stop))
-                    return;
-                answer ??= await RunAsync(Read(request.Id), member, attempt, stop);
-                var taken = await Client.AskAsync(
-                    GrainCall.Answer(request.Id, answer, Sign(request, answer)),
-                    isReadOnly: false,
-                    stop
-                );
-                if (!taken.Value.GetBoolean() && request.Needed == 1)
-                    log.OutboxAnswerLate(request.Name, request.Id);
-                return;
-            }
-            catch (Exception failure) when (!stop.IsCancellationRequested) // includes the handler's exceptions
-            {
-                log.OutboxAttemptFailed(failure, request.Name, request.Id, attempt);
-            }
-            finally
-            {
-                slots.Release();
-            }
+        var job = request
+            .Waiting.Select(member => _jobs.GetValueOrDefault((request.Id, member)))
+            .OfType<Job>()
+            .FirstOrDefault();
+        return new(
+            request.Id,
+            request.Name,
+            request.Grain,
+            request.Key,
+            JsonElement.Parse(StoredForm.ToJson(request.Data.Bytes, dropsLabels: true)),
+            request.Waiting,
+            new Instant(request.Sent).ToDateTimeOffset(),
+            job?.Attempts ?? 0,
+            request.Deadline is { } deadline ? new Instant(deadline).ToDateTimeOffset() : null,
+            job?.LastError
+        );
+    }
 
-            await Task.Delay(
-                TimeSpan.FromSeconds(Math.Min(1 << Math.Min(attempt - 1, 10), MaxBackoff.TotalSeconds)),
-                time,
-                stop
-            );
+    private async Task HandleAsync(Job job, CancellationToken stop)
+    {
+        try
+        {
+            while (!await AttemptAsync(job, stop))
+                await Task.Delay(BackoffAfter(job.Attempts), time, job.Cancelled);
+        }
+        finally
+        {
+            _jobs.TryRemove((job.Id, job.Member), out _);
         }
     }
 
-    private async Task<MemberAnswer> RunAsync(OutboxRequest request, string member, int attempt, CancellationToken stop)
+    /// <returns>True if the request needs no further attempt.</returns>
+    private async Task<bool> AttemptAsync(Job job, CancellationToken stop)
     {
+        var slots = _slots.GetOrAdd((job.Member, job.Name), static _ => new(MaxAttemptsAtOnce));
+        await slots.WaitAsync(job.Cancelled);
+        try
+        {
+            job.Attempts++;
+            if (!await Client.ReadAsync<bool>(GrainCall.IsWaiting(job.Id, job.Member), job.Cancelled))
+                return true;
+            // The answer is delivered before the slot is released, so that it never queues behind handlers that hang.
+            // It is also delivered before the scope is disposed of, because that can fail.
+            await using var scope = scopes.CreateAsyncScope();
+            await DeliverAsync(job, await RunAsync(job, scope.ServiceProvider), stop);
+            return true;
+        }
+        // This includes the handler's exceptions.
+        catch (Exception failure) when (!job.Cancelled.IsCancellationRequested && !stop.IsCancellationRequested)
+        {
+            Report(job, failure);
+            return false;
+        }
+        finally
+        {
+            slots.Release();
+        }
+    }
+
+    private async Task<MemberAnswer> RunAsync(Job job, IServiceProvider services)
+    {
+        var request = Find(job.Id)
+            ?? throw new InvalidOperationException("This silo's replica does not have the request now.");
         var handler = handlers.LastOrDefault(candidate => candidate.Name == request.Name)
             ?? throw new InvalidOperationException(
                 $"This silo has no handler for {request.Name}. Register one with AddOutboxHandler, and restart it."
@@ -156,9 +247,8 @@ internal sealed class OutboxWorker(
                 "Its deadline has passed by this machine's clock, so the handler was not called."
             );
         using var timeout = new CancellationTokenSource(left < MaxAttempt ? left : MaxAttempt, time);
-        using var ended = CancellationTokenSource.CreateLinkedTokenSource(stop, timeout.Token);
-        await using var scope = scopes.CreateAsyncScope();
-        var context = new OutboxContext(request.Id, member, attempt, scope.ServiceProvider, ended.Token);
+        using var ended = CancellationTokenSource.CreateLinkedTokenSource(job.Cancelled, timeout.Token);
+        var context = new OutboxContext(job.Id, job.Member, job.Attempts, services, ended.Token);
         // A handler that blocks, or ignores its token, must keep neither its slot nor a thread of the pool.
         var running = Task.Factory.StartNew(
             () => handler.RunAsync(request, context, new(references)),
@@ -169,11 +259,100 @@ internal sealed class OutboxWorker(
         return await running.Unwrap().WaitAsync(ended.Token);
     }
 
-    private byte[] Sign(OutboxRequest request, MemberAnswer answer)
+    /// <summary>Submits a handler's answer until the cluster has taken it. The handler does not run again.</summary>
+    private async Task DeliverAsync(Job job, MemberAnswer answer, CancellationToken stop)
     {
+        var disagreements = 0;
+        for (var attempt = 1; ; attempt++)
+        {
+            try
+            {
+                var taken = await SubmitOrSubstituteAsync(job.Id, answer, disagreements, stop);
+                if (taken is { Status: OutboxStatus.AnswerUnusable })
+                    log.OutboxAnswerUnusable(job.Name, job.Id, taken.Text);
+                else if (taken is null && !job.IsForAll)
+                    log.OutboxAnswerLate(job.Name, job.Id);
+                return;
+            }
+            catch (Exception failure) when (!stop.IsCancellationRequested)
+            {
+                if (failure is PbftOperationException { Status: OperationStatus.NotAgreed })
+                    disagreements++;
+                Report(job, failure);
+            }
+
+            await Task.Delay(BackoffAfter(attempt), time, stop);
+        }
+    }
+
+    /// <summary>Submits an answer. If the cluster cannot take it, submits only how the handler has ended.</summary>
+    /// <returns>What the cluster has taken; null if the request was no longer waiting.</returns>
+    private async Task<MemberAnswer?> SubmitOrSubstituteAsync(
+        Guid id,
+        MemberAnswer answer,
+        int disagreements,
+        CancellationToken stop
+    )
+    {
+        // Both answers are signed with the same key. So if that key has just been replaced, the substitute is refused
+        // too, and the next try submits the real answer.
         var cluster = epochs.Cluster;
-        return MemberKeys
-            .InputOf(request.Id, answer)
-            .Sign(cluster.KeyOf(cluster.Hosted.Single(id => NameOf(cluster, id) == answer.Member)));
+        try
+        {
+            return await SubmitAsync(id, answer, cluster, stop) ? answer : null;
+        }
+        catch (Exception failure) when (IsPermanent(failure, disagreements))
+        {
+            var (status, reason) =
+                answer.Status == OutboxStatus.Answered
+                    ? (OutboxStatus.AnswerUnusable, failure.Message)
+                    : (answer.Status, answer.Text);
+            var substitute = new MemberAnswer(answer.Member, status, GrainFailure.Shorten(reason, MaxErrorChars));
+            return await SubmitAsync(id, substitute, cluster, stop) ? substitute : null;
+        }
+    }
+
+    /// <returns>False if the request was no longer waiting for the answer's member.</returns>
+    private async Task<bool> SubmitAsync(Guid id, MemberAnswer answer, EpochContext cluster, CancellationToken stop)
+    {
+        var replica = cluster.Hosted.Single(hosted => NameOf(cluster, hosted) == answer.Member);
+        var signature = MemberKeys.InputOf(id, answer).Sign(cluster.KeyOf(replica));
+        var taken = await Client.AskAsync(GrainCall.Answer(id, answer, signature), isReadOnly: false, stop);
+        return taken.Value.GetBoolean();
+    }
+
+    private void Report(Job job, Exception failure)
+    {
+        job.LastError = GrainFailure.Shorten(failure.Message, MaxErrorChars);
+        log.OutboxAttemptFailed(failure, job.Name, job.Id, job.Attempts);
+    }
+
+    /// <summary>
+    /// The work on one request for one member. Thousands of requests may wait, so their data is not kept here.
+    /// </summary>
+    /// <param name="isForAll">True if all members were asked, so that other members may answer first.</param>
+    [SuppressMessage("Design", "CA1001", Justification = "The token source has neither a timer nor a wait handle.")]
+    private sealed class Job(Guid id, string name, string member, bool isForAll)
+    {
+        private readonly CancellationTokenSource _cancelled = new();
+
+        public Guid Id => id;
+
+        public string Name => name;
+
+        public string Member => member;
+
+        public bool IsForAll => isForAll;
+
+        public int Attempts { get; set; }
+
+        public string? LastError { get; set; }
+
+        public Task Completion { get; set; } = Task.CompletedTask;
+
+        public CancellationToken Cancelled => _cancelled.Token;
+
+        /// <summary>Does not wait for the handler's callbacks on the token, because they may block.</summary>
+        public void Cancel() => _ = _cancelled.CancelAsync();
     }
 }

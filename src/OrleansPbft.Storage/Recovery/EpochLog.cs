@@ -150,6 +150,17 @@ internal sealed class EpochLog(ClusterConfiguration configuration)
     }
 
     /// <summary>
+    /// Lists the batches with proven outcomes that any journal has prepared at some sequence numbers. Unlike
+    /// <see cref="Find"/>, it does not choose between different batches.
+    /// </summary>
+    public IEnumerable<(SequenceNumber Sequence, Batch Batch)> FindEndorsed(Func<SequenceNumber, bool> isWanted) =>
+        from slot in _claims
+        where isWanted(slot.Key)
+        from digest in slot.Value.Select(static claim => claim.Digest).Distinct()
+        where _batches.GetValueOrDefault(digest)?.Outcome is not null && _verifier.IsProven(_batches[digest], slot.Key)
+        select (slot.Key, _batches[digest]);
+
+    /// <summary>
     /// Returns the requests in a batch that may be forged: their signatures are invalid, and at most f journals have
     /// the batch.
     /// </summary>

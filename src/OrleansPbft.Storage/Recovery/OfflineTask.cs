@@ -1,4 +1,5 @@
 using System.Text.Json;
+using System.Text.Json.Nodes;
 using System.Text.Json.Serialization;
 
 namespace OrleansPbft.Storage;
@@ -46,6 +47,9 @@ internal sealed record OfflineTask(RecoverySources Sources, bool IsRecovery)
 /// <param name="Problems">The reasons why the task failed. Empty on success.</param>
 internal sealed record OfflineResult(Dictionary<string, string> Program, string[] Report, string[] Problems)
 {
+    /// <summary>After a recovery, the result of <see cref="OutgoingWork.FindLost"/>.</summary>
+    public JsonObject[]? LostRequests { get; init; }
+
     /// <summary>Reads the answer; null if there is none.</summary>
     public static OfflineResult? Load(string directory)
     {

@@ -29,6 +29,7 @@ internal sealed class StateRecovery
     private readonly Dictionary<(long Epoch, ReplicaId Replica), string> _journals = [];
     private readonly SortedDictionary<SequenceNumber, int> _unapplied = []; // how many outcomes a batch has lost
     private bool _mayHaveLostCalls;
+    private bool _hasAllCalls;
 
     /// <summary>Reads all sources.</summary>
     /// <exception cref="InvalidDataException">A source is damaged, empty, or of another cluster.</exception>
@@ -103,6 +104,20 @@ internal sealed class StateRecovery
                 damaged
             );
         }
+    }
+
+    /// <summary>Lists the journals' batches whose outcomes are not in the state that <see cref="Run"/> gave.</summary>
+    /// <returns>The batches in order; null if the report says that no acknowledged call is lost.</returns>
+    public IEnumerable<(SequenceNumber Sequence, Batch Batch)>? FindLeftOut(StateSnapshot recovered)
+    {
+        return _hasAllCalls
+            ? null
+            : _logs.Values.SelectMany(log => log.FindEndorsed(IsLeftOut)).OrderBy(static slot => slot.Sequence);
+
+        bool IsLeftOut(SequenceNumber sequence) =>
+            sequence > recovered.Sequence
+            || _sources.Skipped.Contains(sequence.Value)
+            || _unapplied.ContainsKey(sequence);
     }
 
     /// <summary>Finds the configuration that applies after a state; null if the cluster file lacks it.</summary>
@@ -505,7 +520,9 @@ internal sealed class StateRecovery
             _report.Add(
                 $"May be lost: calls that were acknowledged after {last}. Only {needed} journals together are sure to have all, and there are {journals}."
             );
-        else if (known <= last && !_mayHaveLostCalls && _sources is { Skipped: [], Until: null })
+        else
+            _hasAllCalls = known <= last && !_mayHaveLostCalls && _sources is { Skipped: [], Until: null };
+        if (_hasAllCalls)
             _report.Add(
                 $"No acknowledged call is lost, if these {journals} journals are up to date and no member has lied."
             );

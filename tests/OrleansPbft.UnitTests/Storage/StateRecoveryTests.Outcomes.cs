@@ -18,6 +18,7 @@ public sealed partial class StateRecoveryTests
         for (var run = 0; run < 2; run++)
             Assert.Equal(_states[6].Digest, Run(journals, services: LotteryOf).Digest);
         AssertReported("No acknowledged call is lost");
+        Assert.Null(_leftOut);
     }
 
     [Theory]
@@ -31,6 +32,7 @@ public sealed partial class StateRecoveryTests
 
         Assert.Equal(_states[2].Digest, Run([Journal("a", Committed(1, 2)), liar], services: LotteryOf).Digest);
         AssertReported($"Not executed: batches of {liar} with outcomes");
+        Assert.Empty(_leftOut!);
     }
 
     [Fact]
@@ -42,6 +44,17 @@ public sealed partial class StateRecoveryTests
 
         Assert.Equal(_states[2].OpenTables()[1].Root, state.OpenTables()[1].Root);
         AssertReported("Lost: the requests for grains from n4 on (3 in all)");
+        Assert.Equal([3L, 4, 5, 6], _leftOut!);
+    }
+
+    [Fact]
+    public void The_outcomes_after_a_gap_or_after_the_chosen_end_are_found()
+    {
+        ExecuteEndorsed(batches: 6);
+
+        Run([Journal("a", [.. Committed(1, 3), .. Committed(5, 6)])], until: 2, services: LotteryOf);
+
+        Assert.Equal([3L, 5, 6], _leftOut!);
     }
 
     [Fact]

@@ -26,6 +26,7 @@ public sealed partial class StateRecoveryTests : IDisposable
     private ReplicatedState _state = new(Founded.Current.Options, Founded.Id, ServicesOf(Founded.Current));
     private ClusterFile _file = Founded;
     private string _report = "";
+    private long[]? _leftOut;
 
     public StateRecoveryTests()
     {
@@ -291,6 +292,7 @@ public sealed partial class StateRecoveryTests : IDisposable
         var recovery = new StateRecovery(new(backup, journals, skipped ?? [], until), storage);
         var state = recovery.Run(services ?? ServicesOf);
         _report = string.Join('\n', recovery.Report);
+        _leftOut = recovery.FindLeftOut(state)?.Select(static slot => slot.Sequence.Value).ToArray();
         return state.CopyTo(new MemoryStateStorage());
     }
 

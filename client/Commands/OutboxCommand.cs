@@ -1,0 +1,98 @@
+using System.CommandLine;
+using System.Text.Json;
+using OrleansPbft.Admin;
+
+namespace OrleansPbft.ClientConsole.Commands;
+
+/// <summary>
+/// grains outbox: lists and ends the requests to external systems that grains have addressed to the operator's own
+/// organisation (member). The commands go through that member's silo, because only its key can answer these requests.
+/// </summary>
+internal static class OutboxCommand
+{
+    public static Command Create(CommandContext context) =>
+        new("outbox", "List and end the requests that wait for your member, as the operator of its silo.")
+        {
+            CreateList(context),
+            CreateEnd(context),
+        };
+
+    private static Command CreateList(CommandContext context)
+    {
+        var command = new Command("list", "Show the waiting requests, the oldest first, and why their attempts fail.");
+        var type = command.AddOption<string?>("--type", "name", "Only the requests of this class, by its full name.");
+        var limit = command.AddOption("--limit", "number", "How many requests at most.", 20);
+        var member = new MemberOptions(context, command, signs: false);
+        return context.WithAction(command, async (parse, cancelled) =>
+        {
+            var most = parse.GetValue(limit);
+            if (most is < 1 or > 100_000)
+                throw new UsageException($"--limit must be 1 to 100000, but is {most}.");
+            var found = await FindAsync(member.SiloOf(parse), parse.GetValue(type), cancelled)
+                .Take(most + 1)
+                .ToArrayAsync(cancelled);
+            var (requests, hasMore) = (found.Take(most).ToArray(), found.Length > most);
+            var output = CommandOutput.Done(
+                requests.SelectMany(LinesOf).DefaultIfEmpty("There are none for your member."),
+                new { requests, hasMore }
+            );
+            return hasMore ? output.WithLine("There are more. Raise --limit, or choose a --type.") : output;
+        });
+    }
+
+    private static Command CreateEnd(CommandContext context)
+    {
+        var command = new Command("end", "Give up waiting requests. Their grains get the status Cancelled.");
+        var ids = command.AddArgument<Guid[]>("ids", "The ids of the requests, as 'list' shows them.");
+        var type = command.AddOption<string?>("--type", "name", "Instead of ids: all requests of this class.");
+        var reason = command.AddRequired<string>("--reason", "text", "What the grains get as the error.");
+        var member = new MemberOptions(context, command, signs: false);
+        return context.WithAction(command, async (parse, cancelled) =>
+        {
+            var named = parse.GetValue(ids) ?? [];
+            if ((named.Length > 0) == parse.Has(type))
+                throw new UsageException("Give either the ids of requests, or --type.");
+            var silo = member.SiloOf(parse);
+            // The newest requests go first. Ending the oldest, which are running, would start the queued requests.
+            var chosen =
+                named.Length > 0
+                    ? named
+                    : await FindAsync(silo, parse.GetValue(type), cancelled)
+                        .Select(static request => request.Id)
+                        .Reverse()
+                        .ToArrayAsync(cancelled);
+            var ended = await new OutboxEndRequest(chosen, parse.GetRequiredValue(reason)).SendAsync(silo, cancelled);
+            return ended.Count == 0
+                ? CommandOutput.Error(
+                    ExitCode.NotFound,
+                    "not-found",
+                    "No such request waits for your member. 'grains outbox list' shows those that do."
+                )
+                : CommandOutput.Done(
+                    [
+                        $"Ended {ended.Count} of {chosen.Length}. A handler that had begun may have acted nevertheless.",
+                        .. chosen.Except(ended).Select(static id => $"  {id} was not waiting for your member."),
+                    ],
+                    new { ended }
+                );
+        });
+    }
+
+    private static IAsyncEnumerable<OutboxRequestDocument> FindAsync(
+        Uri silo,
+        string? type,
+        CancellationToken cancelled
+    ) => OutboxDocument.FetchAsync(silo, cancelled).Where(request => type is null || request.Type == type);
+
+    private static IEnumerable<string> LinesOf(OutboxRequestDocument request)
+    {
+        var expiry = request.Deadline is { } deadline ? $"expires {deadline:u}" : "no deadline";
+        var failure = request.LastError is null ? "" : $"; last error: {request.LastError}";
+        return
+        [
+            $"{request.Id}  {request.Type} {JsonSerializer.Serialize(request.Data, ConsoleJson.OneLine)}",
+            $"  from {request.Grain}/{request.Key} for {string.Join(", ", request.Members)}; sent {request.Sent:u}; {expiry}",
+            $"  attempts: {request.Attempts}{failure}",
+        ];
+    }
+}

@@ -1,0 +1,87 @@
+using System.Runtime.CompilerServices;
+using System.Text.Json;
+using System.Text.Json.Serialization;
+using OrleansPbft.Client;
+
+namespace OrleansPbft.Admin;
+
+/// <summary>
+/// The JSON of <c>GET /v1/outbox</c>: one page of the requests to external systems that grains have addressed to a
+/// silo's member (the organisation that runs it), the oldest first.
+/// </summary>
+/// <param name="Next">What to pass as <c>after</c> for the next page; null if this is the last page.</param>
+internal sealed record OutboxDocument(OutboxRequestDocument[] Requests, string? Next = null)
+{
+    public const string Path = "/v1/outbox";
+
+    /// <summary>A request takes up to 96 KiB as JSON, and the console reads documents of up to 4 MiB.</summary>
+    public const int PageSize = 32;
+
+    /// <summary>Reads the requests of all pages, as the silo's operator.</summary>
+    public static async IAsyncEnumerable<OutboxRequestDocument> FetchAsync(
+        Uri silo,
+        [EnumeratorCancellation] CancellationToken cancelled
+    )
+    {
+        for (var path = Path; path is not null; )
+        {
+            var page = await SiloHttp.GetAsync(silo, path, OutboxJson.Default.OutboxDocument, cancelled);
+            foreach (var request in page.Requests)
+                yield return request;
+            path = page.Next is null ? null : $"{Path}?after={Uri.EscapeDataString(page.Next)}";
+        }
+    }
+}
+
+/// <summary>A request that waits in the outbox.</summary>
+/// <param name="Type">The full name or the alias of the request's class, which selects the handler.</param>
+/// <param name="Members">The members that have not answered.</param>
+/// <param name="Attempts">How many attempts this silo has begun since it started.</param>
+/// <param name="LastError">Why the last failed attempt has failed; null if none has.</param>
+internal sealed record OutboxRequestDocument(
+    Guid Id,
+    string Type,
+    string Grain,
+    string Key,
+    JsonElement Data,
+    string[] Members,
+    DateTimeOffset Sent,
+    int Attempts,
+    DateTimeOffset? Deadline = null,
+    string? LastError = null
+);
+
+/// <summary>The body of <c>POST /v1/outbox/end</c>.</summary>
+/// <param name="Reason">The text that the grains get.</param>
+internal sealed record OutboxEndRequest(Guid[] Ids, string Reason)
+{
+    public const string Path = "/v1/outbox/end";
+
+    /// <summary>Ends the requests page by page, as the silo's operator, and returns those that were waiting.</summary>
+    public async Task<List<Guid>> SendAsync(Uri silo, CancellationToken cancelled)
+    {
+        List<Guid> ended = [];
+        foreach (var page in Ids.Chunk(OutboxDocument.PageSize))
+        {
+            var body = JsonSerializer.SerializeToUtf8Bytes(this with { Ids = page }, OutboxJson.Default.OutboxEndRequest);
+            var answer = await SiloHttp.AskAsync(HttpMethod.Post, silo, Path, body, cancelled);
+            ended.AddRange(SiloHttp.Read(answer, OutboxJson.Default.OutboxEndAnswer, silo, Path).Ended);
+        }
+
+        return ended;
+    }
+}
+
+/// <summary>The JSON that answers <c>POST /v1/outbox/end</c>.</summary>
+/// <param name="Ended">The ids of the requests that were waiting for the silo's member.</param>
+internal sealed record OutboxEndAnswer(Guid[] Ended);
+
+[JsonSourceGenerationOptions(
+    PropertyNamingPolicy = JsonKnownNamingPolicy.CamelCase,
+    RespectNullableAnnotations = true,
+    RespectRequiredConstructorParameters = true
+)]
+[JsonSerializable(typeof(OutboxDocument))]
+[JsonSerializable(typeof(OutboxEndRequest))]
+[JsonSerializable(typeof(OutboxEndAnswer))]
+internal sealed partial class OutboxJson : JsonSerializerContext;

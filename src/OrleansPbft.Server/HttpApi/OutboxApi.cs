@@ -1,0 +1,46 @@
+using Microsoft.AspNetCore.Http.HttpResults;
+using OrleansPbft.Admin;
+
+namespace OrleansPbft.Server;
+
+/// <summary>
+/// <c>/v1/outbox</c>: lets a silo's operator list and end the requests to external systems that grains have addressed
+/// to the silo's member (the organisation that runs it).
+/// </summary>
+internal static class OutboxApi
+{
+    public static void MapOutboxApi(this IEndpointRouteBuilder endpoints)
+    {
+        var outbox = endpoints.MapGroup("").WithTags("Outbox").AddEndpointFilter(GrainsApi.RequireGrainsAsync);
+        outbox
+            .MapGet(OutboxDocument.Path, List)
+            .WithSummary("A page of the requests that wait for this silo's member, the oldest first.");
+        outbox
+            .MapPost(OutboxEndRequest.Path, EndAsync)
+            .RequireRateLimiting(HttpApi.OperationsPolicy)
+            .ProducesOrderingProblems()
+            .WithSummary("Ends requests that wait for this silo's member. Their grains get the status Cancelled.");
+    }
+
+    private static Ok<OutboxDocument> List(SiloServices silo, string? after)
+    {
+        EventPosition position = default;
+        if (after is not null && !EventPosition.TryParse(after, out position))
+            throw new BadHttpRequestException("after must be the 'next' of the previous page.");
+        return TypedResults.Ok(
+            silo.Outbox.List(position) ?? throw new BadHttpRequestException("This silo runs no replica now.")
+        );
+    }
+
+    private static async Task<Ok<OutboxEndAnswer>> EndAsync(
+        OutboxEndRequest request,
+        SiloServices silo,
+        CancellationToken cancelled
+    )
+    {
+        if (request.Ids.Length > OutboxDocument.PageSize)
+            throw new BadHttpRequestException($"Give at most {OutboxDocument.PageSize} ids, not {request.Ids.Length}.");
+        var hasEnded = await Task.WhenAll(request.Ids.Select(id => silo.Outbox.EndAsync(id, request.Reason, cancelled)));
+        return TypedResults.Ok(new OutboxEndAnswer([.. request.Ids.Where((_, index) => hasEnded[index])]));
+    }
+}
