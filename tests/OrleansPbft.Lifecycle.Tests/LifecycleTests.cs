@@ -1,0 +1,80 @@
+using System.Collections.Concurrent;
+using System.Diagnostics;
+
+namespace OrleansPbft.Lifecycle.Tests;
+
+/// <summary>
+/// Streams, observers, reminders, the outbox and projections keep their promises through the events of a cluster's life.
+/// A seed chooses the order of the events, the members that they hit, and the calls. It does not repeat the timing.
+/// </summary>
+public sealed class LifecycleTests(ITestOutputHelper output)
+{
+    private const string SeedVariable = "PBFT_LIFECYCLE_SEED";
+    private const int NightlySeeds = 3;
+
+    private static int? GivenSeed =>
+        Environment.GetEnvironmentVariable(SeedVariable) is { Length: > 0 } seed ? int.Parse(seed) : null;
+
+    [Fact]
+    [Trait("Category", "Long")]
+    public Task Work_under_way_survives_each_kind_of_event() =>
+        RunAsync(
+            GivenSeed ?? 1,
+            calls: 4,
+            [LifeEvent.Upgrade, LifeEvent.KillOfAll, LifeEvent.Replacement, LifeEvent.RecoveryFromBackup, LifeEvent.Import]
+        );
+
+    [Fact]
+    [Trait("Category", "Nightly")]
+    public async Task Work_under_way_survives_long_lives()
+    {
+        var all = Enum.GetValues<LifeEvent>();
+        for (var i = 0; i < (GivenSeed is null ? NightlySeeds : 1); i++)
+            await RunAsync(GivenSeed ?? Random.Shared.Next(), calls: 40, [.. all, .. all.Except([LifeEvent.Upgrade])]);
+    }
+
+    [Theory]
+    [InlineData("a b", false, false)]
+    [InlineData("b a", true, false)]
+    [InlineData("a", true, true)]
+    [InlineData("a b b", true, true)]
+    [InlineData("a c", true, true)]
+    public void The_comparison_finds_losses_and_repetitions_and_a_wrong_order_where_one_is_promised(
+        string received,
+        bool isWrongForObserver,
+        bool isWrongForReminder
+    )
+    {
+        Assert.Equal(isWrongForObserver, Differs(Feature.Observer));
+        Assert.Equal(isWrongForReminder, Differs(Feature.Reminder));
+
+        bool Differs(Feature feature) =>
+            new Model()
+                .Deliver(feature, "holder", "a")
+                .Deliver(feature, "holder", "b")
+                .CompareWith(received.Split(' ').Select(text => new Fact(feature, "holder", text)))
+                .Exists(difference => difference.Fact.Feature == feature);
+    }
+
+    private async Task RunAsync(int seed, int calls, LifeEvent[] events)
+    {
+        var random = new Random(seed);
+        random.Shuffle(events);
+        output.WriteLine($"{SeedVariable}={seed} repeats this run: {string.Join(", ", events)}");
+
+        // A silo's thread may still log when the test has ended, and xUnit's output would then throw.
+        var log = new ConcurrentQueue<string>();
+        var clock = Stopwatch.StartNew();
+        try
+        {
+            await using var run = new LifecycleRun(random, calls, Log);
+            await run.RunAsync(events);
+        }
+        finally
+        {
+            output.WriteLine(string.Join('\n', log));
+        }
+
+        void Log(string line) => log.Enqueue($"{clock.Elapsed.TotalSeconds:F2} {line}");
+    }
+}
