@@ -55,8 +55,8 @@ install_programs() {
   fi
 
   step "OpenTelemetry's decoders, and the generator of a TypeScript client"
-  for project in otlp-receiver typescript-client; do
-    npm ci --prefix "tests/OrleansPbft.EndToEnd/$project" --ignore-scripts --no-audit --no-fund
+  for project in EndToEnd/otlp-receiver ReplicatedGrains.Tests/GeneratedClients/typescript-client; do
+    npm ci --prefix "tests/OrleansPbft.$project" --ignore-scripts --no-audit --no-fund
   done
 }
 

@@ -89,7 +89,7 @@ public sealed class CallTests
         "Deposit(Int64 cents): Int64 takes 1 argument, but the call has 0."
     )]
     [InlineData(
-        """{"grain":"Account","key":"a","call":"Deposit","args":["1"]}""",
+        """{"grain":"Account","key":"a","call":"Deposit","args":["one"]}""",
         "The method is Deposit(Int64 cents): Int64, and cents is not a valid Int64."
     )]
     [InlineData(

@@ -2,6 +2,7 @@ using System.Text.Json;
 using Microsoft.Extensions.DependencyInjection;
 using OrleansPbft.Client;
 using OrleansPbft.Core;
+using OrleansPbft.ReplicatedGrains.Tests.GeneratedClients;
 using OrleansPbft.Server;
 using OrleansPbft.Testing;
 
@@ -170,6 +171,30 @@ public sealed class ImportTests : IDisposable
             grains
                 .Run(GrainCall.ReadEvents(stream.Log, stream.Key, after), isReadOnly: true)
                 .Deserialize<EventPage>(GrainClient.Json)!;
+    }
+
+    [Fact]
+    public async Task A_time_that_ends_with_Z_is_imported()
+    {
+        const string Json = """{"$fields":{"order":{"placed":"2020-01-01T00:00:00Z"}}}""";
+        var line = $$"""{{{Service}},"key":"OrderDesk/a","json":{{Json}}}""";
+        await File.WriteAllTextAsync(_file, line, TestContext.Current.CancellationToken);
+        var grains = new ReplicatedGrainTester(typeof(OrderDesk));
+
+        grains.Import(Export(ImportFile(_file, [typeof(OrderDesk)])));
+
+        var order = await grains.GetGrain<IOrderDesk>("a").Load();
+        Assert.Equal(new DateTimeOffset(2020, 1, 1, 0, 0, 0, TimeSpan.Zero), order!.Placed);
+    }
+
+    [Fact]
+    public void A_version_that_JavaScript_would_round_is_refused()
+    {
+        File.WriteAllText(_file, """{"service":"KeyValueStore/1","key":"a","value":"b","version":9007199254740993}""");
+
+        var refusal = Assert.Throws<InvalidDataException>(() => ImportFile(_file, Grains, new KeyValueStore()));
+
+        Assert.Contains("Leave the version out", refusal.Message, StringComparison.Ordinal);
     }
 
     internal static string Export(StateSnapshot state) =>

@@ -204,7 +204,8 @@ internal sealed class GrainMethod
     }
 
     /// <summary>
-    /// Converts named arguments to positional arguments, and fills in the defaults of omitted parameters.
+    /// Converts named arguments to positional arguments, and fills in the defaults of omitted parameters. A null for an
+    /// optional parameter that cannot be null counts as omitted.
     /// </summary>
     /// <exception cref="OperationRejectedException">A required argument is missing, or a name is unknown.</exception>
     public JsonElement[] OrderArguments(IReadOnlyDictionary<string, JsonElement> named) =>
@@ -213,8 +214,10 @@ internal sealed class GrainMethod
             ? throw new OperationRejectedException($"The method is {Contract}, and has no parameter '{unknown}'.")
             :
             [
-                .. Parameters.Select(entry =>
-                    named.TryGetValue(entry.Parameter.Name!, out var given) ? given
+                .. Parameters.Select((entry, i) =>
+                    named.TryGetValue(entry.Parameter.Name!, out var given)
+                    && !(given.ValueKind == JsonValueKind.Null && _isNeverNull[i] && entry.Parameter.HasDefaultValue)
+                        ? given
                     : entry.Parameter.HasDefaultValue
                         ? ValueWriter.ToElement(entry.Codec, DefaultOf(entry.Parameter), "A default")
                     : throw new OperationRejectedException(

@@ -63,7 +63,18 @@ internal abstract class FormattedCodec<T>(string format) : ScalarCodec<T>
             throw Mismatch();
         }
 
-        return !isExact || text.SequenceEqual(Print(value, quoted)) ? value : throw Changed();
+        return isExact && IsFinerThanTicks(text) ? throw Changed() : value;
+    }
+
+    /// <summary>True if a time has more significant decimals than the seven that .NET keeps.</summary>
+    private static bool IsFinerThanTicks(ReadOnlySpan<byte> text)
+    {
+        const int KeptDecimals = 7;
+        var point = text.LastIndexOf((byte)'.');
+        var fraction = text[(point + 1)..];
+        if (fraction.IndexOfAnyExceptInRange((byte)'0', (byte)'9') is >= 0 and var end)
+            fraction = fraction[..end];
+        return point >= 0 && fraction.TrimEnd((byte)'0').Length > KeptDecimals;
     }
 }
 
@@ -103,6 +114,6 @@ internal sealed class DateTimeCodec() : FormattedCodec<DateTime>("O")
     protected override DateTime ParseUtf8(ReadOnlySpan<byte> text, bool isExact)
     {
         Require(text.TrimEnd((byte)'Z').Length is >= 19 and <= 27 && !text["yyyy-MM-dd".Length..].ContainsAny("+-"u8));
-        return base.ParseUtf8(text, isExact: false);
+        return base.ParseUtf8(text, isExact);
     }
 }

@@ -32,7 +32,18 @@ internal abstract class NumberCodec<T> : ScalarCodec<T>
 
     protected abstract bool TryParse(ReadOnlySpan<byte> text, out T value);
 
-    protected T ParseNumber(ValueReader reader, ReadOnlySpan<byte> text)
+    /// <summary>
+    /// Reads a number by its text. In JSON, that text may be in a string, because JavaScript cannot write all numbers.
+    /// </summary>
+    protected T ReadText(ref ValueDecoder decoder) =>
+        decoder.Next == MessagePackType.String
+            ? ParseQuoted(decoder.Reader, decoder.Use, decoder.ReadUtf8())
+            : ParseNumber(decoder.Reader, decoder.ReadNumber());
+
+    protected virtual T ParseQuoted(ValueReader reader, ValueUse use, ReadOnlySpan<byte> text) =>
+        use == ValueUse.Json && StoredForm.IsNumber(text) ? ParseNumber(reader, text) : throw Mismatch();
+
+    private T ParseNumber(ValueReader reader, ReadOnlySpan<byte> text)
     {
         Require(TryParse(text, out var value));
         return !reader.IsExact || IsExactly(text, value) ? value : throw Changed();
@@ -66,7 +77,7 @@ internal sealed class IntegerCodec<T> : NumberCodec<T>
     public override T ReadValue(ref ValueDecoder decoder)
     {
         if (decoder.Next != MessagePackType.Integer)
-            return ParseNumber(decoder.Reader, decoder.ReadNumber());
+            return ReadText(ref decoder);
         var number = decoder.ReadInteger();
         var value = T.CreateSaturating(number);
         return Int128.CreateTruncating(value) == number ? value : throw Mismatch();
@@ -97,16 +108,16 @@ internal sealed class FloatCodec<T> : NumberCodec<T>
             encoder.WriteString(Format(value));
     }
 
-    public override T ReadValue(ref ValueDecoder decoder) =>
-        decoder.Next != MessagePackType.String
-            ? ParseNumber(decoder.Reader, decoder.ReadNumber())
-            : decoder.ReadString() switch
-            {
-                "NaN" => T.NaN,
-                "Infinity" => T.PositiveInfinity,
-                "-Infinity" => T.NegativeInfinity,
-                _ => throw Mismatch(),
-            };
+    public override T ReadValue(ref ValueDecoder decoder) => ReadText(ref decoder);
+
+    protected override T ParseQuoted(ValueReader reader, ValueUse use, ReadOnlySpan<byte> text) =>
+        ValueDecoder.ToText(text) switch
+        {
+            "NaN" => T.NaN,
+            "Infinity" => T.PositiveInfinity,
+            "-Infinity" => T.NegativeInfinity,
+            _ => base.ParseQuoted(reader, use, text),
+        };
 
     protected override bool TryParse(ReadOnlySpan<byte> text, out T value) =>
         T.TryParse(text, NumberStyles.Float, CultureInfo.InvariantCulture, out value) && T.IsFinite(value);
@@ -156,7 +167,7 @@ internal sealed class DecimalCodec : NumberCodec<decimal>
     public override decimal ReadValue(ref ValueDecoder decoder) =>
         decoder.Next == MessagePackType.Integer
             ? (decimal)decoder.ReadInteger()
-            : WithoutSignOfZero(ParseNumber(decoder.Reader, decoder.ReadNumber()));
+            : WithoutSignOfZero(ReadText(ref decoder));
 
     protected override bool TryParse(ReadOnlySpan<byte> text, out decimal value) =>
         TryParseShort(text, out value)

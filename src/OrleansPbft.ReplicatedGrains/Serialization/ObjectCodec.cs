@@ -180,7 +180,7 @@ internal sealed class ObjectCodec<T> : Codec<T>, IObjectCodec
         if (IsOwned)
             encoder.Own(value!);
         encoder.ImmutableDepth += _isImmutable ? 1 : 0;
-        _members.Write(ref encoder, ref value, discriminator);
+        _members.Write(ref encoder, ref value, discriminator, encoder.KnownMembers?.GetValueOrDefault(_members));
         encoder.ImmutableDepth -= _isImmutable ? 1 : 0;
     }
 
@@ -207,7 +207,12 @@ internal sealed class ObjectCodec<T> : Codec<T>, IObjectCodec
                 ahead.NextMessagePackType == MessagePackType.String
                     ? ValueDecoder.ToText(StoredForm.ReadUtf8(ref ahead))
                     : null;
-            return Array.Find(_derived.Value, derived => derived.Name == name).Codec ?? throw NeedsDiscriminator();
+            if (Array.Find(_derived.Value, derived => derived.Name == name).Codec is { } codec)
+                return codec;
+            // Generated clients also name the base class.
+            return decoder.Use == ValueUse.Json && !_isAbstract && name == Type.Name
+                ? this
+                : throw NeedsDiscriminator();
         }
 
         return null;
@@ -234,7 +239,7 @@ internal sealed class ObjectCodec<T> : Codec<T>, IObjectCodec
         if (missing is not null && decoder.Use == ValueUse.Feed)
             throw new CodecException(
                 $"has no member '{missing}' in the grain's class. Correct that name in {TypeNames.Describe(Type)}, or remove the member. A [JsonPropertyName] in the grain's class replaces the name. "
-                    + "If the member is new and its default is a time, a random value or the caller, call the grain, so that it stores the member."
+                    + "If the member is new, and a constructor or an initializer of its class reads the time, a random value or the caller, call the grain, so that it stores the member."
             );
         if (_constructor is null)
             return missing is null || typeof(T).IsValueType ? stored : throw Lacks(missing);
@@ -247,11 +252,21 @@ internal sealed class ObjectCodec<T> : Codec<T>, IObjectCodec
                 : throw Lacks(_members.Members[index].Name);
         }
 
+        var reads = GrainTransaction.Current?.EnvironmentReads;
         decoder.IsConstructing = true;
         var created = (T)Invoker.Invoke(arguments.AsSpan());
         decoder.IsConstructing = false;
+        if (isRead is not null && GrainTransaction.Current?.EnvironmentReads != reads)
+            NoteKnown(decoder.Reader.KnownMembers, isRead);
         _members.Move(ref stored, ref created, isRead);
         return created;
+    }
+
+    /// <summary>Adds one object's stored members to <see cref="ValueReader.KnownMembers"/>.</summary>
+    private void NoteKnown(Dictionary<MemberSet, bool[]>? known, bool[] isRead)
+    {
+        if (known?.TryAdd(_members, isRead) == false)
+            known[_members] = [.. known[_members].Zip(isRead, static (earlier, now) => earlier && now)];
     }
 
     private CodecException Unknown(Type derived) =>

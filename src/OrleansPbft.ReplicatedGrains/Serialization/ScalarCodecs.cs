@@ -29,7 +29,7 @@ internal abstract class ScalarCodec<T> : Codec<T>
     {
         if (decoder.Next == MessagePackType.String)
             return Parse(decoder.Reader, decoder.ReadString());
-        return AcceptsNumbers(decoder.Reader) && decoder.ReadNumber() is [_, ..] digits
+        return AcceptsNumbers(decoder) && decoder.ReadNumber() is [_, ..] digits
             ? Parse(decoder.Reader, Encoding.ASCII.GetString(digits))
             : throw Mismatch();
     }
@@ -45,7 +45,7 @@ internal abstract class ScalarCodec<T> : Codec<T>
             ? EqualityComparer<T>.Default.Equals(snapshot, value)
             : (object?)snapshot == (object?)value;
 
-    protected virtual bool AcceptsNumbers(ValueReader reader) => false;
+    protected virtual bool AcceptsNumbers(in ValueDecoder decoder) => false;
 }
 
 internal sealed class BooleanCodec : Codec<bool>
@@ -105,7 +105,7 @@ internal sealed class BytesCodec : Codec<byte[]>
         Require(Base64.IsValid(text, out var length));
         var value = new byte[length];
         Require(Base64.DecodeFromUtf8(text, value, out _, out _) == System.Buffers.OperationStatus.Done);
-        return !decoder.Reader.IsExact || Ascii.Equals(text, Convert.ToBase64String(value)) ? value : throw Changed();
+        return value;
     }
 
     public override byte[]? Copy(ref ValueCopier copier, byte[]? value)
@@ -182,7 +182,7 @@ internal sealed class BigIntegerCodec : ScalarCodec<BigInteger>
             ? value
             : copier.GiveUp<BigInteger>();
 
-    protected override bool AcceptsNumbers(ValueReader reader) => true;
+    protected override bool AcceptsNumbers(in ValueDecoder decoder) => true;
 }
 
 internal interface IEnumCodec
@@ -243,8 +243,10 @@ internal sealed class EnumCodec<T> : ScalarCodec<T>, IEnumCodec
         return fields.Contains(null) || !_isFlags ? throw Mismatch() : Enum.Parse<T>(string.Join(',', fields));
     }
 
-    // In a stored state, a number might mean another member in this version.
-    protected override bool AcceptsNumbers(ValueReader reader) => !reader.IsExact;
+    // In a stored state, a number might mean another member in this version. In JSON it might too, because generated
+    // clients know only the names, and number the members from 0.
+    protected override bool AcceptsNumbers(in ValueDecoder decoder) =>
+        !decoder.Reader.IsExact && decoder.Use != ValueUse.Json;
 
     /// <summary>Writes flags or a number, unless a renamed member has the same text.</summary>
     private string FormatUnnamed(T value)

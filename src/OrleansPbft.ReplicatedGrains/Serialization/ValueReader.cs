@@ -13,11 +13,17 @@ internal interface IGrainReferenceFactory
 
 /// <summary>Reads whole values strictly: a member that the type lacks is an error.</summary>
 /// <param name="References">Null if the values have no references to grains.</param>
-/// <param name="IsExact">True to refuse a number that the type would round. That is slower.</param>
+/// <param name="IsExact">True to refuse a number or a time that the type would round. That is slower.</param>
 internal sealed record ValueReader(IGrainReferenceFactory? References, bool IsExact = false)
 {
     /// <summary>For the arguments of a client, that client. They can have only its own observers.</summary>
     public ClientId? Signer { get; init; }
+
+    /// <summary>
+    /// If not null, receives the types whose constructors have read the clock or random numbers while they supplied
+    /// defaults, each with a flag for the members that did not need a default.
+    /// </summary>
+    public Dictionary<MemberSet, bool[]>? KnownMembers { get; init; }
 
     /// <summary>Reads a value in the stored form.</summary>
     /// <exception cref="OperationRejectedException">The bytes are not a value of that type.</exception>

@@ -161,6 +161,12 @@ internal sealed class StateImport(ReplicatedState empty, IServiceProvider servic
         }
 
         KeyValueStore.RequireEntry(line.Entry.KeySpan, line.Entry.Value.Span);
+        // HTTP clients send versions back as numbers. Half of JavaScript's exact range is left for later writes.
+        const long MaxVersion = (1L << 52) - 1;
+        if (line.Entry.Version > MaxVersion)
+            throw new InvalidDataException(
+                $"Its version is {line.Entry.Version}, and {MaxVersion} is the most. Leave the version out."
+            );
         if (table.Store.State.Apply(line.Entry) is not null)
             throw new InvalidDataException(
                 $"An earlier line has the same key, {Encoding.UTF8.GetString(line.Entry.KeySpan)}."

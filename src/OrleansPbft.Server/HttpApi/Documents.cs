@@ -62,6 +62,7 @@ internal sealed record PutRequest
 internal sealed record IncrementRequest
 {
     /// <summary>The number to add; 1 by default.</summary>
+    [JsonNumberHandling(JsonNumberHandling.AllowReadingFromString)]
     public long? By { get; init; }
 }
 
@@ -107,8 +108,8 @@ internal sealed record EntryIncremented : Agreed
     /// <summary>The entry's key.</summary>
     public required string Key { get; init; }
 
-    /// <summary>The entry's value after the increment.</summary>
-    public required long Value { get; init; }
+    /// <summary>The entry's value after the increment: a number, or a string from 2^53 on.</summary>
+    public required JsonElement Value { get; init; }
 
     /// <summary>The entry's version now.</summary>
     public required long Version { get; init; }

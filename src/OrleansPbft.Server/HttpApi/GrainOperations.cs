@@ -4,6 +4,7 @@ using System.Text.Json.Nodes;
 using System.Text.RegularExpressions;
 using Microsoft.OpenApi;
 using OrleansPbft.ReplicatedGrains;
+using static OrleansPbft.Server.ApiSchemas;
 
 namespace OrleansPbft.Server;
 
@@ -18,22 +19,9 @@ internal sealed partial class GrainOperations(OpenApiDocument document)
 
     public const string IdHeader = "Idempotency-Key";
 
-    private static readonly Dictionary<Type, string> Formats = new()
-    {
-        [typeof(int)] = "int32",
-        [typeof(long)] = "int64",
-        [typeof(float)] = "float",
-        [typeof(double)] = "double",
-        [typeof(decimal)] = "decimal",
-        [typeof(byte[])] = "byte",
-        [typeof(Guid)] = "uuid",
-        [typeof(DateTimeOffset)] = "date-time",
-        [typeof(DateOnly)] = "date",
-        [typeof(Uri)] = "uri-reference",
-    };
-
     private readonly Dictionary<Type, string> _names = [];
     private readonly NullabilityInfoContext _nullability = new();
+    private readonly IDictionary<string, IOpenApiSchema> _schemas = document.Components!.Schemas!;
 
     /// <summary>
     /// Replaces the generic operation of <see cref="Route"/> with one operation for each grain method. Each inherits
@@ -47,9 +35,10 @@ internal sealed partial class GrainOperations(OpenApiDocument document)
         {
             foreach (var (method, _) in grain.Methods.Where(static entry => !entry.Rule.IsOnlyForGrains))
             {
+                var title = ToIdentifier(grain.Name + method.Name);
                 var responses = new OpenApiResponses(general.Responses!)
                 {
-                    ["200"] = new OpenApiResponse { Description = "OK", Content = Json(AnswerOf(method)) },
+                    ["200"] = new OpenApiResponse { Description = "OK", Content = Json(AnswerOf(method, title)) },
                 };
                 var operation = new OpenApiOperation
                 {
@@ -63,7 +52,7 @@ internal sealed partial class GrainOperations(OpenApiDocument document)
                         ),
                     ],
                     RequestBody = method.Parameters.Any()
-                        ? new OpenApiRequestBody { Required = true, Content = Json(ArgumentsOf(method)) }
+                        ? new OpenApiRequestBody { Required = true, Content = Json(ArgumentsOf(method, title)) }
                         : null,
                     Responses = responses,
                 };
@@ -79,120 +68,87 @@ internal sealed partial class GrainOperations(OpenApiDocument document)
     private static Dictionary<string, OpenApiMediaType> Json(IOpenApiSchema schema) =>
         new() { ["application/json"] = new() { Schema = schema } };
 
-    private static OpenApiSchema Of(JsonSchemaType type) => new() { Type = type };
+    private static string ToIdentifier(string name) => NotInNames().Replace(name, "_").TrimEnd('_');
 
-    private static OpenApiSchema ObjectOf(IEnumerable<(string Name, IOpenApiSchema Schema, bool IsRequired)> members)
+    /// <remarks>
+    /// An optional parameter is nullable. Otherwise a generated class could not leave the argument out, and would send
+    /// 0 or false in place of the parameter's default.
+    /// </remarks>
+    private OpenApiSchema ArgumentsOf(GrainMethod method, string title)
     {
-        var all = members.ToArray();
-        return new()
+        List<SchemaMember> members = [];
+        foreach (var (parameter, codec) in method.Parameters)
         {
-            Type = JsonSchemaType.Object,
-            Properties = all.ToDictionary(static member => member.Name, static member => member.Schema),
-            Required = all.Where(static member => member.IsRequired).Select(static member => member.Name).ToHashSet(),
-        };
+            var declared = _nullability.Create(parameter);
+            var schema = parameter.HasDefaultValue ? OrNull(ValueOf(codec, declared)) : SchemaOf(codec, declared);
+            members.Add(new(parameter.Name!, schema, IsRequired: !parameter.HasDefaultValue));
+        }
+
+        return ObjectOf(members, $"{title}Arguments");
     }
 
-    private OpenApiSchema ArgumentsOf(GrainMethod method) =>
-        ObjectOf(
-            method.Parameters.Select(argument =>
-                (
-                    argument.Parameter.Name!,
-                    SchemaOf(argument.Codec, _nullability.Create(argument.Parameter)),
-                    !argument.Parameter.HasDefaultValue
-                )
-            )
-        );
-
-    private OpenApiSchema AnswerOf(GrainMethod method) =>
-        new()
+    /// <remarks>
+    /// The members of <see cref="OperationAnswer"/> are copied. If they were inherited, generators would keep the
+    /// untyped <c>answer</c> of the base class.
+    /// </remarks>
+    private OpenApiSchema AnswerOf(GrainMethod method, string title)
+    {
+        const string Answer = "answer";
+        var members = OptionalMembersOf(_schemas[nameof(OperationAnswer)])
+            .Where(static member => member.Name != Answer);
+        if (method.Result is { } result)
         {
-            AllOf =
-            [
-                new OpenApiSchemaReference(nameof(OperationAnswer), document),
-                ObjectOf([
-                    (
-                        "answer",
-                        method.Result is { } result
-                            ? SchemaOf(result, _nullability.Create(method.Info.ReturnParameter).GenericTypeArguments[0])
-                            : Of(JsonSchemaType.Null),
-                        method.Result is not null
-                    ),
-                ]),
-            ],
-        };
+            var declared = _nullability.Create(method.Info.ReturnParameter).GenericTypeArguments[0];
+            members = members.Prepend(new(Answer, SchemaOf(result, declared)));
+        }
 
+        return ObjectOf([.. members], $"{title}Answer");
+    }
+
+    /// <remarks>A reference without an annotation counts as nullable, because clients refuse unexpected nulls.</remarks>
     private IOpenApiSchema SchemaOf(Codec codec, NullabilityInfo? declared)
     {
-        var children = codec is IObjectCodec ? [] : codec.Children.Select(static child => child.Codec).ToArray();
+        var isNullable = codec.Type.IsValueType
+            ? Nullable.GetUnderlyingType(codec.Type) is not null
+            : declared?.ReadState != NullabilityState.NotNull;
+        return isNullable ? OrNull(ValueOf(codec, declared)) : ValueOf(codec, declared);
+    }
+
+    /// <summary>The schema of a type's values other than null.</summary>
+    private IOpenApiSchema ValueOf(Codec codec, NullabilityInfo? declared)
+    {
+        if (codec is IObjectCodec or IEnumCodec)
+            return ReferenceTo(codec);
         var last = declared?.ElementType ?? declared?.GenericTypeArguments.LastOrDefault();
-        var isNullable = Nullable.GetUnderlyingType(codec.Type) is not null;
-        var schema = (codec, children) switch
+        return codec.Children.Select(static child => child.Codec).ToArray() switch
         {
-            (_, [var value]) when isNullable => SchemaOf(value, declared: null),
-            (IObjectCodec or IEnumCodec, _) => ReferenceTo(codec),
-            (_, [{ Token: JsonValueKind.Undefined } key, var value]) => new OpenApiSchema
-            {
-                Type = JsonSchemaType.Array,
-                Items = ObjectOf([("key", SchemaOf(key, null), true), ("value", SchemaOf(value, last), true)]),
-            },
-            (_, [_, var value]) => new OpenApiSchema
+            [var value] when Nullable.GetUnderlyingType(codec.Type) is not null => ValueOf(value, declared),
+            [_] when codec.Type is { IsArray: true, IsSZArray: false } => ArrayOf(new OpenApiSchema()),
+            [var element] => ArrayOf(SchemaOf(element, last)),
+            [{ Token: JsonValueKind.Undefined } key, var value] => ArrayOf(
+                ObjectOf([new("key", ValueOf(key, declared: null)), new("value", SchemaOf(value, last))])
+            ),
+            [_, var value] => new OpenApiSchema
             {
                 Type = JsonSchemaType.Object,
                 AdditionalProperties = SchemaOf(value, last),
             },
-            (_, [var element]) => new OpenApiSchema
+            _ when codec.Type.IsAssignableTo(typeof(IReplicatedGrain)) => new OpenApiSchema
             {
-                Type = JsonSchemaType.Array,
-                Items = codec.Type is { IsArray: true, IsSZArray: false }
-                    ? new OpenApiSchema()
-                    : SchemaOf(element, last),
+                Type = JsonSchemaType.String,
+                Description = $"A grain, such as {GrainInterface.Of(codec.Type).Name}/KEY.",
             },
-            _ => ScalarOf(codec),
+            _ => ScalarOf(codec.Type),
         };
-        return
-            isNullable
-            || (
-                !codec.Type.IsValueType
-                && declared?.ReadState == NullabilityState.Nullable
-                && declared.Type == codec.Type
-            )
-            ? new OpenApiSchema { AnyOf = [schema, Of(JsonSchemaType.Null)] }
-            : schema;
     }
 
-    private static OpenApiSchema ScalarOf(Codec codec) =>
-        new()
-        {
-            Type =
-                codec.Type == typeof(bool) ? JsonSchemaType.Boolean
-                : codec.Type == typeof(float) || codec.Type == typeof(double) || codec.Type == typeof(decimal)
-                    ? JsonSchemaType.Number
-                : codec.Token == JsonValueKind.Number ? JsonSchemaType.Integer
-                : JsonSchemaType.String,
-            Format = Formats.GetValueOrDefault(codec.Type),
-            Description = codec.Type.IsAssignableTo(typeof(IReplicatedGrain))
-                ? $"A grain, such as {GrainInterface.Of(codec.Type).Name}/KEY."
-                : null,
-        };
-
-    /// <summary>
-    /// Returns a reference to the named schema of a class or enum. The name is reserved before the schema is built,
-    /// because a class may refer to itself.
-    /// </summary>
+    /// <summary>Returns a reference to the named schema of a class or enum.</summary>
     private OpenApiSchemaReference ReferenceTo(Codec codec)
     {
         if (_names.TryGetValue(codec.Type, out var known))
             return new(known, document);
-        var (schemas, plain) = (
-            (document.Components ??= new()).Schemas ??= new Dictionary<string, IOpenApiSchema>(),
-            NotInNames().Replace(TypeNames.Describe(codec.Type), "_").TrimEnd('_')
-        );
-        var name = _names[codec.Type] = Enumerable
-            .Range(1, schemas.Count + 1)
-            .Select(i => i == 1 ? plain : $"{plain}{i}")
-            .First(candidate => !schemas.ContainsKey(candidate));
-        schemas[name] = new OpenApiSchema();
-        schemas[name] = codec switch
+        var name = _names[codec.Type] = Reserve(TypeNames.Describe(codec.Type));
+        _schemas[name] = codec switch
         {
             IEnumCodec names => new OpenApiSchema
             {
@@ -201,39 +157,53 @@ internal sealed partial class GrainOperations(OpenApiDocument document)
                     ? null
                     : [.. names.Names.Select(static constant => (JsonNode)constant)],
             },
-            IObjectCodec { Derived: [] } alone => MembersOf(alone, discriminator: null),
-            IObjectCodec parent => new OpenApiSchema
-            {
-                AnyOf =
-                [
-                    .. parent.Derived.Select(derived => MembersOf(derived.Codec, derived.Name)),
-                    .. codec.Type.IsAbstract ? [] : new[] { MembersOf(parent, discriminator: null) },
-                ],
-            },
+            IObjectCodec { Derived: [] } alone => ObjectOf([.. MembersOf(alone)]),
+            IObjectCodec parent => AddHierarchy(parent, name),
             _ => throw new ArgumentException("Only classes and enums have names.", nameof(codec)),
         };
         return new(name, document);
     }
 
-    private OpenApiSchema MembersOf(IObjectCodec codec, string? discriminator)
+    /// <summary>Takes an unused name before its schema is built, because a class may refer to itself.</summary>
+    private string Reserve(string wanted)
     {
-        var members = codec.Members.Members.Zip(codec.Members.Children, (member, child) =>
-            (
+        var plain = ToIdentifier(wanted);
+        var name = plain;
+        for (var number = 2; !_schemas.TryAdd(name, new OpenApiSchema()); number++)
+            name = $"{plain}{number}";
+        return name;
+    }
+
+    /// <summary>Adds a schema for each derived type, and returns the schema of the base type.</summary>
+    /// <remarks>
+    /// A derived type has one schema for each base type under which it occurs, such as <c>PaymentCard</c>. Its
+    /// discriminator depends on that base type, and is absent where the derived type itself is declared.
+    /// </remarks>
+    private OpenApiSchema AddHierarchy(IObjectCodec parent, string name)
+    {
+        var mapping = new Dictionary<string, OpenApiSchemaReference>();
+        foreach (var (discriminator, derived) in parent.Derived)
+        {
+            var derivedName = Reserve(name + TypeNames.Describe(derived.Type));
+            var added = ObjectOf([.. MembersOf(derived).Skip(parent.Members.Members.Length)]);
+            _schemas[derivedName] = new OpenApiSchema { AllOf = [new OpenApiSchemaReference(name, document), added] };
+            mapping[discriminator] = new(derivedName, document);
+        }
+
+        var schema = ObjectOf([
+            new(MemberSet.Discriminator, ScalarOf(typeof(string)), IsRequired: parent.Type.IsAbstract),
+            .. MembersOf(parent),
+        ]);
+        schema.Discriminator = new() { PropertyName = MemberSet.Discriminator, Mapping = mapping };
+        return schema;
+    }
+
+    /// <summary>Lists the members of a class, beginning with those that it inherits.</summary>
+    private IEnumerable<SchemaMember> MembersOf(IObjectCodec codec) =>
+        codec.Members.Members.Zip(codec.Members.Children, (member, child) =>
+            new SchemaMember(
                 member.Name,
-                SchemaOf(child.Codec, TypeNames.IsOfPlatform(codec.Type) ? null : _nullability.Create(member.Field)),
-                true
+                SchemaOf(child.Codec, TypeNames.IsOfPlatform(codec.Type) ? null : _nullability.Create(member.Field))
             )
         );
-        return ObjectOf(
-            discriminator is null
-                ? members
-                : members.Prepend(
-                    (
-                        MemberSet.Discriminator,
-                        new OpenApiSchema { Type = JsonSchemaType.String, Enum = [discriminator] },
-                        true
-                    )
-                )
-        );
-    }
 }

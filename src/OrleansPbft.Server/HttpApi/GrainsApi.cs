@@ -12,6 +12,11 @@ namespace OrleansPbft.Server;
 /// <summary><c>/v1/grains</c>: calls replicated grains, and shows their keys, states, events and calls.</summary>
 internal static class GrainsApi
 {
+    private static readonly JsonSerializerOptions EventJson = new(GrainClient.Json)
+    {
+        Converters = { new PortableJsonConverter() },
+    };
+
     public static void MapGrainsApi(this IEndpointRouteBuilder endpoints)
     {
         var grains = endpoints
@@ -66,6 +71,7 @@ internal static class GrainsApi
                         ?.Inspect(GrainCall.GetState(grain, key))
                 )
             )
+            .Produces<object>()
             .WithSummary(
                 "The fields and states of a grain, as this silo's replica has them; null if it does not exist."
             );
@@ -142,7 +148,7 @@ internal static class GrainsApi
                 yield break;
             var page = pages.Current;
             foreach (var published in page.Events)
-                yield return new(JsonSerializer.Serialize(published with { Stored = null }, GrainClient.Json))
+                yield return new(JsonSerializer.Serialize(published with { Stored = null }, EventJson))
                 {
                     EventId = $"{after = published.Position}",
                 };

@@ -44,6 +44,7 @@ internal static class HttpApi
             json.SerializerOptions.TypeInfoResolverChain.Insert(1, StatusJson.Default);
             json.SerializerOptions.TypeInfoResolverChain.Insert(2, FaultJson.Default);
             json.SerializerOptions.TypeInfoResolverChain.Insert(3, TraceJson.Default);
+            json.SerializerOptions.Converters.Add(new PortableJsonConverter());
             json.SerializerOptions.DefaultIgnoreCondition = JsonIgnoreCondition.WhenWritingNull;
             // Reject unknown properties. Ignoring a misspelt "ifVersion" would turn a conditional write into an
             // unconditional write.
@@ -64,6 +65,7 @@ internal static class HttpApi
                     document.Info.Version = ProductVersion.Text;
                     document.Info.Description =
                         "A replicated service that stays correct even if f of n = 3f + 1 replicas are faulty. Every answer names the replicas that agreed on it.";
+                    ApiSchemas.Complete(document.Components!.Schemas!);
                     new GrainOperations(document).Add(
                         context.ApplicationServices.GetRequiredService<SiloServices>().GrainClasses.All
                     );

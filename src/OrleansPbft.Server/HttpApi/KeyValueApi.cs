@@ -1,5 +1,6 @@
 using System.ComponentModel;
 using System.Text;
+using System.Text.Json;
 using System.Text.Unicode;
 
 namespace OrleansPbft.Server;
@@ -146,7 +147,7 @@ internal static class KeyValueApi
                 new EntryIncremented
                 {
                     Key = key,
-                    Value = number,
+                    Value = JsonSerializer.SerializeToElement(number),
                     Version = answer.Result.Version,
                 }.With(answer)
             )

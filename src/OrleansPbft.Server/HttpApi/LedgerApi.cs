@@ -60,16 +60,15 @@ internal static class LedgerApi
         [Description("The key of an entry of the key-value store, or of a grain.")] string key,
         [Description("The grain's name, such as Account. Without it, the key is one of the store.")] string? grain,
         CancellationToken cancelled,
-        [Description("Only entries with a lower index. This is next of the previous page.")]
-            long before = long.MaxValue,
+        [Description("Only entries with a lower index. This is next of the previous page.")] long? before = null,
         [Description("The most entries to list: 1 to 1000.")] int limit = 20
     )
     {
         if (limit is < 1 or > MaxHistoryEntries)
             throw new BadHttpRequestException($"The limit is {limit}; 1 to {MaxHistoryEntries} is allowed.");
         var history = grain is null
-            ? OwnLedger(silo).GetKeyHistoryAsync(key, before, cancelled)
-            : OwnLedger(silo).GetGrainHistoryAsync(grain, key, before, cancelled);
+            ? OwnLedger(silo).GetKeyHistoryAsync(key, before ?? long.MaxValue, cancelled)
+            : OwnLedger(silo).GetGrainHistoryAsync(grain, key, before ?? long.MaxValue, cancelled);
         return TypedResults.Ok(HistoryList.Of(await history.Take(limit + 1).ToArrayAsync(cancelled), limit));
     }
 

@@ -4,6 +4,7 @@ using OrleansPbft.Tests;
 namespace OrleansPbft.EndToEnd;
 
 /// <summary>A folder beside the tests with a package.json. Its tests are skipped without Node.js, except in CI.</summary>
+/// <param name="name">The folder's path below <c>tests</c>.</param>
 internal sealed class NodeProject(string name)
 {
     private const string Needs =
@@ -28,7 +29,7 @@ internal sealed class NodeProject(string name)
         }
     }
 
-    private static string FolderOf(string name) => Path.Combine(Repository.Root, "tests", "OrleansPbft.EndToEnd", name);
+    private static string FolderOf(string name) => Path.Combine(Repository.Root, "tests", name);
 
     private static async Task RestoreAsync(string folder)
     {

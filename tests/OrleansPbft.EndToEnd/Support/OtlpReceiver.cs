@@ -8,7 +8,7 @@ namespace OrleansPbft.EndToEnd;
 /// </summary>
 internal sealed class OtlpReceiver : IAsyncDisposable
 {
-    private static readonly NodeProject Project = new("otlp-receiver");
+    private static readonly NodeProject Project = new("OrleansPbft.EndToEnd/otlp-receiver");
 
     private readonly ProgramProcess _process;
     private readonly int _httpPort;

@@ -1,0 +1,150 @@
+using System.Reflection;
+using System.Runtime.InteropServices;
+using Microsoft.Extensions.DependencyInjection;
+using Microsoft.Extensions.Hosting;
+using OrleansPbft.EndToEnd;
+using OrleansPbft.Server;
+using OrleansPbft.Tests;
+
+namespace OrleansPbft.ReplicatedGrains.Tests.GeneratedClients;
+
+/// <summary>
+/// Standard tools make typed clients from a silo's OpenAPI document. Each client reads an order, edits its memo and
+/// saves it under another key, and no other value may change on the way.
+/// </summary>
+[Trait("Category", "Long")]
+public sealed class GeneratedClientTests : IAsyncLifetime
+{
+    private const string Folder = "OrleansPbft.ReplicatedGrains.Tests/GeneratedClients";
+
+    private static readonly NodeProject TypeScript = new($"{Folder}/typescript-client");
+
+    private readonly DirectoryInfo _temporary = Directory.CreateTempSubdirectory("pbft-client-");
+    private IHost _silo = null!;
+
+    private static CancellationToken Cancelled => TestContext.Current.CancellationToken;
+
+    private string Address => _silo.Services.GetServices<IHostedService>().OfType<EndpointServer>().Single().Urls.First();
+
+    public async ValueTask InitializeAsync()
+    {
+        _silo = await HostTests.StartAsync(
+            typeof(OrderDesk),
+            static options => options.Service = "Grains,KeyValueStore",
+            add: static silo => silo.AddPbftEndpoints("http://127.0.0.1:0")
+        );
+        await Desk("no. 47/11").Save(new());
+        using var http = new HttpClient { BaseAddress = new(Address) };
+        var document = await http.GetStringAsync(HttpApi.OpenApiPath, Cancelled);
+        await File.WriteAllTextAsync(PathOf("api.json"), document, Cancelled);
+    }
+
+    public async ValueTask DisposeAsync()
+    {
+        await _silo.StopAsync(Cancelled);
+        _silo.Dispose();
+        _temporary.Delete(recursive: true);
+    }
+
+    [Fact]
+    public async Task A_TypeScript_client_keeps_types_and_digits()
+    {
+        await RunNodeAsync(
+            "node_modules/openapi-typescript/bin/cli.js",
+            [PathOf("api.json"), "--output", TypeScript.PathOf("api.d.ts")]
+        );
+        await RunNodeAsync(
+            "node_modules/typescript/bin/tsc",
+            ["--strict", "--skipLibCheck", "--target", "es2022", "--module", "nodenext", TypeScript.PathOf("client.ts")]
+        );
+
+        Assert.Equal(
+            """
+            missing: null
+            id: 9007199254740993
+            rate: 0.6666666666666666666666666667
+            state: 9007199254740993
+            event: 9007199254740993
+            refused: rejected An id cannot shrink. {"id":"9007199254740993"}
+            repeated: 9007199254740995 9007199254740995
+            mistyped: 400
+            counter: 9007199254740993
+
+            """,
+            await RunNodeAsync("client.js", [Address])
+        );
+        await AssertOnlyTheMemoChangedAsync();
+    }
+
+    [Fact]
+    public Task An_NSwag_client_with_the_documented_options_keeps_types_and_digits() =>
+        RunNSwagClientAsync(
+            "SYSTEM_TEXT_JSON",
+            "/JsonLibrary:SystemTextJson",
+            "/JsonLibraryVersion:10.0",
+            "/JsonPolymorphicSerializationStyle:SystemTextJson",
+            "/JsonSerializerSettingsTransformationMethod:Json.Configure",
+            "/DateType:System.DateOnly"
+        );
+
+    [Fact]
+    [Trait("Category", "Nightly")]
+    public Task An_NSwag_client_without_options_keeps_types_and_digits() => RunNSwagClientAsync("NEWTONSOFT_JSON");
+
+    private static async Task<string> RunNodeAsync(string script, string[] arguments) =>
+        await OutputOfAsync(await TypeScript.StartAsync(script, arguments));
+
+    private static async Task<string> OutputOfAsync(ProgramProcess started)
+    {
+        await using var process = started;
+        Assert.True(await process.ExitAsync() == 0, process.Output + process.Errors);
+        return process.Output;
+    }
+
+    private async Task RunNSwagClientAsync(string symbol, params string[] options)
+    {
+        string[] files = [$"/Input:{PathOf("api.json")}", $"/Output:{PathOf("Api.cs")}"];
+        await OutputOfAsync(ProgramProcess.Start("NSwag", ["openapi2csclient", "/Namespace:Api", .. files, .. options]));
+
+        var calls = (await CompileAsync(symbol)).GetType("Api.Calls")!.GetMethod("RunAsync")!;
+        await calls.CreateDelegate<Func<string, Task>>()(Address).InTime();
+
+        await AssertOnlyTheMemoChangedAsync();
+    }
+
+    /// <summary>Runs the SDK's compiler directly, which saves the time to restore and evaluate a project.</summary>
+    private async Task<Assembly> CompileAsync(string symbol)
+    {
+        var references = Directory
+            .GetFiles(RuntimeEnvironment.GetRuntimeDirectory(), "System.*.dll")
+            .Where(static file => !file.EndsWith(".Native.dll", StringComparison.Ordinal))
+            .Append(Path.Combine(AppContext.BaseDirectory, "Newtonsoft.Json.dll"))
+            .Append(typeof(Assert).Assembly.Location);
+        string[] arguments =
+        [
+            "-target:library",
+            "-warn:0",
+            $"-define:{symbol}",
+            $"-out:{PathOf("Api.dll")}",
+            .. references.Select(static file => $"-reference:{file}"),
+            PathOf("Api.cs"),
+            Path.Combine(Repository.Root, "tests", Folder, "csharp-client", "Calls.cs"),
+        ];
+        await OutputOfAsync(ProgramProcess.Start("Compiler", arguments));
+        return Assembly.Load(await File.ReadAllBytesAsync(PathOf("Api.dll"), Cancelled));
+    }
+
+    private async Task AssertOnlyTheMemoChangedAsync()
+    {
+        var codec = Codecs.For(typeof(Order).Assembly).Of<Order>();
+        var copy = await Desk("copy").Load();
+        Assert.Equal(
+            ValueWriter.ToElement(codec, new Order { Memo = "edited" }, "The order").GetRawText(),
+            ValueWriter.ToElement(codec, copy, "The copy").GetRawText()
+        );
+    }
+
+    private IOrderDesk Desk(string key) => _silo.Services.GetRequiredService<IGrainFactory>().GetGrain<IOrderDesk>(key);
+
+    private string PathOf(string file) => Path.Combine(_temporary.FullName, file);
+}
