@@ -65,6 +65,12 @@ public sealed record PbftClientOptions
     /// <summary>True if a <c>ClientGrain</c> hosts the client. The client's trace spans then name that grain.</summary>
     internal bool IsInClientGrain { get; init; }
 
+    /// <summary>
+    /// True if any number of processes may use the client's key at once. A replica keeps MAC keys for only four
+    /// processes of a client, so such a client only signs. Silos then route its replies by request (ADR 0068).
+    /// </summary>
+    internal bool SharesKey { get; init; }
+
     /// <summary>Validates the options, and returns an error message for each problem.</summary>
     internal IReadOnlyList<string> Problems()
     {

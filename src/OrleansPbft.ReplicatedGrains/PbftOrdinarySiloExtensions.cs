@@ -15,7 +15,7 @@ public static class PbftOrdinarySiloExtensions
     /// On this silo, calls of replicated grains through <see cref="IGrainFactory"/> and calls through
     /// <c>GetPbftClient</c> fail with an <see cref="OrleansException"/>, and are not executed. So do those of Orleans
     /// clients that use its gateway. A <see cref="PbftClient"/> with its own connection works as in any program.
-    /// On a silo that has a replica, this method changes nothing.
+    /// On a silo that has a replica or is a client of replicas, this method changes nothing.
     /// </remarks>
     /// <returns><paramref name="builder"/>, for chaining.</returns>
     /// <exception cref="ArgumentNullException"><paramref name="builder"/> is null.</exception>

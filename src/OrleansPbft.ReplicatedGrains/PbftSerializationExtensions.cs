@@ -16,8 +16,7 @@ public static class PbftSerializationExtensions
     /// namespace with their type and message.
     /// </summary>
     /// <remarks>
-    /// Call this method for an Orleans client or a silo without replicas. A silo with replicas already has the
-    /// serializer.
+    /// Call this method for an Orleans client. The methods that set up a silo add the serializer themselves.
     /// </remarks>
     /// <returns><paramref name="services"/>, for chaining.</returns>
     /// <exception cref="ArgumentNullException"><paramref name="services"/> is null.</exception>

@@ -90,9 +90,9 @@ public static class ReplicatedGrainExtensions
     /// </param>
     /// <param name="callId">
     /// An idempotency key of 1 to 200 characters, as in <see cref="GetGrain{TGrain}(IPbftClient, string, string)"/>. An
-    /// id is scoped to the key that signs the call. For a reference from Orleans that is the silo's key, so ids are
-    /// refused in an Orleans cluster with replicas on several silos, where a retry could be signed by another silo. Ids
-    /// are also refused in calls between replicated grains, and in read-only calls.
+    /// id is scoped to the key that signs the call. For a reference from Orleans that is the application's key from
+    /// <c>AddPbftClient</c> or <c>AddPbftOrleansClient</c>, or else the silo's key. Ids are refused if another silo
+    /// could sign a retry with another key, in calls between replicated grains, and in read-only calls.
     /// </param>
     /// <typeparam name="TGrain">The grain's interface.</typeparam>
     /// <returns>A new reference to the same grain, whose calls carry the id.</returns>

@@ -33,6 +33,8 @@ public sealed class SiloWithoutReplicaTests
         });
 
         Assert.Contains(MissingLine, refusal.Message, StringComparison.Ordinal);
+        Assert.Contains("silo.AddPbftOrleansClient(folder)", refusal.Message, StringComparison.Ordinal);
+        Assert.Contains("silo.AddPbftClient(folder)", refusal.Message, StringComparison.Ordinal);
         Assert.Contains("silo.WithoutPbftReplica()", refusal.Message, StringComparison.Ordinal);
     }
 

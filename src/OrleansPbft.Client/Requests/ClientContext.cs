@@ -21,8 +21,8 @@ internal sealed class ClientContext
         Transport = route.Transport;
         Options = options;
         Clock = clock;
-        Mailbox = route.Mailboxes.Rent(keyPair);
-        Signer = new(Info.Membership.Id, keyPair, Mailbox.Limits, sessions: Mailbox.Sessions);
+        Mailbox = route.Mailboxes.Rent(keyPair, usesMacs: !options.SharesKey);
+        Signer = new(Info.Membership.Id, keyPair, Mailbox.Limits, sessions: options.SharesKey ? null : Mailbox.Sessions);
         _withoutMacs = new(Info.Membership.Id, keyPair, Mailbox.Limits);
     }
 

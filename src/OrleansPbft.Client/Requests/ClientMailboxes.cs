@@ -17,12 +17,13 @@ internal sealed class ClientMailboxes(
     private readonly Dictionary<PublicKey, (ClientMailbox Mailbox, int Users)> _byKey = []; // guarded by _gate
 
     /// <summary>Gets or creates the mailbox of a key, and increments its reference count.</summary>
-    public ClientMailbox Rent(KeyPair keyPair)
+    /// <param name="usesMacs">False if a new mailbox shall not exchange MAC keys with the replicas.</param>
+    public ClientMailbox Rent(KeyPair keyPair, bool usesMacs = true)
     {
         lock (_gate)
         {
             if (!_byKey.TryGetValue(keyPair.PublicKey, out var shared))
-                shared.Mailbox = new(cluster, keyPair, transport, verifier, CreateSessions(keyPair));
+                shared.Mailbox = new(cluster, keyPair, transport, verifier, CreateSessions(keyPair, usesMacs));
             _byKey[keyPair.PublicKey] = (shared.Mailbox, shared.Users + 1);
             return shared.Mailbox;
         }
@@ -54,10 +55,11 @@ internal sealed class ClientMailboxes(
         // Clients send nothing to clients.
     }
 
-    private SessionKeys CreateSessions(KeyPair keyPair)
+    private SessionKeys CreateSessions(KeyPair keyPair, bool usesMacs)
     {
         var sessions = SessionKeys.OfClient(cluster.Membership.Id, cluster.Cluster.Replicas, keyPair, time: time);
-        sessions.Attach(this);
+        if (usesMacs)
+            sessions.Attach(this);
         return sessions;
     }
 }

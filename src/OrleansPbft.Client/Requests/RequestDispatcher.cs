@@ -232,7 +232,10 @@ internal sealed class RequestDispatcher : IReplyHandler, IAsyncDisposable
         }
 
         foreach (var request in requests)
-            Send(request, request.WasSent ? replicas : new(replicas.Bits & request.To.Bits));
+            {
+            var isForAll = request.WasSent || _context.Options.SharesKey;
+            Send(request, isForAll ? replicas : new(replicas.Bits & request.To.Bits));
+        }
     }
 
     public void OnLost() => StepSessions((machine, now) => machine.OnLost(now, _context.Mailbox.Lost, _effects));
@@ -330,6 +333,10 @@ internal sealed class RequestDispatcher : IReplyHandler, IAsyncDisposable
             signed = request.Signed!;
         }
 
+        // If processes share a key, a replica learns from a session's requests which process gets the replies. Usually
+        // only the primary receives a request directly, so the first request of a session goes to all replicas.
+        if (context.Options.SharesKey && to is null && signed.Id.Number == 1)
+            replicas = context.Cluster.All;
         signed = context.SignerOf(request.Operations).Renew(signed);
         context.Options.Observer?.OnSent(signed.Id, replicas); // before sending, because replies may come at once
         if (context.Transport.Send(replicas, signed.Envelope, request.TraceParent))

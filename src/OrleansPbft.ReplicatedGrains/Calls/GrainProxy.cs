@@ -48,7 +48,7 @@ internal class GrainProxy : DispatchProxy, IGrainBase
         if (_factory is ClientGrainFactory { HasTransientKey: true })
             throw new NotSupportedException(
                 "A call id belongs to the key that signs the call, and a client from GetPbftClient gets a new key whenever Orleans activates it. "
-                    + "Use grains.GetGrain<T>(key).WithCallId(id), or a key of your own: orleans.CreatePbftClientAsync(key)."
+                    + "Use grains.GetGrain<T>(key).WithCallId(id), an injected IPbftClient, or a key of your own: orleans.CreatePbftClientAsync(key)."
             );
         var copy = (GrainProxy)MemberwiseClone();
         copy._callId = callId;

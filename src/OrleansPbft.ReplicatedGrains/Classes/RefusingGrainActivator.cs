@@ -10,7 +10,7 @@ internal sealed class RefusingGrainActivator(GrainClassMap classes, IServiceProv
     public void Configure(GrainType grainType, GrainProperties properties, GrainTypeSharedContext shared)
     {
         if (
-            !RequiresReplicaAttribute.HasReplica(services)
+            !RequiresReplicaAttribute.IsSetUp(services)
             && classes.TryGetGrainClass(grainType, out var type)
             && type.IsDefined(typeof(RequiresReplicaAttribute), inherit: true)
         )
@@ -22,7 +22,7 @@ internal sealed class RefusingGrainActivator(GrainClassMap classes, IServiceProv
     public object CreateInstance(IGrainContext context) =>
         throw new OrleansException(
             $"The call of {context.GrainId} was not executed, because the silo {context.Address.SiloAddress} has no PBFT replica. "
-                + $"Call from a silo that has one, or give this silo a replica. {RequiresReplicaAttribute.Advice}"
+                + RequiresReplicaAttribute.Advice
         );
 
     public ValueTask DisposeInstance(IGrainContext context, object instance) => default;

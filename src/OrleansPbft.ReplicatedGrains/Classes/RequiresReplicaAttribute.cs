@@ -4,8 +4,8 @@ using Orleans.Metadata;
 namespace OrleansPbft.ReplicatedGrains;
 
 /// <summary>
-/// Marks a grain class that works only on a silo with a replica, and fails the start of a silo that has no replica
-/// configured.
+/// Marks a grain class that works only on a silo that has a replica or is a client of replicas, and fails the start of
+/// any other silo.
 /// </summary>
 /// <remarks>
 /// Orleans hosts every grain class that a program refers to, even if no <c>AddPbft...</c> method was called. Orleans
@@ -15,17 +15,18 @@ namespace OrleansPbft.ReplicatedGrains;
 [AttributeUsage(AttributeTargets.Class)]
 internal sealed class RequiresReplicaAttribute : Attribute, IGrainPropertiesProviderAttribute
 {
-    /// <summary>The sentence in error messages that explains how to add a replica.</summary>
+    /// <summary>The sentences in error messages that name the missing line.</summary>
     public const string Advice =
-        "In UseOrleans, add silo.AddPbftReplica(folder), silo.AddPbftFederationMember(folder) or silo.AddPbftLocalCluster(), from the package OrleansPbft.Server.";
+        "In UseOrleans, add silo.AddPbftReplica(folder), silo.AddPbftFederationMember(folder) or silo.AddPbftLocalCluster(), from the package OrleansPbft.Server. "
+        + "To use replicas on other silos of this Orleans cluster, add silo.AddPbftOrleansClient(folder). To use a federation, add silo.AddPbftClient(folder).";
 
     /// <summary>The grain property that marks such a class in the cluster's manifest.</summary>
     public const string Property = "pbft-requires-replica";
 
     /// <summary>
-    /// True if a replica was added to the silo. Every method that adds replicas registers <see cref="GrainClasses"/>.
+    /// True if a replica or a client was added to the silo. Both register <see cref="GrainClasses"/>.
     /// </summary>
-    public static bool HasReplica(IServiceProvider silo) =>
+    public static bool IsSetUp(IServiceProvider silo) =>
         silo.GetRequiredService<IServiceProviderIsService>().IsService(typeof(GrainClasses));
 
     public void Populate(
@@ -37,7 +38,7 @@ internal sealed class RequiresReplicaAttribute : Attribute, IGrainPropertiesProv
     {
         properties[Property] = "true";
         if (
-            HasReplica(services)
+            IsSetUp(services)
             || services.GetRequiredService<IServiceProviderIsService>().IsService(typeof(RefusingGrainActivator))
         )
             return;

@@ -33,6 +33,12 @@ internal sealed partial class ObserverDispatcher(
     private Task? _started; // guarded by _gate
     private Exception? _unreported;
 
+    /// <summary>
+    /// Says whether this silo now forwards the calls of observers that were created with Orleans. All silos that share
+    /// a client key read the same calls, so only one silo may forward them.
+    /// </summary>
+    public Func<bool> ForwardsToOrleans { get; init; } = static () => true;
+
     /// <summary>Registers an observer, and returns the reference to pass to grains.</summary>
     /// <param name="reader">
     /// Deserializes the observer's arguments. Each observer has its own reader, because one client, such as a web
@@ -190,6 +196,7 @@ internal sealed partial class ObserverDispatcher(
         if (
             orleans is var (grains, reader)
             && call.Observer.StartsWith(ObserverProxy.OfOrleans, StringComparison.Ordinal)
+            && ForwardsToOrleans()
         )
         {
             var contract = Type.GetType(call.Interface, throwOnError: true)!;

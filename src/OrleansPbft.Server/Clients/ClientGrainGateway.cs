@@ -83,6 +83,8 @@ internal sealed class RelayedConnection(ClientGrainGateway gateway, IReplyReceiv
 
     public void Deliver(ReplicaId to, ReadOnlyMemory<byte> envelope, string? traceParent, IClientMessage? opened)
     {
+        gateway.Router.TryRegisterRequest(envelope, this);
+
         // A connection without a waiting call always has room, so a flood drops only the requests of busy connections.
         if (!gateway.Limits.IsFull || Volatile.Read(ref _uses) == 1)
             _ = RelayAsync(new(this, to, new(envelope, Envelope.FromClients, traceParent, opened)));

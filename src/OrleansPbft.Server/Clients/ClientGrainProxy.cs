@@ -21,6 +21,10 @@ internal sealed class ClientGrainProxy(
     /// </summary>
     public bool WrapsCallFailures { get; init; }
 
+    /// <summary>Gets a client grain whose key cannot collide with a name that was passed to GetPbftClient.</summary>
+    public static IClientGrain NewGrain(IGrainFactory grains, string name) =>
+        grains.GetGrain<IClientGrain>($"{name}-{Guid.NewGuid():N}");
+
     public IPbftClient For(string service) =>
         new ClientGrainProxy(grain, siloKey, service, stopped) { WrapsCallFailures = WrapsCallFailures };
 
@@ -64,6 +68,7 @@ internal sealed class ClientGrainProxy(
         return new(serviceName, [.. operations], Spans.CallersTraceParent(), siloKey)
         {
             Cancellation = cancellationToken,
+            IsFromThisSilo = true,
         };
     }
 

@@ -1,11 +1,12 @@
 using System.Collections.Immutable;
 using Orleans.Concurrency;
+using OrleansPbft.Core;
 using OrleansPbft.ReplicatedGrains;
 
 namespace OrleansPbft.Server;
 
 /// <summary>
-/// Relays requests and replies for clients that connect through an Orleans client. The grain has no state: the replies
+/// Relays requests and replies for Orleans clients and for silos without a replica. The grain has no state: the replies
 /// wait in its silo's <see cref="GatewayMailboxes"/>.
 /// </summary>
 [StatelessWorker]
@@ -19,9 +20,15 @@ internal sealed class GatewayGrain(CurrentEpoch epochs, GrainRoutes routes, Gate
 
     public Task<byte[]> GetEpochs(long from) => Task.FromResult(epochs.Cluster.EncodeEpochs(from));
 
-    public Task Send(ulong to, ReadOnlyMemory<byte> envelope, string? traceParent)
+    public Task Send(ulong to, ReadOnlyMemory<byte> envelope, string? traceParent, Guid listener)
     {
         var epoch = epochs.Value;
+        if (
+            EnvelopeFrame.TryRead(envelope, epoch.Cluster.Verifier.Limits, out var frame) != RejectReason.None
+            || !frame.IsFromClient
+        )
+            return Task.CompletedTask; // the replicas would reject the envelope too
+        mailboxes.ExpectReplies(ClientId.Of(frame.ClientKey.Span), listener, envelope);
         foreach (var replica in new ReplicaSet(to))
         {
             if (epoch.Callable.Contains(replica))
@@ -44,7 +51,7 @@ internal sealed class GatewayMailboxes(ReplyRouter replies, TimeProvider time)
     private static readonly TimeSpan IdleTimeout = TimeSpan.FromSeconds(10);
 
     private readonly Lock _gate = new();
-    private readonly Dictionary<Guid, LinkedListNode<Mailbox>> _byListener = [];
+    private readonly Dictionary<(ClientId, Guid), LinkedListNode<Mailbox>> _byListener = [];
     private readonly LinkedList<Mailbox> _leastRecentFirst = new();
 
     /// <summary>The number of mailboxes. Each polling client (listener) has its own mailbox.</summary>
@@ -57,18 +64,25 @@ internal sealed class GatewayMailboxes(ReplyRouter replies, TimeProvider time)
         }
     }
 
+    /// <summary>Routes the replies to an encoded request into the listener's mailbox.</summary>
+    public void ExpectReplies(ClientId client, Guid listener, ReadOnlyMemory<byte> request)
+    {
+        var mailbox = Of(client, listener);
+        if (!replies.TryRegisterRequest(request, mailbox))
+            replies.Register(client, mailbox); // every time, because the router evicts the least recently used
+    }
+
     public Mailbox Of(ClientId client, Guid listener)
     {
         lock (_gate)
         {
-            if (_byListener.TryGetValue(listener, out var known))
+            if (_byListener.TryGetValue((client, listener), out var known))
                 _leastRecentFirst.Remove(known);
             else
-                _byListener.Add(listener, known = new(new(client, listener, time)));
+                _byListener.Add((client, listener), known = new(new(client, listener, time)));
             _leastRecentFirst.AddLast(known);
             known.Value.PolledAt = time.GetTimestamp();
             EvictIdle();
-            replies.Register(client, known.Value); // every time, because the router evicts the least recently used
             return known.Value;
         }
     }
@@ -80,7 +94,7 @@ internal sealed class GatewayMailboxes(ReplyRouter replies, TimeProvider time)
             if (_byListener.Count <= MaxListeners && time.GetElapsedTime(oldest.PolledAt) <= IdleTimeout)
                 return;
             _leastRecentFirst.RemoveFirst();
-            _byListener.Remove(oldest.Listener);
+            _byListener.Remove((oldest.Client, oldest.Listener));
             replies.Unregister(oldest.Client, oldest);
         }
     }

@@ -4,7 +4,7 @@ using OrleansPbft.Services;
 namespace OrleansPbft.Server;
 
 /// <summary>
-/// Reaches the replicas through any silo of an Orleans cluster, for a program with an Orleans client. If a silo does
+/// Reaches the replicas through any of their silos, for an Orleans client or a silo without a replica. If a silo does
 /// not answer promptly, the transport switches to another gateway grain, and the client resends its pending requests.
 /// </summary>
 internal sealed class GatewayTransport(
@@ -22,19 +22,33 @@ internal sealed class GatewayTransport(
     // How often the pause after an error doubles, from 22 ms to 3 s.
     private const int MaxDoublings = 7;
 
-    private int _gateway;
+    // After this many failed polls in a row, the transport counts as disconnected.
+    private const int MaxFailures = 3;
 
-    public TransportState State => TransportState.Connected;
+    // After this many empty polls in a row (2 s), an idle client asks for changes of the cluster's members, and a
+    // waiting client leaves its silo, which may have been removed from the cluster.
+    private const int MaxEmptyPolls = 20;
 
-    public string? Problem => null;
+    private readonly Guid _listener = Guid.NewGuid();
+    private int _gateway = Random.Shared.Next(1024); // spreads the clients over the silos
+    private volatile string? _problem;
+
+    /// <summary>Completes when this process can make grain calls. Requests wait until then.</summary>
+    public Task Started { get; init; } = Task.CompletedTask;
+
+    public TransportState State => Problem is null ? TransportState.Connected : TransportState.Disconnected;
+
+    public string? Problem => Started.IsCompleted ? _problem : "This silo has not started yet.";
 
     private IGatewayGrain Gateway => grains.GetGrain<IGatewayGrain>(Volatile.Read(ref _gateway));
 
     public bool Send(ReplicaSet to, ReadOnlyMemory<byte> envelope, string? traceParent)
     {
+        if (!Started.IsCompleted)
+            return false;
         try
         {
-            Gateway.Send(to.Bits, envelope, traceParent).Ignore(); // the next poll detects a failed gateway
+            Gateway.Send(to.Bits, envelope, traceParent, _listener).Ignore(); // the next poll detects a failed gateway
             return true;
         }
         catch (Exception) // the program's Orleans client has stopped
@@ -52,7 +66,13 @@ internal sealed class GatewayTransport(
 
     private async Task PollAsync(ClientId client, GuardedReceiver receiver, CancellationToken ended)
     {
-        var listener = Guid.NewGuid();
+        if (!Started.IsCompleted)
+        {
+            await Started.WaitAsync(ended).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            receiver.OnConnected(all);
+        }
+
+        var (emptyPolls, unansweredPolls) = (0, 0);
         var (pollTimeout, failures) = (MinPollTimeout, 0);
         while (!ended.IsCancellationRequested)
         {
@@ -60,14 +80,23 @@ internal sealed class GatewayTransport(
             try
             {
                 var began = time.GetTimestamp();
-                var replies = await Gateway.Receive(client.Value, listener).WaitAsync(pollTimeout, time, ended);
+                var replies = await Gateway.Receive(client.Value, _listener).WaitAsync(pollTimeout, time, ended);
                 pollTimeout = Clamp(Math.Max(2 * time.GetElapsedTime(began).Ticks, pollTimeout.Ticks * 7 / 8));
                 failures = 0;
+                _problem = null;
+                emptyPolls = replies.IsEmpty ? (emptyPolls % MaxEmptyPolls) + 1 : 0;
+                unansweredPolls = replies.IsEmpty && receiver.IsWaiting ? (unansweredPolls % MaxEmptyPolls) + 1 : 0;
+                if (unansweredPolls == MaxEmptyPolls)
+                {
+                    Interlocked.CompareExchange(ref _gateway, gateway + 1, gateway);
+                    receiver.OnConnected(all);
+                }
+
                 foreach (var reply in replies)
                     receiver.OnEnvelope(reply);
                 // Perhaps nobody answers because the cluster has changed its configuration (begun a new epoch), and
                 // rejects requests for the old one. Ask the silo for newer epochs.
-                if (replies.IsEmpty && receiver.IsWaiting && follower is not null)
+                if ((unansweredPolls > 0 || emptyPolls == MaxEmptyPolls) && follower is not null)
                     await follower.FollowAsync(
                         async (from, stop) =>
                             EpochCertificate.DecodePage(
@@ -83,10 +112,17 @@ internal sealed class GatewayTransport(
             catch (Exception failure) // after any failure, another silo may still answer
             {
                 Interlocked.CompareExchange(ref _gateway, gateway + 1, gateway);
+                if (++failures >= MaxFailures)
+                {
+                    _problem =
+                        "No silo with a replica answers in this Orleans cluster. Start the silos that call AddPbftReplica. "
+                        + $"For a federation, use AddPbftClient instead. The last error: {failure.Message}";
+                }
+
                 if (failure is TimeoutException)
                     pollTimeout = Clamp(2 * pollTimeout.Ticks);
                 else
-                    await Task.Delay(MinPollTimeout / 10 * (1 << Math.Min(failures++, MaxDoublings)), time, ended)
+                    await Task.Delay(MinPollTimeout / 10 * (1 << Math.Min(failures - 1, MaxDoublings)), time, ended)
                         .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
                 if (!ended.IsCancellationRequested)
                     receiver.OnConnected(all);

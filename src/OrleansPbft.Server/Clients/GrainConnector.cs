@@ -12,7 +12,8 @@ internal sealed class GrainConnector(
     SiloNodes nodes,
     IGrainFactory grains,
     IOptions<PbftOptions> options,
-    TimeProvider time
+    TimeProvider time,
+    SiloApplication? application = null
 ) : IClientConnector
 {
     public ConnectedClient Connect(KeyPair? key, ChannelWriter<ArrivedReply> mailbox)
@@ -25,8 +26,11 @@ internal sealed class GrainConnector(
             time
         );
         var unsubscribe = epochs.Subscribe(follower);
-        var settings = new PbftClientOptions { RequestTimeout = options.Value.ClientTimeout, IsInClientGrain = true };
-        return new(new(follower, signer, settings, time), Release);
+        var settings =
+            application is not null && ReferenceEquals(key, application.Client.Key)
+                ? application.Client.Options
+                : new PbftClientOptions { RequestTimeout = options.Value.ClientTimeout };
+        return new(new(follower, signer, settings with { IsInClientGrain = true }, time), Release);
 
         void Release()
         {
@@ -36,11 +40,9 @@ internal sealed class GrainConnector(
         }
     }
 
-    // The random suffix keeps this grain key from colliding with a session name that the application passes to
-    // GetPbftClient.
     public IPbftClient OpenSession(string name, KeyPair? key = null) =>
         new ClientGrainProxy(
-            grains.GetGrain<IClientGrain>($"{name}-{Guid.NewGuid():N}"),
+            ClientGrainProxy.NewGrain(grains, name),
             key is null ? null : new(key),
             stopped: nodes.Stopped
         )

@@ -26,7 +26,7 @@ internal sealed class GrainTransport(
 
     public bool Send(ReplicaSet to, ReadOnlyMemory<byte> envelope, string? traceParent)
     {
-        if (_receiver is not null)
+        if (_receiver is not null && !replies.TryRegisterRequest(envelope, this))
             replies.Register(_client, this); // the router may have evicted the earlier registration
         foreach (var replica in to)
             replicas.Deliver(replica, new(envelope, Envelope.FromClients, traceParent));

@@ -3,8 +3,8 @@ using System.Collections.Immutable;
 namespace OrleansPbft.Server;
 
 /// <summary>
-/// Carries authenticated messages between replicas and the clients of a program outside the silos. The grain is
-/// activated on whichever silo receives the call, so any grain key will do.
+/// Carries authenticated messages between replicas and the clients in a process without a replica. The grain is
+/// activated on any silo with a replica, so any grain key will do.
 /// </summary>
 [Alias("OrleansPbft.IGatewayGrain")]
 internal interface IGatewayGrain : IGrainWithIntegerKey
@@ -25,14 +25,15 @@ internal interface IGatewayGrain : IGrainWithIntegerKey
     /// <summary>Sends an authenticated request or read.</summary>
     /// <param name="to">The receiving replicas, as <see cref="ReplicaSet.Bits"/>.</param>
     /// <param name="traceParent">The envelope's W3C trace context, if any.</param>
+    /// <param name="listener">The mailbox for the replies, as in <see cref="Receive"/>.</param>
     [Alias("Send")]
-    Task Send(ulong to, ReadOnlyMemory<byte> envelope, string? traceParent);
+    Task Send(ulong to, ReadOnlyMemory<byte> envelope, string? traceParent, Guid listener);
 
     /// <summary>
     /// Gets the replies to a client that have arrived at this silo, and waits a moment if there are none.
     /// </summary>
     /// <param name="listener">
-    /// An id that the caller chooses for its mailbox. Each listener gets all replies to the client.
+    /// An id that the caller chooses for its mailbox. The mailbox gets replies after its first <see cref="Send"/>.
     /// </param>
     [Alias("Receive")]
     Task<ImmutableArray<ReadOnlyMemory<byte>>> Receive(UInt128 client, Guid listener);

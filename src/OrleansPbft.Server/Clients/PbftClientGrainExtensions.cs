@@ -10,9 +10,9 @@ public static class PbftClientGrainExtensions
     /// </summary>
     /// <remarks>
     /// If all replicas are in one Orleans cluster, each activation of the client grain signs with a new key, so the
-    /// client has no lasting identity. On a silo that uses <c>AddPbftFederationMember</c>, it signs with the client key
-    /// in the folder that was passed to that method. Like any grain call, the client's calls can also fail with an
-    /// <see cref="OrleansException"/> or a call filter's exception, after which the outcome is unknown.
+    /// client has no lasting identity. On a silo that uses <c>AddPbftFederationMember</c> or <c>AddPbftClient</c>, it
+    /// signs with the client key that was passed to that method. Like any grain call, the client's calls can also fail
+    /// with an <see cref="OrleansException"/> or a call filter's exception, after which the outcome is unknown.
     /// </remarks>
     /// <param name="grains">The silo's grain factory.</param>
     /// <param name="session">

@@ -6,7 +6,12 @@ namespace OrleansPbft.Server;
 /// The PBFT clients that a silo uses for its own requests to the cluster. Each client has its own session (series of
 /// request numbers), which is opened on first use. Thread-safe.
 /// </summary>
-internal sealed class SiloClients(IClientConnector cluster, CallerKey callerKey, CurrentEpoch epochs)
+internal sealed class SiloClients(
+    IClientConnector cluster,
+    CallerKey callerKey,
+    CurrentEpoch epochs,
+    SiloApplication? application = null
+)
 {
     private const int HttpSessions = 8;
 
@@ -17,6 +22,9 @@ internal sealed class SiloClients(IClientConnector cluster, CallerKey callerKey,
     private readonly Lazy<ConfigurationClient> _configuration = new(() =>
         new(cluster.OpenSession("configuration"), () => epochs.Cluster.Configuration!)
     );
+    private readonly Lazy<GrainClient>? _application = application is null
+        ? null
+        : new Lazy<GrainClient>(() => new(cluster.OpenSession("application", application.Client.Key)));
     private uint _turn;
 
     /// <summary>
@@ -24,6 +32,12 @@ internal sealed class SiloClients(IClientConnector cluster, CallerKey callerKey,
     /// grains.
     /// </summary>
     public GrainClient Grains => _grains.Value;
+
+    /// <summary>
+    /// Calls replicated grains for callers that come through Orleans or HTTP. It signs with the key that all silos of
+    /// the application share, if there is such a key, and is otherwise <see cref="Grains"/>.
+    /// </summary>
+    public GrainClient Application => _application?.Value ?? Grains;
 
     /// <summary>
     /// Calls the replicated service that changes the cluster's configuration. Not available if all replicas run in this

@@ -21,8 +21,11 @@ internal sealed record FederationGateway(CurrentEpoch Epochs, SiloNodes Nodes, R
 
         public void Unregister(ClientId client) => gateway.Router.Unregister(client, this);
 
-        public void Deliver(ReplicaId to, ReadOnlyMemory<byte> envelope, string? traceParent, IClientMessage? opened) =>
+        public void Deliver(ReplicaId to, ReadOnlyMemory<byte> envelope, string? traceParent, IClientMessage? opened)
+        {
+            gateway.Router.TryRegisterRequest(envelope, this);
             gateway.Nodes.Own?.Deliver(new(envelope, IncomingEnvelope.FromClients, traceParent, opened));
+        }
 
         public void Send(ReplicaId from, in Envelope envelope)
         {

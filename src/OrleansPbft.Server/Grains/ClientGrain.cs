@@ -110,6 +110,14 @@ internal sealed class ClientGrain(IClientConnector cluster) : Grain, IClientGrai
     private IPbftClient ClientFor(ClientCall call)
     {
         call.HasArrived = true;
+        if (!call.IsFromThisSilo && !cluster.ServesOtherProcesses)
+        {
+            throw new UnauthorizedAccessException(
+                "On this silo, GetPbftClient signs with the application's key, so it serves no other process. "
+                    + "Give that process a client of its own with AddPbftClient."
+            );
+        }
+
         var connected = call.SiloKey?.Value is { } siloKey
             ? _withSiloKey ??= cluster.Connect(siloKey, _mailbox.Writer)
             : _withOwnKey ??= cluster.Connect(key: null, _mailbox.Writer);

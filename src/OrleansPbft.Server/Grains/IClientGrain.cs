@@ -88,6 +88,10 @@ internal sealed record ClientCall(
     /// <summary>Set by the grain. Within one silo, the caller sees from this whether a call filter refused the call.</summary>
     [field: NonSerialized]
     public bool HasArrived { get; set; }
+
+    /// <summary>Set by the caller, and never serialized. So the grain sees false for a call from another process.</summary>
+    [field: NonSerialized]
+    public bool IsFromThisSilo { get; init; }
 }
 
 /// <summary>An authenticated request of an outside client, for one replica.</summary>

@@ -13,6 +13,7 @@ public static class PbftHealthChecksBuilderExtensions
     /// <remarks>
     /// <c>pbft-live</c>, with the tag <c>live</c>, fails when the replica has halted and the process needs a restart.
     /// <c>pbft-ready</c>, with the tag <c>ready</c>, fails while the replica cannot vote or has no quorum.
+    /// Both pass on a silo that is only a client of replicas, which has the check <c>pbft-client</c>.
     /// </remarks>
     /// <param name="builder">The health checks of an application whose silo has replicas.</param>
     /// <returns>The same builder, for chaining.</returns>
@@ -33,17 +34,22 @@ public static class PbftHealthChecksBuilderExtensions
     ) =>
         new(
             name,
-            services => new MonitorCheck(services.GetRequiredService<HealthMonitor>(), check),
+            services => new MonitorCheck(MonitorOf(services), check),
             failureStatus: null,
             [tag]
         );
 
-    private sealed class MonitorCheck(HealthMonitor monitor, Func<HealthMonitor, HealthCheckResult> check)
+    private static HealthMonitor? MonitorOf(IServiceProvider services) =>
+        services.GetService<SiloApplication>() is null
+            ? services.GetRequiredService<HealthMonitor>()
+            : services.GetService<HealthMonitor>();
+
+    private sealed class MonitorCheck(HealthMonitor? monitor, Func<HealthMonitor, HealthCheckResult> check)
         : IHealthCheck
     {
         public Task<HealthCheckResult> CheckHealthAsync(
             HealthCheckContext context,
             CancellationToken cancellationToken = default
-        ) => Task.FromResult(check(monitor));
+        ) => Task.FromResult(monitor is null ? HealthCheckResult.Healthy("This silo has no replica.") : check(monitor));
     }
 }

@@ -1,4 +1,5 @@
 using System.Net;
+using System.Security.Cryptography.X509Certificates;
 using Microsoft.AspNetCore.Connections;
 using Microsoft.Extensions.DependencyInjection.Extensions;
 using Microsoft.Extensions.Options;
@@ -10,6 +11,7 @@ using OrleansPbft;
 using OrleansPbft.Client;
 using OrleansPbft.Core;
 using OrleansPbft.Node;
+using OrleansPbft.ReplicatedGrains;
 using OrleansPbft.Security;
 using OrleansPbft.Server;
 using OrleansPbft.Services;
@@ -62,6 +64,7 @@ public static class PbftSiloBuilderExtensions
             );
         });
         builder.Services.TryAddSingleton<LocalJournals>();
+        builder.Services.AddInjectedClient(static provider => provider.GetRequiredService<CallerKey>().Keys);
         builder.Services.AddSingleton<INodeProvider, LocalNodeProvider>();
         builder.Services.AddGrainTransport();
         builder.Services.AddSingleton<ILifecycleParticipant<ISiloLifecycle>, SingleSiloCheck>();
@@ -140,18 +143,35 @@ public static class PbftSiloBuilderExtensions
     ) => builder.AddFederationMember(builder.LoadFolder(folder), configure).AddPbftEndpoints();
 
     /// <summary>
-    /// Secures the connections between the silos of an Orleans cluster with TLS 1.3. Each silo authenticates itself
-    /// with the identity key in its member's folder. Only members are admitted, so every silo needs a replica.
+    /// Secures the connections between the silos of an Orleans cluster with TLS 1.3. A silo with a replica
+    /// authenticates itself with its member's identity key, and any other silo with the application's key from
+    /// <c>AddPbftOrleansClient</c> or <c>AddPbftClient</c>. No other key is admitted.
     /// </summary>
     /// <returns>The same builder, for chaining.</returns>
     /// <exception cref="ArgumentNullException"><paramref name="builder"/> is null.</exception>
-    /// <exception cref="InvalidOperationException"><see cref="AddPbftReplica"/> was not called before.</exception>
-    public static ISiloBuilder UseReplicaTls(this ISiloBuilder builder) =>
-        ChoiceOf(builder) is { Method: nameof(AddPbftReplica), Folder: { } folder }
-            ? builder.UseReplicaTls(folder, folder.PathOf(ConfigFolder.Cluster))
-            : throw new InvalidOperationException(
-                "UseReplicaTls secures the silos of an Orleans cluster. Call AddPbftReplica(folder) before it."
+    /// <exception cref="InvalidOperationException">
+    /// Neither <see cref="AddPbftReplica"/> nor one of those two methods was called before.
+    /// </exception>
+    public static ISiloBuilder UseReplicaTls(this ISiloBuilder builder)
+    {
+        if (builder.FindRegistered<ClusterKind>() is { Method: nameof(AddPbftReplica), Folder: { } folder })
+            return builder.UseReplicaTls(folder, folder.PathOf(ConfigFolder.Cluster));
+        var application = builder.FindRegistered<SiloApplication>()
+            ?? throw new InvalidOperationException(
+                "UseReplicaTls secures the silos of an Orleans cluster. Call AddPbftReplica(folder) before it. "
+                    + "On a silo without a replica, call AddPbftOrleansClient or AddPbftClient before it."
             );
+        var certificate = TlsCertificate.Create(application.Client.Key);
+
+        // The members of a cluster outside are other organisations, and must not join the application's silos.
+        return builder.UseSiloTls(
+            () => certificate,
+            provider =>
+                application.HasReplicasInOrleansCluster
+                    ? provider.GetRequiredService<ApplicationConnection>().Cluster.Membership
+                    : null
+        );
+    }
 
     /// <summary>
     /// Configures an Orleans cluster that consists of this process alone. The silo listens on loopback, at a port that
@@ -277,6 +297,7 @@ public static class PbftSiloBuilderExtensions
     {
         builder.Choose(new FederationKind(nameof(AddPbftFederationMember), folder));
         builder.Services.AddFederation();
+        builder.Services.AddInjectedClient(static provider => provider.GetRequiredService<CallerKey>().Keys);
         builder.Services.AddMember(folder, configure);
         return builder;
     }
@@ -284,7 +305,7 @@ public static class PbftSiloBuilderExtensions
     /// <summary>Records which kind of cluster the silo runs, and throws if a kind was already chosen.</summary>
     private static void Choose(this ISiloBuilder builder, ClusterKind choice)
     {
-        if (ChoiceOf(builder) is { } first)
+        if (builder.FindRegistered<ClusterKind>() is { } first)
         {
             throw new InvalidOperationException(
                 $"{choice.Method} was called after {first.Method}, but a silo runs one cluster. "
@@ -292,17 +313,17 @@ public static class PbftSiloBuilderExtensions
             );
         }
 
+        if (builder.FindRegistered<SiloApplication>() is not null)
+        {
+            throw new InvalidOperationException(
+                $"{choice.Method} was called on a silo that is already set up as a client without a replica. "
+                    + "Call AddPbftReplica first, and AddPbftOrleansClient after it."
+            );
+        }
+
         builder.Services.AddSingleton(choice);
     }
 
-    private static ClusterKind? ChoiceOf(ISiloBuilder builder)
-    {
-        ArgumentNullException.ThrowIfNull(builder);
-        var registration = builder.Services.FirstOrDefault(static descriptor =>
-            descriptor.ServiceType == typeof(ClusterKind)
-        );
-        return (ClusterKind?)registration?.ImplementationInstance;
-    }
 
     /// <summary>Reads a member's folder for an application's own silo, and applies its settings.</summary>
     private static ReplicaFolder LoadFolder(this ISiloBuilder builder, string folder)
@@ -420,7 +441,7 @@ public static class PbftSiloBuilderExtensions
         services.AddSingleton<IClientConnector, GrainConnector>();
     }
 
-    /// <summary>Admits only silos that prove over TLS 1.3 that they hold a member's identity key.</summary>
+    /// <summary>Sets up TLS between silos for a silo with a replica.</summary>
     /// <param name="sharedFile">The path of the <see cref="SharedClusterFile"/>.</param>
     internal static ISiloBuilder UseReplicaTls(this ISiloBuilder builder, ReplicaFolder folder, string sharedFile)
     {
@@ -428,20 +449,30 @@ public static class PbftSiloBuilderExtensions
             ActivatorUtilities.CreateInstance<SharedClusterFile>(provider, sharedFile)
         );
         builder.Services.AddHostedService(static provider => provider.GetRequiredService<SharedClusterFile>());
+        return builder.UseSiloTls(
+            () => folder.Certificate,
+            static provider => provider.GetRequiredService<SiloEnvironment>().Epochs.Newest.Current.Membership
+        );
+    }
+
+    /// <summary>Admits only silos that prove over TLS 1.3 that they hold the application's or a member's key.</summary>
+    /// <param name="members">Gets the newest members that this silo has heard of; null to admit no member.</param>
+    private static ISiloBuilder UseSiloTls(
+        this ISiloBuilder builder,
+        Func<X509Certificate2> own,
+        Func<IServiceProvider, Membership?> members
+    )
+    {
         return builder.Configure<SiloConnectionOptions>(connections =>
         {
             connections.ConfigureSiloInboundConnection(inbound => inbound.UseServerTls(TlsOf(inbound)));
             connections.ConfigureSiloOutboundConnection(outbound => outbound.UseClientTls(TlsOf(outbound)));
         });
 
-        // Keys and members are those of the newest epoch that this silo has heard of.
         TlsOptions TlsOf(IConnectionBuilder connections) =>
-            SiloTls.CreateOptions(
-                () => folder.Certificate,
-                key =>
-                    connections
-                        .ApplicationServices.GetRequiredService<SiloEnvironment>()
-                        .Epochs.Newest.Current.Membership.TryFind(key, out _)
+            SiloTls.CreateOptions(own, key =>
+                connections.ApplicationServices.GetService<SiloApplication>()?.HasKey(key) == true
+                || members(connections.ApplicationServices)?.TryFind(key, out _) == true
             );
     }
 

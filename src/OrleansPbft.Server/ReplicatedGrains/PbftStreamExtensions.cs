@@ -9,9 +9,9 @@ public static class PbftStreamExtensions
 {
     /// <summary>
     /// Adds a stream provider for Orleans' <c>GetStreamProvider(name)</c>. The provider reads the streams of replicated
-    /// grains with the silo's client key.
+    /// grains with the key that signs the silo's calls.
     /// </summary>
-    /// <param name="silo">The builder of a silo that has replicas.</param>
+    /// <param name="silo">The builder of a silo that has replicas or is their client.</param>
     /// <param name="name">
     /// The provider's name. Any name will do, because replicated grains have the same streams under every provider
     /// name.

@@ -27,6 +27,7 @@ internal sealed class ReplicaRouter
     private readonly IGrainFactory _grains;
     private readonly ReplyRouter _here;
     private readonly ReplyRouter _elsewhere = new(); // the clients that are connected to other silos
+    private readonly RequestRoutes<BatchingSender<ClientReply>> _requestsElsewhere = new();
 
     public ReplicaRouter(
         SiloEpoch epoch,
@@ -102,6 +103,8 @@ internal sealed class ReplicaRouter
     {
         if (_replies[silo.Index] is not { } queue)
             return;
+        if (_requestsElsewhere.TryAdd(request.Bytes, queue, static replies => replies))
+            return;
         if (
             EnvelopeFrame.TryRead(request.Bytes, _cluster.Verifier.Limits, out var frame) != RejectReason.None
             || !frame.IsFromClient
@@ -115,7 +118,10 @@ internal sealed class ReplicaRouter
     internal void Reply(ReplicaId from, ClientId to, in Envelope envelope)
     {
         _here.Route(to, from, envelope);
-        _elsewhere.Route(to, from, envelope);
+        if (_requestsElsewhere.Find(envelope.Bytes) is { } silo)
+            silo.Add(new() { Client = to.Value, Envelope = envelope });
+        else
+            _elsewhere.Route(to, from, envelope);
     }
 
     /// <summary>

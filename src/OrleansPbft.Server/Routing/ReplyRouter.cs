@@ -13,12 +13,16 @@ internal sealed class ReplyRouter(int maxClients = 65_536)
 {
     /// <summary>
     /// The maximum number of listeners for one client. At the limit, a new listener evicts the oldest listener.
+    /// The limit does not apply to <see cref="TryRegisterRequest"/>.
     /// </summary>
     public const int MaxSinks = 4;
 
     // An array is replaced and never changed, so only writers need the lock.
     private readonly FastConcurrentLru<ClientId, IReplySink[]> _sinks = new(maxClients);
     private readonly Lock _writing = new();
+
+    // The references are weak, because a route outlasts its connection, and must not keep the connection's buffers.
+    private readonly RequestRoutes<WeakReference<IReplySink>> _byRequest = new();
 
     /// <summary>Called with the bytes of each reply that has a listener, before the listeners get the reply.</summary>
     public Action<ReadOnlyMemory<byte>>? Watch { get; init; }
@@ -35,6 +39,11 @@ internal sealed class ReplyRouter(int maxClients = 65_536)
             _sinks.AddOrUpdate(client, [.. SinksOf(client).Except([sink]).TakeLast(MaxSinks - 1), sink]);
     }
 
+    /// <summary>Sends the replies to a request only to this listener, if the request's process shares its key.</summary>
+    /// <returns>False if the replies go to the listeners from <see cref="Register"/>.</returns>
+    public bool TryRegisterRequest(ReadOnlyMemory<byte> request, IReplySink sink) =>
+        _byRequest.TryAdd(request, sink, static target => new WeakReference<IReplySink>(target));
+
     /// <summary>Removes a listener for the client's replies.</summary>
     public void Unregister(ClientId client, IReplySink sink)
     {
@@ -50,10 +59,13 @@ internal sealed class ReplyRouter(int maxClients = 65_536)
         }
     }
 
-    /// <summary>Gives a reply to all who listen for the client's replies. Returns false if nobody does.</summary>
+    /// <summary>Gives a reply to its request's listener, or else to its client's. False if nobody listens.</summary>
     public bool Route(ClientId client, ReplicaId from, in Envelope envelope)
     {
-        var sinks = SinksOf(client);
+        IReplySink[] sinks =
+            _byRequest.Find(envelope.Bytes) is { } route && route.TryGetTarget(out var sender)
+                ? [sender]
+                : SinksOf(client);
         if (sinks.Length > 0)
             Watch?.Invoke(envelope.Bytes);
         foreach (var sink in sinks)

@@ -49,7 +49,8 @@ public sealed class GatewayTransportTests
 
         public Task<byte[]> GetEpochs(long from) => Task.FromResult("[]"u8.ToArray());
 
-        public Task Send(ulong to, ReadOnlyMemory<byte> envelope, string? traceParent) => Task.CompletedTask;
+        public Task Send(ulong to, ReadOnlyMemory<byte> envelope, string? traceParent, Guid listener) =>
+            Task.CompletedTask;
 
         public Task<ImmutableArray<ReadOnlyMemory<byte>>> Receive(UInt128 client, Guid listener) =>
             IsSilent

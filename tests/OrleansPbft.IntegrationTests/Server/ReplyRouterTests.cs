@@ -1,4 +1,6 @@
 using System.Runtime.CompilerServices;
+using OrleansPbft.Core;
+using OrleansPbft.Security;
 
 namespace OrleansPbft.Server.Tests;
 
@@ -82,6 +84,35 @@ public sealed class ReplyRouterTests
         Assert.False(router.Route(Client(100), new(0), Reply));
         Assert.True(router.Route(Client(300), new(0), Reply));
         Assert.Equal(30, router.Count);
+    }
+
+    [Fact]
+    public void Each_of_many_processes_with_one_key_gets_only_its_own_replies_where_it_last_asked()
+    {
+        using var key = KeyPair.Create();
+        using var macs = SessionKeys.OfClient(default, replicas: 4, key);
+        var (router, limits) = (new ReplyRouter(), new WireLimits(new() { Cluster = new(4) }));
+        var sinks = Enumerable.Range(0, 3 * ReplyRouter.MaxSinks).Select(static _ => new Sink()).ToArray();
+        var moved = new Sink();
+
+        foreach (var (process, sink) in sinks.Index())
+            Assert.True(router.TryRegisterRequest(RequestOf(process).Envelope, sink));
+        foreach (var process in Enumerable.Range(0, sinks.Length))
+            Answer(process);
+        Assert.False(router.TryRegisterRequest(RequestOf(0, macs).Envelope, moved));
+        Answer(0);
+
+        Assert.All(sinks.Append(moved), static sink => Assert.Single(sink.From));
+
+        Core.Request RequestOf(int process, SessionKeys? sessions = null) =>
+            new ClientSigner(default, key, limits, sessions: sessions).SignRequest(new(process + 1), 1, [new byte[1]]);
+
+        void Answer(int process)
+        {
+            var reply = new Reply(View.Initial, RequestOf(process).Id, SequenceNumber.Zero, ReplyStatus.Busy, default, new(0));
+            var signed = new ReplicaSigner(default, new(0), key).SignReplies([reply])[0];
+            Assert.True(router.Route(key.ClientId, new(0), new(signed, origin: 0)));
+        }
     }
 
     [MethodImpl(MethodImplOptions.NoInlining)] // so that no local variable of the caller refers to the listener

@@ -1,0 +1,44 @@
+using Microsoft.Extensions.Diagnostics.HealthChecks;
+using OrleansPbft.Core;
+using OrleansPbft.Services;
+
+namespace OrleansPbft.ReplicatedGrains;
+
+/// <summary>Checks that a quorum of replicas answers the application's client.</summary>
+internal sealed class ClientHealthCheck(
+    IPbftClient client,
+    ApplicationConnection connection,
+    ClientRegistration registration
+) : IHealthCheck
+{
+    public async Task<HealthCheckResult> CheckHealthAsync(
+        HealthCheckContext context,
+        CancellationToken cancellationToken = default
+    )
+    {
+        var cluster = connection.Cluster;
+        try
+        {
+            if (cluster.Configuration is { } configuration)
+            {
+                // This read needs no role, and exists whichever services the cluster runs.
+                await client
+                    .For(IConfigurationService.ServiceName)
+                    .QueryAsync([new ReadMember(configuration.Members[0].Name).Encode()], cancellationToken);
+            }
+            // A cluster without a configuration runs all replicas in one process, so that process is asked.
+            else if ((await registration.Target.DescribeAsync(cancellationToken)).Id != cluster.Id)
+            {
+                return HealthCheckResult.Unhealthy(
+                    $"{registration.Target.Name} now serves another cluster. Restart this application."
+                );
+            }
+
+            return HealthCheckResult.Healthy($"The cluster {cluster.Id} answers.");
+        }
+        catch (PbftException failure)
+        {
+            return HealthCheckResult.Unhealthy(failure.Message, failure);
+        }
+    }
+}

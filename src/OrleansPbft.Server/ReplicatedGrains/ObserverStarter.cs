@@ -1,0 +1,41 @@
+using OrleansPbft.Client;
+using OrleansPbft.ReplicatedGrains;
+
+namespace OrleansPbft.Server;
+
+/// <summary>
+/// Starts notifying the grain observers that subscribed before this silo started or at another silo, as soon as the
+/// cluster answers.
+/// </summary>
+internal sealed class ObserverStarter(GrainClasses classes, IServiceProvider services, TimeProvider time)
+    : BackgroundService
+{
+    private static readonly TimeSpan Pause = TimeSpan.FromSeconds(1);
+
+    protected override async Task ExecuteAsync(CancellationToken stoppingToken)
+    {
+        var cluster = services.GetService<CurrentEpoch>()?.Cluster.Info
+            ?? services.GetRequiredService<ApplicationConnection>().Cluster;
+        if (
+            cluster.Services.Contains(GrainCall.Service)
+            && classes.All.Any(static grain => grain.Methods.Any(static entry => entry.Method.TakesObservers))
+        )
+            await ListenAsync(stoppingToken).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing); // if the silo stops
+    }
+
+    private async Task ListenAsync(CancellationToken stop)
+    {
+        while (true)
+        {
+            try
+            {
+                await services.GetRequiredService<ObserverDispatcher>().ListenAsync().WaitAsync(stop);
+                return;
+            }
+            catch (PbftException) // the health checks report an unavailable cluster
+            {
+                await Task.Delay(Pause, time, stop);
+            }
+        }
+    }
+}

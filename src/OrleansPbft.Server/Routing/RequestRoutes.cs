@@ -1,0 +1,74 @@
+using OrleansPbft.Core;
+using OrleansPbft.Security;
+
+namespace OrleansPbft.Server;
+
+/// <summary>
+/// Remembers from where each read and each session (a numbered series of requests) has come, so that a reply reaches
+/// the right process among any number that share a client key. Bounded and thread-safe.
+/// </summary>
+/// <remarks>
+/// Such processes sign their requests and add no MACs (ADR 0068), so only those requests create routes. A missing or
+/// wrong route costs only time, because the client's retransmission replaces the route.
+/// </remarks>
+internal sealed class RequestRoutes<TListener>
+    where TListener : class
+{
+    // At least half of the routes survive an eviction. So the route of a long poll, a read that waits for up to 10 s,
+    // lasts through 6,500 other reads a second.
+    private const int MaxRoutes = 131_072;
+
+    private readonly GenerationalMap<(ClientId Client, long SessionOrRead), TListener> _routes = new(MaxRoutes);
+    private volatile bool _isUsed; // saves other clients the look-up while no process shares its key
+
+    /// <summary>Routes the replies to an encoded REQUEST or READ, if it needs a route of its own.</summary>
+    /// <param name="listenerOf">Makes the listener from <paramref name="source"/>, only if a route is stored.</param>
+    /// <returns>False if the replies must be routed by the client's id alone.</returns>
+    public bool TryAdd<TSource>(ReadOnlyMemory<byte> request, TSource source, Func<TSource, TListener> listenerOf)
+    {
+        var kind = KindOf(request);
+        var signedBytes = EnvelopeEncoding.SignedBytes(kind);
+        if (!EnvelopeEncoding.IsOfClients(kind) || request.Length < signedBytes)
+            return false;
+
+        // The header ends with the client's key and the body's length. The body begins with the session or the number.
+        var keyOffset = EnvelopeEncoding.HeaderBytes(kind) - sizeof(uint) - EnvelopeEncoding.KeyBytes;
+        var reader = new WireReader(request[keyOffset..]);
+        if (
+            !reader.TryReadBytes(EnvelopeEncoding.KeyBytes, out var key)
+            || !reader.TryReadLength(out var bodyBytes)
+            || !reader.TryReadInt64(out var sessionOrRead)
+        )
+            return false;
+        var hasMacs = request.Length - signedBytes != bodyBytes;
+        if (hasMacs && !_isUsed)
+            return false;
+
+        // A request with MACs replaces an existing route. Otherwise one copy without MACs would divert all replies.
+        var id = (ClientId.Of(key.Span), sessionOrRead);
+        if (hasMacs && !_routes.TryGet(id, out _))
+            return false;
+        _routes.Set(id, listenerOf(source));
+        _isUsed = true;
+        return !hasMacs;
+    }
+
+    /// <summary>Finds the listener for an encoded REPLY or READ-REPLY; null if there is no route.</summary>
+    public TListener? Find(ReadOnlyMemory<byte> reply)
+    {
+        var kind = KindOf(reply);
+        var clientOffset = EnvelopeEncoding.HeaderBytes(kind) + sizeof(long); // the body begins with the view
+        if (!_isUsed || kind is not (MessageKind.Reply or MessageKind.ReadReply) || reply.Length < clientOffset)
+            return null;
+        var reader = new WireReader(reply[clientOffset..]);
+        return
+            reader.TryReadIdentifier(out var client)
+            && reader.TryReadInt64(out var sessionOrRead)
+            && _routes.TryGet((new ClientId(client), sessionOrRead), out var listener)
+            ? listener
+            : null;
+    }
+
+    private static MessageKind KindOf(ReadOnlyMemory<byte> envelope) =>
+        envelope.Span is [_, var kind, ..] ? (MessageKind)kind : MessageKind.None;
+}

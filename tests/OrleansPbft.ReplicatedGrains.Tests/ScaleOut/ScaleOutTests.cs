@@ -1,0 +1,224 @@
+using System.Collections.Concurrent;
+using System.Net.Security;
+using System.Net.Sockets;
+using System.Security.Authentication;
+using Microsoft.Extensions.DependencyInjection;
+using Microsoft.Extensions.Diagnostics.HealthChecks;
+using Microsoft.Extensions.Hosting;
+using OrleansPbft.Client;
+using OrleansPbft.Security;
+using OrleansPbft.Server;
+using OrleansPbft.Tests;
+
+namespace OrleansPbft.ReplicatedGrains.Tests.ScaleOut;
+
+/// <summary>Silos without a replica and web servers use the replicas, as docs/guides/scale-out.md says.</summary>
+[Trait("Category", "Long")]
+public sealed class ScaleOutTests : IDisposable
+{
+    private readonly DirectoryInfo _folders = Directory.CreateTempSubdirectory("orleanspbft-clients-");
+
+    private static CancellationToken Cancelled => TestContext.Current.CancellationToken;
+
+    [Fact]
+    public async Task Silos_with_and_without_a_replica_are_one_client_and_admit_no_stranger()
+    {
+        await using var theatre = new Theatre(usesFederation: false);
+        var first = await theatre.StartSiloAsync(theatre.Plan());
+        var replicas = await theatre.StartReplicasAsync();
+        await HostTests.EventuallyAsync(() => Task.FromResult(first.Get<PbftClient>().Cluster.Epoch == 1)); // while idle
+
+        await UseEverythingAsync(theatre, [first, .. replicas], liar: replicas[3]);
+
+        var viaHttp = replicas[1].Get<SiloClients>().Application.Client;
+        Assert.Equal(1, await viaHttp.GetGrain<IBoxOffice>(BoxOffice.Main, callId: "first").Sell("first"));
+        var late = await theatre.StartSiloAsync(theatre.Plan(key: Theatre.NextKey));
+        Assert.Equal("nobody", await late.Get<IGrainFactory>().GetPbftClient("a").GetGrain<IBoxOffice>("a").Buyer());
+        foreach (var silo in new[] { late, replicas[0] })
+        {
+            Assert.True(await AdmitsAsync(silo, TestMembers.Key("b/identity")));
+            Assert.False(await AdmitsAsync(silo, TestMembers.Key("stranger")));
+            await HostTests.EventuallyAsync(() => Task.FromResult(silo.Get<ApplicationSilos>().FindWithOtherKey() is not null));
+            var refusal = await Assert.ThrowsAsync<PbftOperationException>(() => silo.Office().WithCallId("first").Sell("first"));
+            Assert.Contains("the same client key", refusal.Message, StringComparison.Ordinal);
+        }
+    }
+
+    [Fact]
+    public async Task Silos_and_more_web_servers_than_a_replica_has_listeners_are_one_client_of_a_federation()
+    {
+        await using var theatre = new Theatre(usesFederation: true);
+        var replicas = await theatre.StartReplicasAsync();
+        IHost[] silos = [await theatre.StartSiloAsync(theatre.Plan()), await theatre.StartSiloAsync(theatre.Plan())];
+
+        // These clients never retransmit, so they would wait for ever for a reply that went to another server.
+        var never = TimeSpan.FromHours(1);
+        var options = new PbftClientOptions { RetransmitAfter = never, MaxRetransmitAfter = never };
+        List<IBoxOffice> offices = [];
+        for (var i = 0; i < ReplyRouter.MaxSinks + 2; i++)
+        {
+            var folder = Theatre.MakeClientFolder(_folders, replicas[0].Get<SiloEnvironment>().Epochs.Newest, Theatre.Key);
+            var web = await theatre.StartAsync(host => host.Services.AddPbftClient(folder, options));
+            Assert.Equal(HealthStatus.Healthy, (await HealthOfAsync(web)).Status);
+            offices.Add(web.Get<PbftClient>().GetGrain<IBoxOffice>("web"));
+        }
+
+        for (var ticket = 1; ticket <= 2; ticket++)
+        {
+            foreach (var office in offices)
+                Assert.Equal(ticket, await office.WithCallId($"web {ticket}").Sell("web"));
+        }
+
+        var stranger = theatre.MakeClientFolder(TestMembers.Key("stranger"));
+        var unlisted = await HealthOfAsync(await theatre.StartAsync(host => host.Services.AddPbftClient(stranger)));
+        Assert.IsType<PbftNotListedException>(unlisted.Exception);
+
+        await UseEverythingAsync(theatre, silos, liar: replicas[3]);
+
+        Assert.True(await AdmitsAsync(silos[1], Theatre.Key));
+        Assert.False(await AdmitsAsync(silos[1], TestMembers.Key("b/identity")));
+        var (grains, serializer) = (silos[1].Get<IGrainFactory>(), silos[1].Get<Orleans.Serialization.Serializer>());
+        Assert.Equal("theatre", await grains.GetPbftClient("a").GetGrain<IBoxOffice>("a").Buyer());
+        var call = new ClientCall(GrainCall.Service, [GrainCall.WhoAmI.Encode()]) { IsFromThisSilo = true };
+        var fromOutside = serializer.Deserialize<ClientCall>(serializer.SerializeToArray(call))!;
+        await Assert.ThrowsAsync<UnauthorizedAccessException>(() => grains.GetGrain<IClientGrain>("a").Query(fromOutside));
+    }
+
+    [Fact]
+    public async Task The_same_code_runs_with_a_local_cluster_and_the_health_check_notices_its_end()
+    {
+        var address = $"http://127.0.0.1:{TestPorts.Reserve()}";
+        using var silo = await HostTests.StartAsync(typeof(Kettle), add: local => local.AddPbftEndpoints(address));
+        var builder = Host.CreateEmptyApplicationBuilder(new());
+        builder.Services.AddPbftClient(address, new() { KeyFile = Path.Combine(_folders.FullName, "web.pem") });
+        using var web = builder.Build();
+        await web.StartAsync(Cancelled);
+
+        Assert.Equal(1, await web.Get<IPbftClient>().GetGrain<IKettle>("a").Fill(1));
+        Assert.Equal(2, await silo.Get<IPbftClient>().GetGrain<IKettle>("a", callId: "id").Fill(1));
+        Assert.Equal(HealthStatus.Healthy, (await HealthOfAsync(web)).Status);
+        await silo.StopAsync(Cancelled);
+        Assert.Equal(HealthStatus.Unhealthy, (await HealthOfAsync(web)).Status);
+    }
+
+    [Fact]
+    public async Task A_silo_that_finds_no_replica_starts_and_says_so()
+    {
+        var folder = Theatre.MakeClientFolder(_folders, TestMembers.Found(service: "Grains"), Theatre.Key);
+        var options = new PbftClientOptions { RequestTimeout = TimeSpan.FromMilliseconds(200) };
+        var builder = Host.CreateEmptyApplicationBuilder(new());
+        builder.UseOrleans(silo => HostTests.AddGrain(silo.UseOneProcess().AddPbftOrleansClient(folder, options), typeof(Kettle)));
+        builder.Services.AddHealthChecks().AddPbft();
+        using var host = builder.Build();
+        await host.StartAsync(Cancelled);
+
+        await HostTests.EventuallyAsync(async () =>
+            await HealthOfAsync(host) is { Status: HealthStatus.Unhealthy, Description: { } problem }
+            && problem.Contains("Start the silos that call AddPbftReplica", StringComparison.Ordinal)
+        );
+        await host.StopAsync(Cancelled);
+    }
+
+    [Fact]
+    public void A_wrong_line_of_set_up_is_named()
+    {
+        var file = TestMembers.Found();
+        var member = MemberFolder.Make(_folders, file, "a");
+        var client = Theatre.MakeClientFolder(_folders, file, Theatre.Key);
+        var foreign = Theatre.MakeClientFolder(_folders, TestMembers.Found(service: "Grains"), Theatre.Key);
+        var listed = Theatre.MakeClientFolder(_folders, TestMembers.Found(isListed: true), Theatre.Key);
+
+        Refuses("has no cluster.json", silo => silo.AddPbftOrleansClient(_folders.FullName));
+        Refuses("Use AddPbftClient instead", silo => silo.AddPbftOrleansClient(listed));
+        Refuses("belongs to the cluster", silo => silo.AddPbftReplica(member).AddPbftOrleansClient(foreign));
+        Refuses("call AddPbftOrleansClient", silo => silo.AddPbftReplica(member).AddPbftClient(client));
+        Refuses("Call AddPbftReplica first", silo => silo.AddPbftOrleansClient(client).AddPbftReplica(member));
+        Refuses("needs neither line", silo => silo.AddPbftLocalCluster().AddPbftOrleansClient(client));
+        Refuses("has a PBFT client already", silo => silo.AddPbftClient(listed).Services.AddPbftClient(listed));
+        Refuses("set PbftClientOptions.KeyFile", static silo => silo.AddPbftClient("http://127.0.0.1:5080"));
+
+        static void Refuses(string advice, Action<ISiloBuilder> configure) =>
+            Assert.Contains(
+                advice,
+                Assert.ThrowsAny<SystemException>(() => Host.CreateEmptyApplicationBuilder(new()).UseOrleans(configure)).Message,
+                StringComparison.Ordinal
+            );
+    }
+
+    public void Dispose() => _folders.Delete(recursive: true);
+
+    internal static async Task<HealthReportEntry> HealthOfAsync(IHost host) =>
+        (await host.Get<HealthCheckService>().CheckHealthAsync(Cancelled)).Entries["pbft-client"];
+
+    /// <summary>Uses call ids, users, streams and an observer at each silo. Then the first silo, the oldest, leaves.</summary>
+    private static async Task UseEverythingAsync(Theatre theatre, IHost[] silos, IHost liar)
+    {
+        await liar.Get<IGrainFactory>().GetGrain<IReplicaGrain>(3).SetFault("lie");
+        var client = silos[0].Get<PbftClient>();
+        await client.SetRolesAsync(client.Id, "theatre", [], Cancelled);
+        await client.AllowUsersAsync(client.Id, new UserGrant("theatre", []), Cancelled);
+        var board = new SalesBoard();
+        var reference = silos[1].Get<IGrainFactory>().CreateObjectReference<ISalesBoard>(board);
+        List<ITicketAgent> agents = [];
+        foreach (var silo in silos)
+        {
+            await KnowsSilosAsync(silo, silos.Length);
+            await silo.Office().Watch(reference);
+            agents.Add(await Theatre.AskAgentAsync(silo, silo.Address(), SubscribeAsync));
+        }
+
+        foreach (var (silo, agent) in silos.Zip(agents))
+        {
+            Assert.Equal((1, silo.Address().Endpoint.Port), await agent.Buy("first"));
+            Assert.Equal("ada@theatre", await agent.AskAs("ada"));
+            Assert.Equal(HealthStatus.Healthy, (await HealthOfAsync(silo)).Status);
+            await HostTests.EventuallyAsync(async () => await agent.Heard() is ["first"]);
+        }
+
+        await HostTests.EventuallyAsync(() => Task.FromResult(board.Tickets.Contains(1)));
+        await theatre.EndAsync(silos[0], isKilled: false);
+        await Task.WhenAll(silos[1..].Select(silo => KnowsSilosAsync(silo, silos.Length - 1)));
+        Assert.Equal(2, await silos[1].Office().Sell("second"));
+        await HostTests.EventuallyAsync(() => Task.FromResult(board.Tickets.Contains(2)));
+        Assert.Equal([1, 2], board.Tickets.ToArray());
+
+        static async Task<ITicketAgent> SubscribeAsync(ITicketAgent agent)
+        {
+            await agent.Subscribe();
+            return agent;
+        }
+    }
+
+    private static Task KnowsSilosAsync(IHost silo, int count) =>
+        HostTests.EventuallyAsync(() => Task.FromResult(silo.Get<IClusterManifestProvider>().Current.Silos.Count == count));
+
+    /// <summary>Makes a TLS handshake, and sends nothing. Orleans greets a silo that it has admitted.</summary>
+    private static async Task<bool> AdmitsAsync(IHost silo, KeyPair key)
+    {
+        using var certificate = TlsCertificate.Create(key);
+        using var socket = new TcpClient();
+        await socket.ConnectAsync(silo.Address().Endpoint, Cancelled);
+        await using var tls = new SslStream(socket.GetStream());
+        try
+        {
+            await tls.AuthenticateAsClientAsync(new PinnedTls(pin: null, "silo", certificate).CreateOptions("silo"), Cancelled);
+            return await tls.ReadAsync(new byte[1], Cancelled).InTime() == 1;
+        }
+        catch (Exception refused) when (refused is IOException or AuthenticationException)
+        {
+            return false;
+        }
+    }
+
+    [Trusted]
+    private sealed class SalesBoard : ISalesBoard
+    {
+        public ConcurrentQueue<int> Tickets { get; } = [];
+
+        public Task OnSold(int ticket)
+        {
+            Tickets.Enqueue(ticket);
+            return Task.CompletedTask;
+        }
+    }
+}
