@@ -25,13 +25,13 @@ internal sealed class BusinessReport : IDisposable
     private BusinessReport(BusinessOptions options)
     {
         _options = options;
-        _postgres = options.HasPostgres ? new() : null;
+        _postgres = options.HasPostgres ? new(standbys: 2) : null;
         _federations[Contender.Current] = FederationOf(Checkout.Current, 7600);
         if (options.HasBaseline)
             _federations[Contender.Baseline] = FederationOf(Checkout.Baseline, 7620);
 
         MeasuredCluster FederationOf(Checkout checkout, int port) =>
-            new(checkout, 4, port) { HasGrains = true, Delay = options.Delay };
+            new(checkout, 4, port) { Grains = checkout.Business, Delay = options.Delay };
     }
 
     private enum Contender

@@ -27,4 +27,7 @@ internal sealed class Checkout(string name, string folder)
 
     /// <summary>The silo and load process of the business grains, compiled against this version.</summary>
     public BuiltProgram Business => new($"artifacts/business/{name}/OrleansPbft.Business.dll");
+
+    /// <summary>The silo and load process of the projected grains, compiled against this version.</summary>
+    public BuiltProgram Reporting => new($"artifacts/reporting/{name}/OrleansPbft.Reporting.dll");
 }

@@ -60,6 +60,9 @@ internal static class Commands
             Writes(),
             Business(),
             Cores(),
+            Define("projection", "Projections into SQLite and PostgreSQL, compared with the baseline.", [Rounds], parsed =>
+                ProjectionReport.RunAsync(parsed.GetValue(Rounds))
+            ),
             Define(
                 "etcd",
                 "A federation of four, compared with the baseline and the etcd on the PATH.",

@@ -35,8 +35,8 @@ internal sealed class MeasuredCluster(Checkout checkout, int replicas, int port)
 
     public ClusterKind Kind { get; init; }
 
-    /// <summary>Whether the cluster replicates the grains of OrleansPbft.Business instead of the key-value store.</summary>
-    public bool HasGrains { get; init; }
+    /// <summary>The program that is both silo and load process for its grains; null for the key-value store.</summary>
+    public BuiltProgram? Grains { get; init; }
 
     /// <inheritdoc cref="Workload.HasOrderedKeys"/>
     public bool HasOrderedKeys { get; init; }
@@ -51,7 +51,7 @@ internal sealed class MeasuredCluster(Checkout checkout, int replicas, int port)
 
     public LoadProcess Load =>
         _load ??= new(
-            _workspace.Start((HasGrains ? checkout.Business : checkout.Load).Command(Target)),
+            _workspace.Start((Grains ?? checkout.Load).Command(Target)),
             _silos.OfType<Process>()
         )
         {
@@ -111,7 +111,7 @@ internal sealed class MeasuredCluster(Checkout checkout, int replicas, int port)
             "--http-port",
             $"{port + 100}",
             .. keyOptions,
-            .. HasGrains ? ["--service", "Grains"] : Array.Empty<string>(),
+            .. Grains is not null ? ["--service", "Grains"] : Array.Empty<string>(),
             .. Kind == ClusterKind.OrleansCluster ? ["--access", "Open"] : Array.Empty<string>(),
         ]);
         await Task.WhenAll(Enumerable.Range(0, replicas).Select(replica => StartAsync(replica, executed: 0)));
@@ -221,7 +221,7 @@ internal sealed class MeasuredCluster(Checkout checkout, int replicas, int port)
             $"--Pbft:Links:Listen=127.0.0.1:{port + 200 + replica}",
             $"--Pbft:Monitoring:Urls=http://127.0.0.1:{port + 300 + replica}",
         ];
-        var command = (HasGrains ? checkout.Business : checkout.Silo).Command([
+        var command = (Grains ?? checkout.Silo).Command([
             .. ArgumentsOf(replica),
             .. Settings,
             .. _relays.Count > 0 ? behindRelay : [],

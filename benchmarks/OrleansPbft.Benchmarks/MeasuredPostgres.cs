@@ -4,13 +4,13 @@ using System.Security.Cryptography;
 namespace OrleansPbft.Benchmarks;
 
 /// <summary>
-/// A PostgreSQL primary with two streaming standbys, under the load of pgbench. A commit waits until one standby has
+/// A PostgreSQL primary with streaming standbys, under the load of pgbench. A commit waits until one standby has
 /// flushed it, so the data survives the loss of one server, as in a federation of four.
 /// </summary>
-internal sealed class MeasuredPostgres : IDisposable
+/// <param name="standbys">The number of standbys; 0 for a single server.</param>
+internal sealed class MeasuredPostgres(int standbys) : IDisposable
 {
     private const int PrimaryPort = 7660;
-    private const int Standbys = 2;
     private const string Scripts = "benchmarks/postgres";
     private const string User = "postgres";
 
@@ -35,7 +35,7 @@ internal sealed class MeasuredPostgres : IDisposable
     private readonly List<(Process Process, Task<string> Log)> _servers = [];
     private readonly Dictionary<WorkloadKind, long> _acknowledgedCalls = [];
 
-    /// <summary>Starts the three servers. Returns the name and version, such as "PostgreSQL 15.8".</summary>
+    /// <summary>Starts the servers. Returns the name and version, such as "PostgreSQL 15.8".</summary>
     public async Task<string> StartAsync()
     {
         var folder = _workspace.Folder;
@@ -54,7 +54,7 @@ internal sealed class MeasuredPostgres : IDisposable
             await probe.WaitForExitAsync();
             return probe.ExitCode == 0;
         });
-        for (var standby = 1; standby <= Standbys; standby++)
+        for (var standby = 1; standby <= standbys; standby++)
         {
             await _workspace.RunAsync(
                 ServerCommand("pg_basebackup", standby, "--write-recovery-conf", "--checkpoint=fast")
@@ -120,6 +120,9 @@ internal sealed class MeasuredPostgres : IDisposable
             await PsqlAsync($"--command=call audit_{NameOf(kind)}({calls})");
     }
 
+    public string ConnectionStringOf(string database) =>
+        $"Host=127.0.0.1;Port={PrimaryPort};Username={User};Password={_password};Database={database}";
+
     public void Dispose() => _workspace.Dispose();
 
     private static string NameOf(WorkloadKind kind) => kind.ToString().ToLowerInvariant();
@@ -157,7 +160,7 @@ internal sealed class MeasuredPostgres : IDisposable
             $"--port={PrimaryPort + server}",
             "--listen_addresses=127.0.0.1",
             "--unix_socket_directories=",
-            "--synchronous_standby_names=ANY 1 (*)",
+            $"--synchronous_standby_names={(standbys > 0 ? "ANY 1 (*)" : "")}",
             "--shared_buffers=512MB",
             "--max_wal_size=4GB",
             "--wal_keep_size=1GB" // otherwise a checkpoint could delete log that the slower standby still needs
@@ -172,7 +175,7 @@ internal sealed class MeasuredPostgres : IDisposable
     {
         const string CountCaughtUp =
             "select count(*) from pg_stat_replication where sync_state = 'quorum' and replay_lsn >= sent_lsn";
-        return WaitUntilAsync(async () => await PsqlAsync($"--command={CountCaughtUp}") == $"{Standbys}");
+        return WaitUntilAsync(async () => await PsqlAsync($"--command={CountCaughtUp}") == $"{standbys}");
     }
 
     private async Task WaitUntilAsync(Func<Task<bool>> condition)

@@ -18,6 +18,11 @@ internal enum WorkloadKind
 
     /// <summary>Fails unless the grains' balances and quantities add up to all acknowledged calls.</summary>
     Audit,
+
+    // These change the grains of OrleansPbft.Reporting, and let their projection catch up.
+    Sell,
+    ProjectToSqlite,
+    ProjectToPostgres,
 }
 
 /// <summary>One run that a report asks of the load process. Keys are numbered from 0, and values have 100 bytes.</summary>
@@ -31,6 +36,9 @@ internal sealed record Workload(WorkloadKind Kind, int Callers, long Keys)
     public TimeSpan Duration { get; init; }
 
     public TimeSpan WarmUp { get; init; }
+
+    /// <summary>The connection string of a projection.</summary>
+    public string? Database { get; init; }
 
     /// <summary>Whether keys sort by their numbers. Otherwise consecutive numbers are scattered over the store.</summary>
     public bool HasOrderedKeys { get; init; }

@@ -1,4 +1,3 @@
-using System.ComponentModel.DataAnnotations;
 using Microsoft.EntityFrameworkCore;
 
 namespace OrleansPbft;
@@ -27,41 +26,10 @@ public abstract class ProjectedRow
     /// new id when it is refilled after being emptied, which identifies the obsolete rows.
     /// </summary>
     public long CollectionId { get; set; }
-}
-
-/// <summary>
-/// Records the progress of a projection, in the same transaction as the rows. Add a
-/// <c>DbSet&lt;ProjectionPosition&gt;</c> to the context, and do not modify that table.
-/// </summary>
-public sealed class ProjectionPosition
-{
-    /// <summary>The name of the context's class.</summary>
-    [Key]
-    [MaxLength(200)]
-    public string Name { get; set; } = "";
 
     /// <summary>
-    /// Identifies the cluster, the mappings from grain data to rows, and the version of those mappings. If any of these
-    /// changes, the tables are rebuilt.
+    /// The <see cref="ProjectionPosition.Generation"/> in which the row was last written. When the tables have been
+    /// filled again, the rows of other generations are obsolete.
     /// </summary>
-    public string Source { get; set; } = "";
-
-    /// <summary>
-    /// The <see cref="EventPosition"/> in the cluster's log of changes up to which all changes have been applied to the
-    /// tables.
-    /// </summary>
-    public string Position { get; set; } = "";
-
-    /// <summary>
-    /// During the initial scan, which copies all existing grain data, the storage key of the last value that was read,
-    /// in base64. Null once the scan is complete.
-    /// </summary>
-    public string? Scanned { get; set; }
-
-    /// <summary>
-    /// A concurrency token that changes with each commit. If several processes run the projection, only one of them can
-    /// commit each update.
-    /// </summary>
-    [ConcurrencyCheck]
-    public Guid Revision { get; set; }
+    public long Generation { get; set; }
 }

@@ -1,70 +1,85 @@
-using System.Text;
+using System.Threading.Channels;
 using Microsoft.EntityFrameworkCore;
 using Microsoft.Extensions.DependencyInjection;
+using Microsoft.Extensions.Diagnostics.HealthChecks;
 using Microsoft.Extensions.Hosting;
 using Microsoft.Extensions.Logging;
+using OrleansPbft.Projections;
 using OrleansPbft.ReplicatedGrains;
 
 namespace OrleansPbft;
 
 /// <summary>
 /// A background service that keeps database tables up to date with replicated grains. Inject the service to wait until
-/// the tables reflect a write (docs/guides/projections.md).
+/// the tables reflect a write, and register it as a health check (docs/guides/projections.md).
 /// </summary>
 /// <remarks>
-/// The projection scans all stored grain data once, and follows the change feed, the cluster's bounded log of changes
-/// to that data. It works in steps. Each step commits a page of rows together with its position in the change feed, so
-/// a process that is killed neither repeats nor skips a change. The rows reflect all changes up to the stored position,
-/// and some rows may reflect later changes.
+/// The projection fills its tables from a scan of all stored grain data, and follows the change feed, the cluster's
+/// bounded log of changes to that data. It commits its position together with the rows, so a process that is killed
+/// skips no change. The rows reflect all changes up to that position, except for each <see cref="RefusedRow"/>, and
+/// some rows may reflect later changes.
 /// </remarks>
 /// <typeparam name="TContext">The context that has the tables.</typeparam>
-public sealed partial class Projection<TContext> : BackgroundService
+public sealed class Projection<TContext> : BackgroundService, IHealthCheck
     where TContext : DbContext
 {
+    private const int MaxPagesInTransaction = 8;
+
+    // A step ends after this many pages, so that a projection that is behind also measures its lag and retries rows.
+    private const int MaxPagesInStep = 64;
+
     private static readonly string Name = typeof(TContext).Name;
     private static readonly TimeSpan MaxBackoff = TimeSpan.FromSeconds(30);
 
-    // A waiting caller also polls the database, because another process may commit the steps.
+    // A waiting caller also polls the database, because another process may commit the changes.
     private static readonly TimeSpan Recheck = TimeSpan.FromMilliseconds(500);
 
-    private readonly IDbContextFactory<TContext> _databases;
     private readonly ProjectionBuilder _definition;
-    private readonly Func<Task<PbftClient>> _connect;
+    private readonly Func<Task<IPbftClient>> _connect;
+    private readonly ProjectionStore _store;
+    private readonly ProjectionMonitor _monitor;
     private readonly ILogger _log;
     private readonly bool _createsTables;
-    private readonly TaskCompletionSource<(ChangeReader Changes, string Source)> _connected = new(
-        TaskCreationOptions.RunContinuationsAsynchronously
-    );
-    private bool _hasOwnedTables;
-    private TaskCompletionSource _stepped = new(TaskCreationOptions.RunContinuationsAsynchronously);
+    private volatile Connection? _connection;
+    private TaskCompletionSource _progressed = NewSignal();
+    private TaskCompletionSource _retryRequested = NewSignal();
+    private string? _followedCluster; // the last cluster for which this process has found or filled the tables
 
     internal Projection(
         IServiceProvider services,
-        Func<Task<PbftClient>> connect,
+        Func<Task<IPbftClient>> connect,
         ProjectionBuilder definition,
         bool createsTables
     )
     {
-        _databases = services.GetRequiredService<IDbContextFactory<TContext>>();
+        var databases = services.GetRequiredService<IDbContextFactory<TContext>>();
         _log = services.GetRequiredService<ILogger<Projection<TContext>>>();
+        _store = new(Name, async stop => await databases.CreateDbContextAsync(stop), definition.Mappings, _log);
+        _monitor = new(Name, this, services.GetService<TimeProvider>() ?? TimeProvider.System);
         _connect = connect;
         _definition = definition;
         _createsTables = createsTables;
     }
 
     /// <summary>
-    /// The exception of the last step; null if the step succeeded. A failed step is retried with a backoff of up to 30
-    /// s, and is never skipped.
+    /// Why the projection stands still; null if it does not. The projection tries again with a backoff of up to 30 s,
+    /// and skips nothing. A single row that fails does not stop the projection, but becomes a <see cref="RefusedRow"/>.
     /// </summary>
     public Exception? Failure { get; private set; }
 
-    /// <summary>Waits until the tables are complete, and have every write that was answered before this call.</summary>
+    /// <summary>
+    /// Waits until every write that was answered before this call is in the tables, or has been set aside.
+    /// </summary>
     /// <param name="cancellationToken">
     /// Cancels the wait. There is no time-out, even while <see cref="Failure"/> is set.
     /// </param>
-    /// <returns>A task that completes when queries of the tables see those writes.</returns>
-    /// <exception cref="PbftException">The cluster does not answer.</exception>
-    /// <exception cref="OperationCanceledException">The token was cancelled.</exception>
+    /// <returns>The number of rows that are set aside. If that is 0, queries of the tables see all those writes.</returns>
+    /// <exception cref="PbftException">The cluster does not answer, or lacks a mapped state or collection.</exception>
+    /// <exception cref="UnauthorizedAccessException">The client may not read the changes.</exception>
+    /// <exception cref="System.Data.Common.DbException">The database cannot be read.</exception>
+    /// <exception cref="OperationCanceledException">
+    /// The token was cancelled. The inner exception is the <see cref="Failure"/>, if there is one.
+    /// </exception>
     /// <example>
     /// <code>
     /// await shop.Restock("tea", 10);
@@ -72,41 +87,98 @@ public sealed partial class Projection<TContext> : BackgroundService
     /// var stock = await reports.Stock.ToListAsync(cancellationToken); // includes the tea
     /// </code>
     /// </example>
-    public async Task WaitUntilCurrentAsync(CancellationToken cancellationToken = default)
+    public async Task<long> WaitUntilCurrentAsync(CancellationToken cancellationToken = default)
     {
-        var (changes, source) = await _connected.Task.WaitAsync(cancellationToken);
-        var goal = await changes.GetLatestAsync(cancellationToken);
-        while (true)
+        Connection? asked = null;
+        var goal = default(EventPosition);
+        var refusedRows = 0L;
+        await WaitUntilAsync(IsCurrentAsync, cancellationToken);
+        return refusedRows;
+
+        async Task<bool> IsCurrentAsync(Connection connection)
         {
-            var stepped = Volatile.Read(ref _stepped).Task;
-            if (
-                await LoadAsync(cancellationToken) is { Scanned: null } stored
-                && stored.Source == source
-                && EventPosition.Parse(stored.Position) >= goal
-            )
-                return;
-            await stepped.WaitAsync(Recheck, cancellationToken).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            var reader = connection.CreateReader();
+            if (asked != connection)
+                (goal, asked) = (await reader.GetLatestAsync(cancellationToken), connection);
+            var stored = await _store.LoadAsync(cancellationToken);
+            if (stored?.Cluster != connection.Cluster || !_definition.Matches(stored) || !stored.Covers(goal))
+                return false;
+            refusedRows = stored.RefusedCount;
+
+            // A position beyond the goal may be from a history that the cluster has lost.
+            reader.Seen = EventPosition.Parse(stored.Seen);
+            try
+            {
+                if (reader.Seen != goal)
+                    await reader.GetLatestAsync(cancellationToken);
+                return true;
+            }
+            catch (LostHistoryException)
+            {
+                return false;
+            }
         }
+    }
+
+    /// <summary>
+    /// Reads and writes the current value of each <see cref="RefusedRow"/> again. Call this after you have repaired the
+    /// table or the mapping.
+    /// </summary>
+    /// <returns>The number of rows that are still set aside afterwards.</returns>
+    /// <inheritdoc cref="WaitUntilCurrentAsync" path="/param|/exception"/>
+    public async Task<long> RetryRefusedAsync(CancellationToken cancellationToken = default)
+    {
+        await WaitUntilAsync(static _ => Task.FromResult(true), cancellationToken); // the tables exist from then on
+        await _store.RequestRetriesAsync(cancellationToken);
+        Raise(ref _retryRequested);
+        await WaitUntilAsync(async _ => await _store.ListRetriesAsync(cancellationToken) is [], cancellationToken);
+        return await WaitUntilCurrentAsync(cancellationToken);
+    }
+
+    /// <summary>Reports the projection's health, without asking the cluster or the database.</summary>
+    /// <returns>
+    /// The registration's failure status if the projection has a <see cref="Failure"/>, or lags by more than
+    /// <see cref="ProjectionBuilder.MaxLag"/>. Otherwise degraded during a fill, or while rows are set aside. The data
+    /// has <c>lagSeconds</c> and <c>refusedRows</c>.
+    /// </returns>
+    /// <example>
+    /// <code>
+    /// builder.Services.AddHealthChecks().AddCheck&lt;Projection&lt;Reports&gt;&gt;("reports");
+    /// </code>
+    /// </example>
+    Task<HealthCheckResult> IHealthCheck.CheckHealthAsync(
+        HealthCheckContext context,
+        CancellationToken cancellationToken
+    ) => Task.FromResult(_monitor.Check(Failure, _definition.MaxLag, context.Registration.FailureStatus));
+
+    /// <inheritdoc/>
+    public override void Dispose()
+    {
+        _monitor.Dispose();
+        base.Dispose();
     }
 
     /// <inheritdoc/>
     protected override async Task ExecuteAsync(CancellationToken stoppingToken)
     {
-        for (var (failures, hasWaited) = (0, false); !stoppingToken.IsCancellationRequested; )
+        var failures = 0;
+        EventPosition? waitedAt = null;
+        while (!stoppingToken.IsCancellationRequested)
         {
             try
             {
-                hasWaited = await StepAsync(hasWaited, stoppingToken);
+                waitedAt = await StepAsync(waitedAt, stoppingToken);
                 (failures, Failure) = (0, null);
             }
             catch (DbUpdateConcurrencyException)
             {
-                // Another process has already committed this step.
+                // Another process has already committed these changes.
+                (waitedAt, Failure) = (null, null);
             }
             catch (Exception failure) when (!stoppingToken.IsCancellationRequested)
             {
-                // The cluster, the database or a mapping has failed.
-                LogFailed(_log, Failure = failure, Name);
+                (waitedAt, Failure) = (null, failure);
+                _log.Failed(failure, Name);
                 await Task.Delay(
                     TimeSpan.FromSeconds(Math.Min(0.25 * Math.Pow(2, failures++), MaxBackoff.TotalSeconds)),
                     stoppingToken
@@ -115,170 +187,254 @@ public sealed partial class Projection<TContext> : BackgroundService
         }
     }
 
-    [LoggerMessage(4101, LogLevel.Error, "The projection {Name} stands still. It tries again, and skips nothing.")]
-    private static partial void LogFailed(ILogger log, Exception reason, string name);
+    private static TaskCompletionSource NewSignal() => new(TaskCreationOptions.RunContinuationsAsynchronously);
 
-    [LoggerMessage(
-        4102,
-        LogLevel.Information,
-        "The projection {Name} fills its tables from the current state, because {Reason}"
-    )]
-    private static partial void LogFilling(ILogger log, string name, string reason);
+    private static void Raise(ref TaskCompletionSource signal) =>
+        Interlocked.Exchange(ref signal, NewSignal()).SetResult();
 
-    /// <summary>
-    /// Applies one page of the change feed. If the initial scan is unfinished and the feed has no more changes, also
-    /// applies one page of the scan. The feed comes first, because the replicas could otherwise drop unread changes
-    /// during a long scan.
-    /// </summary>
-    /// <returns>True if the step reached the end of the feed and waited for new changes.</returns>
-    private async Task<bool> StepAsync(bool hasWaited, CancellationToken stop)
+    /// <summary>Reads pages up to the end of the feed, or of the step. Returns false if the feed has expired.</summary>
+    private static async Task<bool> ReadAheadAsync(
+        ChangeReader reader,
+        FeedCursor cursor,
+        ChannelWriter<FeedPage> pages,
+        CancellationToken stop
+    )
     {
-        var (changes, source) = _connected.Task.IsCompleted ? await _connected.Task : await ConnectAsync(stop);
-        var stored = await LoadAsync(stop);
-        // If a process with other mappings has rebuilt the tables since this process used them, fail instead of
-        // rebuilding them again. Otherwise the old and the new process of a deployment would keep deleting each other's
-        // rows.
-        if (_hasOwnedTables && stored is not null && stored.Source != source)
+        try
+        {
+            for (var count = 0; count == 0 || (count < MaxPagesInStep && !cursor.IsAtEnd); count++)
+            {
+                if (await FeedPage.ReadAsync(reader, cursor, stop) is not { } page)
+                    return false;
+                if (page.Cursor != cursor)
+                    await pages.WriteAsync(page, stop);
+                cursor = page.Cursor;
+            }
+
+            return true;
+        }
+        finally
+        {
+            pages.Complete();
+        }
+    }
+
+    /// <summary>Begins a fill if one is due. Otherwise applies changes, and waits if there are no more.</summary>
+    /// <param name="waitedAt">The result of the previous step.</param>
+    /// <returns>The position at which the step has waited for new changes; null if it has not waited.</returns>
+    private async Task<EventPosition?> StepAsync(EventPosition? waitedAt, CancellationToken stop)
+    {
+        var retryRequested = Volatile.Read(ref _retryRequested).Task;
+        var connection = await ConnectAsync(stop);
+        var stored = await _store.LoadAsync(stop);
+        if (stored is null || !IsOwn(stored, connection))
+        {
+            var reason = stored is null ? "it is new" : "its cluster or its version has changed";
+            await BeginFillAsync(connection, stored, reason, areRowsValid: false, stop);
+            return null;
+        }
+
+        _followedCluster = connection.Cluster;
+        var reader = connection.CreateReader();
+        reader.Seen = EventPosition.Parse(stored.Seen);
+        try
+        {
+            if (waitedAt is null)
+                _monitor.OnBehind(await reader.GetLatestAsync(stop));
+            _monitor.OnStored(stored);
+            var retried = await ReadRetriesAsync(reader, stored, stop);
+            if (retried is not null)
+                stored = await ApplyAsync(stored, retried, reader, stop);
+            (stored, var isKept) = await FollowAsync(reader, stored, stop);
+            if (!isKept)
+            {
+                const string Reason = "the program was upgraded, or the changes that it has missed are no longer kept";
+                await BeginFillAsync(connection, stored, Reason, areRowsValid: true, stop);
+                return null;
+            }
+
+            if (retried is not null || FeedCursor.Of(stored) is not { IsAtEnd: true, Position: var end })
+                return null;
+            await IdleAsync(reader, end, wasInVain: end == waitedAt, retryRequested, stop);
+            return end;
+        }
+        catch (LostHistoryException)
+        {
+            // If this step has committed since it loaded the position, the concurrency check leaves this to the next.
+            await BeginFillAsync(connection, stored, "the cluster was restored", areRowsValid: false, stop);
+            return null;
+        }
+    }
+
+    private async Task<Connection> ConnectAsync(CancellationToken stop)
+    {
+        if (_connection is { } known && !known.CreateReader().IsClosed)
+            return known;
+        await _store.PrepareAsync(_createsTables, stop);
+        var connection = new Connection(await _connect().WaitAsync(stop), _definition.Sources);
+        _connection = connection;
+        Raise(ref _progressed);
+        return connection;
+    }
+
+    /// <summary>Returns true if this process can go on from a position, and false if it must fill the tables.</summary>
+    /// <remarks>Without the refusals, two processes could take the tables from each other without end.</remarks>
+    /// <exception cref="InvalidOperationException">This process must leave the tables alone.</exception>
+    private bool IsOwn(ProjectionPosition stored, Connection connection)
+    {
+        if (stored.Version < _definition.Version)
+            return false;
+        if (!_definition.Matches(stored))
             throw new InvalidOperationException(
-                "A process with other mappings, or of another cluster, has taken over the tables. Stop this one. Or stop that one, and restart this."
+                $"The tables were filled by version {stored.Version} of the projection ({stored.Source}), and this is version {_definition.Version} ({_definition.Description}). If this process is outdated, stop it. Otherwise set its projection.Version to {stored.Version + 1L}."
             );
-        _hasOwnedTables |= stored?.Source == source;
-        if (
-            stored?.Source != source
-            || await changes.ReadAsync(EventPosition.Parse(stored.Position), stop)
-                is not var (changed, position, hasMore)
-        )
-        {
-            await RestartAsync(changes, source, stored, stop);
-            _hasOwnedTables = true;
-            return false;
-        }
+        if (stored.Cluster != connection.Cluster && _followedCluster == connection.Cluster)
+            throw new InvalidOperationException(
+                $"A process of the cluster {stored.Cluster} has taken over the tables. Stop the process that has the wrong cluster, and restart the other."
+            );
+        return stored.Cluster == connection.Cluster;
+    }
 
-        var hasMoved = $"{position}" != stored.Position;
-        if (hasMoved)
-            await CommitAsync(
-                stored,
-                database => ApplyAsync(database, changed, isScan: false),
-                next => next.Position = $"{position}",
-                stop
-            );
-        if (stored.Scanned is not null && !hasMore)
-        {
-            var scanned = await changes.ScanAsync(
-                Encoding.UTF8.GetString(Convert.FromBase64String(stored.Scanned)),
-                stop
-            );
-            var last = scanned is [.., var value]
-                ? Convert.ToBase64String(Encoding.UTF8.GetBytes(value.Location))
-                : null;
-            await CommitAsync(
-                stored,
-                database => ApplyAsync(database, scanned, isScan: true),
-                next => next.Scanned = last,
-                stop
-            );
-            return false;
-        }
+    /// <summary>Starts a scan that overwrites the rows. Obsolete rows are deleted only when the scan has ended.</summary>
+    /// <param name="areRowsValid">True if the tables stay complete up to their old position meanwhile.</param>
+    private async Task BeginFillAsync(
+        Connection connection,
+        ProjectionPosition? stored,
+        string reason,
+        bool areRowsValid,
+        CancellationToken stop
+    )
+    {
+        var latest = await connection.CreateReader().GetLatestAsync(stop);
+        _monitor.OnBehind(latest);
+        _monitor.OnStored(await _store.UpdateAsync(stored, Begin, stop));
+        _followedCluster = connection.Cluster;
+        _log.Filling(Name, reason);
 
-        if (!hasMore)
-            await changes.WaitAsync(position, wasInVain: hasWaited && !hasMoved, stop);
-        return !hasMore;
-
-        async Task ApplyAsync(TContext database, GrainChange[] values, bool isScan)
+        void Begin(ProjectionPosition next)
         {
-            foreach (var mapping in _definition.Mappings)
-                await mapping.ApplyAsync(database, values, isScan, changes.Values, stop);
+            next.Cluster = connection.Cluster;
+            next.Version = _definition.Version;
+            next.Source = _definition.Description;
+            next.Generation = Random.Shared.NextInt64();
+            next.Complete = areRowsValid ? next.Complete : null;
+            new FeedCursor(latest, latest, Scanned: "").CopyTo(next);
         }
     }
 
-    private async Task<(ChangeReader, string)> ConnectAsync(CancellationToken stop)
+    /// <summary>Reads the values of some rows whose retry was requested; null if there are none.</summary>
+    private async Task<FeedPage?> ReadRetriesAsync(
+        ChangeReader reader,
+        ProjectionPosition stored,
+        CancellationToken stop
+    )
     {
-        await using (var database = await _databases.CreateDbContextAsync(stop))
-        {
-            if (database.Model.FindEntityType(typeof(ProjectionPosition)) is null)
-                throw new InvalidOperationException($"Add a DbSet<{nameof(ProjectionPosition)}> to {Name}.");
-            if (_createsTables)
-                await database.Database.EnsureCreatedAsync(stop);
-        }
-
-        var (client, mappings) = (await _connect(), _definition.Mappings);
-        var source =
-            $"{client.Cluster.Id} {_definition.Version} {string.Join(' ', mappings.Select(static mapping => $"{mapping.Source}={mapping.Row.Name}").Order(StringComparer.Ordinal))}";
-        _connected.SetResult((new(client, [.. mappings.Select(static mapping => mapping.Source).Distinct()]), source));
-        return await _connected.Task;
+        if (stored.RefusedCount == 0)
+            return null;
+        List<GrainChange> changes = [];
+        foreach (var (source, location) in await _store.ListRetriesAsync(stop))
+            changes.Add(await reader.ReadValueAsync(source, location, stop));
+        return changes is [] ? null : new(changes, FeedCursor.Of(stored) with { Seen = reader.Seen!.Value });
     }
 
     /// <summary>
-    /// Empties the tables and restarts the scan. The scan supplies the existing values, and the feed supplies all later
-    /// changes.
+    /// Applies pages while the next pages are being read. The pages that arrive during one transaction share the next
+    /// transaction, so a single change is not delayed, and a backlog needs few commits.
     /// </summary>
-    private async Task RestartAsync(
-        ChangeReader changes,
-        string source,
-        ProjectionPosition? stored,
+    /// <returns>The new position, and false if the changes after that position are no longer kept.</returns>
+    private async Task<(ProjectionPosition Stored, bool IsKept)> FollowAsync(
+        ChangeReader reader,
+        ProjectionPosition stored,
         CancellationToken stop
     )
     {
-        var latest = await changes.GetLatestAsync(stop);
-        await changes.ReadAsync(latest, stop); // checks the right to read before any row is deleted
-        LogFilling(
-            _log,
-            Name,
-            stored is null ? "it is new"
-                : stored.Source == source ? "the changes that it has missed are no longer kept"
-                : "its cluster or its mappings have changed"
-        );
-        await CommitAsync(
-            stored,
-            async database =>
+        var pages = Channel.CreateBounded<FeedPage>(MaxPagesInTransaction);
+        using var ended = CancellationTokenSource.CreateLinkedTokenSource(stop);
+        var reading = ReadAheadAsync(reader, FeedCursor.Of(stored), pages.Writer, ended.Token);
+        try
+        {
+            await foreach (var first in pages.Reader.ReadAllAsync(stop))
             {
-                foreach (var mapping in _definition.Mappings)
-                    await mapping.ClearAsync(database, stop);
-            },
-            next => (next.Source, next.Position, next.Scanned) = (source, $"{latest}", ""),
-            stop
-        );
+                var (changes, cursor) = first;
+                for (var count = 1; count < MaxPagesInTransaction && pages.Reader.TryRead(out var page); count++)
+                {
+                    changes.AddRange(page.Changes);
+                    cursor = page.Cursor;
+                }
+
+                stored = await ApplyAsync(stored, new(changes, cursor), reader, stop);
+            }
+
+            return (stored, await reading);
+        }
+        finally
+        {
+            await ended.CancelAsync();
+            await ((Task)reading).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing); // the first failure counts
+        }
     }
 
-    /// <exception cref="DbUpdateConcurrencyException">Another process has committed since <paramref name="stored"/> was read.</exception>
-    private async Task CommitAsync(
-        ProjectionPosition? stored,
-        Func<TContext, Task> write,
-        Action<ProjectionPosition> advance,
+    private async Task<ProjectionPosition> ApplyAsync(
+        ProjectionPosition stored,
+        FeedPage page,
+        ChangeReader reader,
         CancellationToken stop
     )
     {
-        await using var database = await _databases.CreateDbContextAsync(stop);
-        // The execution strategy may retry the transaction. If the first attempt did commit, the retry fails the
-        // concurrency check, as if another process had committed.
-        var revision = stored?.Revision;
-        await database
-            .Database.CreateExecutionStrategy()
-            .ExecuteAsync(async () =>
-            {
-                database.ChangeTracker.Clear();
-                await using var transaction = await database.Database.BeginTransactionAsync(stop);
-                stored?.Revision = revision!.Value;
-                var next = (
-                    stored is null ? database.Add(new ProjectionPosition { Name = Name }) : database.Update(stored)
-                ).Entity;
-                advance(next);
-                next.Revision = Guid.NewGuid();
-                await database.SaveChangesAsync(stop); // the position row goes first, to lock other processes out
-                await write(database);
-                await database.SaveChangesAsync(stop);
-                await transaction.CommitAsync(stop);
-            });
-        Interlocked.Exchange(ref _stepped, new(TaskCreationOptions.RunContinuationsAsynchronously)).SetResult();
+        stored = await _store.ApplyAsync(stored, page, reader.Values, stop);
+        Failure = null;
+        _monitor.OnApplied(page.Changes.Count);
+        _monitor.OnStored(stored);
+        Raise(ref _progressed);
+        return stored;
     }
 
-    private async Task<ProjectionPosition?> LoadAsync(CancellationToken cancellationToken)
+    /// <summary>Waits until the feed may have changes after its end, or until a retry is requested.</summary>
+    private async Task IdleAsync(
+        ChangeReader reader,
+        EventPosition end,
+        bool wasInVain,
+        Task retryRequested,
+        CancellationToken stop
+    )
     {
-        await using var database = await _databases.CreateDbContextAsync(cancellationToken);
-        var name = Name;
-        return await database
-            .Set<ProjectionPosition>()
-            .AsNoTracking()
-            .SingleOrDefaultAsync(position => position.Name == name, cancellationToken);
+        Failure = null;
+        using var woken = CancellationTokenSource.CreateLinkedTokenSource(stop);
+        _monitor.SetIdle(true);
+        var first = await Task.WhenAny(reader.WaitAsync(end, wasInVain, woken.Token), retryRequested);
+        _monitor.SetIdle(false);
+        await woken.CancelAsync();
+        await first;
+    }
+
+    /// <summary>Waits until the projection is connected and a condition holds, which is checked after commits.</summary>
+    private async Task WaitUntilAsync(Func<Connection, Task<bool>> condition, CancellationToken cancellationToken)
+    {
+        try
+        {
+            while (true)
+            {
+                cancellationToken.ThrowIfCancellationRequested();
+                var progressed = Volatile.Read(ref _progressed).Task;
+                if (_connection is { } connection && await condition(connection))
+                    return;
+                await progressed
+                    .WaitAsync(Recheck, cancellationToken)
+                    .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            }
+        }
+        catch (OperationCanceledException) when (Failure is { } failure)
+        {
+            var message = $"The projection {Name} stands still: {failure.Message}";
+            throw new OperationCanceledException(message, failure, cancellationToken);
+        }
+    }
+
+    private sealed class Connection(IPbftClient client, string[] sources)
+    {
+        /// <summary>The cluster's id; empty for a stand-in in a test.</summary>
+        public string Cluster => $"{(client as PbftClient)?.Cluster.Id}";
+
+        public ChangeReader CreateReader() => new(client, sources);
     }
 }

@@ -12,12 +12,25 @@ public sealed class ProjectionBuilder
     internal ProjectionBuilder() { }
 
     /// <summary>
-    /// The version of the mappings; 0 by default. Change the version when a mapping function changes its output, so
-    /// that the tables are rebuilt.
+    /// The version of the mappings; 0 by default. Raise the version when you add, remove or change a mapping, so that
+    /// the tables are filled again. A process never takes the tables from a higher version, or from other mappings with
+    /// the same version.
     /// </summary>
     public int Version { get; set; }
 
+    /// <summary>How far the tables may be behind the grains before the health check fails; 1 minute by default.</summary>
+    public TimeSpan MaxLag { get; set; } = TimeSpan.FromMinutes(1);
+
     internal List<Mapping> Mappings { get; } = [];
+
+    internal string[] Sources => [.. Mappings.Select(static mapping => mapping.Source).Distinct()];
+
+    /// <inheritdoc cref="ProjectionPosition.Source"/>
+    internal string Description =>
+        string.Join(
+            ' ',
+            Mappings.Select(static mapping => $"{mapping.Source}={mapping.RowType.Name}").Order(StringComparer.Ordinal)
+        );
 
     /// <summary>
     /// Selects the grain type to map. The grain class must allow the client to read <see cref="GrainData.Changes"/>.
@@ -27,13 +40,15 @@ public sealed class ProjectionBuilder
     /// <exception cref="OperationRejectedException">The type argument is not an interface.</exception>
     public GrainProjectionBuilder From<TGrain>()
         where TGrain : IReplicatedGrain => new(this, GrainInterface.Of(typeof(TGrain)).Name);
+
+    internal bool Matches(ProjectionPosition stored) => stored.Version == Version && stored.Source == Description;
 }
 
 /// <summary>Maps the values of one type of grains. Each class of rows belongs to one mapping.</summary>
 /// <remarks>
 /// A mapping function receives the grain's key and a value, and returns a new row, or null to leave the value out. The
-/// value's type is either the type that the grain stores, or a type with a subset of its members under the same names
-/// or ids.
+/// value's type is either the type that the grain stores, or a type with a subset of its members under the same names.
+/// If the function throws, the value is set aside as a <see cref="RefusedRow"/>.
 /// </remarks>
 public sealed class GrainProjectionBuilder
 {
@@ -76,9 +91,9 @@ public sealed class GrainProjectionBuilder
         where TRow : ProjectedRow
     {
         ArgumentNullException.ThrowIfNull(map);
-        if (_projection.Mappings.Exists(static mapping => mapping.Row == typeof(TRow)))
+        if (_projection.Mappings.Exists(static mapping => mapping.RowType.Name == typeof(TRow).Name))
             throw new ArgumentException(
-                $"{typeof(TRow).Name} has a mapping already. Give each its own class of rows.",
+                $"{typeof(TRow).Name} has a mapping already. Give each mapping its own class of rows, with a name of its own.",
                 nameof(map)
             );
         var codec = Codecs.For(map.Method.Module.Assembly).Of<TValue>();
@@ -87,7 +102,7 @@ public sealed class GrainProjectionBuilder
             (var path, { } unsupported)
         )
             throw new ArgumentException($"{path} {unsupported.Problem}", nameof(map));
-        _projection.Mappings.Add(new Mapping<TValue, TRow>(_grain, member, codec, map));
+        _projection.Mappings.Add(new Mapping<TRow>($"{_grain}/{member}", codec, (key, value) => map(key, (TValue)value!)));
         return this;
     }
 }

@@ -13,8 +13,8 @@ public static class ProjectionServiceCollectionExtensions
     /// The host's services, to which the <see cref="Projection{TContext}"/>, the context and its factory are added.
     /// </param>
     /// <param name="connect">
-    /// Returns the client that reads the changes, and is retried until it succeeds. The projection does not dispose the
-    /// client.
+    /// Returns the client that reads the changes, and is retried until it succeeds. It is called again if that
+    /// client's connection ends for good, as when the silo serves a recovered cluster. The projection disposes no client.
     /// </param>
     /// <param name="map">Chooses which fields, states and collections of the grains become database rows.</param>
     /// <param name="database">
@@ -49,6 +49,18 @@ public static class ProjectionServiceCollectionExtensions
     {
         ArgumentNullException.ThrowIfNull(connect);
         ArgumentNullException.ThrowIfNull(map);
+        return services.AddProjection<TContext>(async provider => await connect(provider), map, database);
+    }
+
+    /// <summary>Like <see cref="AddPbftProjection"/>, for any kind of client.</summary>
+    internal static IServiceCollection AddProjection<TContext>(
+        this IServiceCollection services,
+        Func<IServiceProvider, Task<IPbftClient>> connect,
+        Action<ProjectionBuilder> map,
+        Action<DbContextOptionsBuilder>? database
+    )
+        where TContext : DbContext
+    {
         var definition = new ProjectionBuilder();
         map(definition);
         return services

@@ -98,7 +98,7 @@ public abstract class ReplicatedGrain : IGrainBase
     /// Sends requests to the cluster's members (the organisations that run the replicas) to act in the outside world,
     /// for example to make a payment.
     /// </summary>
-    protected GrainOutbox Outbox => new(Activation);
+    protected GrainOutbox Outbox => new(Activation.UseCall());
 
     /// <summary>
     /// The replicated grain that made this call; null for a call from a client, a reminder or an outbox callback.
@@ -106,12 +106,12 @@ public abstract class ReplicatedGrain : IGrainBase
     protected IReplicatedGrain? CallingGrain => Transaction.CallingGrain;
 
     /// <summary>Gets other replicated grains. Calls join this transaction, unless they are <c>[OneWay]</c>.</summary>
-    protected IGrainFactory GrainFactory => Transaction;
+    protected IGrainFactory GrainFactory => Activation.Transaction;
 
     /// <summary>True if earlier calls have stored anything for this grain.</summary>
     protected bool Exists => Activation.Exists;
 
-    private GrainTransaction Transaction => Activation.Transaction;
+    private GrainTransaction Transaction => Activation.UseCall().Transaction;
 
     /// <summary>
     /// Called before the grain's first call, and again after <see cref="DeactivateOnIdle"/> or

@@ -93,6 +93,12 @@ internal sealed class OrderedStore
     /// </summary>
     public IEnumerable<ReadOnlyMemory<byte>> ChangedKeys => ChangedKeysSince(default);
 
+    /// <summary>The prefixes that the last transaction has passed to <see cref="DeletePrefix"/>.</summary>
+    public IEnumerable<ReadOnlyMemory<byte>> DeletedPrefixes =>
+        _undo
+            .Where(static undo => undo is { IsRemoval: true, KeySpan: [HiddenMark, ..] })
+            .Select(static undo => undo.Key[1..]);
+
     /// <summary>The keys that were written or deleted after a savepoint. The sequence may contain duplicates.</summary>
     public IEnumerable<ReadOnlyMemory<byte>> ChangedKeysSince(Savepoint savepoint) =>
         _undo

@@ -56,8 +56,9 @@ internal sealed class ServiceState(OrderedStore store, Action<long>? onUnseenByt
     public bool Delete(string key) => DeleteParts(BytesOf(key), 0);
 
     /// <summary>Enumerates the keys with a prefix, and their values. The state must not change meanwhile.</summary>
-    public IEnumerable<(string Key, ReadOnlyMemory<byte> Bytes)> RangeBytes(string prefix) =>
-        Entries(prefix, from: "").Select(entry => (Encoding.UTF8.GetString(entry.Key.Span), ValueOf(entry)));
+    /// <param name="from">The inclusive lower bound, without the prefix.</param>
+    public IEnumerable<(string Key, ReadOnlyMemory<byte> Bytes)> RangeBytes(string prefix, string from = "") =>
+        Entries(prefix, from).Select(entry => (Encoding.UTF8.GetString(entry.Key.Span), ValueOf(entry)));
 
     /// <summary>Enumerates the keys with a prefix, without that prefix, from <paramref name="from"/> on.</summary>
     /// <param name="to">The exclusive upper bound, without the prefix. Null for no bound.</param>
@@ -92,6 +93,12 @@ internal sealed class ServiceState(OrderedStore store, Action<long>? onUnseenByt
 
     /// <inheritdoc cref="OrderedStore.ChangedKeys"/>
     public IEnumerable<string> ChangedKeys => ChangedKeysSince(default);
+
+    /// <inheritdoc cref="OrderedStore.DeletedPrefixes"/>
+    public IEnumerable<string> DeletedPrefixes =>
+        store
+            .DeletedPrefixes.Where(static prefix => prefix.Span is not [FurtherPart, ..])
+            .Select(static prefix => Encoding.UTF8.GetString(prefix.Span));
 
     /// <inheritdoc cref="OrderedStore.ChangedKeysSince"/>
     public IEnumerable<string> ChangedKeysSince(Savepoint savepoint) =>

@@ -1,229 +1,443 @@
 using System.Data.Common;
+using System.Diagnostics.Metrics;
+using Microsoft.AspNetCore.Builder;
+using Microsoft.AspNetCore.Hosting;
+using Microsoft.AspNetCore.Http;
 using Microsoft.EntityFrameworkCore;
 using Microsoft.EntityFrameworkCore.Diagnostics;
 using Microsoft.Extensions.DependencyInjection;
-using Microsoft.Extensions.Hosting;
-using Npgsql;
+using Microsoft.Extensions.Diagnostics.HealthChecks;
+using OrleansPbft.Client;
+using OrleansPbft.Projections;
 using OrleansPbft.Tests;
+using static OrleansPbft.ReplicatedGrains.Tests.ProjectionRig;
 
 namespace OrleansPbft.ReplicatedGrains.Tests;
 
-/// <summary>
-/// The tables of a projection match the grains, in SQLite and in PostgreSQL, at whatever point its process is killed.
-/// </summary>
+/// <summary>The tables of a projection match the grains, or the projection says what is wrong.</summary>
 [Trait("Category", "Long")]
-public sealed class ProjectionTests : IAsyncLifetime
+public sealed class ProjectionTests : IAsyncDisposable
 {
-    private readonly DirectoryInfo _folder = Directory.CreateTempSubdirectory("orleanspbft-projection-");
-    private IHost _silo = null!; // these two are set before each test
-    private PbftClient _client = null!;
-    private Action<DbContextOptionsBuilder>? _database;
-    private int _version;
+    /// <summary>With this key, a page has only about 50 entries.</summary>
+    private static readonly string LongKey = new('k', 1000);
+
+    private readonly ProjectionRig _rig = new();
+
+    public static TheoryData<string> Providers => ["SQLite", "PostgreSQL"];
 
     private static CancellationToken Cancelled => TestContext.Current.CancellationToken;
 
-    public async ValueTask InitializeAsync()
-    {
-        var key = KeyPair.Create();
-        _silo = await HostTests.StartAsync(typeof(Larder), options =>
-            options.RoleAuthority = $"{key.PublicKey.ClientId}"
-        );
-        _client = await _silo.Services.GetRequiredService<IClusterClient>().CreatePbftClientAsync(key);
-        await _client.SetRolesAsync(_client.Id, "reports", ["reader"], Cancelled);
-    }
+    private List<RefusedRow> Refused => _rig.Query(static database => database.Set<RefusedRow>().ToList());
 
-    public async ValueTask DisposeAsync()
-    {
-        await _client.DisposeAsync();
-        await _silo.StopAsync();
-        _silo.Dispose();
-        if (_database is not null)
-        {
-            await using var database = Open();
-            await database.Database.EnsureDeletedAsync();
-        }
+    private int Jars => _rig.Query(static database => database.Jars.Count());
 
-        _folder.Delete(recursive: true);
-    }
+    public ValueTask DisposeAsync() => _rig.DisposeAsync();
 
     [Theory]
-    [InlineData("SQLite")]
-    [InlineData("PostgreSQL")]
+    [MemberData(nameof(Providers))]
     public async Task It_starts_from_the_current_state_and_a_reader_can_wait_for_its_write(string provider)
     {
-        await UseAsync(provider);
+        await _rig.UseAsync(provider);
         await Larder("a").Fill(2000); // several pages
-        await Larder("b").Label(new('x', 100_000)); // several parts
+        await Larder("b").Label(new('x', 150_000)); // several parts
         await Larder("gone").Put("tea", 1);
-        using var host = await StartAsync();
-        await AssertCurrentAsync(host, "a", "b", "gone");
+        var projection = await _rig.StartAsync();
+        await _rig.AssertCurrentAsync(projection, "a", "b", "gone");
+        Assert.True(_rig.Query(static database => Upsert.For(database, typeof(JarRow)) is not null));
+        Assert.True(_rig.Query(static database => Upsert.For(database, typeof(LarderRow)) is null));
 
-        await Larder("a").Put("1", 5);
+        await Larder("a").Fill(2000, count: 5);
         await Larder("a").Put("2", 0);
-        await Larder("c/\0'").Put("\0", 1);
+        await Larder("c/'").Put("", 1);
         await Assert.ThrowsAsync<ArgumentOutOfRangeException>(() => Larder("b").Put("tea", -1));
         await Larder("gone").Delete();
-        await AssertCurrentAsync(host, "a", "b", "c/\0'");
+        await _rig.AssertCurrentAsync(projection, "a", "b", "c/'");
 
         await Larder("a").Replace("rice");
-        await AssertCurrentAsync(host, "a", "b", "c/\0'");
-        await host.StopAsync(Cancelled);
+        await _rig.AssertCurrentAsync(projection, "a", "b", "c/'");
     }
 
     [Theory]
-    [InlineData("SQLite")]
-    [InlineData("PostgreSQL")]
-    public async Task A_process_that_ends_at_any_command_repeats_and_skips_nothing(string provider)
+    [MemberData(nameof(Providers))]
+    public async Task A_process_that_ends_at_any_command_skips_nothing(string provider)
     {
-        await UseAsync(provider);
-        await Larder("a").Fill(600);
-        for (var commands = 0; commands < 16; commands++)
+        await _rig.UseAsync(provider);
+        await Larder("a").Fill(100);
+        for (var commands = 0; commands < 24; commands++)
         {
+            await Larder("a").Put($"{commands}", 0);
+            await Larder("b").Replace($"{commands}");
             var killer = new Killer(commands);
-            using var doomed = await StartAsync(killer);
-            for (var i = 0; !killer.HasKilled.IsCompleted; i++)
-                await (
-                    i % 5 == 4
-                        ? Larder("b").Replace($"{commands}")
-                        : Larder(i % 2 == 0 ? "a" : "b").Put($"{commands}.{i}", i + 1)
-                );
-            await doomed.StopAsync(Cancelled);
-        }
+            var doomed = await _rig.StartAsync(version: commands, interceptor: killer);
+            for (var count = 1; !killer.HasKilled.IsCompleted; count++)
+            {
+                await Larder("a").Put("tea", count);
+                await Task.Delay(5, Cancelled);
+            }
 
-        await Larder("b").Put("last", 1);
-        using IHost one = await StartAsync(),
-            other = await StartAsync(); // as two web servers would
-        await Larder("a").Put("last", 1);
-        await AssertCurrentAsync(one, "a", "b");
-        await AssertCurrentAsync(other, "a", "b");
-        await Task.WhenAll(one.StopAsync(Cancelled), other.StopAsync(Cancelled));
+            await doomed.StopAsync(Cancelled);
+            await _rig.AssertCurrentAsync(await _rig.StartAsync(version: commands), "a", "b");
+            await _rig.StopAllAsync();
+        }
+    }
+
+    [Theory]
+    [MemberData(nameof(Providers))]
+    public async Task Two_processes_share_the_tables(string provider)
+    {
+        await _rig.UseAsync(provider);
+        var first = await _rig.StartAsync();
+        var second = await _rig.StartAsync();
+
+        for (var count = 1; count < 10; count++)
+            await Larder(LongKey).Fill(60, count);
+
+        await _rig.AssertCurrentAsync(first, LongKey);
+        await _rig.AssertCurrentAsync(second, LongKey);
+    }
+
+    [Theory]
+    [MemberData(nameof(Providers))]
+    public async Task A_refused_row_is_set_aside_with_its_grain_and_reason_and_the_others_go_on(string provider)
+    {
+        await _rig.UseAsync(provider);
+        _rig.MapJar = static jar =>
+            jar.Value switch
+            {
+                // SQLite's driver refuses the number, and PostgreSQL's driver the offset.
+                2 => new()
+                {
+                    Name = jar.Key,
+                    Count = double.NaN,
+                    Opened = DateTimeOffset.UnixEpoch.ToOffset(TimeSpan.FromHours(2)),
+                },
+                3 => new() { Name = null! },
+                4 => throw new FormatException("No such\0jar."),
+                _ => JarRow.Of(jar),
+            };
+        await Larder("a").Fill(40);
+        await Larder("driver").Put("tea", 2);
+        await Larder("mapping").Put("tea", 4);
+        await Larder("label").Label(null!);
+        var projection = await _rig.StartAsync();
+        Assert.Equal(3, await WaitAsync(projection));
+        await Larder("a").Put("7", 3);
+        await Larder("a").Put("later", 1);
+
+        Assert.Equal(4, await WaitAsync(projection));
+
+        var reasons = Refused.ToDictionary(static row => $"{row.RowType} {row.Grain}", static row => row.Reason);
+        Assert.Matches("NaN|Offset", reasons["JarRow Larder/driver"]);
+        Assert.Contains("No such\uFFFDjar.", reasons["JarRow Larder/mapping"]);
+        Assert.Contains("Label", reasons["LarderRow Larder/label"]);
+        Assert.Contains("Name", reasons["JarRow Larder/a"]);
+        Assert.Equal(41, Jars); // including the earlier row of the refused change
+        await WaitForMetricAsync(projection, "refused_rows", 4);
+        Assert.Equal(HealthStatus.Degraded, await _rig.CheckHealthAsync());
+        Assert.Equal(4, await projection.RetryRefusedAsync(Cancelled).InTime());
+
+        await Larder("label").Label("corrected");
+        await Larder("a").Replace("rice");
+        Assert.Equal(2, await WaitAsync(projection));
+        _rig.MapJar = JarRow.Of;
+        Assert.Equal(0, await projection.RetryRefusedAsync(Cancelled).InTime());
+        await _rig.AssertCurrentAsync(projection, "a", "driver", "label", "mapping");
+        await WaitForMetricAsync(projection, "refused_rows", 0);
+        Assert.Equal(HealthStatus.Healthy, await _rig.CheckHealthAsync());
+
+        await Larder("\0").Put("tea", 1);
+        Assert.Equal(provider == "SQLite" ? 0 : 2, await WaitAsync(projection));
+    }
+
+    [Theory]
+    [MemberData(nameof(Providers))]
+    public async Task Constraints_outside_the_model_lose_nothing_and_a_missing_table_refuses_no_row(string provider)
+    {
+        await _rig.UseAsync(provider);
+        await Larder("a").Put("tea", 1);
+        var projection = await _rig.StartAsync();
+        await _rig.AssertCurrentAsync(projection, "a");
+        _rig.Execute(
+            """
+            CREATE UNIQUE INDEX names ON "Jars" ("Name");
+            CREATE TABLE notes (jar uuid REFERENCES "Jars" ("Id") ON DELETE CASCADE);
+            INSERT INTO notes SELECT "Id" FROM "Jars";
+            ALTER TABLE "Jars" RENAME TO gone;
+            """
+        );
+        await Larder("a").Put("tea", 2);
+        await Larder("b").Put("tea", 1);
+
+        await WaitForFailureAsync(projection, "Jars");
+        Assert.Empty(Refused);
+        Assert.Equal(HealthStatus.Unhealthy, await _rig.CheckHealthAsync());
+
+        _rig.Execute("""ALTER TABLE gone RENAME TO "Jars";""");
+        Assert.Equal(1, await WaitAsync(projection));
+        _rig.Execute("DROP INDEX names");
+        await projection.RetryRefusedAsync(Cancelled).InTime();
+        await _rig.AssertCurrentAsync(projection, "a", "b");
+        Assert.Equal(1, _rig.Query(static database => database.Database.ExecuteSqlRaw("DELETE FROM notes")));
     }
 
     [Fact]
-    public async Task It_begins_anew_when_the_changes_that_it_missed_have_expired()
+    public void A_model_with_constraints_across_rows_is_refused()
     {
-        await UseAsync("SQLite");
-        await Larder("gone").Put("tea", 1);
-        using (var first = await StartAsync())
+        using var database = new Constrained();
+
+        Assert.Contains("unique index or key on Email", RefusalOf<UniqueRow>());
+        Assert.Contains("UniqueRow has a foreign key to LarderRow", RefusalOf<LarderRow>());
+
+        string RefusalOf<TRow>()
+            where TRow : ProjectedRow
         {
-            await AssertCurrentAsync(first, "gone");
-            await first.StopAsync(Cancelled);
+            var projection = new ProjectionBuilder();
+            projection.From<ILarder>().MapState<LarderState, TRow>("state", static (_, _) => null);
+            return Assert.Throws<InvalidOperationException>(() => projection.Mappings[0].Validate(database)).Message;
         }
+    }
 
+    [Theory]
+    [InlineData(false)]
+    [InlineData(true)]
+    public async Task A_refill_keeps_the_rows_and_ends_although_it_cannot_keep_up_with_the_feed(bool expiresFeed)
+    {
+        await _rig.UseAsync("SQLite");
+        await Larder(LongKey).Fill(120);
+        await Larder("gone").Put("tea", 1);
+        await _rig.AssertCurrentAsync(await _rig.StartAsync(), LongKey, "gone");
+        await _rig.StopAllAsync();
         await Larder("gone").Delete();
-        var name = new string('k', 1000);
-        for (var bytes = 0; bytes <= EventLog.MaxBytes; bytes += 200 * name.Length)
-            await Larder(name).Fill(200, count: bytes + 1);
-        using var second = await StartAsync();
+        List<int> counts = [];
+        var busy = new InterruptedClient(_rig.Tester, async () =>
+        {
+            counts.Add(Jars);
+            if (expiresFeed)
+                Upgrade();
+            else
+                await Larder(LongKey).Fill(120, count: counts.Count + 1); // more than two pages
+        });
 
-        await AssertCurrentAsync(second, name);
-        await second.StopAsync(Cancelled);
+        Assert.Equal(0, await WaitAsync(await _rig.StartAsync(version: 1, connect: () => busy)));
+
+        await _rig.StopAllAsync();
+        Assert.Equal(120, Jars);
+        Assert.True(counts.Count >= 4);
+        Assert.All(counts, static count => Assert.InRange(count, 120, 121));
+        await _rig.AssertCurrentAsync(await _rig.StartAsync(version: 1), LongKey);
+    }
+
+    [Fact]
+    public async Task A_refill_whose_mapping_fails_keeps_the_rows()
+    {
+        await _rig.UseAsync("SQLite");
+        await Larder("a").Fill(3);
+        var projection = await _rig.StartAsync();
+        await _rig.AssertCurrentAsync(projection, "a");
+        _rig.MapJar = static _ => throw new FormatException();
+
+        Upgrade();
+
+        Assert.Equal(3, await WaitAsync(projection));
+        Assert.Equal(3, Jars);
+    }
+
+    [Theory]
+    [InlineData(0)]
+    [InlineData(5)]
+    public async Task After_a_restore_no_row_of_the_lost_history_is_current(int laterWrites)
+    {
+        await _rig.UseAsync("SQLite");
+        await Larder("a").Put("tea", 1);
+        var backup = _rig.Tester.Export();
+        await Larder("lost").Put("tea", 1);
+        await _rig.AssertCurrentAsync(await _rig.StartAsync(), "a", "lost");
+        await _rig.StopAllAsync();
+
+        _rig.Tester.Import(backup);
+        for (var count = 1; count <= laterWrites; count++)
+            await Larder("a").Put("rice", count);
+
+        await _rig.AssertCurrentAsync(await _rig.StartAsync(), "a");
+    }
+
+    [Fact]
+    public async Task A_reader_notices_a_restore_to_a_point_between_its_position_and_its_values()
+    {
+        var reader = new ChangeReader(_rig.Tester, ["Larder/jars/"]);
+        var start = await reader.GetLatestAsync(Cancelled);
+        await Larder(LongKey).Fill(100);
+        var backup = _rig.Tester.Export();
+        await Larder(LongKey).Put("0", 2);
+        var page = await reader.ReadAsync(start, Cancelled);
+        Assert.InRange(page!.Value.Changes.Count, 1, 99);
+
+        _rig.Tester.Import(backup);
+
+        await Assert.ThrowsAsync<LostHistoryException>(() => reader.ReadAsync(page.Value.Position, Cancelled));
+    }
+
+    [Fact]
+    public async Task A_large_value_that_keeps_changing_is_a_problem_of_that_value_alone()
+    {
+        await Larder("large").Label(new('x', 100_000));
+        await Larder("small").Label("x");
+        var busy = new InterruptedClient(_rig.Tester, () => Larder("large").Put("tea", 1));
+
+        var (values, _) = await new ChangeReader(busy, ["Larder/state"]).ScanAsync("", Cancelled);
+
+        Assert.Contains("changes faster", values[0].Value.Problem);
+        Assert.NotNull(values[1].Value.Bytes);
+    }
+
+    [Fact]
+    public async Task The_lag_grows_while_a_change_waits_and_not_while_there_is_none()
+    {
+        await _rig.UseAsync("SQLite");
+        var reading = new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously);
+        var released = new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously);
+        var slow = new InterruptedClient(_rig.Tester, () => reading.TrySetResult() ? released.Task : Task.CompletedTask);
+        await Larder("a").Put("tea", 1);
+        var projection = await _rig.StartAsync(connect: () => slow);
+        await reading.Task.InTime();
+        Assert.Equal(HealthStatus.Degraded, await _rig.CheckHealthAsync());
+
+        _rig.Time.Advance(TimeSpan.FromSeconds(61));
+        await WaitForMetricAsync(projection, "lag", 61);
+        Assert.Equal(HealthStatus.Unhealthy, await _rig.CheckHealthAsync());
+
+        released.SetResult();
+        await slow.HasWaited.InTime();
+        _rig.Time.Advance(TimeSpan.FromHours(1));
+        await WaitForMetricAsync(projection, "lag", 0);
+        Assert.Equal(HealthStatus.Healthy, await _rig.CheckHealthAsync());
     }
 
     [Fact]
     public async Task A_client_without_the_role_gets_nothing_and_says_why()
     {
-        await UseAsync("SQLite");
+        await _rig.UseAsync("SQLite");
         await Larder("a").Put("tea", 1);
-        await _client.SetRolesAsync(_client.Id, "reports", [], Cancelled);
+        _rig.Tester.SignInAs("reports");
 
-        using var host = await StartAsync();
+        var projection = await _rig.StartAsync();
 
-        var projection = host.Services.GetRequiredService<Projection<Stock>>();
-        await HostTests.EventuallyAsync(() => Task.FromResult(projection.Failure is UnauthorizedAccessException));
-        await using (var database = Open())
-            Assert.Empty(database.Jars);
-        await _client.SetRolesAsync(_client.Id, "reports", ["reader"], Cancelled);
-        await AssertCurrentAsync(host, "a");
-        await host.StopAsync(Cancelled);
+        await WaitForFailureAsync(projection, nameof(UnauthorizedAccessException));
+        await Assert.ThrowsAsync<UnauthorizedAccessException>(() => WaitAsync(projection));
+        Assert.Equal(0, Jars);
+        _rig.Tester.SignInAs("reports", "reader");
+        await _rig.AssertCurrentAsync(projection, "a");
     }
 
     [Fact]
-    public async Task A_process_gives_up_once_a_newer_one_has_taken_over_its_tables()
+    public async Task Only_a_higher_version_takes_over_the_tables()
     {
-        await UseAsync("SQLite");
-        using var old = await StartAsync();
-        await AssertCurrentAsync(old);
+        await _rig.UseAsync("SQLite");
+        var old = await _rig.StartAsync(version: 1);
+        await _rig.AssertCurrentAsync(old);
+        var next = await _rig.StartAsync(version: 2);
+        await _rig.AssertCurrentAsync(next);
 
-        _version++;
-        using var next = await StartAsync();
-        await AssertCurrentAsync(next);
+        var restarted = await _rig.StartAsync(version: 1);
+        var different = await _rig.StartAsync(version: 2, mapsJars: false);
         await Larder("a").Put("tea", 1);
 
-        var projection = old.Services.GetRequiredService<Projection<Stock>>();
-        await HostTests.EventuallyAsync(() => Task.FromResult(projection.Failure is InvalidOperationException));
-        await AssertCurrentAsync(next, "a");
-        await Task.WhenAll(old.StopAsync(Cancelled), next.StopAsync(Cancelled));
+        foreach (var refused in new[] { old, restarted, different })
+            await WaitForFailureAsync(refused, "set its projection.Version to 3");
+        await _rig.AssertCurrentAsync(next, "a");
     }
 
-    private ILarder Larder(string key) => _client.GetGrain<ILarder>(key);
-
-    private async Task UseAsync(string provider)
+    [Fact]
+    public async Task With_the_address_of_a_federation_member_it_says_what_to_use_and_connects_again()
     {
-        var server = Environment.GetEnvironmentVariable("PBFT_POSTGRES");
-        Assert.SkipWhen(
-            provider != "SQLite" && server is null,
-            "Set PBFT_POSTGRES to a connection string. .ci/run does."
+        await _rig.UseAsync("SQLite");
+        using var key = KeyPair.Create();
+        using var silo = await HostTests.StartAsync(typeof(Larder), options =>
+            options.RoleAuthority = $"{key.PublicKey.ClientId}"
         );
-        _database =
-            provider == "SQLite"
-                ? options => options.UseSqlite($"Data Source={Path.Combine(_folder.FullName, "stock.db")}")
-                : options =>
-                    options.UseNpgsql(
-                        new NpgsqlConnectionStringBuilder(server) { Database = _folder.Name }.ConnectionString
-                    );
-        await using var database = Open();
-        await database.Database.EnsureCreatedAsync(Cancelled);
-    }
+        await using var client = await silo.Services.GetRequiredService<IClusterClient>().CreatePbftClientAsync(key);
+        await client.SetRolesAsync(client.Id, "reports", ["reader"], Cancelled);
+        _rig.Client = client;
+        await Larder("a").Fill(2000);
+        await Larder("a").Label(new('x', 200_000));
+        var builder = WebApplication.CreateEmptyBuilder(new());
+        builder.WebHost.UseKestrel().UseUrls("http://127.0.0.1:0");
+        await using var member = builder.Build();
+        member.Run(static http => Task.FromResult(http.Response.StatusCode = StatusCodes.Status409Conflict));
+        await member.StartAsync(Cancelled);
+        await using var connection = new ClusterConnection(new Uri(member.Urls.Single()), client.Cluster);
+        await using var misdirected = connection.CreateClient(key);
+        var configured = misdirected;
 
-    private Stock Open()
-    {
-        var options = new DbContextOptionsBuilder<Stock>();
-        _database!(options);
-        return new(options.Options);
-    }
+        var projection = await _rig.StartAsync(connect: () => configured);
 
-    private async Task<IHost> StartAsync(params IInterceptor[] interceptors)
-    {
-        var builder = Host.CreateEmptyApplicationBuilder(null);
-        builder.Services.AddPbftProjection<Stock>(
-            _ => Task.FromResult(_client),
-            projection =>
-            {
-                projection.Version = _version;
-                projection
-                    .From<ILarder>()
-                    .MapState(GrainFacet.DefaultState, static (string _, LarderState state) =>
-                        new LarderRow { Label = state.Label }
-                    )
-                    .MapCollection("jars", static (string _, KeyValuePair<string, int> jar) =>
-                        new JarRow { Name = jar.Key, Count = jar.Value }
-                    );
-            },
-            options => _database!(options.AddInterceptors(interceptors))
+        await WaitForFailureAsync(projection, "with a client's folder");
+        Assert.Equal(HealthStatus.Unhealthy, await _rig.CheckHealthAsync());
+        var cancelled = await Assert.ThrowsAsync<OperationCanceledException>(() =>
+            projection.WaitUntilCurrentAsync(new(canceled: true))
         );
-        var host = builder.Build();
-        await host.StartAsync(Cancelled);
-        return host;
+        Assert.Contains("with a client's folder", cancelled.Message);
+        configured = client;
+        await HostTests.EventuallyAsync(() => Task.FromResult(projection.Failure is null));
+        await _rig.AssertCurrentAsync(projection, "a");
+        await _rig.StopAllAsync();
+        await silo.StopAsync(Cancelled);
     }
 
-    private async Task AssertCurrentAsync(IHost host, params string[] keys)
+    private static async Task WaitForMetricAsync(object projection, string name, double expected)
     {
-        await host.Services.GetRequiredService<Projection<Stock>>().WaitUntilCurrentAsync(Cancelled).InTime();
-        await using var database = Open();
-        List<string> expected = [];
-        foreach (var key in keys)
+        var measured = double.NaN;
+        using var listener = new MeterListener();
+        listener.InstrumentPublished = (instrument, _) =>
         {
-            expected.Add($"{key} {await Larder(key).LabelLength()}");
-            expected.AddRange((await Larder(key).List()).Select(jar => $"{key} {jar.Key} {jar.Value}"));
+            if (instrument.Meter.Scope == projection && instrument.Name == $"pbft.projection.{name}")
+                listener.EnableMeasurementEvents(instrument);
+        };
+        listener.SetMeasurementEventCallback<long>((_, value, _, _) => measured = value);
+        listener.SetMeasurementEventCallback<double>((_, value, _, _) => measured = value);
+        listener.Start();
+        await HostTests.EventuallyAsync(() =>
+        {
+            listener.RecordObservableInstruments();
+            return Task.FromResult(measured == expected);
+        });
+    }
+
+    private ILarder Larder(string key) => _rig.Larder(key);
+
+    /// <summary>Makes the data look like that of another program, which expires the feed.</summary>
+    private void Upgrade() =>
+        _rig.Tester.Import(_rig.Tester.Export().Replace("Larder 0000", "Larder 1111", StringComparison.Ordinal));
+
+    /// <summary>Runs something before each call that reads values.</summary>
+    private sealed class InterruptedClient(IPbftClient inner, Func<Task> interrupt) : IPbftClient
+    {
+        private readonly TaskCompletionSource _waited = new(TaskCreationOptions.RunContinuationsAsynchronously);
+
+        public Task HasWaited => _waited.Task;
+
+        public IPbftClient For(string service) => this;
+
+        public Task<BundleOutcome> SubmitAsync(
+            IReadOnlyList<ReadOnlyMemory<byte>> operations,
+            CancellationToken cancellationToken
+        ) => inner.SubmitAsync(operations, cancellationToken);
+
+        public async Task<BundleOutcome> QueryAsync(
+            IReadOnlyList<ReadOnlyMemory<byte>> operations,
+            CancellationToken cancellationToken
+        )
+        {
+            if (GrainCall.Decode(operations[0].Span).Args[2].GetString() is not null)
+                await interrupt().WaitAsync(cancellationToken);
+            return await inner.QueryAsync(operations, cancellationToken);
         }
 
-        var rows = database.Pantries.AsEnumerable().Select(static one => $"{one.GrainKey} {one.Label.Length}").ToList();
-        rows.AddRange(database.Jars.AsEnumerable().Select(static one => $"{one.GrainKey} {one.Name} {one.Count}"));
-        Assert.Equal(
-            expected.Select(static one => one.Replace('\0', '\uFFFD')).Order(StringComparer.Ordinal),
-            rows.Order(StringComparer.Ordinal)
-        );
+        Task IPbftClient.WaitAsync(ReadOnlyMemory<byte> operation, CancellationToken cancellationToken)
+        {
+            _waited.TrySetResult();
+            return inner.WaitAsync(operation, cancellationToken);
+        }
     }
 
     /// <summary>
@@ -271,86 +485,18 @@ public sealed class ProjectionTests : IAsyncLifetime
         }
     }
 
-    private sealed class Stock(DbContextOptions<Stock> options) : DbContext(options)
+    private sealed class Constrained : DbContext
     {
-        public DbSet<LarderRow> Pantries => Set<LarderRow>();
+        public DbSet<UniqueRow> Rows => Set<UniqueRow>();
 
-        public DbSet<JarRow> Jars => Set<JarRow>();
-
-        public DbSet<ProjectionPosition> Positions => Set<ProjectionPosition>();
+        protected override void OnConfiguring(DbContextOptionsBuilder optionsBuilder) => optionsBuilder.UseSqlite();
     }
 
-    private sealed class LarderRow : ProjectedRow
+    [Index(nameof(Email), IsUnique = true)]
+    private sealed class UniqueRow : ProjectedRow
     {
-        public required string Label { get; init; }
-    }
+        public string? Email { get; init; }
 
-    private sealed class JarRow : ProjectedRow
-    {
-        public required string Name { get; init; }
-
-        public required int Count { get; init; }
-    }
-}
-
-public interface ILarder : IReplicatedGrain, IGrainWithStringKey
-{
-    Task Put(string name, int count);
-
-    Task Fill(int jars, int count = 1);
-
-    Task Replace(string name);
-
-    Task Label(string label);
-
-    Task<int> LabelLength();
-
-    Task<Dictionary<string, int>> List();
-
-    Task Delete();
-}
-
-public sealed class LarderState
-{
-    public string Label { get; set; } = "";
-
-    public int Changes { get; set; }
-}
-
-[AllowRead(GrainData.Changes, Roles = "reader")]
-public sealed class Larder([FromKeyedServices("jars")] IDurableDictionary<string, int> jars)
-    : ReplicatedGrain<LarderState>,
-        ILarder
-{
-    public Task Put(string name, int count)
-    {
-        State.Changes++;
-        if (count == 0)
-            jars.Remove(name);
-        else
-            jars[name] = count;
-        ArgumentOutOfRangeException.ThrowIfNegative(count);
-        return Task.CompletedTask;
-    }
-
-    public Task Fill(int jars, int count = 1) =>
-        Task.WhenAll(Enumerable.Range(0, jars).Select(i => Put($"{i}", count)));
-
-    public Task Replace(string name)
-    {
-        jars.Clear();
-        return Put(name, 1);
-    }
-
-    public Task Label(string label) => Task.FromResult(State.Label = label);
-
-    public Task<int> LabelLength() => Task.FromResult(State.Label.Length);
-
-    public Task<Dictionary<string, int>> List() => Task.FromResult(jars.ToDictionary());
-
-    public Task Delete()
-    {
-        DeleteGrain();
-        return Task.CompletedTask;
+        public LarderRow? Pantry { get; init; }
     }
 }

@@ -78,13 +78,12 @@ public sealed class RenamedMemberTests
     public async Task A_projection_gets_names_and_defaults_and_cannot_ask_for_a_member_that_the_class_lacks()
     {
         await Box.Send(701);
-        Upgrade(",\"limit\":500,\"1\":[^}]*", "");
+        Upgrade(",\"limit\":500", "");
         var changes = new ChangeReader(_grains, ["Cashbox/$fields"]);
 
-        var fields = Assert.Single(await changes.ScanAsync("", Cancelled)).Find(GrainRecord.Fields)!.Value;
+        var fields = Assert.Single((await changes.ScanAsync("", Cancelled)).Changes).Value.Bytes;
 
         Assert.Equal(new Projected(701, 500), Read<Projected>());
-        Assert.Contains("call the grain", Assert.Throws<OperationRejectedException>(Read<WithSerial>).Message);
         Assert.Contains("no member 'limt'", Assert.Throws<OperationRejectedException>(Read<Mistyped>).Message);
         Assert.Contains("\"sent\":701,\"limit\":500", $"{await _grains.GetStateAsync<ICashbox>("a", Cancelled)}");
 
@@ -132,7 +131,6 @@ public sealed class RenamedMemberTests
 
     private sealed record Mistyped(int Sent, long Limt = 0);
 
-    private sealed record WithSerial(Guid Serial);
 
     private sealed record Wrapped<T>(T Inner);
 
@@ -148,8 +146,6 @@ public sealed class RenamedMemberTests
 
         public long Limit { get; set; } = 500;
 
-        [Id(1)]
-        public Guid Serial { get; } = Guid.NewGuid();
 
         public async Task Send(int cents)
         {

@@ -1,7 +1,6 @@
 using System.Buffers;
 using System.Text;
 using System.Text.Json.Serialization;
-using Microsoft.Extensions.DependencyInjection;
 using OrleansPbft.Core;
 using OrleansPbft.Services;
 
@@ -111,39 +110,7 @@ public sealed class StoredFormTests
             Assert.False(ValueSnapshot.Take(Codecs.Of<T>(), before, "It").Matches(after, "It"));
     }
 
-    [Fact]
-    public void A_large_value_of_the_feed_has_the_same_bytes_and_steps_when_its_conversion_is_reused()
-    {
-        var classes = new GrainClasses([typeof(Larder)], new ServiceCollection().BuildServiceProvider());
-        var first = ReadFeed('a');
 
-        Assert.Equal(first, ReadFeed('a'));
-        Assert.NotEqual(first, ReadFeed('b'));
-
-        (Digest Value, int Steps, long Memory) ReadFeed(char letter)
-        {
-            var stored = GrainRecord.Join([("state", Encode(new LarderState { Label = new(letter, 200_000) }))]);
-            var budget = new CallBudget();
-            using var read = new GrainTransaction(classes, new(new()), operation: null, caller: null, budget);
-            return (Digest.Of(new StateView(read).ToFeed("Larder/a", stored)), budget.Steps, budget.Bytes);
-        }
-    }
-
-    [Fact]
-    public void A_constructor_that_supplies_defaults_for_a_reader_changes_nothing_and_sees_no_real_caller()
-    {
-        var classes = new GrainClasses([typeof(Herald)], new ServiceCollection().BuildServiceProvider());
-        using var read = new GrainTransaction(classes, new(new()), operation: null, caller: null, new());
-
-        var json = new StateView(read).ToJson(
-            classes.Get("Herald"),
-            new("Herald", "a"),
-            StoredForm.FromJson("""{"$fields":{}}"""u8)
-        );
-
-        Assert.Equal("""{"$fields":{"fee":5}}"""u8, json);
-        Assert.Equal(0, read.State.Revision);
-    }
 
     [Fact]
     public void A_small_change_of_a_long_list_gives_a_small_delta()
@@ -176,28 +143,7 @@ public sealed class StoredFormTests
 
     private sealed record Link(Link? Next, int Value = 0);
 
-    public interface IHerald : IReplicatedGrain, IGrainWithStringKey
-    {
-        Task<string> Describe();
-    }
 
-    public sealed class Herald : ReplicatedGrain, IHerald
-    {
-        [Id(0)]
-        private readonly int _fee;
-
-        [Id(1)]
-        private readonly string? _owner;
-
-        public Herald()
-        {
-            _fee = Exists ? 5 : 7;
-            _owner = CallerName;
-            Publish("constructed");
-        }
-
-        public Task<string> Describe() => Task.FromResult($"{_owner} {_fee}");
-    }
 
     private enum Grade
     {

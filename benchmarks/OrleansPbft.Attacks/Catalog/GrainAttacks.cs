@@ -105,11 +105,11 @@ internal static class GrainAttacks
             PrepareChangesAsync
         ).OrderedAndRead(),
         .. Of("ScanValues", "hashes a state of 6 MB", static _ =>
-                GrainCall.ScanValues(Sources, $"{nameof(Archive)}/999")
+                GrainCall.ScanValues(Sources, seen: null, $"{nameof(Archive)}/999")
             )
             .OrderedAndRead(),
         .. Of("ReadValue", "the end of a state of 6 MB", static _ =>
-                GrainCall.ReadValue($"{nameof(Archive)}/large", LargeChars)
+                GrainCall.ReadValue(Sources[0], seen: null, $"{nameof(Archive)}/large", LargeChars)
             )
             .OrderedAndRead(),
         .. (
@@ -188,8 +188,8 @@ internal static class GrainAttacks
     private static async Task<OperationSource> PrepareChangesAsync(AttackedFederation federation)
     {
         var latest = await federation.CallAsync(GrainCall.Service, GrainCall.LatestEvent(EventLog.Changes).Encode());
-        await ChangeArchivesAsync(federation, count: 500);
-        var operation = GrainCall.ReadChanges([], ServiceJson.Decode<EventPosition>(latest)).Encode();
+        await ChangeArchivesAsync(federation, count: 5000);
+        var operation = GrainCall.ReadChanges([], seen: null, ServiceJson.Decode<EventPosition>(latest)).Encode();
         return _ => operation;
     }
 

@@ -113,28 +113,31 @@ internal sealed record GrainCall(
     public static GrainCall LatestEvent(string log, string? key = null) => With(nameof(LatestEvent), log, key);
 
     /// <summary>
-    /// Asks for a <see cref="ChangePage"/> with the stored grain data that has changed after a position in the log of
-    /// changes.
+    /// Asks for the stored grain data that has changed after a position in the log of changes. The result is a
+    /// <see cref="FeedAnswer{T}"/> with a <see cref="ChangePage"/>.
     /// </summary>
     /// <param name="sources">
-    /// The data to read. Each source is a grain type, a slash, and the stored name of the grain's fields, of a state or
-    /// of a collection.
+    /// The data to read, without duplicates. Each source is a grain type, a slash, and the stored name of the grain's
+    /// fields, of a state or of a collection.
     /// </param>
-    public static GrainCall ReadChanges(string[] sources, EventPosition after) =>
-        With(nameof(ReadChanges), sources, after);
+    /// <param name="seen">The <see cref="FeedAnswer{T}.Latest"/> of the previous call; null for none.</param>
+    /// <param name="after">The position; null for an empty page at the end of the log.</param>
+    public static GrainCall ReadChanges(string[] sources, EventPosition? seen, EventPosition? after) =>
+        With(nameof(ReadChanges), sources, seen, after);
 
-    /// <summary>
-    /// Asks for the next page of a scan of the stored grain data, starting after a storage key. The page is a list of
-    /// <see cref="StoredValue"/>s, and an empty page ends the scan.
-    /// </summary>
+    /// <summary>Asks for a <see cref="FeedAnswer{T}"/> with the next <see cref="ScanPage"/> of all stored data.</summary>
+    /// <param name="after">The previous page's <see cref="ScanPage.Next"/>; empty for the first page.</param>
     /// <inheritdoc cref="ReadChanges"/>
-    public static GrainCall ScanValues(string[] sources, string after) => With(nameof(ScanValues), sources, after);
+    public static GrainCall ScanValues(string[] sources, EventPosition? seen, string after) =>
+        With(nameof(ScanValues), sources, seen, after);
 
     /// <summary>
-    /// Asks for the part of a <see cref="StoredValue"/> that begins at an offset, because the value is too large for
-    /// one reply.
+    /// Asks for a <see cref="FeedAnswer{T}"/> with the <see cref="ValuePart"/> that begins at an offset in one value.
     /// </summary>
-    public static GrainCall ReadValue(string location, int offset) => With(nameof(ReadValue), location, offset);
+    /// <param name="key">The key of the grain's record or of the collection entry in the replicated state.</param>
+    /// <inheritdoc cref="ReadChanges"/>
+    public static GrainCall ReadValue(string source, EventPosition? seen, string key, int offset) =>
+        With(nameof(ReadValue), new[] { source }, seen, key, offset);
 
     /// <summary>
     /// Asks whether a request in the grains' outbox is still waiting for the answer of a member. Through the outbox,

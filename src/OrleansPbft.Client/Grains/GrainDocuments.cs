@@ -62,27 +62,38 @@ internal interface IBacklogSource
     IReadOnlyDictionary<string, int> Waiting { get; }
 }
 
-/// <summary>
-/// A grain's record (its fields and states), or one element of a durable collection, as the grain's class reads it now.
-/// The bytes are in the stored form, with the names of all members.
-/// </summary>
-/// <param name="Location">The value's key in the replicated state.</param>
-/// <param name="Bytes">The value's bytes, or a part of a large value. Null if the value does not exist.</param>
-/// <param name="Length">The length of the whole value, in bytes.</param>
-/// <param name="Digest">The SHA-256 of the whole value. Set only in the first part of a large value.</param>
-internal sealed record StoredValue(string Location, byte[]? Bytes, int Length, string? Digest);
+/// <summary>The answer to a projection, which copies grain data into a database.</summary>
+/// <param name="Latest">The end of the log of changes. The values in the answer are those at this position.</param>
+/// <param name="Content">
+/// Null if the caller's earlier answers come from another history, such as the one before a restore from a backup.
+/// </param>
+internal sealed record FeedAnswer<T>(EventPosition Latest, T? Content)
+    where T : class;
 
 /// <summary>
-/// One page of the values that changed up to an event position. The page has the current contents of each value, which
-/// may include later changes.
+/// A part of a grain's fields, of a state or of a collection entry, as the grain's class reads that value now. The
+/// bytes are in the stored form, with the names of all members.
 /// </summary>
-/// <inheritdoc cref="EventPage" path="/param"/>
-internal sealed record ChangePage(
-    IReadOnlyList<StoredValue> Values,
-    EventPosition Position,
-    bool HasMore,
-    bool IsExpired
-);
+/// <param name="Bytes">The part; null if the value does not exist, or cannot be read.</param>
+/// <param name="Length">The length of the whole value, in bytes.</param>
+/// <param name="Digest">The SHA-256 of the whole value. Set only in the first of several parts.</param>
+/// <param name="Problem">Why the value cannot be read; otherwise null.</param>
+internal sealed record ValuePart(byte[]? Bytes, int Length, string? Digest, string? Problem);
+
+/// <summary>The current contents of the values that changed up to a position in the log of changes.</summary>
+/// <param name="Values">
+/// A sequence of MessagePack items. Each key of the replicated state (a string) is followed by a pair for each source
+/// that includes the key: the source's index, and the value. A value is binary, nil if it does not exist, a string with
+/// the reason if it cannot be read, or true if it must be fetched as <see cref="ValuePart"/>s.
+/// </param>
+/// <param name="Position">The position after which the next page starts.</param>
+/// <param name="IsExpired">True if the requested changes are no longer kept.</param>
+internal sealed record ChangePage(byte[] Values, EventPosition Position, bool IsExpired);
+
+/// <summary>One page of all existing values, in the order of their keys.</summary>
+/// <param name="Values">The values, in the format of <see cref="ChangePage.Values"/>.</param>
+/// <param name="Next">The key after which the next page starts; null if this is the last page.</param>
+internal sealed record ScanPage(byte[] Values, string? Next);
 
 /// <summary>An event that a grain has published.</summary>
 /// <param name="Namespace">

@@ -1,106 +1,146 @@
+using System.Buffers;
+using MessagePack;
 using OrleansPbft.Client;
 
 namespace OrleansPbft.ReplicatedGrains;
 
-/// <summary>
-/// A grain's record (the map with its fields and states), or one entry of a grain's collection, as read by a
-/// client that copies grain data into a database.
-/// </summary>
-/// <param name="Location">The key of the record or entry in the replicated state.</param>
-/// <param name="Bytes">The current value; null if the value does not exist.</param>
-internal sealed record GrainChange(string Location, byte[]? Bytes)
-{
-    public GrainPath Grain { get; } = ChangeFeed.OwnerOf(Location)!.Value;
+/// <summary>The current value of a grain's fields, of a state or of a collection entry.</summary>
+/// <param name="Source">One of the sources of the <see cref="ChangeReader"/>.</param>
+internal sealed record GrainChange(string Source, FeedLocation Location, FeedValue Value);
 
-    /// <summary>For an entry, its collection; otherwise null.</summary>
-    public (string Name, long Id)? Collection { get; } =
-        CollectionHeader.Locate(Location) is var (_, name, id, _) ? (name, id) : null;
-
-    /// <summary>Gets one member of the grain's record; null if the record has no such member.</summary>
-    public ReadOnlyMemory<byte>? Find(string member) => Bytes is null ? null : new GrainRecord(Bytes).Find(member);
-}
+/// <summary>The cluster has lost changes that a <see cref="ChangeReader"/> has seen.</summary>
+internal sealed class LostHistoryException() : Exception("The cluster was restored to an earlier state.");
 
 /// <summary>
 /// Reads the <see cref="ChangeFeed"/>, the replicas' log of changed grain data, from a client. An answer is accepted
-/// only if f + 1 replicas gave it.
+/// only if f + 1 replicas gave it. Not thread-safe.
 /// </summary>
 /// <param name="sources">
-/// The data to read. Each source is a grain type, a slash, and the stored name of the fields, a state or a collection.
+/// The data to read, without duplicates. Each source is a grain type, a slash, and the stored name of the fields, a
+/// state or a collection.
 /// </param>
 internal sealed class ChangeReader(IPbftClient client, string[] sources)
 {
-    private const int MaxAttempts = 10;
+    private const int MaxAttempts = 3;
 
     private readonly GrainClient _grains = new(client);
 
     /// <summary>Reads the values, which are encoded for <see cref="ValueUse.Feed"/>.</summary>
     public ValueReader Values { get; } = new(new ClientGrainFactory(client));
 
-    public Task<EventPosition> GetLatestAsync(CancellationToken cancellationToken) =>
-        AskAsync<EventPosition>(GrainCall.LatestEvent(EventLog.Changes), cancellationToken);
+    /// <summary>
+    /// The end of the feed at the last answer; null before the first answer. A page has the values of that moment, and
+    /// not those at the page's position. So every read throws a <see cref="LostHistoryException"/> if the cluster's
+    /// history no longer includes this position.
+    /// </summary>
+    public EventPosition? Seen { get; set; }
+
+    /// <summary>True if the client will never get an answer again.</summary>
+    public bool IsClosed => client is PbftClient { IsClosed: true };
+
+    /// <summary>Returns the end of the feed. Throws unless the sources exist, and the client may read them.</summary>
+    public async Task<EventPosition> GetLatestAsync(CancellationToken cancellationToken) =>
+        (await AskAsync<ChangePage>(GrainCall.ReadChanges(sources, Seen, after: null), cancellationToken)).Position;
 
     /// <summary>Reads the next changes. Returns null if they are no longer kept.</summary>
-    public async Task<(GrainChange[] Changes, EventPosition Position, bool HasMore)?> ReadAsync(
+    public async Task<(List<GrainChange> Changes, EventPosition Position)?> ReadAsync(
         EventPosition after,
         CancellationToken cancellationToken
     )
     {
-        var page = await AskAsync<ChangePage>(GrainCall.ReadChanges(sources, after), cancellationToken);
-        return page.IsExpired
-            ? null
-            : (await CompleteAsync(page.Values, cancellationToken), page.Position, page.HasMore);
+        var page = await AskAsync<ChangePage>(GrainCall.ReadChanges(sources, Seen, after), cancellationToken);
+        return page.IsExpired ? null : (await CompleteAsync(page.Values, cancellationToken), page.Position);
     }
 
-    /// <summary>Reads the next page of existing values. The page is empty at the end of the scan.</summary>
-    public async Task<GrainChange[]> ScanAsync(string after, CancellationToken cancellationToken) =>
-        await CompleteAsync(
-            await AskAsync<StoredValue[]>(GrainCall.ScanValues(sources, after), cancellationToken),
-            cancellationToken
-        );
+    /// <summary>Reads the next page of existing values, with its <see cref="ScanPage.Next"/>.</summary>
+    public async Task<(List<GrainChange> Changes, string? Next)> ScanAsync(
+        string after,
+        CancellationToken cancellationToken
+    )
+    {
+        var page = await AskAsync<ScanPage>(GrainCall.ScanValues(sources, Seen, after), cancellationToken);
+        return (await CompleteAsync(page.Values, cancellationToken), page.Next);
+    }
+
+    /// <summary>Reads one value of any size, and starts again if the value changes between its parts.</summary>
+    public async Task<GrainChange> ReadValueAsync(
+        string source,
+        FeedLocation location,
+        CancellationToken cancellationToken
+    )
+    {
+        for (var attempt = 0; attempt < MaxAttempts; attempt++)
+        {
+            var first = await AskAsync<ValuePart>(CallFor(offset: 0), cancellationToken);
+            if (first is not { Digest: not null, Bytes.Length: var step })
+                return new(source, location, new(first.Bytes, first.Problem));
+
+            // The digest ties the other parts to the first part, so their answers need not advance Seen.
+            var rest = await Task.WhenAll(
+                Enumerable
+                    .Range(1, (first.Length - 1) / step)
+                    .Select(part => SendAsync<ValuePart>(CallFor(part * step), cancellationToken))
+            );
+            byte[] whole = [.. first.Bytes, .. rest.SelectMany(static answer => answer.Content?.Bytes ?? [])];
+            if (Digest.Of(whole).ToHex() == first.Digest)
+                return new(source, location, new(whole));
+        }
+
+        // The feed lists the changes that have interfered, so the value will be read again.
+        const string Problem = "The value changes faster than it can be read. Keep what grows in a durable collection.";
+        return new(source, location, new(Bytes: null, Problem));
+
+        GrainCall CallFor(int offset) => GrainCall.ReadValue(source, Seen, location.Text, offset);
+    }
 
     /// <inheritdoc cref="GrainClient.WaitAsync"/>
     public Task WaitAsync(EventPosition after, bool wasInVain, CancellationToken cancellationToken) =>
         _grains.WaitAsync(EventLog.Changes, key: null, after, wasInVain, cancellationToken);
 
-    private Task<T> AskAsync<T>(GrainCall call, CancellationToken cancellationToken) =>
-        GrainFailure.RethrowAsync(_grains.ReadAsync<T>(call, cancellationToken), Values);
+    private Task<FeedAnswer<T>> SendAsync<T>(GrainCall call, CancellationToken cancellationToken)
+        where T : class => GrainFailure.RethrowAsync(_grains.ReadAsync<FeedAnswer<T>>(call, cancellationToken), Values);
 
-    private async Task<GrainChange[]> CompleteAsync(
-        IReadOnlyList<StoredValue> values,
-        CancellationToken cancellationToken
-    )
+    private async Task<T> AskAsync<T>(GrainCall call, CancellationToken cancellationToken)
+        where T : class
     {
-        var changes = new GrainChange[values.Count];
-        for (var i = 0; i < changes.Length; i++)
-            changes[i] = new(values[i].Location, await CompleteAsync(values[i], cancellationToken));
+        var answer = await SendAsync<T>(call, cancellationToken);
+        var content = answer.Content ?? throw new LostHistoryException();
+        Seen = answer.Latest;
+        return content;
+    }
+
+    /// <summary>Decodes a page, and fetches the values that did not fit into the page.</summary>
+    private async Task<List<GrainChange>> CompleteAsync(byte[] values, CancellationToken cancellationToken)
+    {
+        var changes = Decode(values, out var missing);
+        foreach (var index in missing)
+            changes[index] = await ReadValueAsync(changes[index].Source, changes[index].Location, cancellationToken);
         return changes;
     }
 
-    /// <summary>
-    /// Fetches the remaining parts of a large value in parallel, and starts again if the value changes meanwhile.
-    /// </summary>
-    /// <exception cref="InvalidOperationException">The value changed during every attempt.</exception>
-    private async Task<byte[]?> CompleteAsync(StoredValue first, CancellationToken cancellationToken)
+    /// <summary>Decodes the format of <see cref="ChangePage.Values"/>.</summary>
+    private List<GrainChange> Decode(byte[] values, out List<int> missing)
     {
-        for (var attempt = 0; first.Digest is not null; attempt++)
+        List<GrainChange> changes = [];
+        missing = [];
+        var reader = new MessagePackReader(values);
+        while (!reader.End)
         {
-            if (attempt == MaxAttempts)
-                throw new InvalidOperationException(
-                    $"{first.Location} has {first.Length} bytes, and changes faster than it can be read. Keep what grows in a durable collection."
-                );
-            var step = first.Bytes!.Length;
-            var rest = await Task.WhenAll(
-                Enumerable.Range(1, (first.Length - 1) / step).Select(i => ReadAsync(i * step))
-            );
-            byte[] whole = [.. first.Bytes, .. rest.SelectMany(static part => part.Bytes ?? [])];
-            if (Digest.Of(whole).ToHex() == first.Digest)
-                return whole;
-            first = await ReadAsync(0);
+            var location = FeedLocation.Parse(reader.ReadString()!);
+            while (!reader.End && reader.NextMessagePackType == MessagePackType.Integer)
+            {
+                var source = sources[reader.ReadInt32()];
+                var value = default(FeedValue);
+                if (reader.NextMessagePackType == MessagePackType.String)
+                    value = new(Bytes: null, reader.ReadString());
+                else if (reader.NextMessagePackType != MessagePackType.Boolean)
+                    value = new(reader.ReadBytes()?.ToArray());
+                else if (reader.ReadBoolean())
+                    missing.Add(changes.Count);
+                changes.Add(new(source, location, value));
+            }
         }
 
-        return first.Bytes;
-
-        Task<StoredValue> ReadAsync(int offset) =>
-            AskAsync<StoredValue>(GrainCall.ReadValue(first.Location, offset), cancellationToken);
+        return changes;
     }
 }

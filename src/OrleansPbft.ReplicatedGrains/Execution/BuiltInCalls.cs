@@ -23,7 +23,6 @@ internal sealed class BuiltInCalls(GrainTransaction transaction, ImmutableArray<
     /// </summary>
     public string[]? Awaited { get; private set; }
 
-    private ChangeFeed Feed => new(transaction.State, transaction.Classes);
 
     /// <exception cref="OperationRejectedException">There is no such call, or its arguments are wrong.</exception>
     /// <exception cref="UnauthorizedAccessException">The caller is not allowed to make this call.</exception>
@@ -45,14 +44,10 @@ internal sealed class BuiltInCalls(GrainTransaction transaction, ImmutableArray<
             nameof(GrainCall.ReadEvents) => Write(ReadEvents(call)),
             nameof(GrainCall.WaitForEvents) => WaitForEvents(call),
             nameof(GrainCall.LatestEvent) => Write(GetLatestEvent(call)),
-            nameof(GrainCall.ReadChanges) => Write(
-                Feed.Read(new(transaction), RequireSources(call), Argument<EventPosition>(call, 1))
-            ),
-            nameof(GrainCall.ScanValues) => Write(
-                Feed.Scan(new(transaction), RequireSources(call), Required<string>(call, 1))
-            ),
-            nameof(GrainCall.ReadValue) => Write(
-                Feed.ReadPart(new(transaction), RequireLocation(call), Argument<int>(call, 1))
+            nameof(GrainCall.ReadChanges) => AskFeed(call, feed => feed.ReadChanges(Argument<EventPosition?>(call, 2))),
+            nameof(GrainCall.ScanValues) => AskFeed(call, feed => feed.Scan(Required<string>(call, 2))),
+            nameof(GrainCall.ReadValue) => AskFeed(call, feed =>
+                feed.ReadPart(Required<string>(call, 2), Argument<int>(call, 3))
             ),
             nameof(GrainCall.IsWaiting) => Write(
                 new OutboxStore(transaction.State)
@@ -112,42 +107,30 @@ internal sealed class BuiltInCalls(GrainTransaction transaction, ImmutableArray<
             ? grain
             : throw new UnauthorizedAccessException(grain.DescribeRefusal(data, caller));
 
-    private string[] RequireSources(GrainCall call)
+    private byte[] AskFeed<T>(GrainCall call, Func<FeedQuery, T> read)
+        where T : class
     {
-        var sources = Required<string[]>(call, 0);
-        foreach (var source in sources)
-        {
-            var (name, member) = GrainPath.Parse(source ?? "") ?? throw Malformed(call, 0);
-            var grain = RequireReadable(transaction.Classes.Get(name), GrainData.Changes, key: null);
-            GrainMeter.Charge(sources.Length * 1000); // each source is compared with each stored key in the page
-            if (
-                grain.Name != name
-                || (
-                    member == GrainRecord.Fields
-                        ? grain.Fields.Members.Members is []
-                        : !grain.Facets.Any(facet => facet.Member == member)
-                )
-            )
-                throw new OperationRejectedException(
-                    $"{name} has no {(member.EndsWith('/') ? "collection" : "state")} '{member.TrimEnd('/')}'. {grain.Name} has: {string.Join(", ", grain.Facets.Select(static facet => $"the {(facet.IsCollection ? "collection" : "state")} '{facet.Name}'").Concat(grain.Fields.Members.Members is [] ? [] : ["its own fields, for MapFields"]))}."
-                );
-        }
-
-        return sources;
+        // Without duplicates, the program limits the number of sources.
+        var sources = Required<string[]>(call, 0)
+            .Distinct()
+            .Select(source => RequireSource(GrainPath.Parse(source ?? "") ?? throw Malformed(call, 0)));
+        return Write(new FeedQuery(transaction, [.. sources]).Answer(Argument<EventPosition?>(call, 1), read));
     }
 
-    private string RequireLocation(GrainCall call)
+    private FeedSource RequireSource(GrainPath source)
     {
-        var location = Required<string>(call, 0);
-        var name = GrainPath
-            .Parse(
-                location.StartsWith(CollectionHeader.Entries, StringComparison.Ordinal)
-                    ? location[CollectionHeader.Entries.Length..]
-                    : location
-            )
-            ?.Name;
-        RequireReadable(transaction.Classes.Get(name ?? throw Malformed(call, 0)), GrainData.Changes, key: null);
-        return location;
+        var (name, member) = source;
+        var grain = RequireReadable(transaction.Classes.Get(name), GrainData.Changes, key: null);
+        var found = Array.Find(grain.Facets, facet => facet.Member == member);
+        var hasFields = grain.Fields.Members.Members is not [];
+        if (grain.Name == name && (found is not null || (member == GrainRecord.Fields && hasFields)))
+            return new(grain, found);
+        var existing = grain
+            .Facets.Select(static facet => $"the {(facet.IsCollection ? "collection" : "state")} '{facet.Name}'")
+            .Concat(hasFields ? ["its own fields, for MapFields"] : []);
+        throw new OperationRejectedException(
+            $"{name} has no {(member.EndsWith('/') ? "collection" : "state")} '{member.TrimEnd('/')}'. {grain.Name} has: {string.Join(", ", existing)}."
+        );
     }
 
     private ClientDirectory RequireAuthority() =>

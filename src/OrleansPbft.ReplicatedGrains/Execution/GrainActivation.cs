@@ -60,6 +60,9 @@ internal sealed class GrainActivation
     /// </summary>
     public bool IsDoomed { get; set; }
 
+    /// <summary>True once the grain has used something that may differ between calls, such as its caller.</summary>
+    public bool HasUsedCall { get; private set; }
+
     /// <summary>
     /// True while the grain call is running on the current thread. False for code that was left running after the call,
     /// or that runs on another thread.
@@ -79,6 +82,13 @@ internal sealed class GrainActivation
     public static GrainActivation? TakeConstructing() => Interlocked.Exchange(ref _constructing, null);
 
     public GrainActivation RequireOpen() => IsOpen ? this : throw GrainTransaction.CallEnded();
+
+    /// <summary>Sets <see cref="HasUsedCall"/>, and returns this activation.</summary>
+    public GrainActivation UseCall()
+    {
+        HasUsedCall = true;
+        return this;
+    }
 
     /// <exception cref="OperationRejectedException">The constructor runs, or the call is over.</exception>
     public GrainActivation RequireLoaded() =>

@@ -16,10 +16,6 @@ internal sealed record Member(FieldInfo Field, string Declared, string Name, str
     public const BindingFlags AnyInstance = BindingFlags.Instance | BindingFlags.Public | BindingFlags.NonPublic;
     public const BindingFlags Own = AnyInstance | BindingFlags.DeclaredOnly;
 
-    /// <summary>
-    /// The label of every member in the feed. It is no id, and tells members from a dictionary's keys.
-    /// </summary>
-    public const string FeedLabel = "#.:";
 
     public string Step { get; } = "." + Name;
 
@@ -32,7 +28,7 @@ internal sealed record Member(FieldInfo Field, string Declared, string Name, str
         use switch
         {
             ValueUse.State => StoredName,
-            ValueUse.Feed => FeedLabel + Name,
+            ValueUse.Feed => Escape(Name),
             ValueUse.Json or ValueUse.Record => Name,
             _ => StoredName == Name ? Escape(Name) : $"{StoredForm.LabelMark}{StoredName}:{Name}",
         };

@@ -53,6 +53,9 @@ internal ref struct ValueEncoder(MessagePackBuffer buffer, ValueUse use, ObjectO
 
     public readonly ObjectOwners? Owners => owners;
 
+    /// <summary>The types of which only the flagged members are written; null to write all members.</summary>
+    public Dictionary<MemberSet, bool[]>? KnownMembers { get; init; }
+
     public readonly Span<byte> Scratch => Buffer.Scratch;
 
     /// <summary>For a state, the memory that reading the bytes so far will be charged.</summary>

@@ -43,6 +43,16 @@ internal static class ValueWriter
         return new(bytes);
     }
 
+    /// <summary>Writes a value for a projection.</summary>
+    /// <param name="known">The <see cref="ValueReader.KnownMembers"/> from reading the value.</param>
+    /// <inheritdoc cref="Encode" path="/exception"/>
+    public static byte[] ToFeed(Codec codec, object? value, in ValueName what, Dictionary<MemberSet, bool[]> known)
+    {
+        using var buffer = MessagePackBuffer.Rent();
+        Write(buffer, codec, value, ValueUse.Feed, what, owners: null, known);
+        return buffer.Bytes.WrittenSpan.ToArray();
+    }
+
     /// <summary>Writes an argument or a result as JSON.</summary>
     /// <inheritdoc cref="Encode" path="/exception"/>
     public static ReadOnlyMemory<byte> ToJson(Codec codec, object? value, in ValueName what)
@@ -77,10 +87,11 @@ internal static class ValueWriter
         object? value,
         ValueUse use,
         in ValueName what,
-        ObjectOwners? owners
+        ObjectOwners? owners,
+        Dictionary<MemberSet, bool[]>? known = null
     )
     {
-        var encoder = new ValueEncoder(buffer, use, owners, what);
+        var encoder = new ValueEncoder(buffer, use, owners, what) { KnownMembers = known };
         try
         {
             codec.WriteObject(ref encoder, value);

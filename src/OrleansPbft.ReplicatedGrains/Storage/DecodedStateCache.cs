@@ -60,6 +60,19 @@ internal sealed class DecodedStateCache
         return stored;
     }
 
+    /// <summary>Returns the object that <see cref="Add"/> has kept for exactly these bytes; otherwise null.</summary>
+    public object? Find(StateId id, ReadOnlyMemory<byte> stored) => Use(id, stored)?.Value;
+
+    /// <summary>Keeps an immutable object that was computed from stored bytes, and that no grain will see.</summary>
+    /// <param name="memory">The size of the object, in bytes.</param>
+    public void Add(StateId id, ReadOnlyMemory<byte> stored, object value, long memory)
+    {
+        Remove(id);
+        var bytes = EntryOverheadBytes + id.Bytes + stored.Length + memory;
+        if (bytes <= MaxBytes)
+            Insert(new(id, stored.ToArray(), value, new(), DecodingMemory: 0) { Bytes = bytes });
+    }
+
     private Entry? Use(StateId id, ReadOnlyMemory<byte> stored)
     {
         if (
@@ -97,10 +110,15 @@ internal sealed class DecodedStateCache
         stored.CopyTo(bytes);
         var entry = new Entry(id, bytes, copy, recycler, memory)
         {
-            Bytes = EntryOverheadBytes + (sizeof(char) * id.Grain.Key.Length) + stored.Length + copier.Memory,
+            Bytes = EntryOverheadBytes + id.Bytes + stored.Length + copier.Memory,
             LastTransaction = _transaction,
         };
-        _entries.Add(id, _byLastUse.AddLast(entry));
+        Insert(entry);
+    }
+
+    private void Insert(Entry entry)
+    {
+        _entries.Add(entry.Id, _byLastUse.AddLast(entry));
         Bytes += entry.Bytes;
         while (Bytes > MaxBytes)
             Remove(_byLastUse.First!.Value.Id);
@@ -124,7 +142,11 @@ internal sealed class DecodedStateCache
 
 /// <summary>Identifies a grain's fields, or one of its states.</summary>
 /// <param name="Member">The name in the <see cref="GrainRecord"/>.</param>
-internal readonly record struct StateId(GrainPath Grain, string Member)
+/// <param name="FeedKey">For a value that was converted for a projection, its key in the replicated state.</param>
+internal readonly record struct StateId(GrainPath Grain, string Member, string? FeedKey = null)
 {
+    /// <summary>The memory that the keys take.</summary>
+    public int Bytes => sizeof(char) * (Grain.Key.Length + (FeedKey?.Length ?? 0));
+
     public ValueName Name => new("The state", Grain);
 }

@@ -101,6 +101,19 @@ internal sealed class EventLog(ServiceState state, string log, int capacity = Ev
     /// </remarks>
     public string[] TopicsOf(string? key) => key is null ? [log] : [$"{log}/{key}", _header];
 
+    /// <summary>
+    /// Lists the keys of the kept events after a position, each with the text of its position. That is several times
+    /// quicker than <see cref="Read"/>, because no event is decoded.
+    /// </summary>
+    public IEnumerable<(ReadOnlyMemory<char> Position, string Key)> KeysAfter(EventPosition position)
+    {
+        foreach (var entry in state.Keys(_prefix, position.ToSortable() + AfterSlash))
+        {
+            var slash = entry.IndexOf('/');
+            yield return (entry.AsMemory(0, slash), entry[(slash + 1)..]);
+        }
+    }
+
     /// <summary>Appends an event, and drops the oldest ones that no longer fit.</summary>
     /// <param name="topics">Receives the topics whose readers must be woken.</param>
     /// <exception cref="OperationRejectedException">The event is too large.</exception>

@@ -1,196 +1,163 @@
-using System.Runtime.CompilerServices;
-using System.Text.Json;
-using System.Text.Json.Nodes;
 using OrleansPbft.Client;
 using OrleansPbft.Core;
 using OrleansPbft.Services;
 
 namespace OrleansPbft.ReplicatedGrains;
 
+/// <summary>A value for a projection. Both properties are null if the value does not exist.</summary>
+/// <param name="Bytes">The value, encoded for <see cref="ValueUse.Feed"/>.</param>
+/// <param name="Problem">Why the value exists, but cannot be read.</param>
+internal readonly record struct FeedValue(byte[]? Bytes, string? Problem = null);
+
 /// <summary>
 /// Shows stored data as the grain would see it now: with the current names of its members, with the defaults of new
 /// members, and without retired members. Only the grain's class knows these, so its constructors may run.
 /// </summary>
 /// <remarks>
-/// A default that comes from the clock, from random numbers or from the caller has no value until a call stores it. To
-/// find such members, the constructors run in two different, made-up calls (probes). A member that differs is left out.
-/// So the view depends only on the stored bytes, the program and the cluster's members.
+/// The constructors run in a made-up call (a probe). A default that comes from the clock, from random numbers or from
+/// the caller has no value until a real call stores it. Nothing tells which members such an input has reached. So if a
+/// constructor reads any of these, all members that its object has not stored are left out.
 /// </remarks>
 internal sealed class StateView(GrainTransaction transaction)
 {
-    private const int MinRememberedBytes = 128 << 10;
+    private const int MaxProblemChars = 500;
 
     /// <summary>
     /// Different calls may have written a grain's states, so each state is converted within limits of its own. The
-    /// reader is charged at most this, or else one grain could fail every page of the feed that includes the grain.
+    /// reader is charged at most this, or else a reader could not afford a grain that its callers can.
     /// </summary>
     private const int MaxChargedSteps = GrainMeter.MaxSteps / 4;
 
-    private static readonly OperationContext FirstProbe = Probe(1, new(2001, 2, 3, 4, 5, 6, 7, TimeSpan.Zero));
-    private static readonly OperationContext SecondProbe = Probe(2, new(2112, 11, 21, 19, 38, 47, 561, TimeSpan.Zero));
-    private static readonly ConditionalWeakTable<GrainClasses, Conversion> LastConversions = [];
+    private static readonly OperationContext ProbeCall = new(new(1), new(1_000_000_000_000_000), new(1), 0, 1);
+    private static readonly ClientInfo ProbeCaller = new($"{ProbeCall.Client}", "caller", []);
 
-    private long _steps; // of the record or entry that is being converted
+    private readonly HashSet<GrainClass> _announced = [];
+    private ServiceState? _emptyState; // shared by the probes until a grain's constructor may have written to it
+    private long _steps; // of the conversions for one result
 
     /// <summary>Converts a grain's record to JSON, with only the count of each collection.</summary>
     public byte[] ToJson(GrainClass grain, GrainPath path, ReadOnlyMemory<byte> stored)
     {
         transaction.Announce(path, nameof(GrainCall.GetState));
-        var members = Convert(grain, path, new GrainRecord(stored))
-            .ConvertAll(static member =>
-                member.Name is [.. var name, '/']
-                    ? (
-                        Member.Escape(name),
-                        StoredRecords.Encode(new CollectionSummary(CollectionHeader.Parse(member.Bytes).Count))
-                    )
-                    : (Member.Escape(member.Name), member.Bytes)
-            );
-        GrainMeter.Charge(Math.Min(_steps, MaxChargedSteps));
-        return ValueWriter.ConvertToJson(GrainRecord.Join(members), dropsLabels: true, new("The state", path));
-    }
-
-    /// <summary>
-    /// Converts a grain's record or a collection entry for a projection; null if its collection is retired.
-    /// </summary>
-    /// <remarks>
-    /// A projection reads a large value in many parts, so the last such conversion is kept. A read that finds the
-    /// conversion is charged the same.
-    /// </remarks>
-    public byte[]? ToFeed(string location, ReadOnlyMemory<byte> stored)
-    {
-        var path = ChangeFeed.OwnerOf(location)!.Value;
-        var grain = transaction.Classes.Get(path.Name);
-        transaction.Announce(path, nameof(GrainCall.ReadChanges));
-        var collection = CollectionHeader.Locate(location)?.Name;
-        var record = collection is null ? new GrainRecord(stored) : null;
-        if (
-            !LastConversions.TryGetValue(transaction.Classes, out var known)
-            || known.Location != location
-            || known.Members != transaction.Members
-            || !known.Stored.Span.SequenceEqual(stored.Span)
-        )
-        {
-            _steps = 0;
-            var converted =
-                record is not null ? GrainRecord.Join(Convert(grain, path, record))
-                : Array.Find(grain.Facets, facet => facet.IsCollection && facet.Name == collection) is { } entries
-                    ? Convert(grain, path, entries.Codec, stored)
-                : null;
-            known = new(location, transaction.Members, stored, converted, _steps);
-            if (stored.Length >= MinRememberedBytes)
-                LastConversions.AddOrUpdate(transaction.Classes, known);
-        }
-
-        GrainMeter.Charge(Math.Min(known.Steps, MaxChargedSteps));
-        return known.Converted;
-    }
-
-    private static OperationContext Probe(uint number, DateTimeOffset time) =>
-        new(new(number), new(1000 * time.ToUnixTimeMilliseconds()), new(number), 0, number);
-
-    /// <summary>Removes the members that differ from the first value. Returns false if anything else differs.</summary>
-    private static bool TryRemoveDifferences(JsonNode? first, JsonNode? second)
-    {
-        if ((first, second) is (JsonArray items, JsonArray otherItems))
-            return items.Count == otherItems.Count
-                && items.Zip(otherItems, TryRemoveDifferences).All(static isEqual => isEqual);
-        if ((first, second) is not (JsonObject map, JsonObject otherMap))
-            return JsonNode.DeepEquals(first, second);
-        return map.Count == otherMap.Count
-            && otherMap.All(entry =>
-                map.TryGetPropertyValue(entry.Key, out var value)
-                && (
-                    TryRemoveDifferences(value, entry.Value)
-                    || (entry.Key.StartsWith(Member.FeedLabel, StringComparison.Ordinal) && map.Remove(entry.Key))
-                )
-            );
-    }
-
-    private List<(string Name, ReadOnlyMemory<byte> Bytes)> Convert(
-        GrainClass grain,
-        GrainPath path,
-        GrainRecord record
-    )
-    {
         List<(string Name, ReadOnlyMemory<byte> Bytes)> members = [];
-        foreach (var (name, bytes) in record.Members)
-        {
-            if (name == GrainRecord.Fields)
-                members.Add((name, Convert(grain, path, grain.Fields, bytes)));
-            else if (Array.Find(grain.Facets, candidate => candidate.Member == name) is { } facet)
-                members.Add((name, facet.IsCollection ? bytes : Convert(grain, path, facet.Codec, bytes)));
-        }
-
-        return members;
-    }
-
-    private byte[] Convert(GrainClass grain, GrainPath path, Codec codec, ReadOnlyMemory<byte> stored)
-    {
         try
         {
-            return ConvertInProbes(grain, path, codec, stored);
+            foreach (var (name, bytes) in new GrainRecord(stored).Members)
+            {
+                var facet = Array.Find(grain.Facets, candidate => candidate.Member == name);
+                if (facet is { IsCollection: true })
+                    members.Add((Member.Escape(facet.Name), Summarize(bytes)));
+                else if (facet is not null || name == GrainRecord.Fields)
+                    members.Add((Member.Escape(name), Convert(new(grain, facet), path, bytes)));
+            }
         }
         catch (Exception failure) when (!ReplicatedState.IsOfThisMachine(failure))
         {
-            GrainMeter.Charge(MaxChargedSteps);
+            ChargeReader();
             throw;
+        }
+
+        ChargeReader();
+        return ValueWriter.ConvertToJson(GrainRecord.Join(members), dropsLabels: true, new("The state", path));
+    }
+
+    /// <summary>Converts a grain's fields, a state or a collection entry for a projection.</summary>
+    public FeedValue ToFeed(FeedSource source, GrainPath path, ReadOnlyMemory<byte> stored)
+    {
+        // Announcing a call takes longer than converting a small value, so a page announces each class only once.
+        if (_announced.Add(source.Grain))
+            transaction.Announce(path, nameof(GrainCall.ReadChanges));
+        _steps = 0;
+        FeedValue value;
+        try
+        {
+            value = new(Convert(source, path, stored));
+        }
+        catch (Exception failure) when (!ReplicatedState.IsOfThisMachine(failure))
+        {
+            _steps += Work.OfFailure;
+            // The messages of other exceptions may differ between replicas.
+            var problem =
+                failure is OperationRejectedException
+                    ? failure.Message
+                    : $"Loading the value throws {failure.GetType().Name}. Call the grain to see the message.";
+            value = new(Bytes: null, GrainFailure.Shorten(problem, MaxProblemChars));
+        }
+
+        ChargeReader();
+        return value;
+    }
+
+    /// <summary>
+    /// Like <see cref="ToFeed"/>, and with the same charge, but keeps the conversion of a value that is so large that
+    /// it is read in several parts.
+    /// </summary>
+    public FeedValue ToFeedCached(FeedSource source, FeedLocation location, ReadOnlyMemory<byte> stored)
+    {
+        var id = new StateId(location.Grain, source.Member, location.Text);
+        if (transaction.DecodedStates.Find(id, stored) is Conversion known && known.Members == transaction.Members)
+        {
+            _steps = known.Steps;
+            ChargeReader();
+            return new(known.Bytes);
+        }
+
+        var value = ToFeed(source, location.Grain, stored);
+        if (value.Bytes is { Length: > FeedQuery.PageBytes } bytes)
+            transaction.DecodedStates.Add(id, stored, new Conversion(transaction.Members, bytes, _steps), bytes.Length);
+        return value;
+    }
+
+    private static byte[] Summarize(ReadOnlyMemory<byte> header) =>
+        StoredRecords.Encode(new CollectionSummary(CollectionHeader.Parse(header).Count));
+
+    private void ChargeReader() => GrainMeter.Charge(Math.Min(_steps, MaxChargedSteps));
+
+    private byte[] Convert(FeedSource source, GrainPath path, ReadOnlyMemory<byte> stored)
+    {
+        var what = new ValueName("The state", path);
+        var reading = new CallBudget();
+        var writing = new CallBudget();
+        using var probe = new GrainTransaction(
+            transaction.Classes,
+            _emptyState ??= new(new OrderedStore()),
+            new(ProbeCall),
+            ProbeCall.Client,
+            reading,
+            transaction.Members
+        )
+        {
+            ClientInfo = ProbeCaller,
+        };
+        try
+        {
+            var reader = new ValueReader(probe) { KnownMembers = [] };
+            var value = reader.ReadStored(source.Codec, stored, ValueUse.State, what);
+            if (value is PartialFields fields)
+                value = AddDefaults(probe, source.Grain, path, fields);
+            GrainMeter.Use(writing); // until the probe is disposed
+            return ValueWriter.ToFeed(source.Codec, value, what, reader.KnownMembers);
+        }
+        finally
+        {
+            _steps += reading.Steps + writing.Steps;
         }
     }
 
-    private byte[] ConvertInProbes(GrainClass grain, GrainPath path, Codec codec, ReadOnlyMemory<byte> stored)
+    /// <summary>Completes a grain's fields, unless their defaults may depend on the call.</summary>
+    private object AddDefaults(GrainTransaction probe, GrainClass grain, GrainPath path, PartialFields fields)
     {
-        var first = ConvertIn(FirstProbe, out var hasDefaults);
-        var second = hasDefaults ? ConvertIn(SecondProbe, out _) : first;
-        if (first.AsSpan().SequenceEqual(second))
-            return first;
-
-        var common = JsonNode.Parse(StoredForm.ToJson(first));
-        return TryRemoveDifferences(common, JsonNode.Parse(StoredForm.ToJson(second)))
-            ? StoredForm.FromJson(JsonSerializer.SerializeToUtf8Bytes(common))
-            : throw new OperationRejectedException(
-                $"The state of {path} depends on the next call. Call the grain first."
-            );
-
-        byte[] ConvertIn(OperationContext call, out bool usesDefaults)
-        {
-            var what = new ValueName("The state", path);
-            CallBudget reading = new(),
-                writing = new();
-            using var probe = new GrainTransaction(
-                transaction.Classes,
-                new(new OrderedStore()), // a constructor can publish events and set reminders, which must not last
-                new(call),
-                call.Client,
-                reading,
-                transaction.Members
-            )
-            {
-                ClientInfo = new($"{call.Client}", $"caller-{call.Seed}", []),
-            };
-            var value = probe.Reader.ReadMeasured(codec, stored, ValueUse.State, what, target: null, out var memory);
-            usesDefaults = memory is null;
-            if (value is PartialFields fields)
-            {
-                var blank = new GrainActivation(probe, grain, path, isBlank: true);
-                blank.Close();
-                grain.Fields.Assign(blank.Instance, fields);
-                value = blank.Instance;
-            }
-
-            GrainMeter.Use(writing); // until the probe is disposed
-            var converted = ValueWriter.Encode(codec, value, ValueUse.Feed, what);
-            _steps += reading.Steps + writing.Steps;
-            return converted;
-        }
+        _emptyState = null;
+        var reads = probe.EnvironmentReads;
+        var blank = new GrainActivation(probe, grain, path, isBlank: true);
+        blank.Close();
+        if (probe.EnvironmentReads != reads || blank.HasUsedCall)
+            return fields;
+        grain.Fields.Assign(blank.Instance, fields);
+        return blank.Instance;
     }
 
     private sealed record CollectionSummary(int Count);
 
-    private sealed record Conversion(
-        string Location,
-        MemberKeys Members,
-        ReadOnlyMemory<byte> Stored,
-        byte[]? Converted,
-        long Steps
-    );
+    private sealed record Conversion(MemberKeys Members, byte[] Bytes, long Steps);
 }

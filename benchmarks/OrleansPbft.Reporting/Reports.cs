@@ -1,0 +1,73 @@
+using System.Diagnostics;
+using Microsoft.EntityFrameworkCore;
+using Microsoft.Extensions.DependencyInjection;
+using Microsoft.Extensions.Hosting;
+using OrleansPbft.Benchmarks;
+
+namespace OrleansPbft.Reporting;
+
+/// <summary>The tables into which the shops and their customers are projected.</summary>
+internal sealed class Reports(DbContextOptions<Reports> options) : DbContext(options)
+{
+    public DbSet<CustomerRow> Customers => Set<CustomerRow>();
+
+    public DbSet<ItemRow> Items => Set<ItemRow>();
+
+    public DbSet<ProjectionPosition> Positions => Set<ProjectionPosition>();
+
+    /// <summary>Runs a projection until it is current, and checks that each row has all sales.</summary>
+    public static async Task<Measurement> CatchUpAsync(PbftClient client, Workload workload, int sales)
+    {
+        var builder = Host.CreateEmptyApplicationBuilder(null);
+        builder.Services.AddPbftProjection<Reports>(_ => Task.FromResult(client), Map, options =>
+        {
+            if (workload.Kind == WorkloadKind.ProjectToSqlite)
+                options.UseSqlite(workload.Database);
+            else
+                options.UseNpgsql(workload.Database);
+        });
+        using var host = builder.Build();
+        await using var reports = host.Services.GetRequiredService<IDbContextFactory<Reports>>().CreateDbContext();
+        await reports.Database.EnsureCreatedAsync();
+
+        using var timeout = new CancellationTokenSource(TimeSpan.FromMinutes(1));
+        var clock = Stopwatch.StartNew();
+        await host.StartAsync();
+        await host.Services.GetRequiredService<Projection<Reports>>().WaitUntilCurrentAsync(timeout.Token);
+        var seconds = clock.Elapsed.TotalSeconds;
+        await host.StopAsync();
+
+        var current =
+            await reports.Customers.CountAsync(row => row.Purchases == sales)
+            + await reports.Items.CountAsync(row => row.Sold == sales);
+        return current == workload.Keys
+            ? new(current / seconds, seconds, seconds, seconds)
+            : throw new InvalidOperationException($"{current} rows are current, but {workload.Keys} should be.");
+    }
+
+    private static void Map(ProjectionBuilder projection)
+    {
+        projection
+            .From<ICustomer>()
+            .MapState("state", static (string _, CustomerState customer) =>
+                new CustomerRow { LastItem = customer.LastItem, Purchases = customer.Purchases }
+            );
+        projection
+            .From<IShop>()
+            .MapCollection("sold", static (string _, KeyValuePair<string, int> entry) =>
+                new ItemRow { Item = entry.Key, Sold = entry.Value }
+            );
+    }
+}
+
+internal sealed class CustomerRow : ProjectedRow
+{
+    public required string LastItem { get; init; }
+    public int Purchases { get; init; }
+}
+
+internal sealed class ItemRow : ProjectedRow
+{
+    public required string Item { get; init; }
+    public int Sold { get; init; }
+}

@@ -1,0 +1,68 @@
+using System.ComponentModel.DataAnnotations;
+using System.ComponentModel.DataAnnotations.Schema;
+
+namespace OrleansPbft;
+
+/// <summary>
+/// Records the progress of a projection, in the same transaction as the rows. Add a
+/// <c>DbSet&lt;ProjectionPosition&gt;</c> to the context. Do not modify the row. Deleting it starts a fill, which copies
+/// all grain data into the tables again.
+/// </summary>
+/// <remarks>The positions are <see cref="EventPosition"/>s in the cluster's log of changes.</remarks>
+public sealed class ProjectionPosition
+{
+    /// <summary>The name of the context's class.</summary>
+    [Key]
+    [MaxLength(200)]
+    public string Name { get; set; } = "";
+
+    /// <summary>The id of the cluster that the rows come from.</summary>
+    public string Cluster { get; set; } = "";
+
+    /// <summary>The <see cref="ProjectionBuilder.Version"/> of the mappings.</summary>
+    public int Version { get; set; }
+
+    /// <summary>Lists the grain data that is copied, each with its class of rows.</summary>
+    public string Source { get; set; } = "";
+
+    /// <summary>The position after which the next changes are read.</summary>
+    public string Position { get; set; } = "";
+
+    /// <summary>The position up to which the tables have every change; null until a fill has ended.</summary>
+    public string? Complete { get; set; }
+
+    /// <summary>
+    /// The position of the newest change that any row may reflect. If the cluster is restored to an earlier state, the
+    /// tables are filled again.
+    /// </summary>
+    public string Seen { get; set; } = "";
+
+    /// <summary>During a fill, the storage key of the last value that was read, in base64; otherwise null.</summary>
+    public string? Scanned { get; set; }
+
+    /// <summary>A random number that identifies the latest fill.</summary>
+    public long Generation { get; set; }
+
+    /// <summary>The number of <see cref="RefusedRows"/>.</summary>
+    public long RefusedCount { get; set; }
+
+    /// <summary>The rows that are set aside. This navigation adds their table to the context's model.</summary>
+    [ForeignKey(nameof(RefusedRow.Projection))]
+    public ICollection<RefusedRow> RefusedRows { get; private set; } = [];
+
+    /// <summary>
+    /// A concurrency token that changes with each commit. If several processes run the projection, only one of them can
+    /// commit each update.
+    /// </summary>
+    [ConcurrencyCheck]
+    public Guid Revision { get; set; }
+
+    internal bool Covers(EventPosition change) => Complete is not null && EventPosition.Parse(Complete) >= change;
+
+    internal ProjectionPosition Copy()
+    {
+        var copy = (ProjectionPosition)MemberwiseClone();
+        copy.RefusedRows = [];
+        return copy;
+    }
+}

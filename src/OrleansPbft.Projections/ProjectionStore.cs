@@ -1,0 +1,261 @@
+using System.Data.Common;
+using Microsoft.Data.Sqlite;
+using Microsoft.EntityFrameworkCore;
+using Microsoft.Extensions.Logging;
+using OrleansPbft.ReplicatedGrains;
+
+namespace OrleansPbft.Projections;
+
+/// <summary>The database of a projection: the projected tables, the position, and the rows that are set aside.</summary>
+/// <remarks>
+/// Each method that writes rows takes the position that was stored when their values were read, and returns the new
+/// position. It throws a <see cref="DbUpdateConcurrencyException"/> if another process has committed since. So no row
+/// is overwritten with an older value.
+/// </remarks>
+internal sealed class ProjectionStore(
+    string name,
+    Func<CancellationToken, Task<DbContext>> open,
+    List<Mapping> mappings,
+    ILogger log
+)
+{
+    private const int MaxReasonChars = 1000;
+    private const int MaxRetriedAtOnce = 256;
+
+    /// <exception cref="InvalidOperationException">The context's model does not suit a projection.</exception>
+    public async Task PrepareAsync(bool createsTables, CancellationToken stop)
+    {
+        await using var database = await open(stop);
+        if (database.Model.FindEntityType(typeof(ProjectionPosition)) is null)
+            throw new InvalidOperationException($"Add a DbSet<{nameof(ProjectionPosition)}> to {name}.");
+        foreach (var mapping in mappings)
+            mapping.Validate(database);
+        if (createsTables)
+            await database.Database.EnsureCreatedAsync(stop);
+    }
+
+    public async Task<ProjectionPosition?> LoadAsync(CancellationToken stop)
+    {
+        await using var database = await open(stop);
+        var key = name;
+        return await database
+            .Set<ProjectionPosition>()
+            .AsNoTracking()
+            .SingleOrDefaultAsync(position => position.Name == key, stop);
+    }
+
+    /// <summary>Changes only the position, which is created if <paramref name="stored"/> is null.</summary>
+    public Task<ProjectionPosition> UpdateAsync(
+        ProjectionPosition? stored,
+        Action<ProjectionPosition> change,
+        CancellationToken stop
+    ) => CommitAsync(stored, change, static (_, _) => Task.CompletedTask, stop);
+
+    /// <summary>Applies changes or sets them aside, and advances the position.</summary>
+    public async Task<ProjectionPosition> ApplyAsync(
+        ProjectionPosition stored,
+        FeedPage page,
+        ValueReader reader,
+        CancellationToken stop
+    )
+    {
+        // A cleared collection never gets its id back, so its entries come first. The order of the ids is that of the
+        // primary key's index.
+        var rows = mappings
+            .SelectMany(mapping => mapping.Map(page.Changes, reader, stored.Generation))
+            .OrderBy(static row => (row.Location.IsClearing, row.Id))
+            .ToArray();
+        if (stored.Scanned is null || page.Cursor.Scanned is not null)
+            return await WriteOrSplitAsync(stored, rows, page.Cursor, stop);
+
+        var filled = await WriteOrSplitAsync(stored, rows, Unmoved(stored, page.Cursor), stop);
+        return await CommitAsync(filled, page.Cursor.CopyTo, (database, next) => SweepAsync(database, next, stop), stop);
+    }
+
+    public async Task RequestRetriesAsync(CancellationToken stop)
+    {
+        await using var database = await open(stop);
+        await Refused(database)
+            .ExecuteUpdateAsync(static columns => columns.SetProperty(entry => entry.ShouldRetry, true), stop);
+    }
+
+    /// <summary>Lists some of the values whose rows have <see cref="RefusedRow.ShouldRetry"/>.</summary>
+    public async Task<List<(string Source, FeedLocation Location)>> ListRetriesAsync(CancellationToken stop)
+    {
+        await using var database = await open(stop);
+        List<(string Source, FeedLocation Location)> retries = [];
+        foreach (var mapping in mappings)
+        {
+            var keys = await Refused(database, mapping)
+                .Where(entry => entry.ShouldRetry)
+                .OrderBy(entry => entry.RowId)
+                .Select(entry => entry.Location)
+                .Take(MaxRetriedAtOnce)
+                .ToListAsync(stop);
+            retries.AddRange(keys.Select(key => (mapping.Source, FeedLocation.Parse(FeedCursor.DecodeKey(key)))));
+        }
+
+        return retries;
+    }
+
+    /// <summary>
+    /// Returns true if a row's values may have caused a failure, and false for a failure that any row would meet, such
+    /// as a lost connection, a full disk or a missing table.
+    /// </summary>
+    private static bool IsRefusal(Exception failure) =>
+        failure switch
+        {
+            DbUpdateConcurrencyException or OperationCanceledException or OutOfMemoryException => false,
+            IOException or TimeoutException or DbException { IsTransient: true } => false,
+            SqliteException sqlite => sqlite.SqliteErrorCode is 18 or 19 or 20, // too big, constraint, type mismatch
+            // The classes of SQLSTATE for invalid data, a violated constraint, an exceeded limit and a trigger's error.
+            DbException { SqlState: { Length: 5 } state } => state[..2] is "22" or "23" or "54" or "P0",
+            // Drivers and value converters refuse a value with any type of exception.
+            _ => failure.InnerException is not { } cause || IsRefusal(cause),
+        };
+
+    /// <summary>The cursor to store with only some of the rows that were read up to <paramref name="end"/>.</summary>
+    private static FeedCursor Unmoved(ProjectionPosition stored, FeedCursor end) =>
+        FeedCursor.Of(stored) with
+        {
+            Seen = end.Seen,
+        };
+
+
+    /// <summary>PostgreSQL refuses U+0000 in text, and the record of a refusal must never be refused.</summary>
+    private static string ToStorable(string text) => text.Replace('\0', '\uFFFD');
+
+    /// <summary>Writes rows in one transaction. If the database refuses that, finds the rows by bisection.</summary>
+    /// <remarks>
+    /// Each half has its own transaction, and not a savepoint, because some refusals break the connection, and deferred
+    /// constraints are checked only by a commit. Only the last transaction advances the position.
+    /// </remarks>
+    private async Task<ProjectionPosition> WriteOrSplitAsync(
+        ProjectionPosition stored,
+        MappedChange[] rows,
+        FeedCursor end,
+        CancellationToken stop
+    )
+    {
+        try
+        {
+            stored = await CommitAsync(stored, end.CopyTo, (database, next) => WriteAsync(database, next, rows, stop), stop);
+        }
+        catch (Exception failure) when (IsRefusal(failure) && Array.Exists(rows, static row => row.Refusal is null))
+        {
+            if (rows is [var refused])
+            {
+                var reason = $"The database has refused the row: {failure.GetBaseException().Message}";
+                return await WriteOrSplitAsync(stored, [refused with { Refusal = reason }], end, stop);
+            }
+
+            var half = rows.Length / 2;
+            stored = await WriteOrSplitAsync(stored, rows[..half], Unmoved(stored, end), stop);
+            return await WriteOrSplitAsync(stored, rows[half..], end, stop);
+        }
+
+        if (Array.Find(rows, static row => row.Refusal is not null) is { Refusal: { } refusal } first)
+            log.RowRefused(name, first.Mapping.RowType.Name, first.Location.Grain, stored.RefusedCount, refusal);
+        return stored;
+    }
+
+    private async Task WriteAsync(DbContext database, ProjectionPosition next, MappedChange[] rows, CancellationToken stop)
+    {
+        var refusals = Array.FindAll(rows, static row => row.Refusal is not null);
+        var hasRefusals = next.RefusedCount > 0 || refusals.Length > 0;
+        var removed = 0;
+        foreach (var table in rows.GroupBy(static row => row.Mapping))
+        {
+            await table.Key.WriteAsync(database, table, stop);
+            if (!hasRefusals)
+                continue;
+            var ids = table.Select(static row => row.Id).ToList();
+            removed += await Refused(database, table.Key)
+                .Where(entry => EF.Parameter(ids).Contains(entry.RowId))
+                .ExecuteDeleteAsync(stop);
+        }
+
+        if (!hasRefusals)
+            return;
+        database.AddRange(refusals.Select(row => Describe(row, next.Generation)));
+        await database.SaveChangesAsync(stop);
+
+        foreach (var cleared in rows.Where(static row => row is { Location.IsClearing: true, Refusal: null }))
+        {
+            var (grain, id) = (ToStorable($"{cleared.Location.Grain}"), cleared.Location.CollectionId);
+            removed += await Refused(database, cleared.Mapping)
+                .Where(entry => entry.Grain == grain && entry.CollectionId == id)
+                .ExecuteDeleteAsync(stop);
+        }
+
+        if (removed + refusals.Length > 0)
+            next.RefusedCount = await Refused(database).LongCountAsync(stop);
+    }
+
+    /// <summary>Ends a fill by deleting all that earlier fills have left.</summary>
+    private async Task SweepAsync(DbContext database, ProjectionPosition next, CancellationToken stop)
+    {
+        // The statements visit every row, so any time-out would keep a large enough table from ever becoming complete.
+        database.Database.SetCommandTimeout(0);
+        var generation = next.Generation;
+        await Refused(database).Where(entry => entry.Generation != generation).ExecuteDeleteAsync(stop);
+        foreach (var mapping in mappings)
+            await mapping.SweepAsync(database, generation, Refused(database, mapping), stop);
+        next.RefusedCount = await Refused(database).LongCountAsync(stop);
+    }
+
+    private async Task<ProjectionPosition> CommitAsync(
+        ProjectionPosition? stored,
+        Action<ProjectionPosition> advance,
+        Func<DbContext, ProjectionPosition, Task> write,
+        CancellationToken stop
+    )
+    {
+        await using var database = await open(stop);
+        database.ChangeTracker.AutoDetectChangesEnabled = true;
+        database.Database.AutoSavepointsEnabled = false;
+        // The execution strategy may retry the transaction. If the first attempt did commit, the retry fails the
+        // concurrency check, as if another process had committed.
+        return await database
+            .Database.CreateExecutionStrategy()
+            .ExecuteAsync(async () =>
+            {
+                database.ChangeTracker.Clear();
+                await using var transaction = await database.Database.BeginTransactionAsync(stop);
+                var next = stored?.Copy() ?? new() { Name = name };
+                database.Entry(next).State = stored is null ? EntityState.Added : EntityState.Unchanged;
+                advance(next);
+                next.Revision = Guid.NewGuid();
+                await database.SaveChangesAsync(stop); // the position row goes first, to lock other processes out
+                await write(database, next);
+                await database.SaveChangesAsync(stop);
+                await transaction.CommitAsync(stop);
+                return next.Copy();
+            });
+    }
+
+    private IQueryable<RefusedRow> Refused(DbContext database)
+    {
+        var projection = name;
+        return database.Set<RefusedRow>().Where(entry => entry.Projection == projection);
+    }
+
+    private IQueryable<RefusedRow> Refused(DbContext database, Mapping mapping)
+    {
+        var rowType = mapping.RowType.Name;
+        return Refused(database).Where(entry => entry.RowType == rowType);
+    }
+
+    private RefusedRow Describe(MappedChange row, long generation) =>
+        new()
+        {
+            Projection = name,
+            RowType = row.Mapping.RowType.Name,
+            RowId = row.Id,
+            Grain = ToStorable($"{row.Location.Grain}"),
+            CollectionId = row.Location.CollectionId,
+            Reason = ToStorable(GrainFailure.Shorten(row.Refusal!, MaxReasonChars)),
+            Location = FeedCursor.EncodeKey(row.Location.Text),
+            Generation = generation,
+        };
+}

@@ -1,0 +1,54 @@
+using System.ComponentModel.DataAnnotations;
+using Microsoft.EntityFrameworkCore;
+
+namespace OrleansPbft;
+
+/// <summary>
+/// A change that a projection has set aside, because the database refused the row, the mapping function threw, or the
+/// value could not be read. The projected table keeps the row's earlier contents, if it had any.
+/// </summary>
+/// <remarks>
+/// The projection tries again when the value changes, when it fills its tables, and after
+/// <see cref="Projection{TContext}.RetryRefusedAsync"/>. A success deletes this entry.
+/// </remarks>
+/// <example>
+/// <code>
+/// foreach (var refused in await reports.Set&lt;RefusedRow&gt;().ToListAsync())
+///     Console.WriteLine($"{refused.Grain}: {refused.Reason}");
+/// </code>
+/// </example>
+[PrimaryKey(nameof(Projection), nameof(RowType), nameof(RowId))]
+public sealed class RefusedRow
+{
+    /// <summary>The <see cref="ProjectionPosition.Name"/> of the projection.</summary>
+    [MaxLength(200)]
+    public string Projection { get; set; } = "";
+
+    /// <summary>The name of the row's class.</summary>
+    [MaxLength(200)]
+    public string RowType { get; set; } = "";
+
+    /// <summary>The <see cref="ProjectedRow.Id"/> of the row that is missing or out of date.</summary>
+    public Guid RowId { get; set; }
+
+    /// <summary>The type and the key of the grain, such as <c>Shop/berlin</c>. U+0000 is shown as U+FFFD.</summary>
+    public string Grain { get; set; } = "";
+
+    /// <inheritdoc cref="ProjectedRow.CollectionId"/>
+    public long CollectionId { get; set; }
+
+    /// <summary>The error message, of at most 1,000 characters.</summary>
+    public string Reason { get; set; } = "";
+
+    /// <summary>The storage key of the value, in base64.</summary>
+    public string Location { get; set; } = "";
+
+    /// <inheritdoc cref="ProjectedRow.Generation"/>
+    public long Generation { get; set; }
+
+    /// <summary>
+    /// Set this column, also in SQL, to have the value read and written again. An idle projection notices that within
+    /// about 10 s.
+    /// </summary>
+    public bool ShouldRetry { get; set; }
+}

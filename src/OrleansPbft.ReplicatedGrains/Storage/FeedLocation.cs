@@ -1,0 +1,48 @@
+using System.Globalization;
+
+namespace OrleansPbft.ReplicatedGrains;
+
+/// <summary>
+/// What an entry of the <see cref="ChangeFeed"/> refers to: a grain's record (its fields and states), an entry of a
+/// durable collection, or a whole collection that was cleared.
+/// </summary>
+/// <param name="Text">
+/// The key of the record or entry in the replicated state. For a cleared collection, the key prefix of its entries
+/// without the last slash.
+/// </param>
+/// <param name="Collection">The name of the collection; null for a record.</param>
+/// <param name="CollectionId">The <see cref="CollectionHeader.Id"/>; 0 for a record.</param>
+/// <param name="IsClearing">True if all entries of the collection with that id are gone for good.</param>
+internal sealed record FeedLocation(
+    string Text,
+    GrainPath Grain,
+    string? Collection,
+    long CollectionId,
+    bool IsClearing
+)
+{
+    /// <summary>Parses a text that comes from the replicated state, and so is well formed.</summary>
+    public static FeedLocation Parse(string text)
+    {
+        var rest = text.AsSpan();
+        if (!rest.StartsWith(CollectionHeader.Entries, StringComparison.Ordinal))
+            return new(text, GrainPath.Parse(text)!.Value, Collection: null, CollectionId: 0, IsClearing: false);
+
+        rest = rest[CollectionHeader.Entries.Length..];
+        var name = TakeSegment(ref rest).ToString();
+        var keyLength = int.Parse(TakeSegment(ref rest), CultureInfo.InvariantCulture);
+        var grain = new GrainPath(name, rest[..keyLength].ToString());
+        rest = rest[(keyLength + 1)..];
+        var collection = TakeSegment(ref rest).ToString();
+        var isClearing = !rest.Contains('/');
+        var id = long.Parse(isClearing ? rest : TakeSegment(ref rest), CultureInfo.InvariantCulture);
+        return new(text, grain, collection, id, isClearing);
+    }
+
+    private static ReadOnlySpan<char> TakeSegment(scoped ref ReadOnlySpan<char> rest)
+    {
+        var segment = rest[..rest.IndexOf('/')];
+        rest = rest[(segment.Length + 1)..];
+        return segment;
+    }
+}

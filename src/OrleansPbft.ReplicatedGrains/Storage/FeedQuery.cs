@@ -1,0 +1,189 @@
+using MessagePack;
+using OrleansPbft.Client;
+using OrleansPbft.Services;
+
+namespace OrleansPbft.ReplicatedGrains;
+
+/// <summary>The data that one table of a projection copies: the fields, a state or a collection of a class.</summary>
+/// <param name="Facet">The state or collection; null for the fields.</param>
+internal sealed record FeedSource(GrainClass Grain, GrainFacet? Facet)
+{
+    /// <summary>The name in the grain's <see cref="GrainRecord"/>.</summary>
+    public string Member => Facet?.Member ?? GrainRecord.Fields;
+
+    public Codec Codec => Facet?.Codec ?? Grain.Fields;
+
+    /// <summary>The beginning of the keys in the replicated state under which the data is stored.</summary>
+    public string Prefix => $"{(Collection is null ? "" : CollectionHeader.Entries)}{Grain.Name}/";
+
+    private string? Collection => Facet is { IsCollection: true } ? Facet.Name : null;
+
+    public bool Includes(FeedLocation location) =>
+        location.Grain.Name == Grain.Name && location.Collection == Collection;
+}
+
+/// <summary>
+/// Answers one call of a projection, which copies grain data into a database and follows the <see cref="ChangeFeed"/>
+/// (ADR 0069).
+/// </summary>
+/// <param name="sources">The data that the caller wants, and may read.</param>
+internal sealed class FeedQuery(GrainTransaction transaction, FeedSource[] sources)
+{
+    /// <summary>
+    /// A page ends once it has this size, and a large value is read in parts of this size. With one more inline value,
+    /// and in base64, a page fits into the default <see cref="ProtocolOptions.MaxResultBytes"/>.
+    /// </summary>
+    public const int PageBytes = 56 << 10;
+
+    private const int MaxInlineBytes = 24 << 10;
+    private const int PageSteps = GrainMeter.MaxSteps / 10;
+
+    private readonly EventLog _log = new(transaction.State, EventLog.Changes);
+    private readonly StateView _view = new(transaction);
+    private readonly CallBudget _budget = GrainMeter.Current!;
+
+    /// <summary>Runs one of the other methods, unless the caller has values from another history.</summary>
+    /// <param name="seen">The <see cref="FeedAnswer{T}.Latest"/> of the caller's previous call; null for none.</param>
+    public FeedAnswer<T> Answer<T>(EventPosition? seen, Func<FeedQuery, T> read)
+        where T : class
+    {
+        // An upgrade can change defaults without any write. Asking for the ordered operation makes the client repeat an
+        // unordered read as a request, which can then expire the feed.
+        if (new ChangeFeed(transaction.State, transaction.Classes) is { HasFollowedClasses: false } feed)
+            feed.FollowClasses(transaction.Ordered);
+        var isForeign = seen is not null && _log.Read(key: null, seen, limit: 1).IsForeign;
+        return new(_log.Latest, isForeign ? null : read(this));
+    }
+
+    /// <inheritdoc cref="GrainCall.ReadChanges"/>
+    public ChangePage ReadChanges(EventPosition? after)
+    {
+        if (after is not { } position || !_log.Accepts(position))
+            return new([], _log.Latest, IsExpired: after is not null);
+        using var page = MessagePackBuffer.Rent();
+        HashSet<string> listed = [];
+        foreach (var (changedAt, key) in _log.KeysAfter(position))
+        {
+            if (Locate(key) is { } location && listed.Add(key))
+            {
+                GrainMeter.Charge(GrainTransaction.StepsPerEntry);
+                Add(page, location, transaction.State.FindBytes(key));
+            }
+
+            if (IsFull(page))
+                return new(page.Bytes.WrittenSpan.ToArray(), EventPosition.Parse($"{changedAt}"), IsExpired: false);
+        }
+
+        return new(page.Bytes.WrittenSpan.ToArray(), _log.Latest, IsExpired: false);
+    }
+
+    /// <inheritdoc cref="GrainCall.ScanValues"/>
+    public ScanPage Scan(string after)
+    {
+        using var page = MessagePackBuffer.Rent();
+        foreach (var prefix in sources.Select(static source => source.Prefix).Distinct().Order(StringComparer.Ordinal))
+        {
+            var isResumed = after.StartsWith(prefix, StringComparison.Ordinal);
+            if (!isResumed && string.CompareOrdinal(prefix, after) < 0)
+                continue;
+            var from = isResumed ? after[prefix.Length..] + '\0' : "";
+            foreach (var (key, stored) in transaction.State.RangeBytes(prefix, from))
+            {
+                GrainMeter.ChargeLoaded(stored.Length);
+                if (Locate(key) is { } location)
+                    Add(page, location, stored);
+                if (IsFull(page))
+                    return new(page.Bytes.WrittenSpan.ToArray(), Next: key);
+            }
+        }
+
+        return new(page.Bytes.WrittenSpan.ToArray(), Next: null);
+    }
+
+    /// <inheritdoc cref="GrainCall.ReadValue"/>
+    public ValuePart ReadPart(string key, int offset)
+    {
+        var value = Find(key);
+        if (value.Bytes is not { } bytes)
+            return new(Bytes: null, Length: 0, Digest: null, value.Problem);
+        var part = bytes.AsSpan(Math.Clamp(offset, 0, bytes.Length));
+        var digest = offset == 0 && bytes.Length > PageBytes ? Digest.Of(bytes).ToHex() : null;
+        return new(part[..Math.Min(PageBytes, part.Length)].ToArray(), bytes.Length, digest, Problem: null);
+    }
+
+    /// <summary>Charges for stored bytes, and splits them into members if they are a grain's record.</summary>
+    private static GrainRecord? Open(FeedLocation location, ReadOnlyMemory<byte>? stored)
+    {
+        if (location.Collection is null)
+            return new(stored);
+        GrainMeter.ChargeEncoded(stored?.Length ?? 0);
+        return null;
+    }
+
+    private FeedValue Find(string key)
+    {
+        // The caller chooses the key, so the prefix is what keeps the caller from the data of other classes.
+        if (
+            sources is not [var source]
+            || !key.StartsWith(source.Prefix, StringComparison.Ordinal)
+            || transaction.State.FindBytes(key) is not { } stored
+        )
+            return default;
+        GrainMeter.ChargeLoaded(stored.Length);
+        if (Locate(key) is not { } location)
+            return default;
+        var member = Open(location, stored) is { } record ? record.Find(source.Member) : stored;
+        return member is { } bytes ? _view.ToFeedCached(source, location, bytes) : default;
+    }
+
+    /// <summary>Charges for visiting a key, and parses the key. Returns null if no source includes it.</summary>
+    private FeedLocation? Locate(string key)
+    {
+        GrainMeter.Charge(GrainTransaction.StepsPerEntry + sources.Length + key.Length);
+        var location = FeedLocation.Parse(key);
+        foreach (var source in sources)
+        {
+            if (source.Includes(location))
+                return location;
+        }
+
+        return null;
+    }
+
+    private bool IsFull(MessagePackBuffer page) => page.Bytes.WrittenCount >= PageBytes || _budget.Steps >= PageSteps;
+
+    /// <summary>Appends the values at a location, in the format of <see cref="ChangePage.Values"/>.</summary>
+    private void Add(MessagePackBuffer page, FeedLocation location, ReadOnlyMemory<byte>? stored)
+    {
+        var record = Open(location, stored);
+        var writer = new MessagePackWriter(page.Bytes);
+        writer.Write(location.Text);
+        for (var index = 0; index < sources.Length; index++)
+        {
+            var source = sources[index];
+            if (!source.Includes(location))
+                continue;
+            writer.Write(index);
+            writer.Flush();
+            var room = MaxInlineBytes + Math.Min(0, PageBytes - page.Bytes.WrittenCount);
+            if ((record is null ? stored : record.Find(source.Member)) is not { } member)
+            {
+                writer.WriteNil();
+                continue;
+            }
+
+            // A value that could exceed the limits of this call is left to a call of its own. Otherwise one grain could
+            // fail every page that includes the grain.
+            var mayFit = member.Length <= room && _budget.Steps < 2 * PageSteps;
+            var value = mayFit ? _view.ToFeed(source, location.Grain, member) : default;
+            if (value.Problem is not null)
+                writer.Write(value.Problem);
+            else if (value.Bytes is { } bytes && bytes.Length <= room)
+                writer.Write(bytes);
+            else
+                writer.Write(true);
+        }
+
+        writer.Flush();
+    }
+}

@@ -1,0 +1,260 @@
+using Microsoft.EntityFrameworkCore;
+using Microsoft.EntityFrameworkCore.Diagnostics;
+using Microsoft.Extensions.DependencyInjection;
+using Microsoft.Extensions.Diagnostics.HealthChecks;
+using Microsoft.Extensions.Hosting;
+using Npgsql;
+using OrleansPbft.Testing;
+using OrleansPbft.Tests;
+
+namespace OrleansPbft.ReplicatedGrains.Tests;
+
+/// <summary>A new database, and processes that project the grains of <see cref="ILarder"/> into it.</summary>
+internal sealed class ProjectionRig : IAsyncDisposable
+{
+    private readonly DirectoryInfo _folder = Directory.CreateTempSubdirectory("orleanspbft-projection-");
+    private readonly List<IHost> _hosts = [];
+    private Action<DbContextOptionsBuilder>? _database;
+
+    public ProjectionRig()
+    {
+        Client = Tester;
+        Tester.SignInAs("reports", "reader");
+    }
+
+    public ReplicatedGrainTester Tester { get; } = new(typeof(Larder));
+
+    public IPbftClient Client { get; set; }
+
+    public ManualTime Time { get; } = new();
+
+    public Func<KeyValuePair<string, int>, JarRow> MapJar { get; set; } = JarRow.Of;
+
+    private static CancellationToken Cancelled => TestContext.Current.CancellationToken;
+
+    public ILarder Larder(string key) => Client.GetGrain<ILarder>(key);
+
+    public async Task UseAsync(string provider)
+    {
+        var server = Environment.GetEnvironmentVariable("PBFT_POSTGRES");
+        Assert.SkipWhen(
+            provider != "SQLite" && server is null,
+            "Set PBFT_POSTGRES to a connection string. .ci/run does."
+        );
+        _database =
+            provider == "SQLite"
+                ? options => options.UseSqlite($"Data Source={Path.Combine(_folder.FullName, "stock.db")}")
+                : options =>
+                    options.UseNpgsql(
+                        new NpgsqlConnectionStringBuilder(server) { Database = _folder.Name }.ConnectionString
+                    );
+        await using var database = Open();
+        await database.Database.EnsureCreatedAsync(Cancelled);
+    }
+
+    public T Query<T>(Func<Stock, T> query)
+    {
+        using var database = Open();
+        return query(database);
+    }
+
+    public void Execute(string sql) => Query(database => database.Database.ExecuteSqlRaw(sql));
+
+    public async Task<Projection<Stock>> StartAsync(
+        int version = 0,
+        bool mapsJars = true,
+        Func<IPbftClient>? connect = null,
+        IInterceptor? interceptor = null
+    )
+    {
+        var builder = Host.CreateEmptyApplicationBuilder(null);
+        builder.Services.AddSingleton<TimeProvider>(Time).AddHealthChecks().AddCheck<Projection<Stock>>("stock");
+        builder.Services.AddProjection<Stock>(
+            _ => Task.FromResult(connect?.Invoke() ?? Client),
+            projection =>
+            {
+                projection.Version = version;
+                var larders = projection.From<ILarder>();
+                larders.MapState(GrainFacet.DefaultState, static (string _, LarderState state) =>
+                    new LarderRow { Label = state.Label }
+                );
+                if (mapsJars)
+                    larders.MapCollection("jars", (string _, KeyValuePair<string, int> jar) => MapJar(jar));
+            },
+            options => _database!(interceptor is null ? options : options.AddInterceptors(interceptor))
+        );
+        var host = builder.Build();
+        _hosts.Add(host);
+        await host.StartAsync(Cancelled);
+        return host.Services.GetRequiredService<Projection<Stock>>();
+    }
+
+    /// <summary>Checks the health of the process that was started last.</summary>
+    public async Task<HealthStatus> CheckHealthAsync() =>
+        (await _hosts[^1].Services.GetRequiredService<HealthCheckService>().CheckHealthAsync(Cancelled)).Status;
+
+    /// <summary>Asserts that the tables soon have exactly the data of these grains.</summary>
+    public async Task AssertCurrentAsync(Projection<Stock> projection, params string[] keys)
+    {
+        var refused = await WaitAsync(projection);
+        await using var database = Open();
+        Assert.Empty(database.Set<RefusedRow>().Select(static row => row.Reason));
+        Assert.Equal(0, refused);
+        List<string> expected = [];
+        foreach (var key in keys)
+        {
+            expected.Add($"{key} {await Larder(key).LabelLength()}");
+            expected.AddRange((await Larder(key).List()).Select(jar => $"{key} {JarRow.Of(jar)}"));
+        }
+
+        var rows = database.Pantries.AsEnumerable().Select(static row => $"{row.GrainKey} {row.Label.Length}").ToList();
+        rows.AddRange(database.Jars.AsEnumerable().Select(static row => $"{row.GrainKey} {row}"));
+        Assert.Equal(expected.Order(StringComparer.Ordinal), rows.Order(StringComparer.Ordinal));
+    }
+
+    /// <summary>Waits until a projection is current. A time-out reports the projection's failure.</summary>
+    public static async Task<long> WaitAsync(Projection<Stock> projection)
+    {
+        using var timeout = new CancellationTokenSource(SafetyNet.Limit);
+        return await projection.WaitUntilCurrentAsync(timeout.Token);
+    }
+
+    public static Task WaitForFailureAsync(Projection<Stock> projection, string text) =>
+        HostTests.EventuallyAsync(() =>
+            Task.FromResult($"{projection.Failure}".Contains(text, StringComparison.Ordinal))
+        );
+
+    public async Task StopAllAsync()
+    {
+        foreach (var host in _hosts)
+        {
+            await host.StopAsync();
+            host.Dispose();
+        }
+
+        _hosts.Clear();
+    }
+
+    public async ValueTask DisposeAsync()
+    {
+        await StopAllAsync();
+        if (_database is not null)
+            Query(static database => database.Database.EnsureDeleted());
+        _folder.Delete(recursive: true);
+    }
+
+    private Stock Open()
+    {
+        var options = new DbContextOptionsBuilder<Stock>();
+        _database!(options);
+        return new(options.Options);
+    }
+
+    internal sealed class Stock(DbContextOptions<Stock> options) : DbContext(options)
+    {
+        public DbSet<LarderRow> Pantries => Set<LarderRow>();
+
+        public DbSet<JarRow> Jars => Set<JarRow>();
+
+        public DbSet<ProjectionPosition> Positions => Set<ProjectionPosition>();
+
+        protected override void OnModelCreating(ModelBuilder modelBuilder)
+        {
+            // The default makes Entity Framework write this table. The other table is written with an upsert.
+            modelBuilder.Entity<LarderRow>().Property<int>("Shelf").HasDefaultValue(1);
+            modelBuilder.Entity<JarRow>().Property(static row => row.Day).HasConversion<string>().HasColumnName("day");
+        }
+    }
+
+    internal sealed class LarderRow : ProjectedRow
+    {
+        public required string Label { get; init; }
+    }
+
+    internal sealed class JarRow : ProjectedRow
+    {
+        public required string Name { get; init; }
+
+        public double Count { get; init; }
+
+        public DayOfWeek Day { get; init; }
+
+        public DateTimeOffset? Opened { get; init; }
+
+        public int[] Sizes { get; init; } = [];
+
+        public static JarRow Of(KeyValuePair<string, int> jar) =>
+            new()
+            {
+                Name = jar.Key,
+                Count = jar.Value,
+                Day = (DayOfWeek)jar.Key.Length,
+                Opened = jar.Key.Length % 2 == 0 ? null : DateTimeOffset.UnixEpoch,
+                Sizes = [jar.Key.Length, jar.Value],
+            };
+
+        public override string ToString() => $"{Name} {Count} {Day} {Opened} {string.Join(',', Sizes)}";
+    }
+}
+
+public interface ILarder : IReplicatedGrain, IGrainWithStringKey
+{
+    Task Put(string name, int count);
+
+    Task Fill(int jars, int count = 1);
+
+    Task Replace(string name);
+
+    Task Label(string label);
+
+    Task<int> LabelLength();
+
+    Task<Dictionary<string, int>> List();
+
+    Task Delete();
+}
+
+public sealed class LarderState
+{
+    public string Label { get; set; } = "";
+
+    public int Changes { get; set; }
+}
+
+[AllowRead(GrainData.Changes, Roles = "reader")]
+public sealed class Larder([FromKeyedServices("jars")] IDurableDictionary<string, int> jars)
+    : ReplicatedGrain<LarderState>,
+        ILarder
+{
+    public Task Put(string name, int count)
+    {
+        State.Changes++;
+        if (count == 0)
+            jars.Remove(name);
+        else
+            jars[name] = count;
+        ArgumentOutOfRangeException.ThrowIfNegative(count);
+        return Task.CompletedTask;
+    }
+
+    public Task Fill(int jars, int count = 1) =>
+        Task.WhenAll(Enumerable.Range(0, jars).Select(i => Put($"{i}", count)));
+
+    public Task Replace(string name)
+    {
+        jars.Clear();
+        return Put(name, 1);
+    }
+
+    public Task Label(string label) => Task.FromResult(State.Label = label);
+
+    public Task<int> LabelLength() => Task.FromResult(State.Label.Length);
+
+    public Task<Dictionary<string, int>> List() => Task.FromResult(jars.ToDictionary());
+
+    public Task Delete()
+    {
+        DeleteGrain();
+        return Task.CompletedTask;
+    }
+}

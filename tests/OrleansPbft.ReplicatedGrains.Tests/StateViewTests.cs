@@ -1,0 +1,143 @@
+using System.Buffers;
+using System.Text;
+using Microsoft.Extensions.DependencyInjection;
+using OrleansPbft.Client;
+using OrleansPbft.Services;
+
+namespace OrleansPbft.ReplicatedGrains.Tests;
+
+/// <summary>Readers get stored data as the grain would see it, and never a value that the grain may not get.</summary>
+public sealed class StateViewTests
+{
+    private readonly GrainClasses _classes = new(
+        [typeof(Herald), typeof(Larder)],
+        new ServiceCollection().BuildServiceProvider()
+    );
+
+    public interface IHerald : IReplicatedGrain, IGrainWithStringKey
+    {
+        Task<string> Describe();
+    }
+
+    [Theory]
+    [InlineData("plain", "{}", """{"fee":5,"ticket":null}""")]
+    [InlineData("role", "{}", "{}")]
+    [InlineData("clock", """{"ticket":null}""", """{"ticket":null}""")]
+    [InlineData("event", "{}", "{}")]
+    [InlineData("plain", """{"ticket":{"number":3}}""", """{"fee":5,"ticket":{"number":3}}""")]
+    public void A_default_is_left_out_if_it_may_depend_on_the_call_however_rarely(
+        string key,
+        string stored,
+        string shown
+    )
+    {
+        using var read = new GrainTransaction(_classes, new(new()), operation: null, caller: null, new());
+
+        var json = new StateView(read).ToJson(_classes.Get("Herald"), new("Herald", key), RecordOf(stored));
+
+        Assert.Equal($$"""{"$fields":{{shown}}}""", Encoding.UTF8.GetString(json));
+        Assert.Equal(0, read.State.Revision);
+    }
+
+    [Fact]
+    public void A_value_that_cannot_be_converted_does_not_fail_its_page()
+    {
+        using var read = new GrainTransaction(_classes, new(new()), operation: null, caller: null, new());
+        read.State.PutBytes("Herald/broken", RecordOf("{}"));
+        read.State.PutBytes("Herald/mistyped", RecordOf("""{"fee":"x"}"""));
+        read.State.PutBytes("Herald/plain", RecordOf("{}"));
+
+        var page = new FeedQuery(read, [new(_classes.Get("Herald"), Facet: null)]).Scan("");
+
+        Assert.Matches(
+            "(?s)broken.*throws FormatException.*mistyped.*is not a valid.*plain.*fee\u0005",
+            Encoding.Latin1.GetString(page.Values)
+        );
+    }
+
+    [Fact]
+    public void A_reader_of_one_class_gets_no_value_of_another()
+    {
+        using var read = new GrainTransaction(_classes, new(new()), operation: null, caller: null, new());
+        read.State.PutBytes("Secret/a", RecordOf("""{"fee":1}"""));
+
+        var part = new FeedQuery(read, [new(_classes.Get("Herald"), Facet: null)]).ReadPart("Secret/a", offset: 0);
+
+        Assert.Equal(new ValuePart(null, 0, null, null), part);
+    }
+
+    [Fact]
+    public void The_first_read_after_an_upgrade_is_ordered_so_that_it_can_expire_the_feed()
+    {
+        var service = new ReplicatedGrainService(_classes);
+        var call = GrainCall.ReadChanges([], seen: null, after: default(EventPosition)).Encode();
+        var result = new ArrayBufferWriter<byte>();
+
+        Assert.Throws<OperationRejectedException>(() => service.Query(call, result));
+        service.Apply(call, new(new(1), new(1), new(1), 0, 1), result);
+
+        Assert.True(ServiceJson.Decode<FeedAnswer<ChangePage>>(result.WrittenSpan).Content!.IsExpired);
+    }
+
+    [Fact]
+    public void The_conversions_of_several_large_values_are_kept_within_the_cache_and_charged_the_same()
+    {
+        var cache = new DecodedStateCache();
+        var larder = _classes.Get("Larder");
+        var source = new FeedSource(larder, larder.Facets.Single(static facet => !facet.IsCollection));
+        var first = Read("a", 'x');
+        var second = Read("b", 'x');
+
+        Assert.Same(first.Bytes, Read("a", 'x').Bytes);
+        Assert.Same(second.Bytes, Read("b", 'x').Bytes);
+        Assert.Equal(first.Steps, Read("a", 'x').Steps);
+        Assert.NotEqual(first.Bytes, Read("a", 'y').Bytes);
+        Assert.InRange(cache.Bytes, 800_000, 810_000);
+
+        (byte[] Bytes, int Steps) Read(string key, char letter)
+        {
+            var state = new LarderState { Label = new(letter, 200_000) };
+            var stored = ValueWriter.Encode(source.Codec, state, ValueUse.State, "The state");
+            var budget = new CallBudget();
+            cache.BeginTransaction();
+            using var read = new GrainTransaction(_classes, new(new()), operation: null, caller: null, budget)
+            {
+                DecodedStates = cache,
+            };
+            var value = new StateView(read).ToFeedCached(source, FeedLocation.Parse($"Larder/{key}"), stored);
+            return (value.Bytes!, budget.Steps);
+        }
+    }
+
+    private static byte[] RecordOf(string fields) =>
+        GrainRecord.Join([(GrainRecord.Fields, StoredForm.FromJson(Encoding.UTF8.GetBytes(fields)))]);
+
+    public sealed record Ticket(int Number)
+    {
+        public bool HasWon { get; } = Random.Shared.Next(1000) == 0;
+    }
+
+    public sealed class Herald : ReplicatedGrain, IHerald
+    {
+        public Herald()
+        {
+            Fee = Key switch
+            {
+                "role" when IsInRole("rare") => 0,
+                "clock" when DateTime.UtcNow.DayOfYear == 1 => 0,
+                "broken" => throw new FormatException(),
+                _ => Exists ? 5 : 7,
+            };
+            if (Key == "event")
+                Publish("constructed");
+        }
+
+        [Id(0)]
+        public int Fee { get; set; }
+
+        [Id(1)]
+        public Ticket? Ticket { get; set; }
+
+        public Task<string> Describe() => Task.FromResult($"{Fee} {Ticket?.HasWon}");
+    }
+}
