@@ -60,8 +60,11 @@ internal static class Commands
             Writes(),
             Business(),
             Cores(),
-            Define("projection", "Projections into SQLite and PostgreSQL, compared with the baseline.", [Rounds], parsed =>
-                ProjectionReport.RunAsync(parsed.GetValue(Rounds))
+            Define(
+                "projection",
+                "Projections into SQLite and PostgreSQL, compared with the baseline.",
+                [Rounds],
+                parsed => ProjectionReport.RunAsync(parsed.GetValue(Rounds))
             ),
             Define(
                 "etcd",

@@ -50,10 +50,7 @@ internal sealed class MeasuredCluster(Checkout checkout, int replicas, int port)
     public string ClientFolder => Path.Combine(Cluster, "client");
 
     public LoadProcess Load =>
-        _load ??= new(
-            _workspace.Start((Grains ?? checkout.Load).Command(Target)),
-            _silos.OfType<Process>()
-        )
+        _load ??= new(_workspace.Start((Grains ?? checkout.Load).Command(Target)), _silos.OfType<Process>())
         {
             HasOrderedKeys = HasOrderedKeys,
         };

@@ -19,13 +19,17 @@ internal sealed class Reports(DbContextOptions<Reports> options) : DbContext(opt
     public static async Task<Measurement> CatchUpAsync(PbftClient client, Workload workload, int sales)
     {
         var builder = Host.CreateEmptyApplicationBuilder(null);
-        builder.Services.AddPbftProjection<Reports>(_ => Task.FromResult(client), Map, options =>
-        {
-            if (workload.Kind == WorkloadKind.ProjectToSqlite)
-                options.UseSqlite(workload.Database);
-            else
-                options.UseNpgsql(workload.Database);
-        });
+        builder.Services.AddPbftProjection<Reports>(
+            _ => Task.FromResult(client),
+            Map,
+            options =>
+            {
+                if (workload.Kind == WorkloadKind.ProjectToSqlite)
+                    options.UseSqlite(workload.Database);
+                else
+                    options.UseNpgsql(workload.Database);
+            }
+        );
         using var host = builder.Build();
         await using var reports = host.Services.GetRequiredService<IDbContextFactory<Reports>>().CreateDbContext();
         await reports.Database.EnsureCreatedAsync();

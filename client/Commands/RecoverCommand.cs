@@ -127,7 +127,9 @@ internal static class RecoverCommand
         if (grains < 0)
             return [];
         var agreed = state.Header.Timestamp.ToDateTimeOffset();
-        using var file = new StreamWriter(BackupFiles.CreatePrivate(Path.Combine(folder.FullName, OutgoingWork.FileName)));
+        using var file = new StreamWriter(
+            BackupFiles.CreatePrivate(Path.Combine(folder.FullName, OutgoingWork.FileName))
+        );
         return OutgoingWork.Write(state.OpenTables()[grains], lost, agreed > now ? agreed : now, file);
     }
 

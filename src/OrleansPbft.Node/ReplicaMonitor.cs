@@ -262,7 +262,9 @@ internal sealed class ReplicaMonitor : ILoopObserver
 
     /// <remarks>The age follows this machine's clock, because the agreed time stands still without requests.</remarks>
     private WaitingWorkDocument? DescribeWaiting(WaitingWork? work) =>
-        _hasStepped && work is not null && _context.Clock.WallNow.Since(new(work.Since)).TotalSeconds is >= 0 and var age
+        _hasStepped
+        && work is not null
+        && _context.Clock.WallNow.Since(new(work.Since)).TotalSeconds is >= 0 and var age
             ? new() { AgeSeconds = age, Name = work.Name }
             : null;
 

@@ -9,7 +9,13 @@ namespace OrleansPbft.Projections;
 /// <param name="Id">The <see cref="ProjectedRow.Id"/>.</param>
 /// <param name="Row">The new row; null to delete the row, or all rows of a cleared collection.</param>
 /// <param name="Refusal">If not null, the table stays as it is, and the change is set aside for this reason.</param>
-internal sealed record MappedChange(Mapping Mapping, FeedLocation Location, Guid Id, ProjectedRow? Row, string? Refusal);
+internal sealed record MappedChange(
+    Mapping Mapping,
+    FeedLocation Location,
+    Guid Id,
+    ProjectedRow? Row,
+    string? Refusal
+);
 
 /// <summary>Copies the fields, a state or a collection of all grains of one type into a database table.</summary>
 /// <param name="map">Makes the row from a grain's key and a value of the codec's type.</param>

@@ -102,7 +102,9 @@ public sealed class GrainProjectionBuilder
             (var path, { } unsupported)
         )
             throw new ArgumentException($"{path} {unsupported.Problem}", nameof(map));
-        _projection.Mappings.Add(new Mapping<TRow>($"{_grain}/{member}", codec, (key, value) => map(key, (TValue)value!)));
+        _projection.Mappings.Add(
+            new Mapping<TRow>($"{_grain}/{member}", codec, (key, value) => map(key, (TValue)value!))
+        );
         return this;
     }
 }

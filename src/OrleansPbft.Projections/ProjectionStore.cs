@@ -69,7 +69,12 @@ internal sealed class ProjectionStore(
             return await WriteOrSplitAsync(stored, rows, page.Cursor, stop);
 
         var filled = await WriteOrSplitAsync(stored, rows, Unmoved(stored, page.Cursor), stop);
-        return await CommitAsync(filled, page.Cursor.CopyTo, (database, next) => SweepAsync(database, next, stop), stop);
+        return await CommitAsync(
+            filled,
+            page.Cursor.CopyTo,
+            (database, next) => SweepAsync(database, next, stop),
+            stop
+        );
     }
 
     public async Task RequestRetriesAsync(CancellationToken stop)
@@ -121,7 +126,6 @@ internal sealed class ProjectionStore(
             Seen = end.Seen,
         };
 
-
     /// <summary>PostgreSQL refuses U+0000 in text, and the record of a refusal must never be refused.</summary>
     private static string ToStorable(string text) => text.Replace('\0', '\uFFFD');
 
@@ -139,7 +143,12 @@ internal sealed class ProjectionStore(
     {
         try
         {
-            stored = await CommitAsync(stored, end.CopyTo, (database, next) => WriteAsync(database, next, rows, stop), stop);
+            stored = await CommitAsync(
+                stored,
+                end.CopyTo,
+                (database, next) => WriteAsync(database, next, rows, stop),
+                stop
+            );
         }
         catch (Exception failure) when (IsRefusal(failure) && Array.Exists(rows, static row => row.Refusal is null))
         {
@@ -159,7 +168,12 @@ internal sealed class ProjectionStore(
         return stored;
     }
 
-    private async Task WriteAsync(DbContext database, ProjectionPosition next, MappedChange[] rows, CancellationToken stop)
+    private async Task WriteAsync(
+        DbContext database,
+        ProjectionPosition next,
+        MappedChange[] rows,
+        CancellationToken stop
+    )
     {
         var refusals = Array.FindAll(rows, static row => row.Refusal is not null);
         var hasRefusals = next.RefusedCount > 0 || refusals.Length > 0;

@@ -53,7 +53,10 @@ public class ReplicatedObserverManager<TIdentity, TObserver> : IEnumerable<TObse
         get
         {
             Costs.Insert(Count, EntryBytes);
-            return _subscriptions.ToDictionary(static entry => Charged(entry.Key), static entry => entry.Value.Observer);
+            return _subscriptions.ToDictionary(
+                static entry => Charged(entry.Key),
+                static entry => entry.Value.Observer
+            );
         }
     }
 

@@ -255,7 +255,9 @@ internal sealed class LifecycleRun : IAsyncDisposable
         ]);
         AssertNone(
             differences.FindAll(static difference =>
-                difference is { Fact.Feature: Feature.State } or { IsMissing: false, Fact.Feature: not Feature.Projection }
+                difference
+                    is { Fact.Feature: Feature.State }
+                        or { IsMissing: false, Fact.Feature: not Feature.Projection }
             )
         );
         return differences;

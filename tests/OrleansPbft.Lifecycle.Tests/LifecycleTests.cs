@@ -21,7 +21,13 @@ public sealed class LifecycleTests(ITestOutputHelper output)
         RunAsync(
             GivenSeed ?? 1,
             calls: 4,
-            [LifeEvent.Upgrade, LifeEvent.KillOfAll, LifeEvent.Replacement, LifeEvent.RecoveryFromBackup, LifeEvent.Import]
+            [
+                LifeEvent.Upgrade,
+                LifeEvent.KillOfAll,
+                LifeEvent.Replacement,
+                LifeEvent.RecoveryFromBackup,
+                LifeEvent.Import,
+            ]
         );
 
     [Fact]

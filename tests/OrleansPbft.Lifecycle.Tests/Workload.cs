@@ -105,7 +105,9 @@ internal sealed class Workload(Random random, Func<PbftClient> client, IReadOnly
     private async Task PayThroughAllAsync()
     {
         var first = Pick(members);
-        _promptAnswers.Enqueue((await PayAsync(member: null, Bank.PromptOnlyFor + first, OutboxStatus.Answered), first));
+        _promptAnswers.Enqueue(
+            (await PayAsync(member: null, Bank.PromptOnlyFor + first, OutboxStatus.Answered), first)
+        );
     }
 
     private async Task<Guid> PayAsync(string? member, string terms, OutboxStatus expected)

@@ -37,7 +37,9 @@ public sealed class LedgerAllowanceTests
             {
                 "malformed" => [],
                 "refused" => GrainCall.RemoveRoles($"{Stranger}").Encode(),
-                "unknown answer" => GrainCall.Answer(Guid.Empty, new MemberAnswer("member", OutboxStatus.Answered, new('x', 1000)), []).Encode(),
+                "unknown answer" => GrainCall
+                    .Answer(Guid.Empty, new MemberAnswer("member", OutboxStatus.Answered, new('x', 1000)), [])
+                    .Encode(),
                 "built-in read" => GrainCall.WhoAmI.Encode(),
                 "idle poll" => GrainCall.Remind.Encode(),
                 "read" => Read.Encode(),

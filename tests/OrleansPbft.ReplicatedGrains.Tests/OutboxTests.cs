@@ -140,7 +140,10 @@ public sealed class OutboxTests
             )
         );
         var ada = silo.Services.GetRequiredService<IGrainFactory>().GetGrain<IBuyer>("ada");
-        var (id, answer) = (await ada.Ask("replica-2", 7), new MemberAnswer("replica-2", OutboxStatus.Cancelled, "No."));
+        var (id, answer) = (
+            await ada.Ask("replica-2", 7),
+            new MemberAnswer("replica-2", OutboxStatus.Cancelled, "No.")
+        );
 
         var signature = MemberKeys
             .InputOf(id, answer)

@@ -55,7 +55,10 @@ public sealed class PollScheduleTests : LogbookRig
     private int[] PollersAfter(TimeSpan delay, TimeSpan throttled = default)
     {
         _now += delay;
-        return [.. Enumerable.Range(0, 4).Where(rank => _silos[rank].Next(_now, rank, throttled).Wait == TimeSpan.Zero)];
+        return
+        [
+            .. Enumerable.Range(0, 4).Where(rank => _silos[rank].Next(_now, rank, throttled).Wait == TimeSpan.Zero),
+        ];
     }
 
     private sealed class CallbackMonitor(Action onCall) : ICallMonitor

@@ -296,7 +296,9 @@ public sealed class ProjectionTests : IAsyncDisposable
         await _rig.UseAsync("SQLite");
         var reading = new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously);
         var released = new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously);
-        var slow = new InterruptedClient(_rig.Tester, () => reading.TrySetResult() ? released.Task : Task.CompletedTask);
+        var slow = new InterruptedClient(_rig.Tester, () =>
+            reading.TrySetResult() ? released.Task : Task.CompletedTask
+        );
         await Larder("a").Put("tea", 1);
         var projection = await _rig.StartAsync(connect: () => slow);
         await reading.Task.InTime();

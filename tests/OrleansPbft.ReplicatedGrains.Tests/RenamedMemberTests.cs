@@ -131,7 +131,6 @@ public sealed class RenamedMemberTests
 
     private sealed record Mistyped(int Sent, long Limt = 0);
 
-
     private sealed record Wrapped<T>(T Inner);
 
     private sealed record Swapped([property: Id(1)] int Cents = 0, [property: Id(0)] int Fee = 0);
@@ -145,7 +144,6 @@ public sealed class RenamedMemberTests
         public int Sent { get; set; }
 
         public long Limit { get; set; } = 500;
-
 
         public async Task Send(int cents)
         {

@@ -110,8 +110,6 @@ public sealed class StoredFormTests
             Assert.False(ValueSnapshot.Take(Codecs.Of<T>(), before, "It").Matches(after, "It"));
     }
 
-
-
     [Fact]
     public void A_small_change_of_a_long_list_gives_a_small_delta()
     {
@@ -142,8 +140,6 @@ public sealed class StoredFormTests
     private static object? Decode<T>(byte[] bytes) => Reader.ReadStored(Codecs.Of<T>(), bytes, ValueUse.State, "It");
 
     private sealed record Link(Link? Next, int Value = 0);
-
-
 
     private enum Grade
     {

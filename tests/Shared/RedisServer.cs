@@ -18,7 +18,9 @@ internal sealed class RedisServer(Process process, int port) : IDisposable
         string[] arguments = ["--port", $"{port}", "--bind", "127.0.0.1", "--save", "", "--appendonly", "no"];
         try
         {
-            var process = Process.Start(new ProcessStartInfo("redis-server", arguments) { RedirectStandardOutput = true })!;
+            var process = Process.Start(
+                new ProcessStartInfo("redis-server", arguments) { RedirectStandardOutput = true }
+            )!;
             while (process.StandardOutput.ReadLine() is { } line)
             {
                 if (line.Contains("Ready to accept connections", StringComparison.Ordinal))

@@ -27,7 +27,6 @@ public interface IShelf : IReplicatedGrain, IGrainWithStringKey
     [OneWay]
     Task WriteUntil(DateTimeOffset deadline, int count);
 
-
     Task<Guid> Order(string member, int chars);
 }
 
@@ -88,7 +87,6 @@ public sealed class Shelf([FromKeyedServices("items")] IDurableDictionary<int, l
 
     public Task WriteUntil(DateTimeOffset deadline, int count) =>
         Now < deadline ? Write(Random.Next(Capacity), count) : Task.CompletedTask;
-
 
     public Task<Guid> Order(string member, int chars) =>
         Task.FromResult(Outbox.Send(member, new Note(new('x', chars)), OnAnswer));

@@ -63,7 +63,13 @@ internal sealed record OutboxEndRequest(Guid[] Ids, string Reason)
         List<Guid> ended = [];
         foreach (var page in Ids.Chunk(OutboxDocument.PageSize))
         {
-            var body = JsonSerializer.SerializeToUtf8Bytes(this with { Ids = page }, OutboxJson.Default.OutboxEndRequest);
+            var body = JsonSerializer.SerializeToUtf8Bytes(
+                this with
+                {
+                    Ids = page,
+                },
+                OutboxJson.Default.OutboxEndRequest
+            );
             var answer = await SiloHttp.AskAsync(HttpMethod.Post, silo, Path, body, cancelled);
             ended.AddRange(SiloHttp.Read(answer, OutboxJson.Default.OutboxEndAnswer, silo, Path).Ended);
         }

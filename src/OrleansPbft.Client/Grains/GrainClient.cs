@@ -143,9 +143,7 @@ internal sealed class GrainClient(IPbftClient client) : IGrainCaller
         for (var hasWaited = false; ; )
         {
             var page = await ReadPatientlyAsync<EventPage>(GrainCall.ReadEvents(log, key, after), cancellationToken);
-            yield return page.IsExpired
-                ? throw PbftEventsExpiredException.Of(log.TrimStart('~'), page)
-                : page;
+            yield return page.IsExpired ? throw PbftEventsExpiredException.Of(log.TrimStart('~'), page) : page;
             after = page.Position;
             if (!page.HasMore)
                 await WaitAsync(

@@ -22,7 +22,12 @@ internal sealed class ClientContext
         Options = options;
         Clock = clock;
         Mailbox = route.Mailboxes.Rent(keyPair, usesMacs: !options.SharesKey);
-        Signer = new(Info.Membership.Id, keyPair, Mailbox.Limits, sessions: options.SharesKey ? null : Mailbox.Sessions);
+        Signer = new(
+            Info.Membership.Id,
+            keyPair,
+            Mailbox.Limits,
+            sessions: options.SharesKey ? null : Mailbox.Sessions
+        );
         _withoutMacs = new(Info.Membership.Id, keyPair, Mailbox.Limits);
     }
 

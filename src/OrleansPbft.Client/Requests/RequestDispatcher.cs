@@ -232,7 +232,7 @@ internal sealed class RequestDispatcher : IReplyHandler, IAsyncDisposable
         }
 
         foreach (var request in requests)
-            {
+        {
             var isForAll = request.WasSent || _context.Options.SharesKey;
             Send(request, isForAll ? replicas : new(replicas.Bits & request.To.Bits));
         }

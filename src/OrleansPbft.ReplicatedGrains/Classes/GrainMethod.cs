@@ -214,15 +214,18 @@ internal sealed class GrainMethod
             ? throw new OperationRejectedException($"The method is {Contract}, and has no parameter '{unknown}'.")
             :
             [
-                .. Parameters.Select((entry, i) =>
-                    named.TryGetValue(entry.Parameter.Name!, out var given)
-                    && !(given.ValueKind == JsonValueKind.Null && _isNeverNull[i] && entry.Parameter.HasDefaultValue)
-                        ? given
-                    : entry.Parameter.HasDefaultValue
-                        ? ValueWriter.ToElement(entry.Codec, DefaultOf(entry.Parameter), "A default")
-                    : throw new OperationRejectedException(
-                        $"The method is {Contract}, and {entry.Parameter.Name} is missing."
-                    )
+                .. Parameters.Select(
+                    (entry, i) =>
+                        named.TryGetValue(entry.Parameter.Name!, out var given)
+                        && !(
+                            given.ValueKind == JsonValueKind.Null && _isNeverNull[i] && entry.Parameter.HasDefaultValue
+                        )
+                            ? given
+                        : entry.Parameter.HasDefaultValue
+                            ? ValueWriter.ToElement(entry.Codec, DefaultOf(entry.Parameter), "A default")
+                        : throw new OperationRejectedException(
+                            $"The method is {Contract}, and {entry.Parameter.Name} is missing."
+                        )
                 ),
             ];
 

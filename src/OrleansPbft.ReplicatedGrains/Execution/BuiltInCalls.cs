@@ -23,7 +23,6 @@ internal sealed class BuiltInCalls(GrainTransaction transaction, ImmutableArray<
     /// </summary>
     public string[]? Awaited { get; private set; }
 
-
     /// <exception cref="OperationRejectedException">There is no such call, or its arguments are wrong.</exception>
     /// <exception cref="UnauthorizedAccessException">The caller is not allowed to make this call.</exception>
     public byte[] Run(GrainCall call, bool isOrdered) =>

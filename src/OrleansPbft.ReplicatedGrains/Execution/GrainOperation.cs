@@ -69,7 +69,8 @@ internal sealed class GrainOperation(OperationContext context)
     /// that. So the indexes of an operation begin at a pseudo-random number from its batch's digest, much like the
     /// sequence numbers of a TCP connection. Different histories then have different positions.
     /// </remarks>
-    public EventPosition NextPosition() => new(context.Sequence.Value, context.Position, (_firstIndex ??= FirstIndexOf(context.Seed)) + _positions++);
+    public EventPosition NextPosition() =>
+        new(context.Sequence.Value, context.Position, (_firstIndex ??= FirstIndexOf(context.Seed)) + _positions++);
 
     /// <summary>Derives the first <see cref="EventPosition.Index"/> of an operation.</summary>
     /// <remarks>The seed is hashed, so that subscribers cannot compute the grains' random numbers.</remarks>

@@ -16,7 +16,6 @@ internal sealed record Member(FieldInfo Field, string Declared, string Name, str
     public const BindingFlags AnyInstance = BindingFlags.Instance | BindingFlags.Public | BindingFlags.NonPublic;
     public const BindingFlags Own = AnyInstance | BindingFlags.DeclaredOnly;
 
-
     public string Step { get; } = "." + Name;
 
     /// <summary>Gives a name the empty label, if the name would otherwise be taken for a label in a message.</summary>

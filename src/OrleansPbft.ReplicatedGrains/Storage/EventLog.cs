@@ -159,7 +159,16 @@ internal sealed class EventLog(ServiceState state, string log, int capacity = Ev
             topics.Add(_header);
         }
 
-        state.Put(_header, header with { Bytes = bytes, Dropped = dropped, Latest = published.Position, Total = total });
+        state.Put(
+            _header,
+            header with
+            {
+                Bytes = bytes,
+                Dropped = dropped,
+                Latest = published.Position,
+                Total = total,
+            }
+        );
         topics.Add(log);
     }
 

@@ -213,8 +213,7 @@ internal sealed class OutboxStore(ServiceState state)
         request = request with { Waiting = Array.FindAll(request.Waiting, name => name != member) };
         StoredAnswer[] most =
         [
-            .. request.Answers.GroupBy(VoteOf).MaxBy(static same => same.Count())
-                ?? Enumerable.Empty<StoredAnswer>(),
+            .. request.Answers.GroupBy(VoteOf).MaxBy(static same => same.Count()) ?? Enumerable.Empty<StoredAnswer>(),
         ];
         if (most.Length < request.Needed && most.Length + request.Waiting.Length >= request.Needed)
         {

@@ -60,7 +60,9 @@ internal sealed partial class ClientStreamProvider(Func<Task<IPbftClient>> conne
         var (grain, client) = (Grain, await connect());
         var (grains, reader) = (new GrainClient(client), new ClientGrainFactory(client).Reader);
         var latest = GrainCall.LatestEvent(stream.Log, stream.Key);
-        var start = after ?? previous?.Position ?? await grains.ReadAsync<EventPosition>(latest, CancellationToken.None);
+        var start = after
+            ?? previous?.Position
+            ?? await grains.ReadAsync<EventPosition>(latest, CancellationToken.None);
         var subscription = new ClientSubscription<T>(
             this,
             stream,

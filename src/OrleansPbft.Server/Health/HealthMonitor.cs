@@ -5,8 +5,13 @@ using OrleansPbft.Node;
 namespace OrleansPbft.Server;
 
 /// <summary>Answers this silo's health probes, and warns the operator of problems before the probes fail.</summary>
-internal sealed class HealthMonitor(CurrentEpoch epochs, SiloNodes nodes, TimeProvider time, ILogger<HealthMonitor> log, MembershipTableMonitor? membershipTable = null)
-    : PeriodicService(HealthTracker.Interval, time)
+internal sealed class HealthMonitor(
+    CurrentEpoch epochs,
+    SiloNodes nodes,
+    TimeProvider time,
+    ILogger<HealthMonitor> log,
+    MembershipTableMonitor? membershipTable = null
+) : PeriodicService(HealthTracker.Interval, time)
 {
     private static readonly TimeSpan RepeatAfter = TimeSpan.FromMinutes(10);
 

@@ -31,13 +31,7 @@ public static class PbftHealthChecksBuilderExtensions
         string name,
         string tag,
         Func<HealthMonitor, HealthCheckResult> check
-    ) =>
-        new(
-            name,
-            services => new MonitorCheck(MonitorOf(services), check),
-            failureStatus: null,
-            [tag]
-        );
+    ) => new(name, services => new MonitorCheck(MonitorOf(services), check), failureStatus: null, [tag]);
 
     private static HealthMonitor? MonitorOf(IServiceProvider services) =>
         services.GetService<SiloApplication>() is null

@@ -148,7 +148,9 @@ public static class PbftClientSiloExtensions
     private static ClusterFile LoadClusterFile(string folder, string path, ReplicaFolder? member)
     {
         if (!File.Exists(path))
-            throw Invalid($"has no {ConfigFolder.Cluster}. '{LaunchCommands.Console} keys client' makes such a folder.");
+            throw Invalid(
+                $"has no {ConfigFolder.Cluster}. '{LaunchCommands.Console} keys client' makes such a folder."
+            );
         var file = ClusterFile.LoadOwn(path);
         if (file.Current.Access == AccessMode.Listed)
             throw Invalid("belongs to a federation. Use AddPbftClient instead.");

@@ -324,7 +324,6 @@ public static class PbftSiloBuilderExtensions
         builder.Services.AddSingleton(choice);
     }
 
-
     /// <summary>Reads a member's folder for an application's own silo, and applies its settings.</summary>
     private static ReplicaFolder LoadFolder(this ISiloBuilder builder, string folder)
     {

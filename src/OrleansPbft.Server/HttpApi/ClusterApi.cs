@@ -119,7 +119,9 @@ internal static class ClusterApi
             {
                 Health = health with
                 {
-                    MembershipTableProblem = health.MembershipTableProblem is null ? null : "Only members can see the cause.",
+                    MembershipTableProblem = health.MembershipTableProblem is null
+                        ? null
+                        : "Only members can see the cause.",
                     Divergence = health.Divergence is { } found ? found with { Names = null } : null,
                     OldestWork = health.OldestWork is { } work ? work with { Name = null } : null,
                     OldestRequest = health.OldestRequest is { } request ? request with { Name = null } : null,

@@ -40,7 +40,9 @@ internal static class OutboxApi
     {
         if (request.Ids.Length > OutboxDocument.PageSize)
             throw new BadHttpRequestException($"Give at most {OutboxDocument.PageSize} ids, not {request.Ids.Length}.");
-        var hasEnded = await Task.WhenAll(request.Ids.Select(id => silo.Outbox.EndAsync(id, request.Reason, cancelled)));
+        var hasEnded = await Task.WhenAll(
+            request.Ids.Select(id => silo.Outbox.EndAsync(id, request.Reason, cancelled))
+        );
         return TypedResults.Ok(new OutboxEndAnswer([.. request.Ids.Where((_, index) => hasEnded[index])]));
     }
 }

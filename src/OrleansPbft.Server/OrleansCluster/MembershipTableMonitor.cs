@@ -27,7 +27,11 @@ internal sealed class MembershipTableMonitor(
     /// <summary>Adds the table's problem, if there is any, to the health of this silo's replica.</summary>
     public ReplicaHealthDocument? AddProblem(ReplicaHealthDocument? health) =>
         health is not null && _problem is { } problem
-            ? health with { MembershipTableProblem = problem, IsSafeToStop = false }
+            ? health with
+            {
+                MembershipTableProblem = problem,
+                IsSafeToStop = false,
+            }
             : health;
 
     protected override async ValueTask OnTickAsync(CancellationToken stop)

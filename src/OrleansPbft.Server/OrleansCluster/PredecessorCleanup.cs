@@ -36,7 +36,10 @@ internal sealed class PredecessorCleanup(
         }
     }
 
-    private static async Task<MembershipTableData> OpenAsync(IMembershipTable table, CancellationToken cancellationToken)
+    private static async Task<MembershipTableData> OpenAsync(
+        IMembershipTable table,
+        CancellationToken cancellationToken
+    )
     {
         try
         {

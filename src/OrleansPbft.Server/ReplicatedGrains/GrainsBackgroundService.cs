@@ -18,7 +18,7 @@ internal sealed class GrainsBackgroundService(
 ) : BackgroundService
 {
     private static readonly TimeSpan Pause = TimeSpan.FromSeconds(1);
-    
+
     /// <summary>
     /// After how many changes of the primary this silo has the primary. A silo whose replica does not run comes last.
     /// </summary>
@@ -44,7 +44,6 @@ internal sealed class GrainsBackgroundService(
         await RemindAsync(clients.Grains, stoppingToken).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
     }
 
-
     private async Task RemindAsync(GrainClient client, CancellationToken stop)
     {
         var schedule = new PollSchedule(clock);
@@ -54,9 +53,7 @@ internal sealed class GrainsBackgroundService(
             var (wait, changed) = schedule.Next(time.GetUtcNow(), Rank, throttled ?? TimeSpan.Zero);
             if (wait > TimeSpan.Zero)
             {
-                await changed
-                    .WaitAsync(wait, time, stop)
-                    .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+                await changed.WaitAsync(wait, time, stop).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
                 stop.ThrowIfCancellationRequested();
                 continue;
             }

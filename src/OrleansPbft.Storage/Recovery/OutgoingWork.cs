@@ -47,11 +47,7 @@ internal static class OutgoingWork
         );
         if (lost is null)
             return report;
-        Add(
-            lost.Where(IsNotWaiting),
-            "requests of the outbox from lost calls",
-            "Their grains no longer know of them."
-        );
+        Add(lost.Where(IsNotWaiting), "requests of the outbox from lost calls", "Their grains no longer know of them.");
         // A waiting request has a callback for its deadline, and was listed above.
         Add(
             Read(Scheduled)

@@ -36,7 +36,9 @@ public sealed class OrleansHostingTests : IAsyncDisposable
 
         var host = await _silos.StartAsync(_silos.Folders[0], static silo =>
             silo.Configure<Orleans.Configuration.SiloOptions>(static options => options.SiloName = "shop-0")
-                .Configure<ClusterMembershipOptions>(static options => options.ProbeTimeout = TimeSpan.FromMilliseconds(100))
+                .Configure<ClusterMembershipOptions>(static options =>
+                    options.ProbeTimeout = TimeSpan.FromMilliseconds(100)
+                )
         );
 
         var row = Assert.Single((await Table.ReadAll()).Members, static row => row.Item1.Status == SiloStatus.Active);
@@ -65,7 +67,10 @@ public sealed class OrleansHostingTests : IAsyncDisposable
     {
         var copy = CopyOf(_silos.Folders[0]);
         return AssertRefusedAsync("replica-0 runs already", _silos.Folders[0], silo =>
-            silo.AddStartupTask((_, _) => Task.Run(() => _silos.StartAsync(copy), CancellationToken.None), ServiceLifecycleStage.BecomeActive - 1)
+            silo.AddStartupTask(
+                (_, _) => Task.Run(() => _silos.StartAsync(copy), CancellationToken.None),
+                ServiceLifecycleStage.BecomeActive - 1
+            )
         );
     }
 
@@ -90,10 +95,14 @@ public sealed class OrleansHostingTests : IAsyncDisposable
         await ChangeTableAsync(File.Delete);
 
         var lost = await WaitForStatusAsync(hosts[0], static status =>
-            status.FaultTolerance == 1 && Doctor.Examine(status).Count(static finding => finding.Code == "membership-table") == 4
+            status.FaultTolerance == 1
+            && Doctor.Examine(status).Count(static finding => finding.Code == "membership-table") == 4
         );
         Assert.Empty(lost.SafeToStop);
-        Assert.Equal(HealthStatus.Degraded, hosts[0].Services.GetRequiredService<HealthMonitor>().CheckReadiness().Status);
+        Assert.Equal(
+            HealthStatus.Degraded,
+            hosts[0].Services.GetRequiredService<HealthMonitor>().CheckReadiness().Status
+        );
         await WaitForWarningAsync(hosts[0], "own row is missing");
 
         // Somebody restarts one silo nevertheless. The advice must be right on both sides.
@@ -123,15 +132,21 @@ public sealed class OrleansHostingTests : IAsyncDisposable
         foreach (var pod in pods)
             await AddStaleRowAsync(pod);
 
-        var hosts = await _silos.StartAllAsync((member, silo) =>
-        {
-            // The package takes these only from the environment, while the silo starts.
-            Environment.SetEnvironmentVariable(KubernetesHostingOptions.PodNamespaceEnvironmentVariable, "default");
-            Environment.SetEnvironmentVariable(KubernetesHostingOptions.PodNameEnvironmentVariable, pods[member]);
-            silo.Configure<EndpointOptions>(static endpoints => endpoints.SiloListeningEndpoint = new(IPAddress.Loopback, endpoints.SiloPort))
-                .Configure<KubernetesHostingOptions>(options => options.GetClientConfiguration = () => new() { Host = api.Urls.Single() })
-                .UseKubernetesHosting();
-        });
+        var hosts = await _silos.StartAllAsync(
+            (member, silo) =>
+            {
+                // The package takes these only from the environment, while the silo starts.
+                Environment.SetEnvironmentVariable(KubernetesHostingOptions.PodNamespaceEnvironmentVariable, "default");
+                Environment.SetEnvironmentVariable(KubernetesHostingOptions.PodNameEnvironmentVariable, pods[member]);
+                silo.Configure<EndpointOptions>(static endpoints =>
+                        endpoints.SiloListeningEndpoint = new(IPAddress.Loopback, endpoints.SiloPort)
+                    )
+                    .Configure<KubernetesHostingOptions>(options =>
+                        options.GetClientConfiguration = () => new() { Host = api.Urls.Single() }
+                    )
+                    .UseKubernetesHosting();
+            }
+        );
 
         Assert.Equal(1, await IncrementAsync(hosts[0]));
         await WaitForStatusAsync(hosts[3], static status => status.SafeToStop.Count == 4);
@@ -172,7 +187,8 @@ public sealed class OrleansHostingTests : IAsyncDisposable
         object Describe(string name) => new { metadata = new { name, labels }, status = new { phase = "Running" } };
     }
 
-    private static SiloAddress AddressOf(IHost silo) => silo.Services.GetRequiredService<ILocalSiloDetails>().SiloAddress;
+    private static SiloAddress AddressOf(IHost silo) =>
+        silo.Services.GetRequiredService<ILocalSiloDetails>().SiloAddress;
 
     private static string CopyOf(string folder)
     {
@@ -210,7 +226,10 @@ public sealed class OrleansHostingTests : IAsyncDisposable
         var killedAt = DateTime.UtcNow.AddMinutes(-3);
         var row = new MembershipEntry
         {
-            SiloAddress = SiloAddress.New((IPEndPoint)stranger.LocalEndpoint, SiloAddress.AllocateNewGeneration() - 180),
+            SiloAddress = SiloAddress.New(
+                (IPEndPoint)stranger.LocalEndpoint,
+                SiloAddress.AllocateNewGeneration() - 180
+            ),
             SiloName = name,
             HostName = name,
             Status = SiloStatus.Active,

@@ -1,3 +1,4 @@
+using Microsoft.Extensions.Hosting;
 using OrleansPbft.Admin;
 using OrleansPbft.Server.Tests.Support;
 using OrleansPbft.Tests;
@@ -38,7 +39,9 @@ public sealed class RedisTests
     [Fact]
     public async Task A_store_that_cannot_be_reached_is_reported()
     {
-        await using var silos = new ClusteredSilos(static silo => silo.UseRedisClustering($"127.0.0.1:{TestPorts.Reserve()}"));
+        await using var silos = new ClusteredSilos(static silo =>
+            silo.UseRedisClustering($"127.0.0.1:{TestPorts.Reserve()}")
+        );
 
         var refused = await Assert.ThrowsAsync<CannotJoinException>(() => silos.StartAsync(silos.Folders[0]));
 

@@ -109,7 +109,14 @@ public sealed class ReplyRouterTests
 
         void Answer(int process)
         {
-            var reply = new Reply(View.Initial, RequestOf(process).Id, SequenceNumber.Zero, ReplyStatus.Busy, default, new(0));
+            var reply = new Reply(
+                View.Initial,
+                RequestOf(process).Id,
+                SequenceNumber.Zero,
+                ReplyStatus.Busy,
+                default,
+                new(0)
+            );
             var signed = new ReplicaSigner(default, new(0), key).SignReplies([reply])[0];
             Assert.True(router.Route(key.ClientId, new(0), new(signed, origin: 0)));
         }

@@ -190,7 +190,11 @@ public sealed class SilosTests : IAsyncLifetime
     private Task WaitUntilAllAreFoundAsync() =>
         TestSilo.Eventually(() =>
             Task.FromResult(
-                _orleans.GetActiveSilos().All(static silo => silo.ServiceProvider.GetRequiredService<ReplicaSilos>().Active.Length == Replicas)
+                _orleans
+                    .GetActiveSilos()
+                    .All(static silo =>
+                        silo.ServiceProvider.GetRequiredService<ReplicaSilos>().Active.Length == Replicas
+                    )
             )
         );
 

@@ -24,7 +24,8 @@ public sealed class GeneratedClientTests : IAsyncLifetime
 
     private static CancellationToken Cancelled => TestContext.Current.CancellationToken;
 
-    private string Address => _silo.Services.GetServices<IHostedService>().OfType<EndpointServer>().Single().Urls.First();
+    private string Address =>
+        _silo.Services.GetServices<IHostedService>().OfType<EndpointServer>().Single().Urls.First();
 
     public async ValueTask InitializeAsync()
     {
@@ -104,7 +105,9 @@ public sealed class GeneratedClientTests : IAsyncLifetime
     private async Task RunNSwagClientAsync(string symbol, params string[] options)
     {
         string[] files = [$"/Input:{PathOf("api.json")}", $"/Output:{PathOf("Api.cs")}"];
-        await OutputOfAsync(ProgramProcess.Start("NSwag", ["openapi2csclient", "/Namespace:Api", .. files, .. options]));
+        await OutputOfAsync(
+            ProgramProcess.Start("NSwag", ["openapi2csclient", "/Namespace:Api", .. files, .. options])
+        );
 
         var calls = (await CompileAsync(symbol)).GetType("Api.Calls")!.GetMethod("RunAsync")!;
         await calls.CreateDelegate<Func<string, Task>>()(Address).InTime();

@@ -66,7 +66,9 @@ public sealed class ScaleOutLoadTests
                 await ServesAsync(leaving.Port);
                 await leaving.EndAsync(false);
                 await ServesAsync(killed.Port);
-                await Task.WhenAll(replicas.Skip(round).Take(1).Append(killed).Select(static silo => silo.EndAsync(true)));
+                await Task.WhenAll(
+                    replicas.Skip(round).Take(1).Append(killed).Select(static silo => silo.EndAsync(true))
+                );
                 await ServesAsync(caller.Address().Endpoint.Port);
                 await ServesAsync((await JoinAsync(usesFederation ? null : theatre.Members[round])).Port);
             }
@@ -108,7 +110,8 @@ public sealed class ScaleOutLoadTests
         }
     }
 
-    private static SiloAddress[] SilosOf(IHost caller) => [.. caller.Get<IClusterManifestProvider>().Current.Silos.Keys];
+    private static SiloAddress[] SilosOf(IHost caller) =>
+        [.. caller.Get<IClusterManifestProvider>().Current.Silos.Keys];
 
     private async Task<StreamSubscriptionHandle<string>> SubscribeAsync(IHost caller)
     {
@@ -154,8 +157,11 @@ public sealed class ScaleOutLoadTests
                     _answersByPort.AddOrUpdate(port, 1, static (_, count) => count + 1);
                 }
                 catch (Exception failure)
-                    when (failure is OrleansException or TimeoutException or OperationCanceledException
-                        or (PbftException and not PbftOperationException)
+                    when (failure
+                            is OrleansException
+                                or TimeoutException
+                                or OperationCanceledException
+                                or (PbftException and not PbftOperationException)
                     )
                 {
                     Report($"{order} is repeated after a {failure.GetType().Name}.");

@@ -38,8 +38,12 @@ public sealed class ScaleOutTests : IDisposable
         {
             Assert.True(await AdmitsAsync(silo, TestMembers.Key("b/identity")));
             Assert.False(await AdmitsAsync(silo, TestMembers.Key("stranger")));
-            await HostTests.EventuallyAsync(() => Task.FromResult(silo.Get<ApplicationSilos>().FindWithOtherKey() is not null));
-            var refusal = await Assert.ThrowsAsync<PbftOperationException>(() => silo.Office().WithCallId("first").Sell("first"));
+            await HostTests.EventuallyAsync(() =>
+                Task.FromResult(silo.Get<ApplicationSilos>().FindWithOtherKey() is not null)
+            );
+            var refusal = await Assert.ThrowsAsync<PbftOperationException>(() =>
+                silo.Office().WithCallId("first").Sell("first")
+            );
             Assert.Contains("the same client key", refusal.Message, StringComparison.Ordinal);
         }
     }
@@ -57,7 +61,11 @@ public sealed class ScaleOutTests : IDisposable
         List<IBoxOffice> offices = [];
         for (var i = 0; i < ReplyRouter.MaxSinks + 2; i++)
         {
-            var folder = Theatre.MakeClientFolder(_folders, replicas[0].Get<SiloEnvironment>().Epochs.Newest, Theatre.Key);
+            var folder = Theatre.MakeClientFolder(
+                _folders,
+                replicas[0].Get<SiloEnvironment>().Epochs.Newest,
+                Theatre.Key
+            );
             var web = await theatre.StartAsync(host => host.Services.AddPbftClient(folder, options));
             Assert.Equal(HealthStatus.Healthy, (await HealthOfAsync(web)).Status);
             offices.Add(web.Get<PbftClient>().GetGrain<IBoxOffice>("web"));
@@ -81,7 +89,9 @@ public sealed class ScaleOutTests : IDisposable
         Assert.Equal("theatre", await grains.GetPbftClient("a").GetGrain<IBoxOffice>("a").Buyer());
         var call = new ClientCall(GrainCall.Service, [GrainCall.WhoAmI.Encode()]) { IsFromThisSilo = true };
         var fromOutside = serializer.Deserialize<ClientCall>(serializer.SerializeToArray(call))!;
-        await Assert.ThrowsAsync<UnauthorizedAccessException>(() => grains.GetGrain<IClientGrain>("a").Query(fromOutside));
+        await Assert.ThrowsAsync<UnauthorizedAccessException>(() =>
+            grains.GetGrain<IClientGrain>("a").Query(fromOutside)
+        );
     }
 
     [Fact]
@@ -107,7 +117,9 @@ public sealed class ScaleOutTests : IDisposable
         var folder = Theatre.MakeClientFolder(_folders, TestMembers.Found(service: "Grains"), Theatre.Key);
         var options = new PbftClientOptions { RequestTimeout = TimeSpan.FromMilliseconds(200) };
         var builder = Host.CreateEmptyApplicationBuilder(new());
-        builder.UseOrleans(silo => HostTests.AddGrain(silo.UseOneProcess().AddPbftOrleansClient(folder, options), typeof(Kettle)));
+        builder.UseOrleans(silo =>
+            HostTests.AddGrain(silo.UseOneProcess().AddPbftOrleansClient(folder, options), typeof(Kettle))
+        );
         builder.Services.AddHealthChecks().AddPbft();
         using var host = builder.Build();
         await host.StartAsync(Cancelled);
@@ -140,7 +152,9 @@ public sealed class ScaleOutTests : IDisposable
         static void Refuses(string advice, Action<ISiloBuilder> configure) =>
             Assert.Contains(
                 advice,
-                Assert.ThrowsAny<SystemException>(() => Host.CreateEmptyApplicationBuilder(new()).UseOrleans(configure)).Message,
+                Assert
+                    .ThrowsAny<SystemException>(() => Host.CreateEmptyApplicationBuilder(new()).UseOrleans(configure))
+                    .Message,
                 StringComparison.Ordinal
             );
     }
@@ -190,7 +204,9 @@ public sealed class ScaleOutTests : IDisposable
     }
 
     private static Task KnowsSilosAsync(IHost silo, int count) =>
-        HostTests.EventuallyAsync(() => Task.FromResult(silo.Get<IClusterManifestProvider>().Current.Silos.Count == count));
+        HostTests.EventuallyAsync(() =>
+            Task.FromResult(silo.Get<IClusterManifestProvider>().Current.Silos.Count == count)
+        );
 
     /// <summary>Makes a TLS handshake, and sends nothing. Orleans greets a silo that it has admitted.</summary>
     private static async Task<bool> AdmitsAsync(IHost silo, KeyPair key)
@@ -201,7 +217,10 @@ public sealed class ScaleOutTests : IDisposable
         await using var tls = new SslStream(socket.GetStream());
         try
         {
-            await tls.AuthenticateAsClientAsync(new PinnedTls(pin: null, "silo", certificate).CreateOptions("silo"), Cancelled);
+            await tls.AuthenticateAsClientAsync(
+                new PinnedTls(pin: null, "silo", certificate).CreateOptions("silo"),
+                Cancelled
+            );
             return await tls.ReadAsync(new byte[1], Cancelled).InTime() == 1;
         }
         catch (Exception refused) when (refused is IOException or AuthenticationException)

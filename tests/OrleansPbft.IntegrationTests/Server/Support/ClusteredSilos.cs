@@ -59,7 +59,9 @@ internal sealed class ClusteredSilos(Action<ISiloBuilder> clustering) : IAsyncDi
         builder.UseOrleans(silo =>
         {
             silo.Configure<ClusterOptions>(static cluster => cluster.ClusterId = cluster.ServiceId = ClusterName)
-                .Configure<ClusterMembershipOptions>(static table => table.TableRefreshTimeout = TimeSpan.FromMilliseconds(250))
+                .Configure<ClusterMembershipOptions>(static table =>
+                    table.TableRefreshTimeout = TimeSpan.FromMilliseconds(250)
+                )
                 .ConfigureEndpoints(IPAddress.Loopback, TestPorts.Reserve(), gatewayPort: 0);
             clustering(silo);
             configure?.Invoke(silo);

@@ -67,7 +67,13 @@ public static class Calls
         Assert.Equal<long>(Id, (await client.IncrementAsync("counter", null, new() { By = Id })).Value);
         await client.KvPUTAsync("bytes", null, new() { ValueBase64 = [255] });
         Assert.Equal<byte>([255], (await client.KvGETAsync("bytes", null, null)).ValueBase64);
-        var call = new GrainCall { Grain = "OrderDesk", Key = Key, Call = "Renumber", Args = [2] };
+        var call = new GrainCall
+        {
+            Grain = "OrderDesk",
+            Key = Key,
+            Call = "Renumber",
+            Args = [2],
+        };
         Assert.Equal($"{Id + 4}", $"{(await client.GrainsAsync(null, call)).Answer}");
         Assert.Null((await client.KeysAsync("OrderDesk", null, null)).Next);
         Assert.Equal(4, (await client.StatusAsync()).Replicas.Count);
