@@ -101,6 +101,8 @@ internal sealed class OutboxStore(ServiceState state)
     public WaitingWork? Oldest =>
         state
             .Keys(Counts)
+            .Select(MemberIn)
+            .Distinct()
             .Select(member => For(member, default).First())
             .Select(static request => new WaitingWork(
                 $"{request.Name} for {string.Join(", ", request.Waiting)}",
