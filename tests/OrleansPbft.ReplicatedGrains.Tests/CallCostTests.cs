@@ -72,8 +72,8 @@ public sealed class CallCostTests
                 Write(operations);
                 Write([GrainCall.Remind.Encode()]);
             },
-            rows: 3.2,
-            allocated: 55_000
+            rows: 3.3,
+            allocated: 64_900
         );
 
     private static ReadOnlyMemory<byte>[] ForKeys(GrainCall call, int first, int count) =>

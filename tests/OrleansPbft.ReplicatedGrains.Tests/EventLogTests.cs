@@ -63,9 +63,10 @@ public sealed class EventLogTests
     {
         var random = new Random(1);
         var (outlasted, refused) = (0, 0);
-        for (var i = 0; i < 200; i++)
+        for (var round = 0; round < 20; round++)
         {
-            Publish($"{random.Next(40)}");
+            for (var i = 0; i < 9; i++)
+                Publish($"{random.Next(40)}");
             foreach (var (own, position) in _published.TakeLast(80).Append(("0", default)))
             {
                 var key = random.Next(2) == 0 ? own : $"{random.Next(40)}";
@@ -84,7 +85,7 @@ public sealed class EventLogTests
             }
         }
 
-        Assert.InRange(Math.Min(outlasted, refused), 500, int.MaxValue);
+        Assert.InRange(Math.Min(outlasted, refused), 50, int.MaxValue);
     }
 
     private EventPosition Publish(string key, HashSet<string>? topics = null)

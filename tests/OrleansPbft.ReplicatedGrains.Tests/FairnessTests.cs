@@ -97,7 +97,7 @@ public sealed class FairnessTests : LogbookRig
         var sent = Grains.Now;
         Schedule("a", "callback");
         Schedule("b", "callback");
-        Assert.Equal(new("LogbookRequest for member", sent.Microseconds), Grains.Service.OldestRequest);
+        Assert.Equal(new($"{typeof(LogbookRequest)} for member", sent.Microseconds), Grains.Service.OldestRequest);
 
         RunScheduledAfter(seconds: 2);
 
