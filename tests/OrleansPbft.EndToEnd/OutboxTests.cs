@@ -106,7 +106,7 @@ public sealed class OutboxTests : IDisposable
             $"--out={recovered}",
             "--",
             "dotnet",
-            ProgramProcess.PathOf(program),
+            program,
         ]);
         Assert.Matches($"(?s)waiting requests of the outbox.*{first}.*from lost calls.*{second}", report);
         Assert.Equal(2, File.ReadLines(Path.Combine(recovered, "outgoing.jsonl")).Count());

@@ -249,7 +249,15 @@ public sealed class OutboxTests
 
     [Fact]
     [Trait("Category", "Long")]
-    public async Task Thousands_of_hanging_requests_hold_up_no_other_handler_and_the_operator_lists_and_ends_them()
+    public Task Hanging_requests_hold_up_no_other_handler_and_the_operator_lists_and_ends_them() =>
+        PayBesideHangingRequestsAsync(backlog: 100);
+
+    [Fact]
+    [Trait("Category", "Nightly")]
+    public Task A_full_backlog_of_hanging_requests_holds_up_no_other_handler() =>
+        PayBesideHangingRequestsAsync(OutboxStore.MaxWaiting);
+
+    private static async Task PayBesideHangingRequestsAsync(int backlog)
     {
         var hanging = new ConcurrentDictionary<Guid, Task>();
         using var silo = await HostTests.StartAsync(typeof(Buyer), add: builder =>
@@ -264,8 +272,8 @@ public sealed class OutboxTests
         var address = new Uri(server.Urls.First());
         var ada = silo.Services.GetRequiredService<IGrainFactory>().GetGrain<IBuyer>("ada");
         var failing = await ada.Pay("replica-3", 0);
-        for (var sent = 0; sent < 2000; sent += 250)
-            await ada.AskMany(First, 250);
+        for (var sent = 0; sent < backlog; sent += 100)
+            await ada.AskMany(First, 100);
         await HostTests.EventuallyAsync(() => Task.FromResult(hanging.Count == 16));
 
         await ada.Pay(First, 5);
