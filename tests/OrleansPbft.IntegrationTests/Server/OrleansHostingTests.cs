@@ -63,6 +63,7 @@ public sealed class OrleansHostingTests : IAsyncDisposable
     }
 
     [Fact]
+    [Trait("Category", "Nightly")]
     public Task A_silo_is_refused_if_its_twin_overtakes_it_while_it_starts()
     {
         var copy = CopyOf(_silos.Folders[0]);
@@ -75,6 +76,7 @@ public sealed class OrleansHostingTests : IAsyncDisposable
     }
 
     [Fact]
+    [Trait("Category", "Nightly")]
     public async Task A_table_that_was_restored_from_an_older_copy_is_reported()
     {
         var host = await _silos.StartAsync(_silos.Folders[0]);
@@ -87,6 +89,7 @@ public sealed class OrleansHostingTests : IAsyncDisposable
     }
 
     [Fact]
+    [Trait("Category", "Nightly")]
     public async Task After_the_table_is_lost_no_silo_is_safe_to_stop_and_a_restart_of_all_helps()
     {
         var hosts = await _silos.StartAllAsync();
@@ -159,6 +162,8 @@ public sealed class OrleansHostingTests : IAsyncDisposable
     public async ValueTask DisposeAsync()
     {
         await _silos.DisposeAsync();
+        Environment.SetEnvironmentVariable(KubernetesHostingOptions.PodNamespaceEnvironmentVariable, null);
+        Environment.SetEnvironmentVariable(KubernetesHostingOptions.PodNameEnvironmentVariable, null);
         _strangers.ForEach(static stranger => stranger.Dispose());
     }
 
