@@ -4,6 +4,7 @@ using Microsoft.Extensions.Hosting;
 using Microsoft.Extensions.Logging;
 using Microsoft.Extensions.Options;
 using Orleans.Serialization.Configuration;
+using Orleans.Serialization.TypeSystem;
 using OrleansPbft.EndToEnd;
 using OrleansPbft.Server;
 using OrleansPbft.Tests;
@@ -107,9 +108,26 @@ internal sealed class ShopSilo(IHost host) : IAsyncDisposable
             services.Remove(found);
         foreach (var manifest in version.GetCustomAttributes<TypeManifestProviderAttribute>())
             services.AddSingleton(typeof(IConfigureOptions<TypeManifestOptions>), manifest.ProviderType);
+        services.AddSingleton<TypeResolver>(new VersionResolver(version));
         version
             .GetType(typeof(PaymentHandler).FullName!)!
             .GetMethod(nameof(PaymentHandler.Register))!
             .Invoke(null, [services, bank]);
+    }
+
+    /// <summary>Orleans also finds types by name, which would give those of version 2 to every silo.</summary>
+    private sealed class VersionResolver(Assembly version) : TypeResolver
+    {
+        private readonly CachedTypeResolver _default = new();
+
+        public override Type ResolveType(string name) => InVersion(_default.ResolveType(name));
+
+        public override bool TryResolveType(string name, out Type type)
+        {
+            type = _default.TryResolveType(name, out var found) ? InVersion(found) : null!;
+            return found is not null;
+        }
+
+        private Type InVersion(Type type) => Versions.Contains(type.Assembly) ? version.GetType(type.FullName!)! : type;
     }
 }
