@@ -26,6 +26,7 @@ internal sealed class RequestDispatcher : IReplyHandler, IAsyncDisposable
     private readonly List<ClientEffect> _effects = [];
     private volatile ClientContext _context;
     private ClientSessionOptions _sessionOptions;
+    private (ClientContext? Context, SessionId Session) _routed; // the last session that all replicas were told of
     private bool _isDisposed;
 
     public RequestDispatcher(ClientContext context)
@@ -219,6 +220,8 @@ internal sealed class RequestDispatcher : IReplyHandler, IAsyncDisposable
         OpenRequest[] requests;
         lock (_gate)
         {
+            _routed = default;
+
             // The session of an unsent request may have nearly expired during the outage. The cluster would refuse the
             // request, perhaps with an unknown outcome, so its calls are requeued for a new session.
             var wallTime = ReadWallClock(_context.Now);
@@ -327,16 +330,20 @@ internal sealed class RequestDispatcher : IReplyHandler, IAsyncDisposable
             // If the request is not signed for this epoch yet, another thread is signing it and will send it.
             if (replicas == ReplicaSet.Empty || request.Waiting == 0 || request.SignedIn != context)
                 return;
+            // If processes share a key, a replica learns from a session's requests which process gets the replies.
+            // Usually only the primary receives a request directly, so the first on each connection goes to all.
+            if (context.Options.SharesKey && to is null && _routed != (context, request.Session.Machine.Id))
+            {
+                _routed = (context, request.Session.Machine.Id);
+                replicas = context.Cluster.All;
+            }
+
             if (request.WasSent)
                 CallSpans.OnRetransmitted(request, replicas);
             request.TimesSent++;
             signed = request.Signed!;
         }
 
-        // If processes share a key, a replica learns from a session's requests which process gets the replies. Usually
-        // only the primary receives a request directly, so the first request of a session goes to all replicas.
-        if (context.Options.SharesKey && to is null && signed.Id.Number == 1)
-            replicas = context.Cluster.All;
         signed = context.SignerOf(request.Operations).Renew(signed);
         context.Options.Observer?.OnSent(signed.Id, replicas); // before sending, because replies may come at once
         if (context.Transport.Send(replicas, signed.Envelope, request.TraceParent))

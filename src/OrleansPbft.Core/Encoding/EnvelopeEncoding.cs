@@ -90,6 +90,13 @@ internal static class EnvelopeEncoding
     public static bool IsRequest(ReadOnlySpan<byte> envelope) =>
         envelope.Length > 1 && (MessageKind)envelope[1] == MessageKind.Request;
 
+    /// <summary>The replica that an envelope names as its sender, unverified; null if it names none.</summary>
+    public static ReplicaId? ReplicaOf(ReadOnlySpan<byte> envelope) =>
+        envelope.Length >= ReplicaHeaderBytes
+        && envelope[(2 + ClusterId.Bytes)..] is [ReplicaRole, < ClusterSize.MaxReplicas and var index, ..]
+            ? new ReplicaId(index)
+            : null;
+
     /// <summary>
     /// Returns true if the envelope's header has the id of this epoch (a period with one cluster configuration). The
     /// envelope need not be authenticated yet.

@@ -1,4 +1,5 @@
 using OrleansPbft.Client;
+using OrleansPbft.Core;
 using OrleansPbft.Services;
 
 namespace OrleansPbft.Server;
@@ -25,9 +26,12 @@ internal sealed class GatewayTransport(
     // After this many failed polls in a row, the transport counts as disconnected.
     private const int MaxFailures = 3;
 
-    // After this many empty polls in a row (2 s), an idle client asks for changes of the cluster's members, and a
-    // waiting client leaves its silo, which may have been removed from the cluster.
+    // After this many empty polls in a row (2 s), an idle client asks for changes of the cluster's members.
     private const int MaxEmptyPolls = 20;
+
+    // A waiting client leaves a silo through which it has not heard f + 1 replicas for this long. That silo may be cut
+    // off from its peers, or removed from the cluster.
+    private static readonly TimeSpan MaxStall = TimeSpan.FromSeconds(2);
 
     private readonly Guid _listener = Guid.NewGuid();
     private int _gateway = Random.Shared.Next(1024); // spreads the clients over the silos
@@ -72,7 +76,7 @@ internal sealed class GatewayTransport(
             receiver.OnConnected(all);
         }
 
-        var (emptyPolls, unansweredPolls) = (0, 0);
+        var (emptyPolls, stall) = (0, new StallDetector(new ClusterSize(all.Count).WeakQuorum, time));
         var (pollTimeout, failures) = (MinPollTimeout, 0);
         while (!ended.IsCancellationRequested)
         {
@@ -85,8 +89,7 @@ internal sealed class GatewayTransport(
                 failures = 0;
                 _problem = null;
                 emptyPolls = replies.IsEmpty ? (emptyPolls % MaxEmptyPolls) + 1 : 0;
-                unansweredPolls = replies.IsEmpty && receiver.IsWaiting ? (unansweredPolls % MaxEmptyPolls) + 1 : 0;
-                if (unansweredPolls == MaxEmptyPolls)
+                if (stall.IsStalled(replies, receiver.IsWaiting))
                 {
                     Interlocked.CompareExchange(ref _gateway, gateway + 1, gateway);
                     receiver.OnConnected(all);
@@ -96,7 +99,7 @@ internal sealed class GatewayTransport(
                     receiver.OnEnvelope(reply);
                 // Perhaps nobody answers because the cluster has changed its configuration (begun a new epoch), and
                 // rejects requests for the old one. Ask the silo for newer epochs.
-                if ((unansweredPolls > 0 || emptyPolls == MaxEmptyPolls) && follower is not null)
+                if (((replies.IsEmpty && receiver.IsWaiting) || emptyPolls == MaxEmptyPolls) && follower is not null)
                     await follower.FollowAsync(
                         async (from, stop) =>
                             EpochCertificate.DecodePage(
@@ -116,7 +119,7 @@ internal sealed class GatewayTransport(
                 {
                     _problem =
                         "No silo with a replica answers in this Orleans cluster. Start the silos that call AddPbftReplica. "
-                        + $"For a federation, use AddPbftClient instead. The last error: {failure.Message}";
+                        + $"If they run, ask 'pbft doctor' there. For a federation, use AddPbftClient instead. The last error: {failure.Message}";
                 }
 
                 if (failure is TimeoutException)
@@ -131,6 +134,28 @@ internal sealed class GatewayTransport(
     }
 
     private static TimeSpan Clamp(long ticks) => new(Math.Clamp(ticks, MinPollTimeout.Ticks, MaxPollTimeout.Ticks));
+
+    private sealed class StallDetector(int needed, TimeProvider time)
+    {
+        private ReplicaSet _heard = ReplicaSet.Empty;
+        private long _since = time.GetTimestamp();
+
+        /// <summary>Notes the result of a poll. Returns true once in each <see cref="MaxStall"/> of a stall.</summary>
+        public bool IsStalled(IEnumerable<ReadOnlyMemory<byte>> replies, bool isWaiting)
+        {
+            foreach (var reply in replies)
+            {
+                if (EnvelopeEncoding.ReplicaOf(reply.Span) is { } sender)
+                    _heard = _heard.With(sender);
+            }
+
+            var lacksReplies = isWaiting && _heard.Count < needed;
+            if (lacksReplies && time.GetElapsedTime(_since) < MaxStall)
+                return false;
+            (_heard, _since) = (ReplicaSet.Empty, time.GetTimestamp());
+            return lacksReplies;
+        }
+    }
 
     private sealed class Attachment(CancellationTokenSource ended) : IDisposable
     {

@@ -127,21 +127,29 @@ internal sealed class MemoryBudget(ProtocolOptions protocol, HttpOptions http, l
         ((long)protocol.MaxPendingBytes / sizeof(uint) * OperationBytes) + (protocol.MaxPendingRequests * RequestBytes);
 
     /// <summary>
-    /// The memory for queued messages: the replica's inbox, the client grains' queues and, for each peer, its
+    /// The memory for queued messages: the replica's inbox and, for each peer, its
     /// connection's send queue and the piece of the state that the peer is fetching.
     /// </summary>
     private long Messages =>
         Inbox.MaxBytes(protocol)
-        + RelayLimits.MaxWaitingBytes
         + DecodedBytes
         + (Peers * (new ReplicaLinkOptions().MaxQueueBytes + (2L * protocol.RangeBytes)));
 
     /// <summary>
-    /// The heap for connections. A silo listens at a public address and at an address for its operator, so the
-    /// connections count twice. Buffered requests and replies count once, because PBFT clients connect to only one of
-    /// the addresses.
+    /// The heap for the connections at one address, their buffered requests and replies, and the routes of replies. A
+    /// federation's silo also has connections at a second address, for its operator. A silo of an Orleans cluster
+    /// instead has the client grains' queues, and routes to other silos.
     /// </summary>
-    private long Connections => ConnectionGuard.MaxHeldBytes + (2 * http.MaxConnections * ConnectionHeapBytes);
+    private long Connections
+    {
+        get
+        {
+            const long Routes = RequestRoutes<object>.MaxBytes;
+            var oneAddress = http.MaxConnections * ConnectionHeapBytes;
+            var ofKind = Math.Max(oneAddress, RelayLimits.MaxWaitingBytes + Routes);
+            return oneAddress + ConnectionGuard.MaxHeldBytes + Routes + ofKind;
+        }
+    }
 
     /// <summary>Logs a warning if the heap may not grow as far as the parts allow.</summary>
     /// <param name="availableBytes">The limit of the heap, or the machine's memory if there is none.</param>

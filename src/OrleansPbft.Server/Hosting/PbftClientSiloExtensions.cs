@@ -90,6 +90,7 @@ public static class PbftClientSiloExtensions
 
         builder.Services.AddSiloWithoutReplica();
         builder.Services.TryAddSingleton<ReplicaSilos>();
+        builder.Services.AddHostedService<PredecessorCleanup>();
         builder.Services.AddSingleton<IPlacementStrategyResolver, GatewayPlacement.Resolver>();
         builder.Services.AddPlacementDirector<GatewayPlacement, GatewayPlacement.Director>();
 

@@ -20,21 +20,22 @@ internal sealed class ObserverStarter(GrainClasses classes, IServiceProvider ser
             cluster.Services.Contains(GrainCall.Service)
             && classes.All.Any(static grain => grain.Methods.Any(static entry => entry.Method.TakesObservers))
         )
-            await ListenAsync(stoppingToken).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing); // if the silo stops
+            await ListenAsync(stoppingToken);
     }
 
     private async Task ListenAsync(CancellationToken stop)
     {
-        while (true)
+        while (!stop.IsCancellationRequested)
         {
             try
             {
                 await services.GetRequiredService<ObserverDispatcher>().ListenAsync().WaitAsync(stop);
                 return;
             }
-            catch (PbftException) // the health checks report an unavailable cluster
+            // The health checks report an unavailable cluster.
+            catch (Exception failure) when (failure is PbftException || stop.IsCancellationRequested)
             {
-                await Task.Delay(Pause, time, stop);
+                await Task.Delay(Pause, time, stop).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
             }
         }
     }

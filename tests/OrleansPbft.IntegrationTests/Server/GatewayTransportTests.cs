@@ -1,6 +1,7 @@
 using System.Collections.Immutable;
 using System.Reflection;
 using OrleansPbft.Client;
+using OrleansPbft.Core;
 using OrleansPbft.Server.Tests.Support;
 using OrleansPbft.Tests;
 
@@ -35,6 +36,37 @@ public sealed class GatewayTransportTests
         }
     }
 
+    [Theory]
+    [InlineData(1, 1)]
+    [InlineData(2, 0)]
+    public async Task A_silo_that_passes_on_the_replies_of_too_few_replicas_is_left(int answering, int failovers)
+    {
+        var (time, receiver) = (new ManualTime(), new Receiver());
+        var grains = DispatchProxy.Create<IGrainFactory, BadSilos>();
+        var (silos, ended) = ((BadSilos)grains, new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously));
+        var polls = 0;
+        silos.IsSilent = true;
+        silos.Answer = () =>
+        {
+            if (++polls > 30)
+            {
+                ended.SetResult();
+                return null;
+            }
+
+            time.Advance(TimeSpan.FromMilliseconds(100));
+            var header = new byte[EnvelopeEncoding.HeaderBytes(MessageKind.ReadReply)];
+            var writer = new WireWriter(header);
+            EnvelopeEncoding.WriteHeader(ref writer, MessageKind.ReadReply, default, new ReplicaId(polls % answering), 0);
+            return header;
+        };
+
+        using var attached = new GatewayTransport(grains, ReplicaSet.FirstN(4), time).Attach(new(1), receiver);
+
+        await ended.Task.InTime();
+        Assert.Equal(failovers, receiver.Resends);
+    }
+
     /// <summary>Stands for the grain factory, and for every gateway grain.</summary>
     [System.Diagnostics.CodeAnalysis.SuppressMessage(
         "Performance",
@@ -45,6 +77,9 @@ public sealed class GatewayTransportTests
     {
         public bool IsSilent { get; set; }
 
+        /// <summary>Makes the reply for a poll; null to fail the poll.</summary>
+        public Func<byte[]?>? Answer { get; set; }
+
         public Task<string> Describe() => throw new NotSupportedException();
 
         public Task<byte[]> GetEpochs(long from) => Task.FromResult("[]"u8.ToArray());
@@ -53,8 +88,8 @@ public sealed class GatewayTransportTests
             Task.CompletedTask;
 
         public Task<ImmutableArray<ReadOnlyMemory<byte>>> Receive(UInt128 client, Guid listener) =>
-            IsSilent
-                ? new TaskCompletionSource<ImmutableArray<ReadOnlyMemory<byte>>>().Task
+            Answer?.Invoke() is { } reply ? Task.FromResult<ImmutableArray<ReadOnlyMemory<byte>>>([reply])
+            : IsSilent ? new TaskCompletionSource<ImmutableArray<ReadOnlyMemory<byte>>>().Task
                 : throw new GatewayTooBusyException();
 
         protected override object Invoke(MethodInfo? targetMethod, object?[]? args) => this;
@@ -70,7 +105,7 @@ public sealed class GatewayTransportTests
 
         public void OnConnected(ReplicaSet replicas) => Interlocked.Increment(ref _resends);
 
-        public void OnEnvelope(ReadOnlyMemory<byte> envelope) => throw new NotSupportedException();
+        public void OnEnvelope(ReadOnlyMemory<byte> envelope) { }
 
         public void OnNotListed() => throw new NotSupportedException();
 

@@ -118,7 +118,7 @@ public sealed class ScaleOutTests : IDisposable
         var options = new PbftClientOptions { RequestTimeout = TimeSpan.FromMilliseconds(200) };
         var builder = Host.CreateEmptyApplicationBuilder(new());
         builder.UseOrleans(silo =>
-            HostTests.AddGrain(silo.UseOneProcess().AddPbftOrleansClient(folder, options), typeof(Kettle))
+            HostTests.AddGrain(silo.UseMembershipFile(Path.Combine(folder, "silos.json"), "alone", TestPorts.Reserve(), gatewayPort: 0).AddPbftOrleansClient(folder, options), typeof(Kettle))
         );
         builder.Services.AddHealthChecks().AddPbft();
         using var host = builder.Build();

@@ -20,6 +20,13 @@ internal sealed record TheatreSilo(int RedisPort, int Port, string Client, strin
 {
     public const string Variable = "PBFT_TEST_SILO";
 
+    /// <summary>The primary does not rotate, so a replica that lies stays a backup, and costs no time-outs.</summary>
+    public static void ConfigureReplica(PbftOptions pbft)
+    {
+        pbft.FaultInjection.Enabled = true;
+        pbft.Protocol = pbft.Protocol with { PrimaryTerm = TimeSpan.FromDays(1) };
+    }
+
     public void Configure(ISiloBuilder silo)
     {
         silo.UseRedisClustering($"127.0.0.1:{RedisPort}")
@@ -27,7 +34,7 @@ internal sealed record TheatreSilo(int RedisPort, int Port, string Client, strin
             .ConfigureEndpoints(IPAddress.Loopback, Port, gatewayPort: 0);
         if (Member is not null)
         {
-            silo.AddPbftReplica(Member, static pbft => pbft.FaultInjection.Enabled = true);
+            silo.AddPbftReplica(Member, ConfigureReplica);
             silo.Services.AddSingleton<TicketRoll>();
         }
 
@@ -182,7 +189,7 @@ internal sealed class Theatre : IAsyncDisposable
         StartAsync(host =>
             host.UseOrleans(silo =>
             {
-                silo.UseOneProcess().AddPbftFederationMember(member, static pbft => pbft.FaultInjection.Enabled = true);
+                silo.UseOneProcess().AddPbftFederationMember(member, TheatreSilo.ConfigureReplica);
                 silo.AddPbftEndpoints($"http://127.0.0.1:{TestPorts.Reserve()}").Services.AddSingleton<TicketRoll>();
                 HostTests.AddGrain(silo, typeof(BoxOffice));
             })
