@@ -79,6 +79,7 @@ internal static class ApiSchemas
         var text = ScalarOf(typeof(string));
         var counter = OrNull(new OpenApiSchema { Type = JsonSchemaType.Integer, Format = "int64" });
         schemas["ReadOnlyMemoryOfbyte"] = ScalarOf(typeof(byte[]));
+        schemas[nameof(IncrementRequest)].Properties!["by"] = OrNull(ScalarOf(typeof(long)));
         schemas[nameof(EntryIncremented)].Properties!["value"] = ScalarOf(typeof(long));
         schemas[nameof(OperationAnswer)].Properties!["answer"] = OrNull(new OpenApiSchema());
         schemas[nameof(GrainCall)] = ObjectOf([

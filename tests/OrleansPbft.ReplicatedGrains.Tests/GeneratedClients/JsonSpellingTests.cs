@@ -46,6 +46,14 @@ public sealed class JsonSpellingTests
     public void An_argument_that_is_no_value_of_its_type_is_refused(Type type, string json) =>
         Assert.Throws<CodecException>(() => Respell(type, json, ValueUse.Json));
 
+    [Theory]
+    [InlineData(typeof(Urgency), "0")]
+    [InlineData(typeof(Urgency), "-7")]
+    [InlineData(typeof(FileShare), "Read, Delete")]
+    [InlineData(typeof(FileShare), "1025")]
+    public void An_enum_value_without_a_name_is_a_string_that_can_be_sent_back(Type type, string text) =>
+        Assert.Equal($"\"{text}\"", Respell(type, $"\"{text}\"", ValueUse.Json));
+
     [Fact]
     public void An_argument_may_name_its_base_class() =>
         Assert.Equal("""{"text":"a"}""", Respell(typeof(Remark), """{"$type":"Remark","text":"a"}""", ValueUse.Json));
@@ -59,6 +67,12 @@ public sealed class JsonSpellingTests
     [InlineData(typeof(byte[]), "AQID\\nBA==", "AQIDBA==")]
     public void A_stored_value_may_have_another_spelling(Type type, string given, string kept) =>
         Assert.Equal($"\"{kept}\"", Respell(type, $"\"{given}\"", ValueUse.State));
+
+    [Fact]
+    public void A_stored_time_without_an_offset_does_not_get_the_offset_of_the_machine() =>
+        Assert.Throws<OperationRejectedException>(() =>
+            Respell(typeof(DateTimeOffset), "\"2020-01-01T00:00:00\"", ValueUse.State)
+        );
 
     [Fact]
     public void A_stored_time_is_not_rounded()

@@ -66,7 +66,8 @@ public static class Calls
     {
         Assert.Equal<long>(Id, (await client.IncrementAsync("counter", null, new() { By = Id })).Value);
         await client.KvPUTAsync("bytes", null, new() { ValueBase64 = [255] });
-        Assert.Equal<byte>([255], (await client.KvGETAsync("bytes", null, null)).ValueBase64);
+        byte[] bytes = (await client.KvGETAsync("bytes", null, null)).ValueBase64;
+        Assert.Equal(255, bytes.Single());
         var call = new GrainCall
         {
             Grain = "OrderDesk",
