@@ -80,7 +80,7 @@ public sealed class EventTests
     }
 
     [Fact]
-    [Trait("Category", "Long")]
+    [Trait("Category", "Nightly")]
     public async Task A_local_cluster_that_is_restored_from_its_copy_refuses_only_the_lost_positions()
     {
         var root = Directory.CreateTempSubdirectory("orleanspbft-restore-").FullName;

@@ -54,20 +54,13 @@ public sealed class FairnessTests : LogbookRig
     }
 
     [Fact]
-    [Trait("Category", "Long")]
-    public void A_backlog_of_50_000_deliveries_does_not_delay_another_client()
-    {
-        Submit(Flooder, 500, static i => CallOf($"subscriber {i}", nameof(ILogbook.Follow), "source"));
-        for (var i = 0; i < 100; i++)
-            Grains.Call(Later("source", "item"), Flooder);
-        Grains.Call(Later("a", "callback"), Other);
-        Grains.Now = Grains.Now.Plus(TimeSpan.FromSeconds(2));
+    public void A_backlog_of_sound_work_does_not_delay_another_client() =>
+        AssertCallbackRunsInFirstPoll(subscribers: 30, items: 30);
 
-        Poll(1);
-
-        Assert.Equal("callback", Read("a"));
-        Assert.Equal("Logbook.OnNextAsync", Grains.Service.OldestWork?.Name);
-    }
+    [Fact]
+    [Trait("Category", "Nightly")]
+    public void A_backlog_of_50_000_deliveries_does_not_delay_another_client() =>
+        AssertCallbackRunsInFirstPoll(subscribers: 500, items: 100);
 
     [Theory]
     [InlineData("fickle", "reminder", "ReceiveReminder")]
@@ -178,6 +171,20 @@ public sealed class FairnessTests : LogbookRig
 
     private static GrainCall Later(string key, string kind, string line = "x") =>
         CallOf(key, nameof(ILogbook.NoteLater), kind, line);
+
+    private void AssertCallbackRunsInFirstPoll(int subscribers, int items)
+    {
+        Submit(Flooder, subscribers, static i => CallOf($"subscriber {i}", nameof(ILogbook.Follow), "source"));
+        for (var i = 0; i < items; i++)
+            Grains.Call(Later("source", "item"), Flooder);
+        Grains.Call(Later("a", "callback"), Other);
+        Grains.Now = Grains.Now.Plus(TimeSpan.FromSeconds(2));
+
+        Poll(1);
+
+        Assert.Equal("callback", Read("a"));
+        Assert.Equal("Logbook.OnNextAsync", Grains.Service.OldestWork?.Name);
+    }
 
     private int CountLines(string key) => Read(key).Split(' ', StringSplitOptions.RemoveEmptyEntries).Length;
 

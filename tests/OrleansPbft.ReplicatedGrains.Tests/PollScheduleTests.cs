@@ -52,6 +52,15 @@ public sealed class PollScheduleTests : LogbookRig
         Assert.Equal([0], PollersAfter(pause));
     }
 
+    [Fact]
+    public void A_primary_that_holds_back_polls_cannot_make_the_cluster_look_idle_for_a_term()
+    {
+        Grains.Clock.OnPollBegan();
+        Assert.Equal([0], PollersAfter(TimeSpan.Zero));
+
+        Assert.Contains(1, PollersAfter(new ProtocolOptions { Cluster = new(4) }.PrimaryTerm * 0.8));
+    }
+
     private int[] PollersAfter(TimeSpan delay, TimeSpan throttled = default)
     {
         _now += delay;

@@ -16,8 +16,9 @@ internal sealed class PollSchedule(ReminderClock clock)
 
     /// <summary>
     /// The extra wait for a poll that is under way. It is limited, because a faulty primary may never order that poll.
+    /// The whole wait is below the default term of a primary, because a cluster that is idle so long keeps its primary.
     /// </summary>
-    public static readonly TimeSpan Patience = TimeSpan.FromSeconds(5);
+    public static readonly TimeSpan Patience = TimeSpan.FromSeconds(3);
 
     private static readonly TimeSpan Recheck = TimeSpan.FromMilliseconds(100); // whether the primary has changed
     private static readonly TimeSpan MinWait = TimeSpan.FromMilliseconds(1); // timers have no finer resolution
