@@ -1,4 +1,5 @@
 using System.Collections;
+using System.Runtime.ExceptionServices;
 using Microsoft.Extensions.Logging;
 using OrleansPbft.ReplicatedGrains.CompilerServices;
 
@@ -111,9 +112,11 @@ public class ReplicatedObserverManager<TIdentity, TObserver> : IEnumerable<TObse
     /// <returns>A task that ends when all notifications have ended.</returns>
     public Task Notify(Func<TObserver, Task> notification, Func<TObserver, bool>? predicate = null)
     {
-        // This method is not async: grains often discard its task, which would then hide a refused notification.
+        // Grains often discard the task, which would hide a refused notification. So failures are thrown at once.
         List<Task> calls = [];
         Notify(observer => calls.Add(notification(observer)), predicate);
+        if (calls.Find(static call => call.IsFaulted)?.Exception?.InnerException is { } failure)
+            ExceptionDispatchInfo.Throw(failure);
         return Task.WhenAll(calls);
     }
 

@@ -46,6 +46,19 @@ public sealed class ImmutableCollectionTests
         Refuses("two equal keys", () => Reader.ReadAll(Codecs.Of(type), JsonElement.Parse(json), "It"));
 
     [Fact]
+    public void A_collection_behind_an_interface_is_sorted_too()
+    {
+        ImmutableHashSet<int> set = [-1, 300, 2];
+        var dictionary = set.ToImmutableDictionary(static key => key, static _ => 0);
+
+        Assert.Equal("[2,300,-1]", ValueWriter.ToElement(Codecs.Of<IReadOnlySet<int>>(), set, "It").GetRawText());
+        Assert.Equal(
+            """{"2":0,"-1":0,"300":0}""",
+            ValueWriter.ToElement(Codecs.Of<IReadOnlyDictionary<int, int>>(), dictionary, "It").GetRawText()
+        );
+    }
+
+    [Fact]
     public void A_comparer_of_keys_or_values_is_refused()
     {
         var comparer = StringComparer.OrdinalIgnoreCase;
@@ -75,7 +88,7 @@ public sealed class ImmutableCollectionTests
     }
 
     [Fact]
-    [Trait("Category", "Long")]
+    [Trait("Category", "Nightly")]
     public async Task The_collections_also_pass_through_Orleans()
     {
         var builder = HostTests.Builder(1);

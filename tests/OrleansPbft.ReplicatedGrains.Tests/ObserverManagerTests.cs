@@ -83,6 +83,17 @@ public sealed class ObserverManagerTests
         Assert.Empty(manager);
     }
 
+    [Fact]
+    public void The_failure_of_an_async_notification_is_thrown_although_its_task_is_discarded()
+    {
+        var manager = new ReplicatedObserverManager<string, int>(TimeSpan.MaxValue);
+        manager.Subscribe("ada", 1);
+
+        Assert.Throws<FormatException>(Announce);
+
+        void Announce() => _ = manager.Notify(static observer => Task.FromException(new FormatException()));
+    }
+
     private sealed class Listener : IResident
     {
         private readonly Channel<string> _heard = Channel.CreateUnbounded<string>();

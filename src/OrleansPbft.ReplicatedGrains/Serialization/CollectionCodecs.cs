@@ -31,6 +31,7 @@ internal abstract class CollectionCodec<TCollection, TKey>(Type created) : Codec
 
     private readonly Type _created = created;
     private readonly bool _isImmutable = IsImmutable(created);
+    private readonly bool _hasHashOrder = HasHashOrder(created);
     private readonly bool _isView =
         typeof(TCollection) is { IsInterface: true, Name: var name }
         && (
@@ -55,11 +56,12 @@ internal abstract class CollectionCodec<TCollection, TKey>(Type created) : Codec
     protected static IEqualityComparer<TKey>? Equality => GrainTransaction.Current is null ? null : CollisionResistant;
 
     /// <summary>
-    /// True if the collection enumerates in the order of hash codes, which differs between processes. Its elements are
-    /// written in the order of their bytes. It is never copied, because the charge for a copy that gives up halfway
-    /// would depend on the order.
+    /// True if a collection enumerates in the order of hash codes, which differs between processes. Its elements are
+    /// written in the order of their bytes, also where an interface is declared. It is never copied, because the charge
+    /// for a copy that gives up halfway would depend on the order.
     /// </summary>
-    protected bool IsUnordered { get; } = KindOf(created) is nameof(ImmutableHashSet) or nameof(ImmutableDictionary);
+    protected bool IsUnordered(object collection) =>
+        collection.GetType() == _created ? _hasHashOrder : HasHashOrder(collection.GetType());
 
     /// <summary>The name of a generic collection without its type arguments; empty for an array.</summary>
     protected static string KindOf(Type collection) => collection.IsArray ? "" : collection.Name.Split('`')[0];
@@ -73,7 +75,7 @@ internal abstract class CollectionCodec<TCollection, TKey>(Type created) : Codec
     protected bool IsPlain(object collection) =>
         collection.GetType() == _created
         && !_comparesObjects
-        && !IsUnordered
+        && !_hasHashOrder
         && IsDefault(ComparerOf(collection), isStored: true);
 
     /// <summary>Refuses a collection that would behave otherwise when it is read back.</summary>
@@ -93,6 +95,9 @@ internal abstract class CollectionCodec<TCollection, TKey>(Type created) : Codec
     }
 
     private static bool IsImmutable(Type type) => !type.IsArray && type.Namespace == typeof(ImmutableList).Namespace;
+
+    private static bool HasHashOrder(Type type) =>
+        KindOf(type) is nameof(ImmutableHashSet) or nameof(ImmutableDictionary);
 
     private static PropertyInfo? FindComparer(Type type) =>
         Array.Find(type.GetProperties(), static property => property.Name is "Comparer" or "KeyComparer");
@@ -280,7 +285,7 @@ internal sealed class SequenceCodec<TCollection, T>(Type created, Codecs codecs)
     private void WriteEnumerated(ref ValueEncoder encoder, IEnumerable<T> items)
     {
         var (start, count) = (encoder.Flush(), 0);
-        List<int>? bounds = IsUnordered ? [start] : null;
+        List<int>? bounds = IsUnordered(items) ? [start] : null;
         foreach (var item in items)
         {
             encoder.RequireMemory(_elementBytes);
@@ -341,7 +346,7 @@ internal sealed class DictionaryCodec<TCollection, TKey, TValue>(Type created, C
                 ? null
                 : new HashSet<string>(StringComparer.Ordinal);
         var (start, count) = (encoder.Flush(), 0);
-        List<int>? bounds = IsUnordered ? [start] : null;
+        List<int>? bounds = IsUnordered(value) ? [start] : null;
         foreach (var entry in value)
         {
             encoder.Enter();
