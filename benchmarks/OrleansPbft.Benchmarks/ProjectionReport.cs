@@ -1,3 +1,5 @@
+using System.Diagnostics;
+
 namespace OrleansPbft.Benchmarks;
 
 /// <summary>
@@ -6,11 +8,13 @@ namespace OrleansPbft.Benchmarks;
 /// </summary>
 internal static class ProjectionReport
 {
-    /// <summary>Each round changes each row once, so no version gains by merging the changes of one row.</summary>
-    private const int Rows = 20_000;
+    /// <summary>Each row changes once, so no version gains by merging the changes of one row.</summary>
+    private const int Rows = 16_000;
 
-    /// <summary>The first round fills the tables, and the second gets the code for changes compiled.</summary>
-    private const int WarmUpRounds = 2;
+    private const int RowsOfOneShop = 200;
+
+    /// <summary>How long each version runs with each database before it is measured, for the JIT compiler.</summary>
+    private static readonly TimeSpan WarmUp = TimeSpan.FromSeconds(4);
 
     private static readonly (WorkloadKind Kind, string Name)[] Databases =
     [
@@ -20,16 +24,14 @@ internal static class ProjectionReport
 
     public static async Task RunAsync(int rounds)
     {
+        var clock = Stopwatch.StartNew();
         using var files = new Workspace("sqlite");
         using var postgres = new MeasuredPostgres(standbys: 0);
         using var current = new MeasuredCluster(Checkout.Current, 4, 7600) { Grains = Checkout.Current.Reporting };
         using var baseline = new MeasuredCluster(Checkout.Baseline, 4, 7620) { Grains = Checkout.Baseline.Reporting };
         await Task.WhenAll(postgres.StartAsync(), current.StartAsync(), baseline.StartAsync());
 
-        var results = new Dictionary<(MeasuredCluster, WorkloadKind), List<Measurement>>();
-        await Turns.TakeAsync([current, baseline], WarmUpRounds, TakeTurnAsync);
-        results.Clear();
-        await Turns.TakeAsync([current, baseline], rounds, TakeTurnAsync);
+        await Task.WhenAll(PrepareAsync(current), PrepareAsync(baseline));
 
         MarkdownTable.PrintHead(
             "database",
@@ -41,7 +43,14 @@ internal static class ProjectionReport
         );
         foreach (var (kind, name) in Databases)
         {
-            var (ours, theirs) = (results[(current, kind)], results[(baseline, kind)]);
+            foreach (var cluster in new[] { current, baseline })
+            {
+                for (var end = clock.Elapsed + WarmUp; clock.Elapsed < end; )
+                    await CatchUpAsync(cluster, kind, Rows);
+            }
+
+            var results = await Turns.TakeAsync([current, baseline], rounds, cluster => CatchUpAsync(cluster, kind, Rows));
+            var (ours, theirs) = (results[current], results[baseline]);
             MarkdownTable.PrintRow(
                 name,
                 $"{Measurement.MedianOf(ours).Rate:N0}",
@@ -52,26 +61,27 @@ internal static class ProjectionReport
             );
         }
 
-        async Task<Measurement> TakeTurnAsync(MeasuredCluster cluster)
+        // Gives each database a position in the feed, and then makes the changes that follow that position.
+        async Task PrepareAsync(MeasuredCluster cluster)
+        {
+            await cluster.Load.RunAsync(new(WorkloadKind.Sell, Callers: 1, RowsOfOneShop));
+            foreach (var (kind, _) in Databases)
+                await CatchUpAsync(cluster, kind, RowsOfOneShop);
+            await cluster.Load.RunAsync(new(WorkloadKind.Sell, Callers: 2, Rows));
+            await cluster.Load.SettleAsync();
+        }
+
+        async Task<Measurement> CatchUpAsync(MeasuredCluster cluster, WorkloadKind kind, int rows)
         {
             var version = cluster == current ? "current" : "baseline";
-            var sold = await cluster.Load.RunAsync(new(WorkloadKind.Sell, Callers: 8, Rows));
-            await cluster.Load.SettleAsync();
-            foreach (var (kind, name) in Databases)
-            {
-                var database =
-                    kind == WorkloadKind.ProjectToSqlite
-                        ? $"Data Source={Path.Combine(files.Folder, version)}.db"
-                        : postgres.ConnectionStringOf(version);
-                var before = cluster.ProcessorTime;
-                var measured = await cluster.Load.RunAsync(new(kind, Callers: 1, Rows) { Database = database });
-                measured = measured with { ProcessorTime = (cluster.ProcessorTime - before).TotalSeconds / Rows };
-                results.TryAdd((cluster, kind), []);
-                results[(cluster, kind)].Add(measured);
-                await Console.Error.WriteLineAsync($"{version}, {name}: {measured.Rate:N0} changes a second");
-            }
-
-            return sold;
+            var database =
+                kind == WorkloadKind.ProjectToSqlite
+                    ? $"Data Source={Path.Combine(files.Folder, version)}.db"
+                    : postgres.ConnectionStringOf(version);
+            var before = cluster.ProcessorTime;
+            var measured = await cluster.Load.RunAsync(new(kind, Callers: 1, rows) { Database = database });
+            await Console.Error.WriteLineAsync($"{clock.Elapsed.TotalSeconds:F0} s: {kind}, {version}: {measured.Rate:N0}");
+            return measured with { ProcessorTime = (cluster.ProcessorTime - before).TotalSeconds / rows };
         }
     }
 }

@@ -10,13 +10,14 @@ if (args is not [var folder])
 
 await using var client = await PbftClient.ConnectAsync(folder, new() { RequestTimeout = TimeSpan.FromMinutes(2) });
 var sales = 0;
+Dictionary<WorkloadKind, ProjectionPosition> starts = [];
 while (await Console.In.ReadLineAsync() is { } line)
 {
     var workload = JsonSerializer.Deserialize<Workload>(line)!;
     var measured =
         workload.Kind == WorkloadKind.Sell
             ? await SellAsync(workload)
-            : await Reports.CatchUpAsync(client, workload, sales);
+            : await Reports.CatchUpAsync(client, workload, sales, starts);
     Console.WriteLine(JsonSerializer.Serialize(measured));
 }
 

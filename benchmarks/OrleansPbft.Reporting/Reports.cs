@@ -16,7 +16,16 @@ internal sealed class Reports(DbContextOptions<Reports> options) : DbContext(opt
     public DbSet<ProjectionPosition> Positions => Set<ProjectionPosition>();
 
     /// <summary>Runs a projection until it is current, and checks that each row has all sales.</summary>
-    public static async Task<Measurement> CatchUpAsync(PbftClient client, Workload workload, int sales)
+    /// <param name="starts">
+    /// The position that the first run has reached in each database. Every later run begins there, with outdated rows,
+    /// because making new changes would take much longer than projecting them.
+    /// </param>
+    public static async Task<Measurement> CatchUpAsync(
+        PbftClient client,
+        Workload workload,
+        int sales,
+        Dictionary<WorkloadKind, ProjectionPosition> starts
+    )
     {
         var builder = Host.CreateEmptyApplicationBuilder(null);
         builder.Services.AddPbftProjection<Reports>(
@@ -32,7 +41,10 @@ internal sealed class Reports(DbContextOptions<Reports> options) : DbContext(opt
         );
         using var host = builder.Build();
         await using var reports = host.Services.GetRequiredService<IDbContextFactory<Reports>>().CreateDbContext();
-        await reports.Database.EnsureCreatedAsync();
+        if (starts.TryGetValue(workload.Kind, out var start))
+            await reports.RewindAsync(start);
+        else
+            await reports.Database.EnsureCreatedAsync();
 
         using var timeout = new CancellationTokenSource(TimeSpan.FromMinutes(1));
         var clock = Stopwatch.StartNew();
@@ -40,6 +52,7 @@ internal sealed class Reports(DbContextOptions<Reports> options) : DbContext(opt
         await host.Services.GetRequiredService<Projection<Reports>>().WaitUntilCurrentAsync(timeout.Token);
         var seconds = clock.Elapsed.TotalSeconds;
         await host.StopAsync();
+        starts.TryAdd(workload.Kind, await reports.Positions.AsNoTracking().SingleAsync());
 
         var current =
             await reports.Customers.CountAsync(row => row.Purchases == sales)
@@ -61,6 +74,14 @@ internal sealed class Reports(DbContextOptions<Reports> options) : DbContext(opt
             .MapCollection("sold", static (string _, KeyValuePair<string, int> entry) =>
                 new ItemRow { Item = entry.Key, Sold = entry.Value }
             );
+    }
+
+    private async Task RewindAsync(ProjectionPosition start)
+    {
+        Entry(await Positions.SingleAsync()).CurrentValues.SetValues(start);
+        await SaveChangesAsync();
+        await Customers.ExecuteUpdateAsync(static columns => columns.SetProperty(row => row.Purchases, 0));
+        await Items.ExecuteUpdateAsync(static columns => columns.SetProperty(row => row.Sold, 0));
     }
 }
 

@@ -10,7 +10,7 @@ public interface IShop : IReplicatedGrain, IGrainWithIntegerKey
 
 public interface ICustomer : IReplicatedGrain, IGrainWithIntegerKey
 {
-    Task Buy(string item);
+    Task Buy(string item, int purchases);
 }
 
 public sealed class CustomerState
@@ -29,7 +29,7 @@ public sealed class Shop([FromKeyedServices("sold")] IDurableDictionary<string, 
         for (var item = 0; item < Items; item++)
         {
             sold[$"item {item}"] = sales;
-            await GrainFactory.GetGrain<ICustomer>((this.GetPrimaryKeyLong() * Items) + item).Buy($"item {item}");
+            await GrainFactory.GetGrain<ICustomer>((this.GetPrimaryKeyLong() * Items) + item).Buy($"item {item}", sales);
         }
     }
 }
@@ -37,9 +37,9 @@ public sealed class Shop([FromKeyedServices("sold")] IDurableDictionary<string, 
 [AllowRead(GrainData.Changes)]
 public sealed class Customer : ReplicatedGrain<CustomerState>, ICustomer
 {
-    public async Task Buy(string item)
+    public async Task Buy(string item, int purchases)
     {
         State.LastItem = item;
-        State.Purchases++;
+        State.Purchases = purchases;
     }
 }

@@ -58,7 +58,7 @@ internal abstract class Mapping(string source, Type rowType, Codec codec, Func<s
             );
     }
 
-    /// <summary>Maps the last change of each value of this mapping's source.</summary>
+    /// <summary>Maps the last change of each value of this mapping's source, the newest first.</summary>
     /// <param name="changes">Changes of any sources, in the order in which they were read.</param>
     public IEnumerable<MappedChange> Map(List<GrainChange> changes, ValueReader reader, long generation)
     {

@@ -91,32 +91,23 @@ public sealed class Projection<TContext> : BackgroundService, IHealthCheck
     {
         Connection? asked = null;
         var goal = default(EventPosition);
+        long? generation = null;
         var refusedRows = 0L;
         await WaitUntilAsync(IsCurrentAsync, cancellationToken);
         return refusedRows;
 
         async Task<bool> IsCurrentAsync(Connection connection)
         {
-            var reader = connection.CreateReader();
-            if (asked != connection)
-                (goal, asked) = (await reader.GetLatestAsync(cancellationToken), connection);
             var stored = await _store.LoadAsync(cancellationToken);
+            var hasNewFill = stored?.Generation != generation;
+            generation = stored?.Generation;
+            if (asked != connection || (hasNewFill && await connection.HasLostAsync(goal, cancellationToken)))
+                (goal, asked) = (await connection.CreateReader().GetLatestAsync(cancellationToken), connection);
             if (stored?.Cluster != connection.Cluster || !_definition.Matches(stored) || !stored.Covers(goal))
                 return false;
             refusedRows = stored.RefusedCount;
-
-            // A position beyond the goal may be from a history that the cluster has lost.
-            reader.Seen = EventPosition.Parse(stored.Seen);
-            try
-            {
-                if (reader.Seen != goal)
-                    await reader.GetLatestAsync(cancellationToken);
-                return true;
-            }
-            catch (LostHistoryException)
-            {
-                return false;
-            }
+            var seen = EventPosition.Parse(stored.Seen);
+            return seen == goal || !await connection.HasLostAsync(seen, cancellationToken);
         }
     }
 
@@ -436,5 +427,19 @@ public sealed class Projection<TContext> : BackgroundService, IHealthCheck
         public string Cluster => $"{(client as PbftClient)?.Cluster.Id}";
 
         public ChangeReader CreateReader() => new(client, sources);
+
+        /// <summary>Returns true if a position is from a history that the cluster has lost in a restore.</summary>
+        public async Task<bool> HasLostAsync(EventPosition position, CancellationToken cancellationToken)
+        {
+            try
+            {
+                await new ChangeReader(client, sources) { Seen = position }.GetLatestAsync(cancellationToken);
+                return false;
+            }
+            catch (LostHistoryException)
+            {
+                return true;
+            }
+        }
     }
 }

@@ -51,6 +51,8 @@ internal sealed class ProjectionMonitor : IDisposable
     {
         lock (_gate)
         {
+            if (_goals.Any(goal => goal.Latest > latest))
+                _goals.Clear(); // the goals are from before a restore, or of another cluster
             if (_goals.Count < MaxGoals)
                 _goals.Enqueue((latest, _time.GetTimestamp()));
         }

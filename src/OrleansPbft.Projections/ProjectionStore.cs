@@ -22,6 +22,9 @@ internal sealed class ProjectionStore(
     private const int MaxReasonChars = 1000;
     private const int MaxRetriedAtOnce = 256;
 
+    // Up to this many rows that seem invalid are still tried, because the database's own verdict is certain.
+    private const int MaxTriedSuspects = 4;
+
     /// <exception cref="InvalidOperationException">The context's model does not suit a projection.</exception>
     public async Task PrepareAsync(bool createsTables, CancellationToken stop)
     {
@@ -59,11 +62,11 @@ internal sealed class ProjectionStore(
         CancellationToken stop
     )
     {
-        // A cleared collection never gets its id back, so its entries come first. The order of the ids is that of the
-        // primary key's index.
+        // A cleared collection never gets its id back, so its entries come first. Otherwise the rows keep the order
+        // of their changes, because rows that change together were often stored together.
         var rows = mappings
-            .SelectMany(mapping => mapping.Map(page.Changes, reader, stored.Generation))
-            .OrderBy(static row => (row.Location.IsClearing, row.Id))
+            .SelectMany(mapping => mapping.Map(page.Changes, reader, stored.Generation).Reverse())
+            .OrderBy(static row => row.Location.IsClearing)
             .ToArray();
         if (stored.Scanned is null || page.Cursor.Scanned is not null)
             return await WriteOrSplitAsync(stored, rows, page.Cursor, stop);
@@ -158,6 +161,9 @@ internal sealed class ProjectionStore(
                 return await WriteOrSplitAsync(stored, [refused with { Refusal = reason }], end, stop);
             }
 
+            if (await PredictRefusalsAsync(rows, stop) is { } predicted)
+                return await WriteOrSplitAsync(stored, predicted, end, stop);
+
             var half = rows.Length / 2;
             stored = await WriteOrSplitAsync(stored, rows[..half], Unmoved(stored, end), stop);
             return await WriteOrSplitAsync(stored, rows[half..], end, stop);
@@ -166,6 +172,20 @@ internal sealed class ProjectionStore(
         if (Array.Find(rows, static row => row.Refusal is not null) is { Refusal: { } refusal } first)
             log.RowRefused(name, first.Mapping.RowType.Name, first.Location.Grain, stored.RefusedCount, refusal);
         return stored;
+    }
+
+    /// <summary>Marks the rows that violate the <see cref="ColumnRules"/> as refused; null if they are few.</summary>
+    private async Task<MappedChange[]?> PredictRefusalsAsync(MappedChange[] rows, CancellationToken stop)
+    {
+        await using var database = await open(stop);
+        var violations = Array.ConvertAll(rows, change =>
+            change is { Refusal: null, Row: { } row }
+                ? ColumnRules.FindViolation(database, change.Mapping.RowType, row)
+                : null
+        );
+        if (violations.Count(static violation => violation is not null) <= MaxTriedSuspects)
+            return null;
+        return [.. rows.Zip(violations, static (row, violation) => row with { Refusal = row.Refusal ?? violation })];
     }
 
     private async Task WriteAsync(

@@ -22,8 +22,8 @@ internal sealed class Upsert(DbContext database, ITable table, IColumnMapping[] 
         // Each statement is a round trip to PostgreSQL. SQLite searches all parameters of a statement for each name.
         var parameters = database.Database.ProviderName switch
         {
-            "Npgsql.EntityFrameworkCore.PostgreSQL" => 1000,
-            "Microsoft.EntityFrameworkCore.Sqlite" => 24,
+            ColumnRules.PostgreSql => 1000,
+            ColumnRules.Sqlite => 24,
             _ => 0,
         };
         var entity = database.Model.FindEntityType(rowType)!;

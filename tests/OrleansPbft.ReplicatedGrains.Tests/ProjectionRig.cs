@@ -205,7 +205,7 @@ public interface ILarder : IReplicatedGrain, IGrainWithStringKey
 
     Task Replace(string name);
 
-    Task Label(string label);
+    Task Label(string? label);
 
     Task<int> LabelLength();
 
@@ -246,7 +246,7 @@ public sealed class Larder([FromKeyedServices("jars")] IDurableDictionary<string
         return Put(name, 1);
     }
 
-    public Task Label(string label) => Task.FromResult(State.Label = label);
+    public Task Label(string? label) => Task.FromResult(State.Label = label!);
 
     public Task<int> LabelLength() => Task.FromResult(State.Label.Length);
 

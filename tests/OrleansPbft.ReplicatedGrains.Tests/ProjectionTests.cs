@@ -118,7 +118,7 @@ public sealed class ProjectionTests : IAsyncDisposable
         await Larder("a").Fill(40);
         await Larder("driver").Put("tea", 2);
         await Larder("mapping").Put("tea", 4);
-        await Larder("label").Label(null!);
+        await Larder("label").Label(null);
         var projection = await _rig.StartAsync();
         Assert.Equal(3, await WaitAsync(projection));
         await Larder("a").Put("7", 3);
@@ -286,8 +286,52 @@ public sealed class ProjectionTests : IAsyncDisposable
 
         var (values, _) = await new ChangeReader(busy, ["Larder/state"]).ScanAsync("", Cancelled);
 
-        Assert.Contains("changes faster", values[0].Value.Problem);
-        Assert.NotNull(values[1].Value.Bytes);
+        Assert.Contains("changes faster", values[1].Value.Problem);
+        Assert.NotNull(values[0].Value.Bytes);
+    }
+
+    [Fact]
+    public async Task A_large_value_is_fetched_once_for_a_backlog_and_again_after_its_next_change()
+    {
+        var reader = new ChangeReader(_rig.Tester, ["Larder/state", "Larder/jars/"]);
+        var position = await reader.GetLatestAsync(Cancelled);
+        await Larder("large").Label(new('x', 100_000));
+        await Larder(LongKey).Fill(60);
+        await Larder("large").Label(new('y', 100_000));
+
+        Assert.True(await HasLargeAsync());
+        Assert.False(await HasLargeAsync());
+        await Larder("large").Label(new('z', 100_000));
+        Assert.True(await HasLargeAsync());
+
+        async Task<bool> HasLargeAsync()
+        {
+            (var changes, position) = (await reader.ReadAsync(position, Cancelled))!.Value;
+            return changes.Exists(static change => change.Location.Grain.Key == "large");
+        }
+    }
+
+    [Theory]
+    [MemberData(nameof(Providers))]
+    public async Task Many_of_the_usual_invalid_values_are_set_aside_without_trying_each(string provider)
+    {
+        await _rig.UseAsync(provider);
+        var local = DateTimeOffset.UnixEpoch.ToOffset(TimeSpan.FromHours(2));
+        _rig.MapJar = jar =>
+            jar.Value switch
+            {
+                2 => new() { Name = null! },
+                3 => new() { Name = "\0", Count = double.NaN },
+                4 => new() { Name = "", Count = double.NaN, Opened = local },
+                _ => JarRow.Of(jar),
+            };
+        for (var count = 1; count <= 4; count++)
+            await Larder($"{count}").Fill(20, count);
+
+        Assert.Equal(60, await WaitAsync(await _rig.StartAsync()));
+
+        Assert.All(Refused, static row => Assert.Contains("cannot store", row.Reason));
+        Assert.Equal(20, Jars);
     }
 
     [Fact]

@@ -21,9 +21,12 @@ internal sealed class LostHistoryException() : Exception("The cluster was restor
 /// </param>
 internal sealed class ChangeReader(IPbftClient client, string[] sources)
 {
-    private const int MaxAttempts = 3;
+    private const int MaxAttempts = 2;
 
     private readonly GrainClient _grains = new(client);
+
+    // Where the feed ended when each value that did not fit into its page was fetched.
+    private readonly Dictionary<(string Source, string Key), EventPosition> _fetchedAt = [];
 
     /// <summary>Reads the values, which are encoded for <see cref="ValueUse.Feed"/>.</summary>
     public ValueReader Values { get; } = new(new ClientGrainFactory(client));
@@ -49,7 +52,7 @@ internal sealed class ChangeReader(IPbftClient client, string[] sources)
     )
     {
         var page = await AskAsync<ChangePage>(GrainCall.ReadChanges(sources, Seen, after), cancellationToken);
-        return page.IsExpired ? null : (await CompleteAsync(page.Values, cancellationToken), page.Position);
+        return page.IsExpired ? null : (await CompleteAsync(page.Values, page.Position, cancellationToken), page.Position);
     }
 
     /// <summary>Reads the next page of existing values, with its <see cref="ScanPage.Next"/>.</summary>
@@ -59,7 +62,7 @@ internal sealed class ChangeReader(IPbftClient client, string[] sources)
     )
     {
         var page = await AskAsync<ScanPage>(GrainCall.ScanValues(sources, Seen, after), cancellationToken);
-        return (await CompleteAsync(page.Values, cancellationToken), page.Next);
+        return (await CompleteAsync(page.Values, end: null, cancellationToken), page.Next);
     }
 
     /// <summary>Reads one value of any size, and starts again if the value changes between its parts.</summary>
@@ -110,16 +113,30 @@ internal sealed class ChangeReader(IPbftClient client, string[] sources)
     }
 
     /// <summary>Decodes a page, and fetches the values that did not fit into the page.</summary>
-    private async Task<List<GrainChange>> CompleteAsync(byte[] values, CancellationToken cancellationToken)
+    /// <param name="end">
+    /// The position of a page of changes. A large value that often changes is in every page of a backlog, so it is left
+    /// out if this reader has already returned the value as of that position or later.
+    /// </param>
+    private async Task<List<GrainChange>> CompleteAsync(
+        byte[] values,
+        EventPosition? end,
+        CancellationToken cancellationToken
+    )
     {
         var changes = Decode(values, out var missing);
-        foreach (var index in missing)
-            changes[index] = await ReadValueAsync(changes[index].Source, changes[index].Location, cancellationToken);
+        foreach (var (source, location) in missing)
+        {
+            if (_fetchedAt.TryGetValue((source, location.Text), out var fetchedAt) && fetchedAt >= end)
+                continue;
+            changes.Add(await ReadValueAsync(source, location, cancellationToken));
+            _fetchedAt[(source, location.Text)] = Seen!.Value;
+        }
+
         return changes;
     }
 
     /// <summary>Decodes the format of <see cref="ChangePage.Values"/>.</summary>
-    private List<GrainChange> Decode(byte[] values, out List<int> missing)
+    private List<GrainChange> Decode(byte[] values, out List<(string Source, FeedLocation Location)> missing)
     {
         List<GrainChange> changes = [];
         missing = [];
@@ -130,14 +147,12 @@ internal sealed class ChangeReader(IPbftClient client, string[] sources)
             while (!reader.End && reader.NextMessagePackType == MessagePackType.Integer)
             {
                 var source = sources[reader.ReadInt32()];
-                var value = default(FeedValue);
                 if (reader.NextMessagePackType == MessagePackType.String)
-                    value = new(Bytes: null, reader.ReadString());
+                    changes.Add(new(source, location, new(Bytes: null, reader.ReadString())));
                 else if (reader.NextMessagePackType != MessagePackType.Boolean)
-                    value = new(reader.ReadBytes()?.ToArray());
+                    changes.Add(new(source, location, new(reader.ReadBytes()?.ToArray())));
                 else if (reader.ReadBoolean())
-                    missing.Add(changes.Count);
-                changes.Add(new(source, location, value));
+                    missing.Add((source, location));
             }
         }
 
