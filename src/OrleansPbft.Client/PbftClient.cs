@@ -508,6 +508,12 @@ public sealed class PbftClient : IPbftClient, IAsyncDisposable
             throw scope.Refuse("a PbftClient");
         if (timeout != Timeout.InfiniteTimeSpan)
             ArgumentOutOfRangeException.ThrowIfLessThanOrEqual(timeout, TimeSpan.Zero);
+        if (
+            _context.Options.CallIds is { } callIds
+            && Cluster.Services[service] == GrainCall.Service
+            && operations.Any(GrainCall.HasId)
+        )
+            callIds.RequireOneKey();
         var (bundle, limits) = (Cluster.Address(operations, service), _context.Protocol);
         if (bundle.Length < 1 || bundle.Length > limits.MaxOperationsPerRequest)
         {

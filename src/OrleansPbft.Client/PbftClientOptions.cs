@@ -71,6 +71,9 @@ public sealed record PbftClientOptions
     /// </summary>
     internal bool SharesKey { get; init; }
 
+    /// <summary>Lets the client's host refuse the grain calls that have ids; null to send all calls.</summary>
+    internal ICallIdGuard? CallIds { get; init; }
+
     /// <summary>Validates the options, and returns an error message for each problem.</summary>
     internal IReadOnlyList<string> Problems()
     {

@@ -171,6 +171,19 @@ internal sealed record GrainCall(
     /// <inheritdoc cref="ServiceJson.DecodeOperation"/>
     public static GrainCall Decode(ReadOnlySpan<byte> operation) => ServiceJson.DecodeOperation<GrainCall>(operation);
 
+    /// <summary>True if an encoded call has an <see cref="Id"/>. False for malformed JSON, which replicas refuse.</summary>
+    public static bool HasId(ReadOnlyMemory<byte> operation)
+    {
+        try
+        {
+            return operation.Span.IndexOf("\"id\""u8) >= 0 && Decode(operation.Span).Id is not null;
+        }
+        catch (OperationRejectedException)
+        {
+            return false;
+        }
+    }
+
     /// <exception cref="JsonException">An argument has a string that is not valid Unicode.</exception>
     public byte[] Encode() => ServiceJson.Encode(this);
 

@@ -1,15 +1,17 @@
 using System.Runtime.CompilerServices;
 using Orleans.Metadata;
+using OrleansPbft.Client;
 
 namespace OrleansPbft.Server;
 
 /// <summary>Knows with which key each active silo signs its calls of replicated grains. Thread-safe.</summary>
+/// <param name="application">Null if this silo signs with a key of its own.</param>
 internal sealed class ApplicationSilos(
-    SiloApplication application,
     IClusterManifestProvider manifests,
     IClusterMembershipService membership,
-    ILocalSiloDetails self
-)
+    ILocalSiloDetails self,
+    SiloApplication? application = null
+) : ICallIdGuard
 {
     private readonly ConditionalWeakTable<GrainManifest, string> _keys = [];
 
@@ -20,12 +22,28 @@ internal sealed class ApplicationSilos(
 
     /// <summary>Finds a silo that was given another application key than this silo; null if none is known.</summary>
     public SiloAddress? FindWithOtherKey() =>
-        Active.FirstOrDefault(silo => KeyOf(silo) is { Length: > 0 } key && key != application.KeyId);
+        Active.FirstOrDefault(silo => KeyOf(silo) is { Length: > 0 } key && key != application?.KeyId);
+
+    /// <summary>Makes the exception for a call whose id would not hold at every silo.</summary>
+    /// <param name="advice">Null if this silo lacks the line that gives it the application's key.</param>
+    public static PbftOperationException RefuseCallId(string? advice = null) =>
+        new(
+            OperationStatus.Rejected,
+            "A call id belongs to the key that signs the call. A repeated call may reach another silo, which has another key and would execute it again. "
+                + (advice ?? "Add silo.AddPbftOrleansClient(folder) with the same client folder to every silo, also to those with a replica.")
+        );
+
+    public void RequireOneKey()
+    {
+        if (FindWithOtherKey() is { } other)
+            throw RefuseCallId(application is null ? null : $"Give this silo and the silo {other.Endpoint} the same client key.");
+    }
 
     /// <summary>True if this silo is the oldest with its key. A silo that joins does not change the answer.</summary>
     /// <remarks>A silo whose key is not known yet counts, so that a new silo does not take itself for the oldest.</remarks>
     public bool IsOldest() =>
-        self.SiloAddress.Equals(Active.Where(silo => KeyOf(silo) is not { } key || key == application.KeyId).Min());
+        application is null
+        || self.SiloAddress.Equals(Active.Where(silo => KeyOf(silo) is not { } key || key == application.KeyId).Min());
 
     /// <returns>The key's id; empty if the silo has no such key, and null until its manifest has arrived.</returns>
     private string? KeyOf(SiloAddress silo) =>

@@ -40,11 +40,17 @@ internal sealed class GatewayTransport(
     /// <summary>Completes when this process can make grain calls. Requests wait until then.</summary>
     public Task Started { get; init; } = Task.CompletedTask;
 
+    /// <summary>False while no silo has a replica. Orleans would retry each call, and log every attempt.</summary>
+    public Func<bool> HasGateway { get; init; } = static () => true;
+
     public TransportState State => Problem is null ? TransportState.Connected : TransportState.Disconnected;
 
     public string? Problem => Started.IsCompleted ? _problem : "This silo has not started yet.";
 
-    private IGatewayGrain Gateway => grains.GetGrain<IGatewayGrain>(Volatile.Read(ref _gateway));
+    private IGatewayGrain Gateway =>
+        HasGateway()
+            ? grains.GetGrain<IGatewayGrain>(Volatile.Read(ref _gateway))
+            : throw new SiloUnavailableException("No active silo has a replica.");
 
     public bool Send(ReplicaSet to, ReadOnlyMemory<byte> envelope, string? traceParent)
     {
@@ -55,7 +61,7 @@ internal sealed class GatewayTransport(
             Gateway.Send(to.Bits, envelope, traceParent, _listener).Ignore(); // the next poll detects a failed gateway
             return true;
         }
-        catch (Exception) // the program's Orleans client has stopped
+        catch (Exception) // there is no gateway, or the program's Orleans client has stopped
         {
             return false;
         }

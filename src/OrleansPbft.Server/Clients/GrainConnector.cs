@@ -13,6 +13,7 @@ internal sealed class GrainConnector(
     IGrainFactory grains,
     IOptions<PbftOptions> options,
     TimeProvider time,
+    ICallIdGuard callIds,
     SiloApplication? application = null
 ) : IClientConnector
 {
@@ -30,7 +31,7 @@ internal sealed class GrainConnector(
             application is not null && ReferenceEquals(key, application.Client.Key)
                 ? application.Client.Options
                 : new PbftClientOptions { RequestTimeout = options.Value.ClientTimeout };
-        return new(new(follower, signer, settings with { IsInClientGrain = true }, time), Release);
+        return new(new(follower, signer, settings with { IsInClientGrain = true, CallIds = callIds }, time), Release);
 
         void Release()
         {

@@ -125,7 +125,6 @@ public static class PbftClientSiloExtensions
         services.AddApplicationClient(application.Client, connect);
         services.AddInjectedClient(_ => application.Client.Key);
         services.AddSingleton(application).AddSingleton<IGrainPropertiesProvider>(application);
-        services.AddSingleton<ApplicationSilos>();
     }
 
     private static void AddSiloWithoutReplica(this IServiceCollection services)
@@ -170,10 +169,11 @@ public static class PbftClientSiloExtensions
     )
     {
         var grains = provider.GetRequiredService<IGrainFactory>();
+        var silos = provider.GetRequiredService<ReplicaSilos>();
         var connection = new EpochFollower(
             new(file),
             (follower, epoch) =>
-                new GatewayTransport(grains, epoch.Cluster.All, TimeProvider.System, follower) { Started = started },
+                new GatewayTransport(grains, epoch.Cluster.All, TimeProvider.System, follower) { Started = started, HasGateway = () => !silos.Active.IsEmpty },
             new(new()),
             time: null
         )

@@ -52,6 +52,8 @@ internal static class GrainsService
         // states have no storage provider.
         services.Insert(0, ServiceDescriptor.Singleton<IConfigureGrainTypeComponents, GrainForwarder.Activator>());
         services.TryAddSingleton<OrleansReferences>();
+        services.AddSingleton<ApplicationSilos>();
+        services.AddSingleton<ICallIdGuard>(static provider => provider.GetRequiredService<ApplicationSilos>());
         services.TryAddSingleton(provider => new ObserverDispatcher(
             provider.GetRequiredService<GrainClient>().Client,
             provider.GetRequiredService<ILogger<ObserverDispatcher>>(),
@@ -59,7 +61,7 @@ internal static class GrainsService
             stopped(provider)
         )
         {
-            ForwardsToOrleans = () => provider.GetService<ApplicationSilos>()?.IsOldest() ?? true,
+            ForwardsToOrleans = provider.GetRequiredService<ApplicationSilos>().IsOldest,
         });
         services.AddHostedService<ObserverStarter>();
         services.TryAddSingleton<IGrainCaller, OrleansCaller>();

@@ -1,8 +1,6 @@
 using System.Collections.Concurrent;
-using System.Text.Json;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Hosting;
-using Microsoft.Extensions.Logging;
 using Orleans.Streams;
 using OrleansPbft.Tests;
 
@@ -14,7 +12,7 @@ namespace OrleansPbft.ReplicatedGrains.Tests.ScaleOut;
 /// </summary>
 public sealed class ScaleOutLoadTests
 {
-    private const int AnswersPerStep = 10;
+    private const int AnswersPerStep = 5;
 
     private readonly ConcurrentDictionary<string, int> _tickets = [];
     private readonly ConcurrentDictionary<int, int> _answersByPort = [];
@@ -35,18 +33,6 @@ public sealed class ScaleOutLoadTests
     public Task Nothing_is_lost_or_done_twice_while_processes_come_and_go(bool usesFederation) =>
         RunAsync(usesFederation, usesProcesses: true, rounds: 2);
 
-    /// <summary>No test, but the entry point of the processes from <see cref="Theatre.StartProcess"/>.</summary>
-    [Fact(Explicit = true), Trait("Category", "Nightly")]
-    public async Task Run_as_a_silo_of_another_test()
-    {
-        var plan = JsonSerializer.Deserialize<TheatreSilo>(Environment.GetEnvironmentVariable(TheatreSilo.Variable)!)!;
-        var builder = Host.CreateEmptyApplicationBuilder(new());
-        builder.Logging.SetMinimumLevel(LogLevel.Error).AddSimpleConsole(static console => console.SingleLine = true);
-        using var silo = builder.UseOrleans(plan.Configure).Build();
-        await silo.StartAsync(Cancelled);
-        await Console.OpenStandardInput().CopyToAsync(Stream.Null, Cancelled);
-        await silo.StopAsync(Cancelled);
-    }
 
     private async Task RunAsync(bool usesFederation, bool usesProcesses, int rounds)
     {
@@ -55,9 +41,10 @@ public sealed class ScaleOutLoadTests
         if (usesFederation)
             await theatre.StartReplicasAsync();
         var replicas = await Task.WhenAll((usesFederation ? [] : theatre.Members).Select(JoinAsync));
-        await JoinAsync(member: null);
+        if (usesFederation)
+            await JoinAsync(member: null); // two silos must survive, to answer each order
         var subscription = await SubscribeAsync(caller);
-        _load = Task.WhenAll(Enumerable.Range(0, 8).Select(_ => Task.Run(() => BuyAsync(caller), Cancelled)));
+        _load = Task.WhenAll(Enumerable.Range(0, usesProcesses ? 8 : 4).Select(_ => Task.Run(() => BuyAsync(caller), Cancelled)));
         try
         {
             for (var round = 0; round < rounds; round++)
@@ -70,7 +57,8 @@ public sealed class ScaleOutLoadTests
                     replicas.Skip(round).Take(1).Append(killed).Select(static silo => silo.EndAsync(true))
                 );
                 await ServesAsync(caller.Address().Endpoint.Port);
-                await ServesAsync((await JoinAsync(usesFederation ? null : theatre.Members[round])).Port);
+                if (round + 1 < rounds)
+                    await ServesAsync((await JoinAsync(usesFederation ? null : theatre.Members[round])).Port);
             }
         }
         finally

@@ -34,17 +34,19 @@ public sealed class ScaleOutTests : IDisposable
         Assert.Equal(1, await viaHttp.GetGrain<IBoxOffice>(BoxOffice.Main, callId: "first").Sell("first"));
         var late = await theatre.StartSiloAsync(theatre.Plan(key: Theatre.NextKey));
         Assert.Equal("nobody", await late.Get<IGrainFactory>().GetPbftClient("a").GetGrain<IBoxOffice>("a").Buyer());
-        foreach (var silo in new[] { late, replicas[0] })
+        foreach (var silo in new[] { replicas[1], late })
         {
             Assert.True(await AdmitsAsync(silo, TestMembers.Key("b/identity")));
             Assert.False(await AdmitsAsync(silo, TestMembers.Key("stranger")));
             await HostTests.EventuallyAsync(() =>
                 Task.FromResult(silo.Get<ApplicationSilos>().FindWithOtherKey() is not null)
             );
-            var refusal = await Assert.ThrowsAsync<PbftOperationException>(() =>
-                silo.Office().WithCallId("first").Sell("first")
-            );
-            Assert.Contains("the same client key", refusal.Message, StringComparison.Ordinal);
+            IPbftClient[] clients = [silo.Get<IPbftClient>(), silo.Get<PbftClient>(), viaHttp];
+            foreach (var office in clients.Select(static client => client.GetGrain<IBoxOffice>(BoxOffice.Main)).Append(silo.Office()))
+            {
+                var refusal = await Assert.ThrowsAsync<PbftOperationException>(() => office.WithCallId("first").Sell("first"));
+                Assert.Contains("the same client key", refusal.Message, StringComparison.Ordinal);
+            }
         }
     }
 

@@ -18,7 +18,18 @@ namespace OrleansPbft.ReplicatedGrains.Tests.ScaleOut;
 /// <param name="Member">The folder of the silo's replica; null for a silo without a replica.</param>
 internal sealed record TheatreSilo(int RedisPort, int Port, string Client, string? Member, bool UsesFederation)
 {
-    public const string Variable = "PBFT_TEST_SILO";
+    public const string Argument = "--silo";
+
+    /// <summary>Runs the silo until this process's standard input is closed.</summary>
+    public async Task RunAsync()
+    {
+        var builder = Host.CreateEmptyApplicationBuilder(new());
+        builder.Logging.SetMinimumLevel(LogLevel.Error).AddSimpleConsole(static console => console.SingleLine = true);
+        using var silo = builder.UseOrleans(Configure).Build();
+        await silo.StartAsync();
+        await Console.OpenStandardInput().CopyToAsync(Stream.Null);
+        await silo.StopAsync();
+    }
 
     /// <summary>The primary does not rotate, so a replica that lies stays a backup, and costs no time-outs.</summary>
     public static void ConfigureReplica(PbftOptions pbft)
@@ -143,20 +154,23 @@ internal sealed class Theatre : IAsyncDisposable
     /// <summary>Starts this test program again, as a silo that leaves when its standard input is closed.</summary>
     public Process StartProcess(TheatreSilo plan)
     {
-        var method = $"*.{nameof(ScaleOutLoadTests.Run_as_a_silo_of_another_test)}";
-        string[] arguments = [typeof(Theatre).Assembly.Location, "-explicit", "only", "-method", method];
+        string[] arguments = [typeof(Theatre).Assembly.Location, TheatreSilo.Argument, JsonSerializer.Serialize(plan)];
         var start = new ProcessStartInfo("dotnet", arguments)
         {
             RedirectStandardInput = true,
             RedirectStandardOutput = true,
-            Environment = { [TheatreSilo.Variable] = JsonSerializer.Serialize(plan) },
+            RedirectStandardError = true,
         };
         var (process, log) = (Process.Start(start)!, new FakeLogger(_log, $"silo {plan.Port}"));
         _processes.Add(process);
-        process.OutputDataReceived += (_, line) =>
-            log.Log(LogLevel.Warning, default, line.Data ?? "ended", null, static (text, _) => text);
+        process.OutputDataReceived += OnLine;
+        process.ErrorDataReceived += OnLine;
         process.BeginOutputReadLine();
+        process.BeginErrorReadLine();
         return process;
+
+        void OnLine(object sender, DataReceivedEventArgs line) =>
+            log.Log(LogLevel.Warning, default, line.Data ?? "ended", null, static (text, _) => text);
     }
 
     /// <param name="isKilled">True to give the host no time, as Orleans' test cluster does to kill a silo.</param>

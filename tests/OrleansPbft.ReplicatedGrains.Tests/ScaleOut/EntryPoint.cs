@@ -1,0 +1,16 @@
+using System.Text.Json;
+using Xunit.Runner.InProc.SystemConsole;
+
+namespace OrleansPbft.ReplicatedGrains.Tests.ScaleOut;
+
+/// <summary>Runs the tests, or a silo for <see cref="Theatre.StartProcess"/>.</summary>
+internal static class EntryPoint
+{
+    public static int Main(string[] args)
+    {
+        if (args is not [TheatreSilo.Argument, var plan])
+            return ConsoleRunner.Run(args).GetAwaiter().GetResult();
+        JsonSerializer.Deserialize<TheatreSilo>(plan)!.RunAsync().GetAwaiter().GetResult();
+        return 0;
+    }
+}
