@@ -49,7 +49,9 @@ internal static class ProjectionReport
                     await CatchUpAsync(cluster, kind, Rows);
             }
 
-            var results = await Turns.TakeAsync([current, baseline], rounds, cluster => CatchUpAsync(cluster, kind, Rows));
+            var results = await Turns.TakeAsync([current, baseline], rounds, cluster =>
+                CatchUpAsync(cluster, kind, Rows)
+            );
             var (ours, theirs) = (results[current], results[baseline]);
             MarkdownTable.PrintRow(
                 name,
@@ -80,7 +82,9 @@ internal static class ProjectionReport
                     : postgres.ConnectionStringOf(version);
             var before = cluster.ProcessorTime;
             var measured = await cluster.Load.RunAsync(new(kind, Callers: 1, rows) { Database = database });
-            await Console.Error.WriteLineAsync($"{clock.Elapsed.TotalSeconds:F0} s: {kind}, {version}: {measured.Rate:N0}");
+            await Console.Error.WriteLineAsync(
+                $"{clock.Elapsed.TotalSeconds:F0} s: {kind}, {version}: {measured.Rate:N0}"
+            );
             return measured with { ProcessorTime = (cluster.ProcessorTime - before).TotalSeconds / rows };
         }
     }

@@ -29,7 +29,9 @@ public sealed class Shop([FromKeyedServices("sold")] IDurableDictionary<string, 
         for (var item = 0; item < Items; item++)
         {
             sold[$"item {item}"] = sales;
-            await GrainFactory.GetGrain<ICustomer>((this.GetPrimaryKeyLong() * Items) + item).Buy($"item {item}", sales);
+            await GrainFactory
+                .GetGrain<ICustomer>((this.GetPrimaryKeyLong() * Items) + item)
+                .Buy($"item {item}", sales);
         }
     }
 }

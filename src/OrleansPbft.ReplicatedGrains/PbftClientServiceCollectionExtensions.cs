@@ -64,7 +64,11 @@ public static class PbftClientServiceCollectionExtensions
         }
 
         services.AddSingleton(registration).AddHostedService<ConnectOnStart>();
-        services.AddSingleton(provider => new ApplicationConnection(registration, connect(provider), provider.GetService<ICallIdGuard>()));
+        services.AddSingleton(provider => new ApplicationConnection(
+            registration,
+            connect(provider),
+            provider.GetService<ICallIdGuard>()
+        ));
         services.AddSingleton(static provider => provider.GetRequiredService<ApplicationConnection>().CreateClient());
         services.AddHealthChecks().AddCheck<ClientHealthCheck>("pbft-client", failureStatus: null, tags: ["ready"]);
     }

@@ -322,7 +322,12 @@ public sealed class ProjectionTests : IAsyncDisposable
             {
                 2 => new() { Name = null! },
                 3 => new() { Name = "\0", Count = double.NaN },
-                4 => new() { Name = "", Count = double.NaN, Opened = local },
+                4 => new()
+                {
+                    Name = "",
+                    Count = double.NaN,
+                    Opened = local,
+                },
                 _ => JarRow.Of(jar),
             };
         for (var count = 1; count <= 4; count++)

@@ -34,7 +34,11 @@ internal sealed record ClientRegistration(ClusterTarget Target, KeyPair Key, Pbf
 }
 
 /// <summary>The connection that the clients in one process of an application share. Thread-safe.</summary>
-internal sealed class ApplicationConnection(ClientRegistration registration, EpochFollower follower, ICallIdGuard? callIds) : IAsyncDisposable
+internal sealed class ApplicationConnection(
+    ClientRegistration registration,
+    EpochFollower follower,
+    ICallIdGuard? callIds
+) : IAsyncDisposable
 {
     /// <summary>The cluster, in the newest configuration that this connection has verified.</summary>
     public ClusterInfo Cluster => follower.Current.Cluster;

@@ -52,7 +52,9 @@ internal sealed class ChangeReader(IPbftClient client, string[] sources)
     )
     {
         var page = await AskAsync<ChangePage>(GrainCall.ReadChanges(sources, Seen, after), cancellationToken);
-        return page.IsExpired ? null : (await CompleteAsync(page.Values, page.Position, cancellationToken), page.Position);
+        return page.IsExpired
+            ? null
+            : (await CompleteAsync(page.Values, page.Position, cancellationToken), page.Position);
     }
 
     /// <summary>Reads the next page of existing values, with its <see cref="ScanPage.Next"/>.</summary>

@@ -30,13 +30,18 @@ internal sealed class ApplicationSilos(
         new(
             OperationStatus.Rejected,
             "A call id belongs to the key that signs the call. A repeated call may reach another silo, which has another key and would execute it again. "
-                + (advice ?? "Add silo.AddPbftOrleansClient(folder) with the same client folder to every silo, also to those with a replica.")
+                + (
+                    advice
+                    ?? "Add silo.AddPbftOrleansClient(folder) with the same client folder to every silo, also to those with a replica."
+                )
         );
 
     public void RequireOneKey()
     {
         if (FindWithOtherKey() is { } other)
-            throw RefuseCallId(application is null ? null : $"Give this silo and the silo {other.Endpoint} the same client key.");
+            throw RefuseCallId(
+                application is null ? null : $"Give this silo and the silo {other.Endpoint} the same client key."
+            );
     }
 
     /// <summary>True if this silo is the oldest with its key. A silo that joins does not change the answer.</summary>

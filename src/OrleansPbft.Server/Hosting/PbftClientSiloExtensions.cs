@@ -173,7 +173,11 @@ public static class PbftClientSiloExtensions
         var connection = new EpochFollower(
             new(file),
             (follower, epoch) =>
-                new GatewayTransport(grains, epoch.Cluster.All, TimeProvider.System, follower) { Started = started, HasGateway = () => !silos.Active.IsEmpty },
+                new GatewayTransport(grains, epoch.Cluster.All, TimeProvider.System, follower)
+                {
+                    Started = started,
+                    HasGateway = () => !silos.Active.IsEmpty,
+                },
             new(new()),
             time: null
         )

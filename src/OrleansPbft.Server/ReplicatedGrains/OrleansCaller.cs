@@ -19,5 +19,4 @@ internal sealed class OrleansCaller(
         call.Id is not null && application is null && epochs is { Value.OnOtherSilos.IsEmpty: false }
             ? throw ApplicationSilos.RefuseCallId()
             : ((IGrainCaller)client).CallAsync(call, isReadOnly, cancellationToken);
-
 }

@@ -43,7 +43,10 @@ public sealed class GatewayTransportTests
     {
         var (time, receiver) = (new ManualTime(), new Receiver());
         var grains = DispatchProxy.Create<IGrainFactory, BadSilos>();
-        var (silos, ended) = ((BadSilos)grains, new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously));
+        var (silos, ended) = (
+            (BadSilos)grains,
+            new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously)
+        );
         var polls = 0;
         silos.IsSilent = true;
         silos.Answer = () =>
@@ -57,7 +60,13 @@ public sealed class GatewayTransportTests
             time.Advance(TimeSpan.FromMilliseconds(100));
             var header = new byte[EnvelopeEncoding.HeaderBytes(MessageKind.ReadReply)];
             var writer = new WireWriter(header);
-            EnvelopeEncoding.WriteHeader(ref writer, MessageKind.ReadReply, default, new ReplicaId(polls % answering), 0);
+            EnvelopeEncoding.WriteHeader(
+                ref writer,
+                MessageKind.ReadReply,
+                default,
+                new ReplicaId(polls % answering),
+                0
+            );
             return header;
         };
 
@@ -90,7 +99,7 @@ public sealed class GatewayTransportTests
         public Task<ImmutableArray<ReadOnlyMemory<byte>>> Receive(UInt128 client, Guid listener) =>
             Answer?.Invoke() is { } reply ? Task.FromResult<ImmutableArray<ReadOnlyMemory<byte>>>([reply])
             : IsSilent ? new TaskCompletionSource<ImmutableArray<ReadOnlyMemory<byte>>>().Task
-                : throw new GatewayTooBusyException();
+            : throw new GatewayTooBusyException();
 
         protected override object Invoke(MethodInfo? targetMethod, object?[]? args) => this;
     }

@@ -33,7 +33,6 @@ public sealed class ScaleOutLoadTests
     public Task Nothing_is_lost_or_done_twice_while_processes_come_and_go(bool usesFederation) =>
         RunAsync(usesFederation, usesProcesses: true, rounds: 2);
 
-
     private async Task RunAsync(bool usesFederation, bool usesProcesses, int rounds)
     {
         await using var theatre = new Theatre(usesFederation);
@@ -44,7 +43,9 @@ public sealed class ScaleOutLoadTests
         if (usesFederation)
             await JoinAsync(member: null); // two silos must survive, to answer each order
         var subscription = await SubscribeAsync(caller);
-        _load = Task.WhenAll(Enumerable.Range(0, usesProcesses ? 8 : 4).Select(_ => Task.Run(() => BuyAsync(caller), Cancelled)));
+        _load = Task.WhenAll(
+            Enumerable.Range(0, usesProcesses ? 8 : 4).Select(_ => Task.Run(() => BuyAsync(caller), Cancelled))
+        );
         try
         {
             for (var round = 0; round < rounds; round++)

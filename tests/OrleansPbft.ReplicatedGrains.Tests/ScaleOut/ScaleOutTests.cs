@@ -42,9 +42,15 @@ public sealed class ScaleOutTests : IDisposable
                 Task.FromResult(silo.Get<ApplicationSilos>().FindWithOtherKey() is not null)
             );
             IPbftClient[] clients = [silo.Get<IPbftClient>(), silo.Get<PbftClient>(), viaHttp];
-            foreach (var office in clients.Select(static client => client.GetGrain<IBoxOffice>(BoxOffice.Main)).Append(silo.Office()))
+            foreach (
+                var office in clients
+                    .Select(static client => client.GetGrain<IBoxOffice>(BoxOffice.Main))
+                    .Append(silo.Office())
+            )
             {
-                var refusal = await Assert.ThrowsAsync<PbftOperationException>(() => office.WithCallId("first").Sell("first"));
+                var refusal = await Assert.ThrowsAsync<PbftOperationException>(() =>
+                    office.WithCallId("first").Sell("first")
+                );
                 Assert.Contains("the same client key", refusal.Message, StringComparison.Ordinal);
             }
         }
@@ -120,7 +126,11 @@ public sealed class ScaleOutTests : IDisposable
         var options = new PbftClientOptions { RequestTimeout = TimeSpan.FromMilliseconds(200) };
         var builder = Host.CreateEmptyApplicationBuilder(new());
         builder.UseOrleans(silo =>
-            HostTests.AddGrain(silo.UseMembershipFile(Path.Combine(folder, "silos.json"), "alone", TestPorts.Reserve(), gatewayPort: 0).AddPbftOrleansClient(folder, options), typeof(Kettle))
+            HostTests.AddGrain(
+                silo.UseMembershipFile(Path.Combine(folder, "silos.json"), "alone", TestPorts.Reserve(), gatewayPort: 0)
+                    .AddPbftOrleansClient(folder, options),
+                typeof(Kettle)
+            )
         );
         builder.Services.AddHealthChecks().AddPbft();
         using var host = builder.Build();
