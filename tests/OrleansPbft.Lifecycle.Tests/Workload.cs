@@ -20,6 +20,7 @@ internal sealed class Workload(Random random, Func<PbftClient> client, IReadOnly
     public List<Guid> SlowPayments { get; } = [];
 
     /// <summary>The calls whose result does not depend on whether their work ends before the next event.</summary>
+    /// <remarks>None of them waits for the bank's gate, because many such calls would take all slots of a handler.</remarks>
     private Func<Task>[] Calls =>
         [
             () => SellAsync(BusyShops[0]),
@@ -28,7 +29,6 @@ internal sealed class Workload(Random random, Func<PbftClient> client, IReadOnly
             RemindAsync,
             () => PayAsync(Pick(members), Bank.Prompt, OutboxStatus.Answered),
             () => PayAsync(Pick(members), Bank.Uncovered, OutboxStatus.Refused),
-            PayThroughAllAsync,
             () => Assert.ThrowsAsync<InvalidOperationException>(ShopOf(Pick(BusyShops)).Abort),
         ];
 
@@ -40,12 +40,13 @@ internal sealed class Workload(Random random, Func<PbftClient> client, IReadOnly
             await call();
     }
 
-    /// <summary>Makes each kind of call, and a slow payment through each member, in random order.</summary>
+    /// <summary>Makes each kind of call, including a slow payment through each member, in random order.</summary>
     /// <param name="leaving">A member that will leave the cluster before the bank answers slow payments.</param>
     public async Task RunAllKindsAsync(string? leaving)
     {
         SlowPayments.Clear();
-        Func<Task>[] calls = [.. Calls, .. members.Select<string, Func<Task>>(member => () => PaySlowlyAsync(member))];
+        var slow = members.Select<string, Func<Task>>(member => () => PaySlowlyAsync(member));
+        Func<Task>[] calls = [.. Calls, .. slow, PayThroughAllAsync];
         random.Shuffle(calls);
         foreach (var call in calls)
             await call();
