@@ -269,6 +269,8 @@ public sealed class RefusalTests : IDisposable
                 _ = set.ToImmutableDictionary(name => number++); // PBFT016
                 _ = set.ToImmutableSortedDictionary(name => name, name => number++); // PBFT016
                 _ = set.Append(text); // PBFT016
+                _ = sizes.AddRange(sizes); // PBFT016
+                _ = sizes.AddRange(sizes.ToImmutableSortedDictionary());
                 _ = string.Join(",", set); // PBFT016
                 IReadOnlySet<string> view = set; // PBFT016
                 _ = new[] { 1 }.SelectMany(_ => ImmutableHashSet.Create(text)); // PBFT016

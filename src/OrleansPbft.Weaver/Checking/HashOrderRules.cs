@@ -46,6 +46,8 @@ internal static class HashOrderRules
             // A record's ToString appends each member, which for a collection gives only the name of its type.
             "Append" => called.DeclaringType.FullName == "System.Text.StringBuilder",
             "ToImmutableSortedDictionary" or "ToImmutableSortedSet" => called.Parameters.Count == 1,
+            // If several keys conflict, the exception names the first.
+            "AddRange" => false,
             // Such as Union. A selector would see the elements in the order of their hash codes.
             _ => IsUnordered(called.DeclaringType)
                 && !called.Parameters.Any(static parameter => parameter.ParameterType.PlainName() == "Func"),
