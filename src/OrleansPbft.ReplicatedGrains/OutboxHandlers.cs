@@ -21,7 +21,7 @@ namespace OrleansPbft;
 /// <param name="Services">A scope of the silo's services, for this attempt.</param>
 /// <param name="CancellationToken">
 /// Cancelled at the request's deadline, after five minutes, when the operator ends the request, and when the silo
-/// stops.
+/// stops. A handler that ignores the token counts towards its 16 concurrent requests until it returns.
 /// </param>
 public sealed record OutboxContext(
     Guid Id,

@@ -1,8 +1,10 @@
 using System.Collections.Concurrent;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Hosting;
+using Microsoft.Extensions.Logging;
 using OrleansPbft.Admin;
 using OrleansPbft.Client;
+using OrleansPbft.Server.Tests.Transport;
 using OrleansPbft.Testing;
 using OrleansPbft.Tests;
 
@@ -260,9 +262,12 @@ public sealed class OutboxTests
     private static async Task PayBesideHangingRequestsAsync(int backlog)
     {
         var hanging = new ConcurrentDictionary<Guid, Task>();
+        var lateAnswer = new TaskCompletionSource<int>(TaskCreationOptions.RunContinuationsAsynchronously);
+        using var log = new CapturedLog();
         using var silo = await HostTests.StartAsync(typeof(Buyer), add: builder =>
             builder
                 .AddPbftEndpoints("http://127.0.0.1:0")
+                .ConfigureLogging(logging => logging.AddProvider(log))
                 .Services.AddOutboxHandler<Quote, int>(HangAsync)
                 .AddOutboxHandler<Payout, string>(
                     static (payout, _) => payout.Cents > 0 ? Task.FromResult("P1") : throw new IOException("No line.")
@@ -295,12 +300,16 @@ public sealed class OutboxTests
         await Assert.ThrowsAnyAsync<OperationCanceledException>(() => hanging[ids[1]].InTime());
         await HostTests.EventuallyAsync(async () => (await ada.Results()).Length == 1 + ids.Length);
         Assert.All((await ada.Results()).Skip(1), static result => Assert.Matches("^Cancelled Closed", result));
+        lateAnswer.SetResult(1); // the silo still submits the answer of a handler that has ignored its token
+        await log.LineAsync($"{ids[2]} of the outbox was handled, but no longer waited");
         await HostTests.EventuallyAsync(async () => hanging.ContainsKey((await ListAsync(16))[^1].Id));
         await silo.StopAsync(Cancelled);
 
         async Task<int> HangAsync(Quote quote, OutboxContext context)
         {
-            await (hanging[context.Id] = Task.Delay(Timeout.Infinite, context.CancellationToken));
+            var isDeaf = quote.Item == 1;
+            hanging[context.Id] = isDeaf ? lateAnswer.Task : Task.Delay(Timeout.Infinite, context.CancellationToken);
+            await hanging[context.Id];
             return quote.Item;
         }
 

@@ -87,13 +87,15 @@ internal sealed class OutboxWorker(
     }
 
     /// <summary>Answers a request as cancelled in the name of this silo's members, and stops its handler.</summary>
-    /// <returns>False if the request did not wait for any of these members.</returns>
+    /// <returns>False if the request did not wait for any of these members, or they have answered.</returns>
     public async Task<bool> EndAsync(Guid id, string reason, CancellationToken cancelled)
     {
         var (members, hasEnded) = (Members, false);
         // If this silo's replica is behind and lacks the request, the cluster decides for whom the request waits.
         foreach (var member in members.Intersect(Find(id)?.Waiting ?? members))
         {
+            if (_jobs.GetValueOrDefault((id, member)) is { HasAnswer: true })
+                continue; // the true outcome is on its way
             var answer = new MemberAnswer(member, OutboxStatus.Cancelled, GrainFailure.Shorten(reason));
             hasEnded |= await SubmitAsync(id, answer, epochs.Cluster, cancelled);
             _jobs.GetValueOrDefault((id, member))?.Cancel();
@@ -216,7 +218,9 @@ internal sealed class OutboxWorker(
             // The answer is delivered before the slot is released, so that it never queues behind handlers that hang.
             // It is also delivered before the scope is disposed of, because that can fail.
             await using var scope = scopes.CreateAsyncScope();
-            await DeliverAsync(job, await RunAsync(job, scope.ServiceProvider), stop);
+            var answer = await RunAsync(job, scope.ServiceProvider).WaitAsync(stop);
+            job.HasAnswer = true;
+            await DeliverAsync(job, answer, stop);
             return true;
         }
         // This includes the handler's exceptions.
@@ -249,14 +253,15 @@ internal sealed class OutboxWorker(
         using var timeout = new CancellationTokenSource(left < MaxAttempt ? left : MaxAttempt, time);
         using var ended = CancellationTokenSource.CreateLinkedTokenSource(job.Cancelled, timeout.Token);
         var context = new OutboxContext(job.Id, job.Member, job.Attempts, services, ended.Token);
-        // A handler that blocks, or ignores its token, must keep neither its slot nor a thread of the pool.
+        // A handler that blocks must not take a thread of the pool. A handler that ignores its token keeps its slot
+        // until it returns: it may still succeed, and abandoning it would let the threads grow without a limit.
         var running = Task.Factory.StartNew(
             () => handler.RunAsync(request, context, new(references)),
             ended.Token,
             TaskCreationOptions.LongRunning,
             TaskScheduler.Default
         );
-        return await running.Unwrap().WaitAsync(ended.Token);
+        return await running.Unwrap();
     }
 
     /// <summary>Submits a handler's answer until the cluster has taken it. The handler does not run again.</summary>
@@ -347,6 +352,8 @@ internal sealed class OutboxWorker(
         public int Attempts { get; set; }
 
         public string? LastError { get; set; }
+
+        public bool HasAnswer { get; set; }
 
         public Task Completion { get; set; } = Task.CompletedTask;
 
