@@ -37,6 +37,7 @@ internal sealed class GrainClient(IPbftClient client) : IGrainCaller
     private const int WatchAttempts = 60;
 
     private static readonly TimeSpan RetryInterval = TimeSpan.FromSeconds(1);
+    private static readonly ConditionalWeakTable<IPbftClient, PollPacer> Pacers = [];
 
     private readonly IPbftClient _service = client.For(GrainCall.Service);
 
@@ -170,7 +171,10 @@ internal sealed class GrainClient(IPbftClient client) : IGrainCaller
     )
     {
         if (wasInVain)
-            await Task.Delay(PollInterval, cancellationToken);
+            await Task.Delay(
+                Pacers.GetValue(client.Signer, static _ => new(TimeProvider.System)).Reserve(),
+                cancellationToken
+            );
         await _service.WaitAsync(GrainCall.WaitForEvents(log, key, after).Encode(), cancellationToken);
     }
 

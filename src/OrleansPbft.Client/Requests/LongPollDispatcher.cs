@@ -12,6 +12,8 @@ namespace OrleansPbft.Client;
 /// </remarks>
 internal sealed class LongPollDispatcher : IReplyHandler, IDisposable
 {
+    private const int MaxResent = 64;
+
     private readonly ConcurrentDictionary<long, OpenPoll> _polls = [];
     private volatile ClientContext _context;
 
@@ -62,6 +64,14 @@ internal sealed class LongPollDispatcher : IReplyHandler, IDisposable
 
     public void OnConnected(ReplicaSet replicas)
     {
+        // After a failover, thousands of polls at once could overload the next silo too. So the polls end, and their
+        // subscribers ask again in turns (see PollPacer).
+        if (replicas == _context.Cluster.All && _polls.Count > MaxResent)
+        {
+            OnClosed();
+            return;
+        }
+
         foreach (var poll in _polls.Values)
             _context.Transport.Send(replicas, poll.Read.Envelope, traceParent: null);
     }

@@ -160,6 +160,7 @@ internal sealed class Theatre : IAsyncDisposable
             RedirectStandardInput = true,
             RedirectStandardOutput = true,
             RedirectStandardError = true,
+            Environment = { ["DOTNET_TC_CallCounting"] = "0" }, // a short-lived silo gains nothing from recompiling
         };
         var (process, log) = (Process.Start(start)!, new FakeLogger(_log, $"silo {plan.Port}"));
         _processes.Add(process);
