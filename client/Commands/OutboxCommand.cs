@@ -32,8 +32,11 @@ internal static class OutboxCommand
                 .Take(most + 1)
                 .ToArrayAsync(cancelled);
             var (requests, hasMore) = (found.Take(most).ToArray(), found.Length > most);
+            var ifNone = parse.GetValue(type) is { } name
+                ? $"No request of the class '{name}' waits for your member. Give the full name, as 'list' shows it without --type."
+                : "No request waits for your member.";
             var output = CommandOutput.Done(
-                requests.SelectMany(LinesOf).DefaultIfEmpty("There are none for your member."),
+                requests.SelectMany(LinesOf).DefaultIfEmpty(ifNone),
                 new { requests, hasMore }
             );
             return hasMore ? output.WithLine("There are more. Raise --limit, or choose a --type.") : output;
