@@ -16,14 +16,14 @@ internal static class ProjectionReport
     /// <summary>How long each version runs with each database before it is measured, for the JIT compiler.</summary>
     private static readonly TimeSpan WarmUp = TimeSpan.FromSeconds(4);
 
-    private static readonly (WorkloadKind Kind, string Name)[] Databases =
-    [
-        (WorkloadKind.ProjectToSqlite, "SQLite"),
-        (WorkloadKind.ProjectToPostgres, "PostgreSQL"),
-    ];
 
     public static async Task RunAsync(int rounds)
     {
+        List<(WorkloadKind Kind, string Name)> databases =
+        [
+            (WorkloadKind.ProjectToSqlite, "SQLite"),
+            (WorkloadKind.ProjectToPostgres, "PostgreSQL"),
+        ];
         var clock = Stopwatch.StartNew();
         using var files = new Workspace("sqlite");
         using var postgres = new MeasuredPostgres(standbys: 0);
@@ -41,7 +41,7 @@ internal static class ProjectionReport
             "a replica's µs for a change",
             "the baseline"
         );
-        foreach (var (kind, name) in Databases)
+        foreach (var (kind, name) in databases)
         {
             foreach (var cluster in new[] { current, baseline })
             {
@@ -67,7 +67,7 @@ internal static class ProjectionReport
         async Task PrepareAsync(MeasuredCluster cluster)
         {
             await cluster.Load.RunAsync(new(WorkloadKind.Sell, Callers: 1, RowsOfOneShop));
-            foreach (var (kind, _) in Databases)
+            foreach (var (kind, _) in databases)
                 await CatchUpAsync(cluster, kind, RowsOfOneShop);
             await cluster.Load.RunAsync(new(WorkloadKind.Sell, Callers: 2, Rows));
             await cluster.Load.SettleAsync();

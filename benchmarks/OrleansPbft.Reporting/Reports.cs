@@ -82,6 +82,9 @@ internal sealed class Reports(DbContextOptions<Reports> options) : DbContext(opt
         await SaveChangesAsync();
         await Customers.ExecuteUpdateAsync(static columns => columns.SetProperty(row => row.Purchases, 0));
         await Items.ExecuteUpdateAsync(static columns => columns.SetProperty(row => row.Sold, 0));
+        // The measured run must not pay for the dead row versions that rewinding has left.
+        if (Database.IsNpgsql())
+            await Database.ExecuteSqlRawAsync("""VACUUM "Customers", "Items";""");
     }
 }
 

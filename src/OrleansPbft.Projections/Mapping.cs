@@ -105,7 +105,7 @@ internal abstract class Mapping(string source, Type rowType, Codec codec, Func<s
             return (null, value.Problem);
         try
         {
-            return (map(key, reader.ReadStored(codec, value.Bytes, ValueUse.Feed, "The value")), null);
+            return (map(key, reader.ReadFeed(codec, value.Bytes)), null);
         }
         catch (Exception failure) when (failure is not OutOfMemoryException)
         {

@@ -7,28 +7,47 @@ using Microsoft.EntityFrameworkCore.Storage;
 namespace OrleansPbft.Projections;
 
 /// <summary>
-/// Writes rows with a prepared <c>INSERT ... ON CONFLICT DO UPDATE</c>, which SQLite and PostgreSQL share. Entity
+/// Writes rows with <c>INSERT ... ON CONFLICT DO UPDATE</c>, which SQLite and PostgreSQL share. Entity
 /// Framework has no such command, and tracking a row takes longer than storing it. Names, types and value converters
 /// still come from the context's model.
 /// </summary>
-internal sealed class Upsert(DbContext database, ITable table, IColumnMapping[] columns, int parametersPerStatement)
+/// <param name="arrayTypes">For PostgreSQL, the type of an array of each column's values; null for SQLite.</param>
+internal sealed class Upsert(DbContext database, ITable table, IColumnMapping[] columns, RelationalTypeMapping[]? arrayTypes)
 {
+    private const int MaxRowsInArrays = 4096;
+
+    // SQLite searches all parameters of a statement for each name, so its statements must be short.
+    private const int MaxParametersInTuples = 24;
+
+    private static readonly Type[] ArrayElements =
+    [
+        typeof(string),
+        typeof(bool),
+        typeof(short),
+        typeof(int),
+        typeof(long),
+        typeof(float),
+        typeof(double),
+        typeof(decimal),
+        typeof(Guid),
+        typeof(DateTime),
+        typeof(DateTimeOffset),
+        typeof(DateOnly),
+        typeof(TimeOnly),
+        typeof(TimeSpan),
+    ];
+
     /// <summary>
     /// Returns null for another provider, and for a class that needs more than one column for each property: a class
-    /// with inheritance, navigations, owned or complex types, shadow properties, or defaults in the database.
+    /// with inheritance, navigations, owned or complex types, shadow properties, or defaults in the database. In
+    /// PostgreSQL, each column must also have a scalar type.
     /// </summary>
     public static Upsert? For(DbContext database, Type rowType)
     {
-        // Each statement is a round trip to PostgreSQL. SQLite searches all parameters of a statement for each name.
-        var parameters = database.Database.ProviderName switch
-        {
-            ColumnRules.PostgreSql => 1000,
-            ColumnRules.Sqlite => 24,
-            _ => 0,
-        };
+        var provider = database.Database.ProviderName;
         var entity = database.Model.FindEntityType(rowType)!;
         if (
-            parameters == 0
+            provider is not (ColumnRules.PostgreSql or ColumnRules.Sqlite)
             || entity.GetRootType().GetDirectlyDerivedTypes().Any()
             || entity.GetNavigations().Any()
             || entity.GetComplexProperties().Any()
@@ -43,62 +62,93 @@ internal sealed class Upsert(DbContext database, ITable table, IColumnMapping[] 
             !column.Property.IsShadowProperty()
             && (column.Property.ValueGenerated == ValueGenerated.Never || column.Property.IsPrimaryKey())
         );
-        return isPlain ? new(database, mapping.Table, columns, parameters) : null;
+        if (!isPlain)
+            return null;
+        if (provider == ColumnRules.Sqlite)
+            return new(database, mapping.Table, columns, arrayTypes: null);
+        var arrays = columns.Select(column => FindArrayOf(database, column)).OfType<RelationalTypeMapping>().ToArray();
+        return arrays.Length == columns.Length ? new(database, mapping.Table, columns, arrays) : null;
     }
 
     /// <summary>Adds or overwrites rows with distinct ids, in the context's transaction.</summary>
-    public async Task ExecuteAsync(List<ProjectedRow> rows, CancellationToken stop)
+    public Task ExecuteAsync(List<ProjectedRow> rows, CancellationToken stop) =>
+        arrayTypes is null ? ExecuteWithTuplesAsync(rows, stop) : ExecuteWithArraysAsync(rows, arrayTypes, stop);
+
+    private static RelationalTypeMapping? FindArrayOf(DbContext database, IColumnMapping column)
     {
-        var fullSize = Math.Max(1, parametersPerStatement / columns.Length);
-        var cells = Array.ConvertAll(columns, static column => (column.Property.GetGetter(), column.TypeMapping));
-        foreach (var chunks in rows.Chunk(fullSize).GroupBy(static chunk => chunk.Length))
-        {
-            await using var command = CreateCommand(rows: chunks.Key);
-            // PostgreSQL keeps a prepared statement for the life of the connection, so only one size is prepared.
-            var shouldPrepare = chunks.Key == fullSize;
-            foreach (var chunk in chunks)
-            {
-                Bind(command, chunk, cells);
-                if (shouldPrepare)
-                    await command.PrepareAsync(stop);
-                shouldPrepare = false;
-                await command.ExecuteNonQueryAsync(stop);
-            }
-        }
+        var type = column.TypeMapping;
+        var element = type.Converter?.ProviderClrType ?? type.ClrType;
+        if (!ArrayElements.Contains(element))
+            return null;
+        if (element.IsValueType) // even for a required column, because an array of plain values would turn null into 0
+            element = typeof(Nullable<>).MakeGenericType(element);
+        var types = database.GetService<IRelationalTypeMappingSource>();
+        return types.FindMapping(element.MakeArrayType(), $"{type.StoreType}[]") is { Converter: null } array ? array : null;
     }
 
     private static void Bind(
         DbCommand command,
+        string[] names,
         ProjectedRow[] rows,
         (IClrPropertyGetter Getter, RelationalTypeMapping Type)[] cells
     )
     {
         var parameters = command.Parameters;
-        var index = 0;
+        parameters.Clear();
         foreach (var row in rows)
         {
             foreach (var (getter, type) in cells)
+                parameters.Add(type.CreateParameter(command, names[parameters.Count], getter.GetClrValue(row)));
+        }
+    }
+
+    /// <summary>Sends one array for each column. A parameter for each value would cost several times as much.</summary>
+    private async Task ExecuteWithArraysAsync(List<ProjectedRow> rows, RelationalTypeMapping[] types, CancellationToken stop)
+    {
+        foreach (var chunk in rows.Chunk(MaxRowsInArrays))
+        {
+            await using var command = CreateCommand($"SELECT * FROM unnest{TupleOf(row: 0)}");
+            foreach (var (index, column) in columns.Index())
             {
-                // Only CreateParameter applies all of a provider's conversions. A prepared command must keep its first
-                // parameter objects, so later rows copy the converted values into those objects.
-                var value = getter.GetClrValue(row);
-                if (index == parameters.Count)
-                    parameters.Add(type.CreateParameter(command, $"@p{index}", value));
-                else
-                    parameters[index].Value = type.CreateParameter(command, "p", value).Value;
-                index++;
+                var (getter, converter) = (column.Property.GetGetter(), column.TypeMapping.Converter);
+                var values = Array.CreateInstanceFromArrayType(types[index].ClrType, chunk.Length);
+                for (var row = 0; row < chunk.Length; row++)
+                {
+                    var value = getter.GetClrValue(chunk[row]);
+                    values.SetValue(converter is null ? value : converter.ConvertToProvider(value), row);
+                }
+
+                command.Parameters.Add(types[index].CreateParameter(command, $"@p{index}", values));
+            }
+
+            await command.ExecuteNonQueryAsync(stop);
+        }
+    }
+
+    /// <summary>Runs one command again and again, which SQLite therefore compiles only once.</summary>
+    private async Task ExecuteWithTuplesAsync(List<ProjectedRow> rows, CancellationToken stop)
+    {
+        var size = Math.Max(1, MaxParametersInTuples / columns.Length);
+        var cells = Array.ConvertAll(columns, static column => (column.Property.GetGetter(), column.TypeMapping));
+        foreach (var chunks in rows.Chunk(size).GroupBy(static chunk => chunk.Length))
+        {
+            var tuples = Enumerable.Range(0, chunks.Key).Select(TupleOf);
+            var names = Enumerable.Range(0, chunks.Key * columns.Length).Select(static index => $"@p{index}").ToArray();
+            await using var command = CreateCommand($"VALUES {string.Join(", ", tuples)}");
+            foreach (var chunk in chunks)
+            {
+                Bind(command, names, chunk, cells);
+                await command.ExecuteNonQueryAsync(stop);
             }
         }
     }
 
-    private DbCommand CreateCommand(int rows)
+    private string TupleOf(int row) =>
+        $"({string.Join(", ", Enumerable.Range(row * columns.Length, columns.Length).Select(static index => $"@p{index}"))})";
+
+    private DbCommand CreateCommand(string rows)
     {
         var sql = database.GetService<ISqlGenerationHelper>();
-        var tuples = Enumerable
-            .Range(0, rows * columns.Length)
-            .Select(static index => $"@p{index}")
-            .Chunk(columns.Length)
-            .Select(static names => $"({string.Join(", ", names)})");
         // The id determines the grain. Assigning the grain's hash again would make SQLite rewrite its index.
         var assignments = columns
             .Where(static column =>
@@ -110,7 +160,7 @@ internal sealed class Upsert(DbContext database, ITable table, IColumnMapping[] 
         command.CommandTimeout = database.Database.GetCommandTimeout() ?? command.CommandTimeout;
         command.CommandText = $"""
             INSERT INTO {sql.DelimitIdentifier(table.Name, table.Schema)} ({string.Join(", ", columns.Select(NameOf))})
-            VALUES {string.Join(", ", tuples)}
+            {rows}
             ON CONFLICT ({NameOf(columns.Single(static column => column.Property.IsPrimaryKey()))})
             DO UPDATE SET {string.Join(", ", assignments)}
             """;

@@ -162,7 +162,8 @@ internal sealed class ProjectionRig : IAsyncDisposable
         {
             // The default makes Entity Framework write this table. The other table is written with an upsert.
             modelBuilder.Entity<LarderRow>().Property<int>("Shelf").HasDefaultValue(1);
-            modelBuilder.Entity<JarRow>().Property(static row => row.Day).HasConversion<string>().HasColumnName("day");
+            modelBuilder.Entity<JarRow>().Property(static row => row.Day).HasConversion<string>().HasColumnName("day").HasMaxLength(9);
+            modelBuilder.Entity<JarRow>().Property(static row => row.Price).HasPrecision(10, 2);
         }
     }
 
@@ -181,7 +182,7 @@ internal sealed class ProjectionRig : IAsyncDisposable
 
         public DateTimeOffset? Opened { get; init; }
 
-        public int[] Sizes { get; init; } = [];
+        public decimal Price { get; init; }
 
         public static JarRow Of(KeyValuePair<string, int> jar) =>
             new()
@@ -190,10 +191,10 @@ internal sealed class ProjectionRig : IAsyncDisposable
                 Count = jar.Value,
                 Day = (DayOfWeek)jar.Key.Length,
                 Opened = jar.Key.Length % 2 == 0 ? null : DateTimeOffset.UnixEpoch,
-                Sizes = [jar.Key.Length, jar.Value],
+                Price = jar.Value + 0.25m,
             };
 
-        public override string ToString() => $"{Name} {Count} {Day} {Opened} {string.Join(',', Sizes)}";
+        public override string ToString() => $"{Name} {Count} {Day} {Opened} {Price}";
     }
 }
 

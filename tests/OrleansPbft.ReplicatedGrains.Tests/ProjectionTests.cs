@@ -414,7 +414,11 @@ public sealed class ProjectionTests : IAsyncDisposable
         var builder = WebApplication.CreateEmptyBuilder(new());
         builder.WebHost.UseKestrel().UseUrls("http://127.0.0.1:0");
         await using var member = builder.Build();
-        member.Run(static http => Task.FromResult(http.Response.StatusCode = StatusCodes.Status409Conflict));
+        member.Run(static http =>
+        {
+            http.Response.StatusCode = StatusCodes.Status409Conflict;
+            return Task.CompletedTask;
+        });
         await member.StartAsync(Cancelled);
         await using var connection = new ClusterConnection(new Uri(member.Urls.Single()), client.Cluster);
         await using var misdirected = connection.CreateClient(key);

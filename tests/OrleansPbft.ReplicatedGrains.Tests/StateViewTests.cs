@@ -67,6 +67,16 @@ public sealed class StateViewTests
     }
 
     [Fact]
+    public void A_projection_decodes_sets_with_a_comparer_whose_collisions_no_client_can_choose()
+    {
+        var codec = Codecs.For(typeof(Herald).Assembly).Of<HashSet<long>>();
+
+        var set = new ValueReader(References: null).ReadFeed(codec, StoredForm.FromJson("[1,2]"u8));
+
+        Assert.NotSame(EqualityComparer<long>.Default, Assert.IsType<HashSet<long>>(set).Comparer);
+    }
+
+    [Fact]
     public void The_first_read_after_an_upgrade_is_ordered_so_that_it_can_expire_the_feed()
     {
         var service = new ReplicatedGrainService(_classes);

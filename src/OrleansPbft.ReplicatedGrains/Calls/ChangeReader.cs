@@ -23,6 +23,9 @@ internal sealed class ChangeReader(IPbftClient client, string[] sources)
 {
     private const int MaxAttempts = 2;
 
+    // Each read has a time-out from its start, so the parts of a large value must not all queue for a slow link.
+    private const int MaxPartsInFlight = 4;
+
     private readonly GrainClient _grains = new(client);
 
     // Where the feed ended when each value that did not fit into its page was fetched.
@@ -81,12 +84,15 @@ internal sealed class ChangeReader(IPbftClient client, string[] sources)
                 return new(source, location, new(first.Bytes, first.Problem));
 
             // The digest ties the other parts to the first part, so their answers need not advance Seen.
-            var rest = await Task.WhenAll(
-                Enumerable
-                    .Range(1, (first.Length - 1) / step)
-                    .Select(part => SendAsync<ValuePart>(CallFor(part * step), cancellationToken))
-            );
-            byte[] whole = [.. first.Bytes, .. rest.SelectMany(static answer => answer.Content?.Bytes ?? [])];
+            var whole = new byte[first.Length];
+            first.Bytes.CopyTo(whole, 0);
+            var options = new ParallelOptions { MaxDegreeOfParallelism = MaxPartsInFlight, CancellationToken = cancellationToken };
+            await Parallel.ForAsync(1, 1 + ((whole.Length - 1) / step), options, async (index, stop) =>
+            {
+                var part = (await SendAsync<ValuePart>(CallFor(index * step), stop)).Content;
+                if (part?.Length == whole.Length)
+                    part.Bytes!.CopyTo(whole, index * step);
+            });
             if (Digest.Of(whole).ToHex() == first.Digest)
                 return new(source, location, new(whole));
         }

@@ -53,7 +53,8 @@ internal abstract class CollectionCodec<TCollection, TKey>(Type created) : Codec
     /// The comparer for a new hash table; null for the default. A replica decodes keys that callers have chosen, and
     /// collisions cost time but no steps. The order in which entries are written does not depend on hash codes.
     /// </summary>
-    protected static IEqualityComparer<TKey>? Equality => GrainTransaction.Current is null ? null : CollisionResistant;
+    protected static IEqualityComparer<TKey>? Equality =>
+        GrainTransaction.Current is null && !ValueReader.IsReadingFeed ? null : CollisionResistant;
 
     /// <summary>
     /// True if a collection enumerates in the order of hash codes, which differs between processes. Its elements are

@@ -16,6 +16,10 @@ internal interface IGrainReferenceFactory
 /// <param name="IsExact">True to refuse a number or a time that the type would round. That is slower.</param>
 internal sealed record ValueReader(IGrainReferenceFactory? References, bool IsExact = false)
 {
+    /// <summary>True while this thread runs <see cref="ReadFeed"/>.</summary>
+    [field: ThreadStatic]
+    public static bool IsReadingFeed { get; private set; }
+
     /// <summary>For the arguments of a client, that client. They can have only its own observers.</summary>
     public ClientId? Signer { get; init; }
 
@@ -58,6 +62,21 @@ internal sealed record ValueReader(IGrainReferenceFactory? References, bool IsEx
     /// <inheritdoc cref="ReadStored"/>
     public object? ReadPayload(Codec codec, Payload payload, in ValueName what) =>
         ReadStored(codec, payload.Bytes, ValueUse.Message, what);
+
+    /// <summary>Reads a value for a projection, with hash tables that resist chosen keys as at a replica.</summary>
+    /// <inheritdoc cref="ReadStored" path="/exception"/>
+    public object? ReadFeed(Codec codec, ReadOnlyMemory<byte> bytes)
+    {
+        IsReadingFeed = true;
+        try
+        {
+            return ReadStored(codec, bytes, ValueUse.Feed, "The value");
+        }
+        finally
+        {
+            IsReadingFeed = false;
+        }
+    }
 
     /// <summary>Reads a value from JSON.</summary>
     /// <exception cref="OperationRejectedException">The JSON is not a value of that type.</exception>
