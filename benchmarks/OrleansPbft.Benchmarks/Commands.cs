@@ -63,7 +63,8 @@ internal static class Commands
             Define(
                 "projection",
                 "Projections into SQLite and PostgreSQL, compared with the baseline.",
-                [Rounds], parsed => ProjectionReport.RunAsync(parsed.GetValue(Rounds))
+                [Rounds],
+                parsed => ProjectionReport.RunAsync(parsed.GetValue(Rounds))
             ),
             Define(
                 "etcd",

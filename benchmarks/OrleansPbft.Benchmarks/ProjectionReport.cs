@@ -16,7 +16,6 @@ internal static class ProjectionReport
     /// <summary>How long each version runs with each database before it is measured, for the JIT compiler.</summary>
     private static readonly TimeSpan WarmUp = TimeSpan.FromSeconds(4);
 
-
     public static async Task RunAsync(int rounds)
     {
         List<(WorkloadKind Kind, string Name)> databases =

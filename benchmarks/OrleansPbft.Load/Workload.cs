@@ -23,7 +23,6 @@ internal enum WorkloadKind
     Sell,
     ProjectToSqlite,
     ProjectToPostgres,
-
 }
 
 /// <summary>One run that a report asks of the load process. Keys are numbered from 0, and values have 100 bytes.</summary>

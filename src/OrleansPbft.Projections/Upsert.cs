@@ -12,7 +12,12 @@ namespace OrleansPbft.Projections;
 /// still come from the context's model.
 /// </summary>
 /// <param name="arrayTypes">For PostgreSQL, the type of an array of each column's values; null for SQLite.</param>
-internal sealed class Upsert(DbContext database, ITable table, IColumnMapping[] columns, RelationalTypeMapping[]? arrayTypes)
+internal sealed class Upsert(
+    DbContext database,
+    ITable table,
+    IColumnMapping[] columns,
+    RelationalTypeMapping[]? arrayTypes
+)
 {
     private const int MaxRowsInArrays = 4096;
 
@@ -83,7 +88,9 @@ internal sealed class Upsert(DbContext database, ITable table, IColumnMapping[] 
         if (element.IsValueType) // even for a required column, because an array of plain values would turn null into 0
             element = typeof(Nullable<>).MakeGenericType(element);
         var types = database.GetService<IRelationalTypeMappingSource>();
-        return types.FindMapping(element.MakeArrayType(), $"{type.StoreType}[]") is { Converter: null } array ? array : null;
+        return types.FindMapping(element.MakeArrayType(), $"{type.StoreType}[]") is { Converter: null } array
+            ? array
+            : null;
     }
 
     private static void Bind(
@@ -103,7 +110,11 @@ internal sealed class Upsert(DbContext database, ITable table, IColumnMapping[] 
     }
 
     /// <summary>Sends one array for each column. A parameter for each value would cost several times as much.</summary>
-    private async Task ExecuteWithArraysAsync(List<ProjectedRow> rows, RelationalTypeMapping[] types, CancellationToken stop)
+    private async Task ExecuteWithArraysAsync(
+        List<ProjectedRow> rows,
+        RelationalTypeMapping[] types,
+        CancellationToken stop
+    )
     {
         foreach (var chunk in rows.Chunk(MaxRowsInArrays))
         {

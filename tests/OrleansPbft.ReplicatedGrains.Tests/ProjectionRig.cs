@@ -162,7 +162,12 @@ internal sealed class ProjectionRig : IAsyncDisposable
         {
             // The default makes Entity Framework write this table. The other table is written with an upsert.
             modelBuilder.Entity<LarderRow>().Property<int>("Shelf").HasDefaultValue(1);
-            modelBuilder.Entity<JarRow>().Property(static row => row.Day).HasConversion<string>().HasColumnName("day").HasMaxLength(9);
+            modelBuilder
+                .Entity<JarRow>()
+                .Property(static row => row.Day)
+                .HasConversion<string>()
+                .HasColumnName("day")
+                .HasMaxLength(9);
             modelBuilder.Entity<JarRow>().Property(static row => row.Price).HasPrecision(10, 2);
         }
     }

@@ -86,7 +86,11 @@ internal sealed class ChangeReader(IPbftClient client, string[] sources)
             // The digest ties the other parts to the first part, so their answers need not advance Seen.
             var whole = new byte[first.Length];
             first.Bytes.CopyTo(whole, 0);
-            var options = new ParallelOptions { MaxDegreeOfParallelism = MaxPartsInFlight, CancellationToken = cancellationToken };
+            var options = new ParallelOptions
+            {
+                MaxDegreeOfParallelism = MaxPartsInFlight,
+                CancellationToken = cancellationToken,
+            };
             await Parallel.ForAsync(1, 1 + ((whole.Length - 1) / step), options, async (index, stop) =>
             {
                 var part = (await SendAsync<ValuePart>(CallFor(index * step), stop)).Content;

@@ -51,7 +51,8 @@ internal sealed class FeedQuery(GrainTransaction transaction, FeedSource[] sourc
         // unordered read as a request, which can then expire the feed.
         if (new ChangeFeed(transaction.State, transaction.Classes) is { HasFollowedClasses: false } feed)
             feed.FollowClasses(transaction.Ordered);
-        var isForeign = seen is { } position && !_log.Accepts(position) && _log.Read(key: null, seen, limit: 1).IsForeign;
+        var isForeign =
+            seen is { } position && !_log.Accepts(position) && _log.Read(key: null, seen, limit: 1).IsForeign;
         return new(_log.Latest, isForeign ? null : read(this));
     }
 
