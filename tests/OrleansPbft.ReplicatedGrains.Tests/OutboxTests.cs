@@ -232,6 +232,15 @@ public sealed class OutboxTests
             string.Join('\n', (await ada.Results()).Order(StringComparer.Ordinal))
         );
         Assert.Equal(4, runs);
+
+        // While the silo fails to submit an answer that it has, the operator cannot cancel the request.
+        var worker = silo.Services.GetRequiredService<Server.OutboxWorker>();
+        var undelivered = await ada.Ask("replica-1", 1);
+        await HostTests.EventuallyAsync(() =>
+            Task.FromResult(worker.List(default) is { Requests: [{ LastError: not null }] })
+        );
+        Assert.False(await worker.EndAsync(undelivered, "Too late.", Cancelled));
+        Assert.Equal(5, runs);
         await silo.StopAsync(Cancelled);
 
         Task<string> PayAsync(Payout payout, OutboxContext context)
@@ -245,7 +254,8 @@ public sealed class OutboxTests
         Task<MemberAnswer> AnswerWithAnotherTypeAsync(OutboxRequest request, OutboxContext context, ValueReader reader)
         {
             Interlocked.Increment(ref runs);
-            return Task.FromResult(new MemberAnswer(context.Member, OutboxStatus.Answered, "[]"));
+            var member = context.Member == First ? First : "stranger"; // the silo cannot sign for a stranger
+            return Task.FromResult(new MemberAnswer(member, OutboxStatus.Answered, "[]"));
         }
     }
 
