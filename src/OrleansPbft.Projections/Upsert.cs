@@ -87,8 +87,10 @@ internal sealed class Upsert(
             return null;
         if (element.IsValueType) // even for a required column, because an array of plain values would turn null into 0
             element = typeof(Nullable<>).MakeGenericType(element);
+        // The array has no length or precision. The column applies those, and refuses text that a cast would cut.
+        var storeType = type.StoreType.Split('(', ')') is [var name, _, var suffix] ? name + suffix : type.StoreType;
         var types = database.GetService<IRelationalTypeMappingSource>();
-        return types.FindMapping(element.MakeArrayType(), $"{type.StoreType}[]") is { Converter: null } array
+        return types.FindMapping(element.MakeArrayType(), $"{storeType}[]") is { Converter: null } array
             ? array
             : null;
     }

@@ -197,6 +197,19 @@ public sealed class ProjectionTests : IAsyncDisposable
         }
     }
 
+    [Fact]
+    public async Task Text_that_is_too_long_for_its_column_is_refused_and_not_cut()
+    {
+        await _rig.UseAsync("PostgreSQL");
+        _rig.MapJar = static jar => new() { Name = jar.Key, Day = (DayOfWeek)1234567890 }; // stored as varchar(9)
+        await Larder("a").Put("tea", 1);
+
+        Assert.Equal(1, await WaitAsync(await _rig.StartAsync()));
+
+        Assert.Contains("22001", Assert.Single(Refused).Reason); // PostgreSQL's code for text that is too long
+        Assert.Equal(0, Jars);
+    }
+
     [Theory]
     [InlineData(false)]
     [InlineData(true)]
