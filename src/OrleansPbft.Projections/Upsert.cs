@@ -111,7 +111,7 @@ internal sealed class Upsert(
         }
     }
 
-    /// <summary>Sends one array for each column. A parameter for each value would cost several times as much.</summary>
+    /// <summary>Sends one array for each column. So thousands of rows take one round trip.</summary>
     private async Task ExecuteWithArraysAsync(
         List<ProjectedRow> rows,
         RelationalTypeMapping[] types,
