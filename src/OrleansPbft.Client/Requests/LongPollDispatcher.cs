@@ -64,13 +64,10 @@ internal sealed class LongPollDispatcher : IReplyHandler, IDisposable
 
     public void OnConnected(ReplicaSet replicas)
     {
-        // After a failover, thousands of polls at once could overload the next silo too. So the polls end, and their
-        // subscribers ask again in turns (see PollPacer).
+        // After a failover, thousands of polls at once could overload the next silo too. So they are left to their
+        // time-outs, after which their subscribers ask again in turns (see PollPacer).
         if (replicas == _context.Cluster.All && _polls.Count > MaxResent)
-        {
-            OnClosed();
             return;
-        }
 
         foreach (var poll in _polls.Values)
             _context.Transport.Send(replicas, poll.Read.Envelope, traceParent: null);

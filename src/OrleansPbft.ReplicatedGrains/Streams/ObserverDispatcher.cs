@@ -90,7 +90,7 @@ internal sealed partial class ObserverDispatcher(
         LogLevel.Error,
         "Observers miss calls of replicated grains. They get the later ones once those can be read"
     )]
-    private static partial void LogGap(ILogger log, Exception reason);
+    internal static partial void LogGap(ILogger log, Exception reason);
 
     [LoggerMessage(4003, LogLevel.Warning, "The call {Method} of an observer has failed")]
     private static partial void LogFailed(ILogger log, Exception reason, string method);

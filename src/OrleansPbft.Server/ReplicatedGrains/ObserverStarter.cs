@@ -7,8 +7,12 @@ namespace OrleansPbft.Server;
 /// Starts notifying the grain observers that subscribed before this silo started or at another silo, as soon as the
 /// cluster answers.
 /// </summary>
-internal sealed class ObserverStarter(GrainClasses classes, IServiceProvider services, TimeProvider time)
-    : BackgroundService
+internal sealed class ObserverStarter(
+    GrainClasses classes,
+    IServiceProvider services,
+    TimeProvider time,
+    ILogger<ObserverDispatcher> log
+) : BackgroundService
 {
     private static readonly TimeSpan Pause = TimeSpan.FromSeconds(1);
 
@@ -32,9 +36,11 @@ internal sealed class ObserverStarter(GrainClasses classes, IServiceProvider ser
                 await services.GetRequiredService<ObserverDispatcher>().ListenAsync().WaitAsync(stop);
                 return;
             }
-            // The health checks report an unavailable cluster.
-            catch (Exception failure) when (failure is PbftException || stop.IsCancellationRequested)
+            catch (Exception failure) // an exception that escapes would stop the silo, with its replica
             {
+                // The health checks report an unavailable cluster.
+                if (failure is not PbftException && !stop.IsCancellationRequested)
+                    ObserverDispatcher.LogGap(log, failure);
                 await Task.Delay(Pause, time, stop).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
             }
         }

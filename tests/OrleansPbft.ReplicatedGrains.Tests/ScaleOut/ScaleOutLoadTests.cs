@@ -104,7 +104,7 @@ public sealed class ScaleOutLoadTests
 
     private async Task<StreamSubscriptionHandle<string>> SubscribeAsync(IHost caller)
     {
-        await HostTests.EventuallyAsync(async () => (await ScaleOutTests.HealthOfAsync(caller)).Exception is null);
+        await ScaleOutTests.BecomesHealthyAsync(caller);
         return await caller
             .Services.GetRequiredKeyedService<IStreamProvider>(BoxOffice.Sales)
             .GetStream<string>(BoxOffice.Sales, BoxOffice.Main)
@@ -132,6 +132,7 @@ public sealed class ScaleOutLoadTests
         while (!_isEnding)
         {
             var order = $"order {Interlocked.Increment(ref _orders)}";
+            var patience = TimeSpan.FromSeconds(1);
             for (HashSet<int> answered = []; answered.Count < 2; )
             {
                 await Task.Delay(50, Cancelled); // leaves processor time to silos that are starting
@@ -140,7 +141,7 @@ public sealed class ScaleOutLoadTests
                     // An impatient caller repeats the order while the first attempt may still be running.
                     var (ticket, port) = await Theatre
                         .AskAgentAsync(caller, SilosOf(caller).Shuffle().First(), agent => agent.Buy(order))
-                        .WaitAsync(TimeSpan.FromSeconds(1), Cancelled);
+                        .WaitAsync(patience, Cancelled);
                     Assert.Equal(_tickets.GetOrAdd(order, ticket), ticket);
                     answered.Add(port);
                     _answersByPort.AddOrUpdate(port, 1, static (_, count) => count + 1);
@@ -153,6 +154,8 @@ public sealed class ScaleOutLoadTests
                                 or (PbftException and not PbftOperationException)
                     )
                 {
+                    if (failure is TimeoutException)
+                        patience *= 2;
                     Report($"{order} is repeated after a {failure.GetType().Name}.");
                 }
             }

@@ -65,7 +65,7 @@ public sealed class ScaleOutTests : IDisposable
 
         // These clients never retransmit, so they would wait for ever for a reply that went to another server.
         var never = TimeSpan.FromHours(1);
-        var options = new PbftClientOptions { RetransmitAfter = never, MaxRetransmitAfter = never };
+        var options = TheatreSilo.Options with { RetransmitAfter = never, MaxRetransmitAfter = never };
         List<IBoxOffice> offices = [];
         for (var i = 0; i < ReplyRouter.MaxSinks + 2; i++)
         {
@@ -75,7 +75,7 @@ public sealed class ScaleOutTests : IDisposable
                 Theatre.Key
             );
             var web = await theatre.StartAsync(host => host.Services.AddPbftClient(folder, options));
-            Assert.Equal(HealthStatus.Healthy, (await HealthOfAsync(web)).Status);
+            await BecomesHealthyAsync(web);
             offices.Add(web.Get<PbftClient>().GetGrain<IBoxOffice>("web"));
         }
 
@@ -86,7 +86,7 @@ public sealed class ScaleOutTests : IDisposable
         }
 
         var stranger = theatre.MakeClientFolder(TestMembers.Key("stranger"));
-        var unlisted = await HealthOfAsync(await theatre.StartAsync(host => host.Services.AddPbftClient(stranger)));
+        var unlisted = await HealthOfAsync(await theatre.StartAsync(host => host.Services.AddPbftClient(stranger, TheatreSilo.Options)));
         Assert.IsType<PbftNotListedException>(unlisted.Exception);
 
         await UseEverythingAsync(theatre, silos, liar: replicas[3]);
@@ -114,7 +114,7 @@ public sealed class ScaleOutTests : IDisposable
 
         Assert.Equal(1, await web.Get<IPbftClient>().GetGrain<IKettle>("a").Fill(1));
         Assert.Equal(2, await silo.Get<IPbftClient>().GetGrain<IKettle>("a", callId: "id").Fill(1));
-        Assert.Equal(HealthStatus.Healthy, (await HealthOfAsync(web)).Status);
+        await BecomesHealthyAsync(web);
         await silo.StopAsync(Cancelled);
         Assert.Equal(HealthStatus.Unhealthy, (await HealthOfAsync(web)).Status);
     }
@@ -173,7 +173,10 @@ public sealed class ScaleOutTests : IDisposable
 
     public void Dispose() => _folders.Delete(recursive: true);
 
-    internal static async Task<HealthReportEntry> HealthOfAsync(IHost host) =>
+    internal static Task BecomesHealthyAsync(IHost host) =>
+        HostTests.EventuallyAsync(async () => (await HealthOfAsync(host)).Status == HealthStatus.Healthy);
+
+    private static async Task<HealthReportEntry> HealthOfAsync(IHost host) =>
         (await host.Get<HealthCheckService>().CheckHealthAsync(Cancelled)).Entries["pbft-client"];
 
     /// <summary>Uses call ids, users, streams and an observer at each silo. Then the first silo, the oldest, leaves.</summary>
@@ -197,16 +200,16 @@ public sealed class ScaleOutTests : IDisposable
         {
             Assert.Equal((1, silo.Address().Endpoint.Port), await agent.Buy("first"));
             Assert.Equal("ada@theatre", await agent.AskAs("ada"));
-            Assert.Equal(HealthStatus.Healthy, (await HealthOfAsync(silo)).Status);
+            await BecomesHealthyAsync(silo);
             await HostTests.EventuallyAsync(async () => await agent.Heard() is ["first"]);
         }
 
         await HostTests.EventuallyAsync(() => Task.FromResult(board.Tickets.Contains(1)));
+        Assert.Single(board.Tickets); // a call may be repeated only while the oldest silo changes
         await theatre.EndAsync(silos[0], isKilled: false);
         await Task.WhenAll(silos[1..].Select(silo => KnowsSilosAsync(silo, silos.Length - 1)));
         Assert.Equal(2, await silos[1].Office().Sell("second"));
         await HostTests.EventuallyAsync(() => Task.FromResult(board.Tickets.Contains(2)));
-        Assert.Equal([1, 2], board.Tickets.ToArray());
 
         static async Task<ITicketAgent> SubscribeAsync(ITicketAgent agent)
         {

@@ -20,6 +20,9 @@ internal sealed record TheatreSilo(int RedisPort, int Port, string Client, strin
 {
     public const string Argument = "--silo";
 
+    /// <summary>The longest time-out that fits into Orleans' own, because all silos share the test's processors.</summary>
+    public static PbftClientOptions Options { get; } = new() { RequestTimeout = TimeSpan.FromSeconds(29) };
+
     /// <summary>Runs the silo until this process's standard input is closed.</summary>
     public async Task RunAsync()
     {
@@ -50,9 +53,9 @@ internal sealed record TheatreSilo(int RedisPort, int Port, string Client, strin
         }
 
         if (UsesFederation)
-            silo.AddPbftClient(Client);
+            silo.AddPbftClient(Client, Options);
         else
-            silo.AddPbftOrleansClient(Client);
+            silo.AddPbftOrleansClient(Client, Options);
         HostTests.AddGrain(silo.UseReplicaTls().AddPbftStreams(BoxOffice.Sales), typeof(BoxOffice));
     }
 }
