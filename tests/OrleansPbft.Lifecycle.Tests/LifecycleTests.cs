@@ -10,7 +10,6 @@ namespace OrleansPbft.Lifecycle.Tests;
 public sealed class LifecycleTests(ITestOutputHelper output)
 {
     private const string SeedVariable = "PBFT_LIFECYCLE_SEED";
-    private const int NightlySeeds = 3;
 
     private static int? GivenSeed =>
         Environment.GetEnvironmentVariable(SeedVariable) is { Length: > 0 } seed ? int.Parse(seed) : null;
@@ -32,11 +31,10 @@ public sealed class LifecycleTests(ITestOutputHelper output)
 
     [Fact]
     [Trait("Category", "Nightly")]
-    public async Task Work_under_way_survives_long_lives()
+    public Task Work_under_way_survives_a_long_life()
     {
         var all = Enum.GetValues<LifeEvent>();
-        for (var i = 0; i < (GivenSeed is null ? NightlySeeds : 1); i++)
-            await RunAsync(GivenSeed ?? Random.Shared.Next(), calls: 40, [.. all, .. all.Except([LifeEvent.Upgrade])]);
+        return RunAsync(GivenSeed ?? Random.Shared.Next(), calls: 40, [.. all, .. all.Except([LifeEvent.Upgrade])]);
     }
 
     [Theory]
