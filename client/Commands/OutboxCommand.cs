@@ -74,7 +74,9 @@ internal static class OutboxCommand
                 : CommandOutput.Done(
                     [
                         $"Ended {ended.Count} of {chosen.Length}. A handler that had begun may have acted nevertheless.",
-                        .. chosen.Except(ended).Select(static id => $"  {id} has been answered, or is not for your member."),
+                        .. chosen
+                            .Except(ended)
+                            .Select(static id => $"  {id} has been answered, or is not for your member."),
                     ],
                     new { ended }
                 );

@@ -90,9 +90,7 @@ internal sealed class Upsert(
         // The array has no length or precision. The column applies those, and refuses text that a cast would cut.
         var storeType = type.StoreType.Split('(', ')') is [var name, _, var suffix] ? name + suffix : type.StoreType;
         var types = database.GetService<IRelationalTypeMappingSource>();
-        return types.FindMapping(element.MakeArrayType(), $"{storeType}[]") is { Converter: null } array
-            ? array
-            : null;
+        return types.FindMapping(element.MakeArrayType(), $"{storeType}[]") is { Converter: null } array ? array : null;
     }
 
     private static void Bind(

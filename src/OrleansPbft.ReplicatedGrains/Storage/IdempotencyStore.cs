@@ -16,6 +16,7 @@ internal sealed class IdempotencyStore(ServiceState state, OperationContext cont
     private const int MaxIdChars = 200;
     private const int OverheadBytes = 1000; // allows for the id, the StoredResult, the Expiry and their keys
     private const long MaxBytesPerDay = 64 << 20;
+    private const long MaxBytesPerDayWithName = 1 << 30; // all processes of an application are one client
     private const long MicrosecondsPerDay = 86_400_000_000;
 
     private static readonly TimeSpan Retention = TimeSpan.FromDays(1);
@@ -47,10 +48,7 @@ internal sealed class IdempotencyStore(ServiceState state, OperationContext cont
         var now = context.Timestamp.Microseconds;
         var usageKey = FormattableString.Invariant($"~room/{context.Client}/{now / MicrosecondsPerDay}");
         var used = state.Get<long>(usageKey) + bytes;
-        if (used > MaxBytesPerDay)
-            throw new OperationRejectedException(
-                $"This client's calls with ids took more than {MaxBytesPerDay} bytes in a day. Call without an id, or wait."
-            );
+        RequireRoom(used);
         state.Put(usageKey, used);
         state.Put(key, new StoredResult(digest, text));
         var expiryKey = FormattableString.Invariant($"{ByTime}{now:D20}/{context.Position:D10}");
@@ -70,6 +68,20 @@ internal sealed class IdempotencyStore(ServiceState state, OperationContext cont
                 "An argument is not valid Unicode, perhaps because a surrogate pair was cut."
             );
         }
+    }
+
+    private void RequireRoom(long used)
+    {
+        if (used <= MaxBytesPerDay)
+            return;
+        if (!new ClientDirectory(state).Contains(context.Client))
+            throw new OperationRejectedException(
+                $"This client's calls with ids took more than {MaxBytesPerDay} bytes in a day. To raise that limit, give the client a name with 'pbft grains roles set'."
+            );
+        if (used > MaxBytesPerDayWithName)
+            throw new OperationRejectedException(
+                $"This client's calls with ids took more than {MaxBytesPerDayWithName} bytes in a day. Call without an id, or wait."
+            );
     }
 
     // Each call evicts up to two results. So eviction outpaces insertion, and its cost per call is bounded.

@@ -86,7 +86,9 @@ public sealed class ScaleOutTests : IDisposable
         }
 
         var stranger = theatre.MakeClientFolder(TestMembers.Key("stranger"));
-        var unlisted = await HealthOfAsync(await theatre.StartAsync(host => host.Services.AddPbftClient(stranger, TheatreSilo.Options)));
+        var unlisted = await HealthOfAsync(
+            await theatre.StartAsync(host => host.Services.AddPbftClient(stranger, TheatreSilo.Options))
+        );
         Assert.IsType<PbftNotListedException>(unlisted.Exception);
 
         await UseEverythingAsync(theatre, silos, liar: replicas[3]);
