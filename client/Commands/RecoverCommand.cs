@@ -127,10 +127,14 @@ internal static class RecoverCommand
         if (grains < 0)
             return [];
         var agreed = state.Header.Timestamp.ToDateTimeOffset();
-        using var file = new StreamWriter(
-            BackupFiles.CreatePrivate(Path.Combine(folder.FullName, OutgoingWork.FileName))
-        );
-        return OutgoingWork.Write(state.OpenTables()[grains], lost, agreed > now ? agreed : now, file);
+        var path = Path.Combine(folder.FullName, OutgoingWork.FileName);
+        using var file = BackupFiles.CreatePrivate(path);
+        using var writer = new StreamWriter(file);
+        var summary = OutgoingWork.Write(state.OpenTables()[grains], lost, agreed > now ? agreed : now, writer);
+        writer.Flush();
+        FileSync.Flush(file.SafeFileHandle, path);
+        FileSync.FlushDirectory(folder.FullName);
+        return summary;
     }
 
     private static int IndexOf(string tableName, StateSnapshot state) =>
