@@ -6,6 +6,7 @@ namespace OrleansPbft.ReplicatedGrains.Tests.ScaleOut;
 /// <summary>Runs the tests, or a silo for <see cref="Theatre.StartProcess"/>.</summary>
 internal static class EntryPoint
 {
+    // Blocking cannot deadlock here: the main thread has no synchronization context, and no other work.
     public static int Main(string[] args)
     {
         if (args is not [TheatreSilo.Argument, var plan])
