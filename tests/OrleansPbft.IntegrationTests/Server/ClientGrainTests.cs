@@ -80,21 +80,26 @@ public sealed class ClientGrainTests
         var client = silo.Grains.GetPbftClient("one");
         await client.SubmitAsync([Operation], TestContext.Current.CancellationToken);
         var before = 0L;
+        var executed = 1L;
 
         var outcomes = await ReadUntilUnorderedAsync(async () =>
         {
             before = (await silo.StatusOfAll()).Max(static status => status.LastExecuted);
-            return await Task.WhenAll(
+            var reads = await Task.WhenAll(
                 Enumerable
                     .Range(0, 50)
                     .Select(_ => client.QueryAsync([Operation, Operation], TestContext.Current.CancellationToken))
             );
+
+            // The service counts both operations of a read that was ordered.
+            executed += 2 * reads.Count(static read => read.Path == AnswerPath.Ordered);
+            return reads;
         });
 
         Assert.All(outcomes, static outcome => Assert.Equal(AnswerPath.Quorum, outcome.Path));
-        Assert.All(outcomes, static outcome =>
+        Assert.All(outcomes, outcome =>
             Assert.Equal(
-                [1L, 1L],
+                [executed, executed],
                 outcome.Results.Select(static result => BinaryPrimitives.ReadInt64LittleEndian(result.Data.Span))
             )
         );
