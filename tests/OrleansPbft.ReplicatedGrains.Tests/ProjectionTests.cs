@@ -295,12 +295,23 @@ public sealed class ProjectionTests : IAsyncDisposable
     {
         await Larder("large").Label(new('x', 100_000));
         await Larder("small").Label("x");
-        var busy = new InterruptedClient(_rig.Tester, () => Larder("large").Put("tea", 1));
+        var busy = new InterruptedClient(_rig.Tester, () => Larder("large").Put("tea", 1)) { OrdersReads = true };
 
         var (values, _) = await new ChangeReader(busy, ["Larder/state"]).ScanAsync("", Cancelled);
 
         Assert.Contains("changes faster", values[1].Value.Problem);
         Assert.NotNull(values[0].Value.Bytes);
+    }
+
+    [Fact]
+    public async Task Unordered_reads_complete_a_large_value_although_it_changes_between_its_parts()
+    {
+        await Larder("large").Label(new('x', 100_000));
+        var busy = new InterruptedClient(_rig.Tester, () => Larder("large").Put("tea", 1));
+
+        var (values, _) = await new ChangeReader(busy, ["Larder/state"]).ScanAsync("", Cancelled);
+
+        Assert.Equal(100_000, Assert.Single(values).Value.Bytes.AsSpan().Count((byte)'x'));
     }
 
     [Fact]
@@ -484,6 +495,8 @@ public sealed class ProjectionTests : IAsyncDisposable
 
         public Task HasWaited => _waited.Task;
 
+        public bool OrdersReads { get; init; }
+
         public IPbftClient For(string service) => this;
 
         public Task<BundleOutcome> SubmitAsync(
@@ -498,7 +511,9 @@ public sealed class ProjectionTests : IAsyncDisposable
         {
             if (GrainCall.Decode(operations[0].Span).Args[2].GetString() is not null)
                 await interrupt().WaitAsync(cancellationToken);
-            return await inner.QueryAsync(operations, cancellationToken);
+            return OrdersReads
+                ? await inner.SubmitAsync(operations, cancellationToken)
+                : await inner.QueryAsync(operations, cancellationToken);
         }
 
         Task IPbftClient.WaitAsync(ReadOnlyMemory<byte> operation, CancellationToken cancellationToken)

@@ -119,6 +119,47 @@ public sealed class StateViewTests
         }
     }
 
+    [Fact]
+    public void A_large_value_is_loaded_once_for_all_its_parts_unless_they_are_ordered()
+    {
+        const string Key = "Larder/a";
+        var (cache, store) = (new DecodedStateCache(), new OrderedStore());
+        var larder = _classes.Get("Larder");
+        var source = new FeedSource(larder, larder.Facets.Single(static facet => !facet.IsCollection));
+        var state = new LarderState { Label = new('x', 1_000_000) };
+        var stored = ValueWriter.Encode(source.Codec, state, ValueUse.State, "The state");
+        new ServiceState(store).PutBytes(Key, GrainRecord.Join([(source.Member, stored)]));
+        store.BytesVisited = 0;
+
+        var first = Ask(source, static feed => feed.ReadPart(Key, offset: 0));
+        var oneLoad = store.BytesVisited;
+        List<byte> whole = [.. first.Bytes!];
+        while (whole.Count < first.Length)
+            whole.AddRange(Ask(source, feed => feed.ReadFurtherPart(Key, whole.Count, first.Digest!)).Bytes!);
+
+        Assert.Equal(first.Digest, Digest.Of([.. whole]).ToHex());
+        Assert.InRange(oneLoad, stored.Length, 2 * stored.Length);
+        Assert.Equal(oneLoad, store.BytesVisited);
+
+        Assert.NotNull(Ask(source, ReadSecond, new GrainOperation(new(new(1), new(1), new(1), 0, 1))).Bytes);
+        Assert.Equal(2 * oneLoad, store.BytesVisited);
+
+        Assert.Null(Ask(source with { Grain = _classes.Get("Herald") }, ReadSecond).Bytes);
+        Assert.Null(Ask(source, static feed => feed.ReadFurtherPart(Key, offset: 1, digest: "other")).Bytes);
+
+        ValuePart ReadSecond(FeedQuery feed) => feed.ReadFurtherPart(Key, FeedQuery.PageBytes, first.Digest!);
+
+        ValuePart Ask(FeedSource allowed, Func<FeedQuery, ValuePart> read, GrainOperation? operation = null)
+        {
+            cache.BeginTransaction();
+            using var transaction = new GrainTransaction(_classes, new(store), operation, caller: null, new())
+            {
+                DecodedStates = cache,
+            };
+            return read(new(transaction, [allowed]));
+        }
+    }
+
     private static byte[] RecordOf(string fields) =>
         GrainRecord.Join([(GrainRecord.Fields, StoredForm.FromJson(Encoding.UTF8.GetBytes(fields)))]);
 

@@ -104,12 +104,12 @@ internal static class GrainAttacks
             "full pages without a wanted change",
             PrepareChangesAsync
         ).OrderedAndRead(),
-        .. Of("ScanValues", "hashes a state of 6 MB", static _ =>
+        .. Of("ScanValues", "loads a state of 6 MB", static _ =>
                 GrainCall.ScanValues(Sources, seen: null, $"{nameof(Archive)}/999")
             )
             .OrderedAndRead(),
         .. Of("ReadValue", "the end of a state of 6 MB", static _ =>
-                GrainCall.ReadValue(Sources[0], seen: null, $"{nameof(Archive)}/large", LargeChars)
+                GrainCall.ReadValue(Sources[0], seen: null, $"{nameof(Archive)}/large", LargeChars, digest: null)
             )
             .OrderedAndRead(),
         .. (

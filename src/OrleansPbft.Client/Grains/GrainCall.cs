@@ -131,13 +131,16 @@ internal sealed record GrainCall(
     public static GrainCall ScanValues(string[] sources, EventPosition? seen, string after) =>
         With(nameof(ScanValues), sources, seen, after);
 
-    /// <summary>
-    /// Asks for a <see cref="FeedAnswer{T}"/> with the <see cref="ValuePart"/> that begins at an offset in one value.
-    /// </summary>
+    /// <summary>Asks for the <see cref="ValuePart"/> that begins at an offset in one value.</summary>
     /// <param name="key">The key of the grain's record or of the collection entry in the replicated state.</param>
+    /// <param name="digest">
+    /// Null for the first part, which comes in a <see cref="FeedAnswer{T}"/>. For a further part, the
+    /// <see cref="ValuePart.Digest"/> of the first. A further part comes alone, so that the replicas' answers are equal
+    /// while other grains change.
+    /// </param>
     /// <inheritdoc cref="ReadChanges"/>
-    public static GrainCall ReadValue(string source, EventPosition? seen, string key, int offset) =>
-        With(nameof(ReadValue), new[] { source }, seen, key, offset);
+    public static GrainCall ReadValue(string source, EventPosition? seen, string key, int offset, string? digest) =>
+        With(nameof(ReadValue), new[] { source }, seen, key, offset, digest);
 
     /// <summary>
     /// Asks whether a request in the grains' outbox is still waiting for the answer of a member. Through the outbox,

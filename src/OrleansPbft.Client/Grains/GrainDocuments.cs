@@ -74,9 +74,9 @@ internal sealed record FeedAnswer<T>(EventPosition Latest, T? Content)
 /// A part of a grain's fields, of a state or of a collection entry, as the grain's class reads that value now. The
 /// bytes are in the stored form, with the names of all members.
 /// </summary>
-/// <param name="Bytes">The part; null if the value does not exist, or cannot be read.</param>
+/// <param name="Bytes">The part; null if the value does not exist, cannot be read, or has another digest.</param>
 /// <param name="Length">The length of the whole value, in bytes.</param>
-/// <param name="Digest">The SHA-256 of the whole value. Set only in the first of several parts.</param>
+/// <param name="Digest">The SHA-256 of the whole value. Set only if the value has several parts.</param>
 /// <param name="Problem">Why the value cannot be read; otherwise null.</param>
 internal sealed record ValuePart(byte[]? Bytes, int Length, string? Digest, string? Problem);
 

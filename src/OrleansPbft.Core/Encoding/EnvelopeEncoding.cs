@@ -87,8 +87,42 @@ internal static class EnvelopeEncoding
     /// <summary>
     /// Returns true for a client's request. Nothing in <paramref name="envelope"/> need be authenticated yet.
     /// </summary>
-    public static bool IsRequest(ReadOnlySpan<byte> envelope) =>
-        envelope.Length > 1 && (MessageKind)envelope[1] == MessageKind.Request;
+    public static bool IsRequest(ReadOnlySpan<byte> envelope) => KindOf(envelope) == MessageKind.Request;
+
+    /// <summary>
+    /// Reads, unverified, the client's key and the session of a REQUEST or the number of a READ, and whether the tag
+    /// has MACs beside the signature. Returns null for any other envelope.
+    /// </summary>
+    public static (ReadOnlyMemory<byte> Key, long SessionOrRead, bool HasMacs)? OriginOf(ReadOnlyMemory<byte> request)
+    {
+        var kind = KindOf(request.Span);
+        if (!IsOfClients(kind) || request.Length < SignedBytes(kind))
+            return null;
+
+        // The header ends with the client's key and the body's length. The body begins with the session or the number.
+        var reader = new WireReader(request[(ClientHeaderBytes - sizeof(uint) - KeyBytes)..]);
+        return
+            reader.TryReadBytes(KeyBytes, out var key)
+            && reader.TryReadLength(out var bodyBytes)
+            && reader.TryReadInt64(out var sessionOrRead)
+            ? (key, sessionOrRead, request.Length - SignedBytes(kind) != bodyBytes)
+            : null;
+    }
+
+    /// <summary>
+    /// Reads, unverified, the client and the session of a REPLY or the number of a READ-REPLY. Returns null for any
+    /// other envelope.
+    /// </summary>
+    public static (ClientId Client, long SessionOrRead)? DestinationOf(ReadOnlyMemory<byte> reply)
+    {
+        const int clientOffset = ReplicaHeaderBytes + sizeof(long); // the body begins with the view
+        if (KindOf(reply.Span) is not (MessageKind.Reply or MessageKind.ReadReply) || reply.Length < clientOffset)
+            return null;
+        var reader = new WireReader(reply[clientOffset..]);
+        return reader.TryReadIdentifier(out var client) && reader.TryReadInt64(out var sessionOrRead)
+            ? (new ClientId(client), sessionOrRead)
+            : null;
+    }
 
     /// <summary>The replica that an envelope names as its sender, unverified; null if it names none.</summary>
     public static ReplicaId? ReplicaOf(ReadOnlySpan<byte> envelope) =>
@@ -205,6 +239,9 @@ internal static class EnvelopeEncoding
 
         return length;
     }
+
+    private static MessageKind KindOf(ReadOnlySpan<byte> envelope) =>
+        envelope is [_, var kind, ..] ? (MessageKind)kind : MessageKind.None;
 
     private static void WriteStart(ref WireWriter writer, MessageKind kind, ClusterId cluster)
     {

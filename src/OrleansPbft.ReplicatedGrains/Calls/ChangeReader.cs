@@ -70,7 +70,7 @@ internal sealed class ChangeReader(IPbftClient client, string[] sources)
         return (await CompleteAsync(page.Values, end: null, cancellationToken), page.Next);
     }
 
-    /// <summary>Reads one value of any size, and starts again if the value changes between its parts.</summary>
+    /// <summary>Reads one value of any size, and starts again if the replicas no longer have that value.</summary>
     public async Task<GrainChange> ReadValueAsync(
         string source,
         FeedLocation location,
@@ -79,7 +79,7 @@ internal sealed class ChangeReader(IPbftClient client, string[] sources)
     {
         for (var attempt = 0; attempt < MaxAttempts; attempt++)
         {
-            var first = await AskAsync<ValuePart>(CallFor(offset: 0), cancellationToken);
+            var first = await AskAsync<ValuePart>(CallFor(offset: 0, digest: null), cancellationToken);
             if (first is not { Digest: not null, Bytes.Length: var step })
                 return new(source, location, new(first.Bytes, first.Problem));
 
@@ -91,11 +91,15 @@ internal sealed class ChangeReader(IPbftClient client, string[] sources)
                 MaxDegreeOfParallelism = MaxPartsInFlight,
                 CancellationToken = cancellationToken,
             };
+            var isGone = false;
             await Parallel.ForAsync(1, 1 + ((whole.Length - 1) / step), options, async (index, stop) =>
             {
-                var part = (await SendAsync<ValuePart>(CallFor(index * step), stop)).Content;
-                if (part?.Length == whole.Length)
-                    part.Bytes!.CopyTo(whole, index * step);
+                if (Volatile.Read(ref isGone))
+                    return;
+                if (await SendAsync<ValuePart>(CallFor(index * step, first.Digest), stop) is { Bytes: { } part })
+                    part.CopyTo(whole, index * step);
+                else
+                    Volatile.Write(ref isGone, true);
             });
             if (Digest.Of(whole).ToHex() == first.Digest)
                 return new(source, location, new(whole));
@@ -105,20 +109,21 @@ internal sealed class ChangeReader(IPbftClient client, string[] sources)
         const string Problem = "The value changes faster than it can be read. Keep what grows in a durable collection.";
         return new(source, location, new(Bytes: null, Problem));
 
-        GrainCall CallFor(int offset) => GrainCall.ReadValue(source, Seen, location.Text, offset);
+        GrainCall CallFor(int offset, string? digest) =>
+            GrainCall.ReadValue(source, Seen, location.Text, offset, digest);
     }
 
     /// <inheritdoc cref="GrainClient.WaitAsync"/>
     public Task WaitAsync(EventPosition after, bool wasInVain, CancellationToken cancellationToken) =>
         _grains.WaitAsync(EventLog.Changes, key: null, after, wasInVain, cancellationToken);
 
-    private Task<FeedAnswer<T>> SendAsync<T>(GrainCall call, CancellationToken cancellationToken)
-        where T : class => GrainFailure.RethrowAsync(_grains.ReadAsync<FeedAnswer<T>>(call, cancellationToken), Values);
+    private Task<T> SendAsync<T>(GrainCall call, CancellationToken cancellationToken) =>
+        GrainFailure.RethrowAsync(_grains.ReadAsync<T>(call, cancellationToken), Values);
 
     private async Task<T> AskAsync<T>(GrainCall call, CancellationToken cancellationToken)
         where T : class
     {
-        var answer = await SendAsync<T>(call, cancellationToken);
+        var answer = await SendAsync<FeedAnswer<T>>(call, cancellationToken);
         var content = answer.Content ?? throw new LostHistoryException();
         Seen = answer.Latest;
         return content;

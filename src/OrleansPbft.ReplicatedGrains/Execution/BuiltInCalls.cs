@@ -45,9 +45,7 @@ internal sealed class BuiltInCalls(GrainTransaction transaction, ImmutableArray<
             nameof(GrainCall.LatestEvent) => Write(GetLatestEvent(call)),
             nameof(GrainCall.ReadChanges) => AskFeed(call, feed => feed.ReadChanges(Argument<EventPosition?>(call, 2))),
             nameof(GrainCall.ScanValues) => AskFeed(call, feed => feed.Scan(Required<string>(call, 2))),
-            nameof(GrainCall.ReadValue) => AskFeed(call, feed =>
-                feed.ReadPart(Required<string>(call, 2), Argument<int>(call, 3))
-            ),
+            nameof(GrainCall.ReadValue) => ReadValue(call),
             nameof(GrainCall.IsWaiting) => Write(
                 new OutboxStore(transaction.State)
                     .Find(Argument<Guid>(call, 0))
@@ -107,13 +105,23 @@ internal sealed class BuiltInCalls(GrainTransaction transaction, ImmutableArray<
             : throw new UnauthorizedAccessException(grain.DescribeRefusal(data, caller));
 
     private byte[] AskFeed<T>(GrainCall call, Func<FeedQuery, T> read)
-        where T : class
+        where T : class => Write(OpenFeed(call).Answer(Argument<EventPosition?>(call, 1), read));
+
+    private byte[] ReadValue(GrainCall call)
+    {
+        var (key, offset) = (Required<string>(call, 2), Argument<int>(call, 3));
+        return Argument<string?>(call, 4) is { } digest
+            ? Write(OpenFeed(call).ReadFurtherPart(key, offset, digest))
+            : AskFeed(call, feed => feed.ReadPart(key, offset));
+    }
+
+    private FeedQuery OpenFeed(GrainCall call)
     {
         // Without duplicates, the program limits the number of sources.
         var sources = Required<string[]>(call, 0)
             .Distinct()
             .Select(source => RequireSource(GrainPath.Parse(source ?? "") ?? throw Malformed(call, 0)));
-        return Write(new FeedQuery(transaction, [.. sources]).Answer(Argument<EventPosition?>(call, 1), read));
+        return new(transaction, [.. sources]);
     }
 
     private FeedSource RequireSource(GrainPath source)

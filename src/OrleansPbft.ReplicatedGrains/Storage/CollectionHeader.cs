@@ -50,17 +50,6 @@ internal readonly record struct CollectionHeader(long Id, int Count, long Head)
     public static GrainPath? OwnerOf(string key) =>
         key.StartsWith(Entries, StringComparison.Ordinal) ? GrainPath.OfPrefix(key[Entries.Length..]) : null;
 
-    /// <summary>
-    /// Splits a key of the replicated state into the grain, the collection's name and id, and the entry's key. Returns
-    /// null if the key does not belong to a collection.
-    /// </summary>
-    /// <exception cref="FormatException">The key has the prefix of a collection entry, but is malformed.</exception>
-    public static (GrainPath Grain, string Name, long Id, string Key)? Locate(string key) =>
-        OwnerOf(key) is not { } grain ? null
-        : key[(Entries.Length + grain.Prefix.Length)..].Split('/', 3) is [var name, var id, var entry]
-            ? (grain, name, long.Parse(id, CultureInfo.InvariantCulture), entry)
-        : throw new FormatException("It is not the key of an entry of a collection.");
-
     /// <summary>The key prefix of the collection's entries in the replicated state.</summary>
     public string PrefixIn(GrainPath grain, string collection) =>
         string.Create(CultureInfo.InvariantCulture, $"{Entries}{grain.Prefix}{collection}/{Id}/");

@@ -7,7 +7,7 @@ namespace OrleansPbft.ReplicatedGrains;
 /// decoding it (ADR 0066). Not thread-safe.
 /// </summary>
 /// <remarks>
-/// <para><b>No result and no charge depends on this cache.</b> An entry is used only for exactly the bytes that it
+/// <para><b>Nothing that replicas agree on depends on this cache.</b> An entry is used only for the bytes that it
 /// stands for, so nothing has to be invalidated. Grains get copies, and are charged as if the bytes were decoded. A
 /// state is not cached if decoding it runs code of the application, or if <see cref="ValueCopier"/> gives up.</para>
 /// <para>Copies share their strings with the entry, whereas decoding makes new strings. A grain could tell the
@@ -63,6 +63,12 @@ internal sealed class DecodedStateCache
     /// <summary>Returns the object that <see cref="Add"/> has kept for exactly these bytes; otherwise null.</summary>
     public object? Find(StateId id, ReadOnlyMemory<byte> stored) => Use(id, stored)?.Value;
 
+    /// <summary>
+    /// Returns the object that <see cref="Add"/> has last kept, whatever is stored now; null for none. This differs
+    /// between replicas, so no ordered call may use it.
+    /// </summary>
+    public object? FindUnchecked(StateId id) => _entries.TryGetValue(id, out var node) ? Touch(node).Value : null;
+
     /// <summary>Keeps an immutable object that was computed from stored bytes, and that no grain will see.</summary>
     /// <param name="memory">The size of the object, in bytes.</param>
     public void Add(StateId id, ReadOnlyMemory<byte> stored, object value, long memory)
@@ -82,6 +88,11 @@ internal sealed class DecodedStateCache
         )
             return null;
         node.Value.LastTransaction = _transaction;
+        return Touch(node);
+    }
+
+    private Entry Touch(LinkedListNode<Entry> node)
+    {
         _byLastUse.Remove(node);
         _byLastUse.AddLast(node);
         return node.Value;

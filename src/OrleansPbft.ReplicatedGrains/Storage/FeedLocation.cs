@@ -21,7 +21,8 @@ internal sealed record FeedLocation(
     bool IsClearing
 )
 {
-    /// <summary>Parses a text that comes from the replicated state, and so is well formed.</summary>
+    /// <summary>Parses the key of a grain's record, or a key that begins like a collection entry's.</summary>
+    /// <exception cref="FormatException">A segment of an entry's key is missing, or should be a number.</exception>
     public static FeedLocation Parse(string text)
     {
         var rest = text.AsSpan();
@@ -41,8 +42,11 @@ internal sealed record FeedLocation(
 
     private static ReadOnlySpan<char> TakeSegment(scoped ref ReadOnlySpan<char> rest)
     {
-        var segment = rest[..rest.IndexOf('/')];
-        rest = rest[(segment.Length + 1)..];
+        var length = rest.IndexOf('/');
+        if (length < 0)
+            throw new FormatException("It is not the key of an entry of a collection.");
+        var segment = rest[..length];
+        rest = rest[(length + 1)..];
         return segment;
     }
 }

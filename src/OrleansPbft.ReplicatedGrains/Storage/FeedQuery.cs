@@ -101,15 +101,33 @@ internal sealed class FeedQuery(GrainTransaction transaction, FeedSource[] sourc
         return new(page.Bytes.WrittenSpan.ToArray(), Next: null);
     }
 
-    /// <inheritdoc cref="GrainCall.ReadValue"/>
-    public ValuePart ReadPart(string key, int offset)
+    /// <summary>Reads a part of the current value at a key.</summary>
+    public ValuePart ReadPart(string key, int offset) => PartOf(Find(key), offset);
+
+    /// <summary>Reads a part of the value that has a digest. The part has no bytes if that value is gone.</summary>
+    /// <remarks>
+    /// Loading a value of megabytes for each part would take quadratic time, so an unordered read uses the cached value
+    /// without loading anything. Replicas may then differ on whether the value is gone, but never on its bytes. They
+    /// must agree on the result and the charge of an ordered call, so such a call always loads the value.
+    /// </remarks>
+    public ValuePart ReadFurtherPart(string key, int offset, string digest)
     {
-        var value = Find(key);
+        GrainMeter.ChargeEncoded(PageBytes);
+        var value =
+            transaction.Kind == InvocationKind.Read && sources is [var source]
+                ? _view.FindLastConverted(source, key)
+                : default;
+        if (value.Digest != digest)
+            value = Find(key);
+        return PartOf(value.Digest == digest ? value : default, offset);
+    }
+
+    private static ValuePart PartOf(FeedValue value, int offset)
+    {
         if (value.Bytes is not { } bytes)
             return new(Bytes: null, Length: 0, Digest: null, value.Problem);
         var part = bytes.AsSpan(Math.Clamp(offset, 0, bytes.Length));
-        var digest = offset == 0 && bytes.Length > PageBytes ? Digest.Of(bytes).ToHex() : null;
-        return new(part[..Math.Min(PageBytes, part.Length)].ToArray(), bytes.Length, digest, Problem: null);
+        return new(part[..Math.Min(PageBytes, part.Length)].ToArray(), bytes.Length, value.Digest, Problem: null);
     }
 
     /// <summary>Charges for stored bytes, and splits them into members if they are a grain's record.</summary>

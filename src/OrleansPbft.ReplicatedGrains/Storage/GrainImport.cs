@@ -128,8 +128,8 @@ internal sealed class GrainImport(GrainClasses classes, OrderedStore store, Prot
                             "Its key must be a grain type, a slash and the grain's key, such as Account/alice."
                         )
                 )
-            : CollectionHeader.Locate(key) is var (owner, name, id, _) && _state.FindBytes(key) is { } bytes
-                ? FindProblem(check, owner, name, id, key, bytes)
+            : key.StartsWith(CollectionHeader.Entries, StringComparison.Ordinal) && _state.FindBytes(key) is { } bytes
+                ? FindProblem(check, FeedLocation.Parse(key), bytes)
             : null;
         if (problem is not null)
             throw new InvalidDataException($"{key} cannot be read: {problem}");
@@ -207,17 +207,15 @@ internal sealed class GrainImport(GrainClasses classes, OrderedStore store, Prot
         return check.FindLoss(path, record, readsEntries: false);
     }
 
-    private string? FindProblem(
-        StoredStateCheck check,
-        GrainPath owner,
-        string name,
-        long id,
-        string key,
-        ReadOnlyMemory<byte> bytes
-    ) =>
-        new GrainRecord(_state.FindBytes($"{owner}")).Find(CollectionHeader.MemberOf(name)) is { } stored
-        && CollectionHeader.Parse(stored) is var header
-        && header.Id == id
-            ? check.FindLoss(owner, name, header, key, bytes)
-            : $"the line of {owner} has no collection '{name}' with the id {id}.";
+    private string? FindProblem(StoredStateCheck check, FeedLocation entry, ReadOnlyMemory<byte> bytes)
+    {
+        if (entry is not { Grain: var owner, Collection: { } name, IsClearing: false })
+            return "it is not the key of an entry of a collection.";
+        return
+            new GrainRecord(_state.FindBytes($"{owner}")).Find(CollectionHeader.MemberOf(name)) is { } stored
+            && CollectionHeader.Parse(stored) is var header
+            && header.Id == entry.CollectionId
+            ? check.FindLoss(owner, name, header, entry.Text, bytes)
+            : $"the line of {owner} has no collection '{name}' with the id {entry.CollectionId}.";
+    }
 }

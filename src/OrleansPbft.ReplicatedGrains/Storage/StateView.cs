@@ -4,10 +4,11 @@ using OrleansPbft.Services;
 
 namespace OrleansPbft.ReplicatedGrains;
 
-/// <summary>A value for a projection. Both properties are null if the value does not exist.</summary>
+/// <summary>A value for a projection. All properties are null if the value does not exist.</summary>
 /// <param name="Bytes">The value, encoded for <see cref="ValueUse.Feed"/>.</param>
 /// <param name="Problem">Why the value exists, but cannot be read.</param>
-internal readonly record struct FeedValue(byte[]? Bytes, string? Problem = null);
+/// <param name="Digest">At a replica, the SHA-256 of a value that is read in several parts.</param>
+internal readonly record struct FeedValue(byte[]? Bytes, string? Problem = null, string? Digest = null);
 
 /// <summary>
 /// Shows stored data as the grain would see it now: with the current names of its members, with the defaults of new
@@ -94,19 +95,31 @@ internal sealed class StateView(GrainTransaction transaction)
     /// </summary>
     public FeedValue ToFeedCached(FeedSource source, FeedLocation location, ReadOnlyMemory<byte> stored)
     {
-        var id = new StateId(location.Grain, source.Member, location.Text);
+        var id = IdOf(source, location.Text);
         if (transaction.DecodedStates.Find(id, stored) is Conversion known && known.Members == transaction.Members)
         {
             _steps = known.Steps;
             ChargeReader();
-            return new(known.Bytes);
+            return known.Value;
         }
 
         var value = ToFeed(source, location.Grain, stored);
-        if (value.Bytes is { Length: > FeedQuery.PageBytes } bytes)
-            transaction.DecodedStates.Add(id, stored, new Conversion(transaction.Members, bytes, _steps), bytes.Length);
+        if (value.Bytes is not { Length: > FeedQuery.PageBytes } bytes)
+            return value;
+        value = value with { Digest = Digest.Of(bytes).ToHex() };
+        transaction.DecodedStates.Add(id, stored, new Conversion(transaction.Members, value, _steps), bytes.Length);
         return value;
     }
+
+    /// <summary>
+    /// Returns what <see cref="ToFeedCached"/> has last kept for a key, which may be out of date; the default if
+    /// nothing is kept.
+    /// </summary>
+    public FeedValue FindLastConverted(FeedSource source, string key) =>
+        transaction.DecodedStates.FindUnchecked(IdOf(source, key)) is Conversion known ? known.Value : default;
+
+    // The key in the replicated state includes the grain's key.
+    private static StateId IdOf(FeedSource source, string key) => new(new(source.Grain.Name, ""), source.Member, key);
 
     private static byte[] Summarize(ReadOnlyMemory<byte> header) =>
         StoredRecords.Encode(new CollectionSummary(CollectionHeader.Parse(header).Count));
@@ -159,5 +172,5 @@ internal sealed class StateView(GrainTransaction transaction)
 
     private sealed record CollectionSummary(int Count);
 
-    private sealed record Conversion(MemberKeys Members, byte[] Bytes, long Steps);
+    private sealed record Conversion(MemberKeys Members, FeedValue Value, long Steps);
 }

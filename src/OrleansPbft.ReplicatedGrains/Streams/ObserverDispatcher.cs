@@ -123,6 +123,12 @@ internal sealed partial class ObserverDispatcher(
                 position = gap.ResumeAfter;
                 Report(gap);
             }
+            catch (PbftNotListedException) when (orleans is not null)
+            {
+                // This is normal for the silo of a removed member, and the health checks report it. If the key is
+                // listed again, the calls are still in the event log, or their expiry is reported.
+                await Task.Delay(RetryInterval, CancellationToken.None);
+            }
             catch (PbftException failure)
                 when (failure is PbftOperationException or PbftNotListedException or PbftFaultyClusterException)
             {

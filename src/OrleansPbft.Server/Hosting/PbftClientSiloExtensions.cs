@@ -130,7 +130,7 @@ public static class PbftClientSiloExtensions
     private static void AddSiloWithoutReplica(this IServiceCollection services)
     {
         services.TryAddSingleton(TimeProvider.System);
-        services.AddSingleton<IClientConnector, ApplicationConnector>();
+        services.AddSingleton<IClientConnector, ClientSiloConnector>();
         services.AddSingleton<IGrainDirectoryResolver, ReplicaDirectory>();
         services.AddSingleton(static provider => new GrainClient(
             provider.GetRequiredService<IClientConnector>().OpenSession("application")

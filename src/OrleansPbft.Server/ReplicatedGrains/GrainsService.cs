@@ -52,8 +52,8 @@ internal static class GrainsService
         // states have no storage provider.
         services.Insert(0, ServiceDescriptor.Singleton<IConfigureGrainTypeComponents, GrainForwarder.Activator>());
         services.TryAddSingleton<OrleansReferences>();
-        services.AddSingleton<ApplicationSilos>();
-        services.AddSingleton<ICallIdGuard>(static provider => provider.GetRequiredService<ApplicationSilos>());
+        services.AddSingleton<SiloKeyDirectory>();
+        services.AddSingleton<ICallIdGuard>(static provider => provider.GetRequiredService<SiloKeyDirectory>());
         services.TryAddSingleton(provider => new ObserverDispatcher(
             provider.GetRequiredService<GrainClient>().Client,
             provider.GetRequiredService<ILogger<ObserverDispatcher>>(),
@@ -61,7 +61,7 @@ internal static class GrainsService
             stopped(provider)
         )
         {
-            ForwardsToOrleans = provider.GetRequiredService<ApplicationSilos>().IsOldest,
+            ForwardsToOrleans = provider.GetRequiredService<SiloKeyDirectory>().IsOldest,
         });
         services.AddHostedService<ObserverStarter>();
         services.TryAddSingleton<IGrainCaller, OrleansCaller>();

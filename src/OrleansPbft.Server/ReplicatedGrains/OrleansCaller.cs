@@ -17,6 +17,6 @@ internal sealed class OrleansCaller(
 {
     public Task<JsonElement> CallAsync(GrainCall call, bool isReadOnly, CancellationToken cancellationToken) =>
         call.Id is not null && application is null && epochs is { Value.OnOtherSilos.IsEmpty: false }
-            ? throw ApplicationSilos.RefuseCallId()
+            ? throw SiloKeyDirectory.RefuseCallId()
             : ((IGrainCaller)client).CallAsync(call, isReadOnly, cancellationToken);
 }

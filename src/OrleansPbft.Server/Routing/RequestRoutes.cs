@@ -33,22 +33,7 @@ internal sealed class RequestRoutes<TListener>
     /// <returns>False if the replies must be routed by the client's id alone.</returns>
     public bool TryAdd<TSource>(ReadOnlyMemory<byte> request, TSource source, Func<TSource, TListener> listenerOf)
     {
-        var kind = KindOf(request);
-        var signedBytes = EnvelopeEncoding.SignedBytes(kind);
-        if (!EnvelopeEncoding.IsOfClients(kind) || request.Length < signedBytes)
-            return false;
-
-        // The header ends with the client's key and the body's length. The body begins with the session or the number.
-        var keyOffset = EnvelopeEncoding.HeaderBytes(kind) - sizeof(uint) - EnvelopeEncoding.KeyBytes;
-        var reader = new WireReader(request[keyOffset..]);
-        if (
-            !reader.TryReadBytes(EnvelopeEncoding.KeyBytes, out var key)
-            || !reader.TryReadLength(out var bodyBytes)
-            || !reader.TryReadInt64(out var sessionOrRead)
-        )
-            return false;
-        var hasMacs = request.Length - signedBytes != bodyBytes;
-        if (hasMacs && !_isUsed)
+        if (EnvelopeEncoding.OriginOf(request) is not var (key, sessionOrRead, hasMacs) || (hasMacs && !_isUsed))
             return false;
 
         // A request with MACs replaces an existing route. Otherwise one copy without MACs would divert all replies.
@@ -61,21 +46,8 @@ internal sealed class RequestRoutes<TListener>
     }
 
     /// <summary>Finds the listener for an encoded REPLY or READ-REPLY; null if there is no route.</summary>
-    public TListener? Find(ReadOnlyMemory<byte> reply)
-    {
-        var kind = KindOf(reply);
-        var clientOffset = EnvelopeEncoding.HeaderBytes(kind) + sizeof(long); // the body begins with the view
-        if (!_isUsed || kind is not (MessageKind.Reply or MessageKind.ReadReply) || reply.Length < clientOffset)
-            return null;
-        var reader = new WireReader(reply[clientOffset..]);
-        return
-            reader.TryReadIdentifier(out var client)
-            && reader.TryReadInt64(out var sessionOrRead)
-            && _routes.TryGet((new ClientId(client), sessionOrRead), out var listener)
+    public TListener? Find(ReadOnlyMemory<byte> reply) =>
+        _isUsed && EnvelopeEncoding.DestinationOf(reply) is { } id && _routes.TryGet(id, out var listener)
             ? listener
             : null;
-    }
-
-    private static MessageKind KindOf(ReadOnlyMemory<byte> envelope) =>
-        envelope.Span is [_, var kind, ..] ? (MessageKind)kind : MessageKind.None;
 }

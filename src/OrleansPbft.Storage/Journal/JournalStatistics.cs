@@ -2,14 +2,12 @@ namespace OrleansPbft.Storage;
 
 /// <summary>The counters of a replica's journal (write-ahead log) since the journal was opened.</summary>
 /// <param name="BytesAppended">The size of the appended records, including their headers.</param>
-/// <param name="FlushesAsked">How many requests for a flush found anything to write.</param>
 /// <param name="Flushes">
 /// How many times a segment file was flushed to disk. One flush covers all records appended so far.
 /// </param>
 internal readonly record struct JournalStatistics(
     long RecordsAppended,
     long BytesAppended,
-    long FlushesAsked,
     long Flushes,
     long SnapshotsWritten
 );

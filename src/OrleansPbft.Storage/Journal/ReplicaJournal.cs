@@ -30,7 +30,6 @@ internal sealed class ReplicaJournal : IReplicaJournal, IDisposable
     private Exception? _cause; // the exception that led to _state
     private long _recordsAppended;
     private long _bytesAppended;
-    private long _flushesAsked;
 
     internal ReplicaJournal(
         IJournalStorage storage,
@@ -76,7 +75,7 @@ internal sealed class ReplicaJournal : IReplicaJournal, IDisposable
         get
         {
             lock (_gate)
-                return new(_recordsAppended, _bytesAppended, _flushesAsked, _log.Flushes, _snapshots.Written);
+                return new(_recordsAppended, _bytesAppended, _log.Flushes, _snapshots.Written);
         }
     }
 
@@ -157,7 +156,6 @@ internal sealed class ReplicaJournal : IReplicaJournal, IDisposable
                     && (!writesRows || (_rows.IsEmpty && !_hasFetchedState))
                 )
                     return null;
-                _flushesAsked++;
             }
 
             // A failure in AfterFlush does not fail this call, because the records are durable by then. The next flush

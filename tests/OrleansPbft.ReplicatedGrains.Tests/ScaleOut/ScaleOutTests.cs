@@ -39,7 +39,7 @@ public sealed class ScaleOutTests : IDisposable
             Assert.True(await AdmitsAsync(silo, TestMembers.Key("b/identity")));
             Assert.False(await AdmitsAsync(silo, TestMembers.Key("stranger")));
             await HostTests.EventuallyAsync(() =>
-                Task.FromResult(silo.Get<ApplicationSilos>().FindWithOtherKey() is not null)
+                Task.FromResult(silo.Get<SiloKeyDirectory>().FindWithOtherKey() is not null)
             );
             IPbftClient[] clients = [silo.Get<IPbftClient>(), silo.Get<PbftClient>(), viaHttp];
             foreach (

@@ -4,7 +4,7 @@ using OrleansPbft.ReplicatedGrains;
 namespace OrleansPbft.Server;
 
 /// <summary>Connects the client grains of a silo that has no replica.</summary>
-internal sealed class ApplicationConnector(
+internal sealed class ClientSiloConnector(
     ApplicationConnection connection,
     SiloApplication application,
     IGrainFactory grains

@@ -6,7 +6,7 @@ namespace OrleansPbft.Server;
 
 /// <summary>Knows with which key each active silo signs its calls of replicated grains. Thread-safe.</summary>
 /// <param name="application">Null if this silo signs with a key of its own.</param>
-internal sealed class ApplicationSilos(
+internal sealed class SiloKeyDirectory(
     IClusterManifestProvider manifests,
     IClusterMembershipService membership,
     ILocalSiloDetails self,
