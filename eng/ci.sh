@@ -4,7 +4,7 @@ cd "$(dirname "${BASH_SOURCE[0]}")/.."
 export DOTNET_CLI_TELEMETRY_OPTOUT=1 DOTNET_NOLOGO=1
 export DOTNET_TieredPGO=0 # the compiler and the tests do not live long enough to gain from profiles
 export DOTNET_ThreadPool_UnfairSemaphoreSpinLimit=0 # a thread that spins takes a core from another process
-export PBFT_REQUIRE_BROWSER=1 PBFT_REQUIRE_NODE=1 PBFT_REQUIRE_REDIS=1 PBFT_REQUIRE_PROMETHEUS=1 PBFT_REQUIRE_OPENSSL=1 # tests fail without these, instead of being skipped
+export PBFT_REQUIRE="bash chromium icu node npm openssl prometheus redis-server tzdata" # see tests/Shared/Requires.cs
 
 results=$(mktemp -d)
 trap 'rm -rf "$results"' EXIT
@@ -74,6 +74,7 @@ start_postgres() {
   "${postgres[@]}" start --log "$postgres_folder/log" -o "-h '' -k $postgres_folder -F"
   trap '"${postgres[@]}" stop --mode immediate; rm -rf "$postgres_folder" "$results"' EXIT
   export PBFT_POSTGRES="Host=$postgres_folder;Username=postgres"
+  PBFT_REQUIRE+=" postgresql"
 }
 
 count() { grep -ho "<Counters [^>]*" "$results"/*.trx | grep -o " $1=\"[0-9]*" | awk -F'"' '{ n += $2 } END { print n + 0 }'; }

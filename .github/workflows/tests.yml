@@ -32,3 +32,41 @@ jobs:
         with:
           global-json-file: global.json
       - run: .ci/run ${{ matrix.part }}
+
+  # The README's commands in each system's own shell. Tests that need Linux or a missing program are skipped.
+  platforms:
+    name: ${{ matrix.name }}
+    strategy:
+      fail-fast: false
+      matrix:
+        include:
+          - { name: windows, runner: windows-2025 }
+          - { name: macos, runner: macos-15 }
+          - { name: arm, runner: ubuntu-24.04-arm }
+          - { name: alpine, runner: ubuntu-24.04, image: "mcr.microsoft.com/dotnet/sdk:10.0-alpine" }
+    runs-on: ${{ matrix.runner }}
+    container:
+      image: ${{ matrix.image }} # without an image, the job runs on the runner itself
+      options: --init # reaps the processes that `cluster start` detaches
+    timeout-minutes: 90
+    steps:
+      - if: ${{ matrix.image }}
+        run: apk add --no-cache bash && git config --global --add safe.directory "$GITHUB_WORKSPACE"
+      - uses: actions/checkout@v5
+        with:
+          persist-credentials: false
+      - if: ${{ !matrix.image }}
+        uses: actions/setup-dotnet@v5
+        with:
+          global-json-file: global.json
+      - run: dotnet test
+      - run: dotnet test --no-build -m:1 -p:Category=Long
+      - run: dotnet pack -o ../packages
+      - run: |
+          cd ../packages
+          dotnet new install OrleansPbft.Templates.*.nupkg
+          dotnet new pbft -o ../Bank --packages "$PWD"
+          cd ../Bank
+          dotnet test
+      - run: eng/try-readme
+        shell: bash

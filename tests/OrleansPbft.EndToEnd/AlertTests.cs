@@ -1,4 +1,5 @@
 using OrleansPbft.Storage;
+using OrleansPbft.Tests;
 
 namespace OrleansPbft.EndToEnd;
 
@@ -9,7 +10,7 @@ public sealed class AlertTests
     [Fact]
     public async Task Alerts_are_quiet_while_a_federation_is_healthy_and_name_each_fault()
     {
-        await Prometheus.RequireAsync();
+        Requires.Program("prometheus");
         var (monitoring, port) = Federation.FreePorts();
         await using var federation = await Federation.CreateAsync(
             settings: ["--Pbft:Http:Token=prometheus-does-not-know-it"]

@@ -17,7 +17,7 @@ public sealed class ClusterCommandTests : IAsyncDisposable
     private readonly DirectoryInfo _temporary = Directory.CreateTempSubdirectory("orleanspbft-documented-");
     private readonly (int Port, int HttpPort) _first = Federation.FreePorts();
 
-    public ClusterCommandTests() => Assert.SkipWhen(OperatingSystem.IsWindows(), "The commands are for a POSIX shell.");
+    public ClusterCommandTests() => Requires.Unix("a POSIX shell");
 
     private static CancellationToken Cancelled => TestContext.Current.CancellationToken;
 

@@ -40,7 +40,7 @@ public sealed class ConsoleTests(SiloFixture fixture) : IClassFixture<SiloFixtur
         Assert.Equal(1, (await RunAsync("put", "control\ncharacter", "x")).ExitCode);
         Assert.Equal(0, (await RunAsync("status")).ExitCode);
         Assert.Equal(2, (await RunAsync("put", "console/commands")).ExitCode);
-        Assert.Equal(2, (await RunAsync("put", "console/commands", new string('v', 70_000))).ExitCode);
+        Assert.Equal(2, (await RunAsync(["put", "console/commands", "-"], input: new byte[70_000])).ExitCode);
     }
 
     [Fact]
@@ -142,6 +142,25 @@ public sealed class ConsoleTests(SiloFixture fixture) : IClassFixture<SiloFixtur
 
         Assert.Equal(2, run.ExitCode);
         Assert.Contains("MaxRequestBytes", run.Errors, StringComparison.Ordinal);
+    }
+
+    [Fact]
+    [Trait("Category", "Long")]
+    public async Task Redirected_input_and_output_are_utf8_whatever_the_locale_says()
+    {
+        await using var console = ProgramProcess.Start(
+            "Client",
+            ["--endpoint", fixture.Silo.Address.ToString()],
+            ("LC_ALL", "en_US.ISO-8859-1")
+        );
+
+        await console.TypeAsync("put console/city 'Łódź 中'\nŁódź\n"u8.ToArray());
+        await console.ExitAsync();
+
+        var (_, stored) = await fixture.Silo.SendAsync(HttpMethod.Get, "/v1/kv/console%2Fcity");
+        Assert.Equal("Łódź 中", stored.GetProperty("value").GetString());
+        Assert.Contains("Łódź 中", console.Output, StringComparison.Ordinal);
+        Assert.Contains("Łódź", console.Errors, StringComparison.Ordinal);
     }
 
     private static JsonElement Parse((int ExitCode, string Output, string Errors) run) =>

@@ -1,4 +1,5 @@
 using System.Net.Http.Json;
+using System.Runtime.Versioning;
 using System.Text.Json;
 using OrleansPbft.Tests;
 
@@ -47,8 +48,7 @@ public sealed class FederationTests
     [Fact]
     public async Task A_federation_works_without_a_paused_silo_and_accepts_it_again()
     {
-        if (OperatingSystem.IsWindows())
-            return;
+        Requires.Unix("signals");
         await using var federation = await Federation.StartAsync();
         using var two = await federation.ApiOfAsync(2);
         Assert.Equal((0, true), Brief(await federation.AskAsync("put", "a", "1"), "a = 1"));
@@ -149,10 +149,10 @@ public sealed class FederationTests
     }
 
     [Fact]
+    [UnsupportedOSPlatform("windows")]
     public async Task A_silo_does_not_start_with_an_invalid_configuration_and_says_why()
     {
-        if (OperatingSystem.IsWindows())
-            return; // the test needs Unix file modes
+        Requires.Unix("file modes");
         await using var federation = await Federation.StartAsync(without: [0, 1, 2, 3]);
         var folder = federation.PathOf("replica-0");
         File.SetUnixFileMode(Path.Combine(folder, "client.pem"), UnixFileMode.UserRead | UnixFileMode.OtherRead);

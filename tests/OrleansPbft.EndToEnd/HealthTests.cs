@@ -1,5 +1,6 @@
 using System.Net;
 using System.Text.Json;
+using OrleansPbft.Tests;
 
 namespace OrleansPbft.EndToEnd;
 
@@ -61,7 +62,7 @@ public sealed class HealthTests : IDisposable
     [Fact]
     public async Task A_silo_whose_shutdown_hangs_ends_all_the_same()
     {
-        Assert.SkipWhen(OperatingSystem.IsWindows(), "Windows has no SIGTERM.");
+        Requires.Unix("signals");
         var program = await SiloBuild.BuildAsync(_builds, "stubborn", Stubborn, "1.0.0");
         await using var silo = await SiloProcess.StartAsync(["--ShutdownTimeoutSeconds=2"], [], program);
 

@@ -23,6 +23,15 @@ public sealed class HttpApiTests(SiloFixture fixture) : IClassFixture<SiloFixtur
 
         var (status, got) = await Silo.SendAsync(HttpMethod.Get, path);
 
+        // A quorum read is ordered if its answers are late, as they can be on a slow machine.
+        await Poll.UntilNoneAsync(async () =>
+        {
+            if (how == "ordered" || got.GetProperty("read").GetString() == how)
+                return null;
+            (status, got) = await Silo.SendAsync(HttpMethod.Get, path);
+            return "Every read was ordered.";
+        });
+
         Assert.Equal(200, status);
         Assert.Equal(how, got.GetProperty("read").GetString());
         Assert.True(got.GetProperty("sequence").GetInt64() >= put.GetProperty("sequence").GetInt64());

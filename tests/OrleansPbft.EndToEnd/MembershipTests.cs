@@ -152,7 +152,7 @@ public sealed class MembershipTests(ITestOutputHelper output) : IDisposable
     [Trait("Category", "Nightly")]
     public async Task Nothing_of_the_founding_is_left_and_no_call_fails(bool isOneOrleansCluster)
     {
-        Assert.SkipWhen(OperatingSystem.IsWindows(), "Windows cannot freeze a process with a signal.");
+        Requires.Unix("signals");
         var first = await SiloBuild.BuildAsync(_builds, "first", TransferLoad.FirstVersion, "1.0.0");
         var second = await SiloBuild.BuildAsync(_builds, "second", TransferLoad.SecondVersion, "2.0.0");
         await using var cluster = await Federation.CreateAsync(

@@ -1,4 +1,5 @@
 using OrleansPbft.Security;
+using OrleansPbft.Tests;
 
 namespace OrleansPbft.EndToEnd;
 
@@ -104,8 +105,7 @@ public sealed class NetworkTests(NetworkTests.ProxiedFederation fixture) : IClas
     [InlineData(false)]
     public async Task The_cluster_works_under_load_without_a_paused_silo_and_accepts_it_again(bool isPrimary)
     {
-        if (OperatingSystem.IsWindows())
-            return; // Windows has no such signals
+        Requires.Unix("signals");
         await using var load = Federation.BeginLoad();
         await load.GoesOnAsync();
         var still = ((await Federation.StatusAsync()).Primary + (isPrimary ? 0 : 1)) % Federation.Replicas;

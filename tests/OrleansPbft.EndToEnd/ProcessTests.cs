@@ -46,8 +46,7 @@ public sealed class ProcessTests(SharedSilos silos)
     [Trait("Category", "Long")]
     public async Task Orleans_listens_only_on_loopback_and_closes_every_connection()
     {
-        if (!OperatingSystem.IsLinux())
-            return; // other systems do not tell which process has which port
+        Requires.Linux("/proc");
         var silo = await silos.GetAsync();
         await using var another = await SiloProcess.StartAsync(); // on the same machine
         var listening = await ListeningAsync(silo.Process.Id);

@@ -23,13 +23,7 @@ public sealed partial class ReadmeTests
     {
         await using var silo = ProgramProcess.Start(
             "Quickstart",
-            [
-                "--urls",
-                "http://127.0.0.1:0",
-                "--Pbft:PrimaryTerm=01:00:00",
-                "--Pbft:SilenceTimeout=01:00:00",
-                "--Pbft:RequestTimeout=00:01:00",
-            ]
+            ["--urls", "http://127.0.0.1:0", .. SiloProcess.Patient]
         );
         var address = (await silo.LineAsync("  dashboard")).Split(' ')[^1];
         await silo.LineAsync("alice is a teller.");
@@ -57,7 +51,7 @@ public sealed partial class ReadmeTests
     private static async Task<string?> FindOtherAnswerAsync(string[] arguments, string expected)
     {
         var (_, output) = await Federation.RunAsync(arguments);
-        return output.Split(Environment.NewLine).Contains(expected) ? null : output;
+        return output.Split('\n').Contains(expected) ? null : output;
     }
 
     [GeneratedRegex(@"^127\.0\.0\.1:5080> (?<command>[^\r\n]+)\r?\n(?<answer>[^\r\n]+)", RegexOptions.Multiline)]

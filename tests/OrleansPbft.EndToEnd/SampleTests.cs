@@ -90,15 +90,5 @@ public sealed class SampleTests
 
     /// <summary>Starts the bank with a primary that stays, because a trace shows the drafts of only one view.</summary>
     internal static ProgramProcess StartBank() =>
-        ProgramProcess.Start(
-            "Bank",
-            [
-                "--urls",
-                "http://127.0.0.1:0",
-                "--Pbft:PrimaryTerm=01:00:00",
-                "--Pbft:SilenceTimeout=01:00:00",
-                "--Pbft:RequestTimeout=00:01:00",
-                $"--Pbft:ClientTimeout={SafetyNet.Limit}",
-            ]
-        );
+        ProgramProcess.Start("Bank", ["--urls", "http://127.0.0.1:0", .. SiloProcess.Patient]);
 }

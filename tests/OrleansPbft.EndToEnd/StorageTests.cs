@@ -144,7 +144,7 @@ public sealed class StorageTests
     [Fact]
     public async Task Only_a_silo_that_is_durable_loads_RocksDB()
     {
-        Assert.SkipUnless(OperatingSystem.IsLinux(), "It reads /proc.");
+        Requires.Linux("/proc");
         await using (var local = await SiloProcess.StartAsync())
         {
             await using var console = ProgramProcess.Start("Client", ["--endpoint", $"{local.Address}"]);

@@ -240,8 +240,6 @@ public sealed class TelemetryTests
         );
         Assert.Equal(0, await client.ExitAsync());
         Assert.Contains("99 = b", client.Output, StringComparison.Ordinal);
-        if (OperatingSystem.IsWindows())
-            return; // the rest needs POSIX signals
         silo.Signal(ProgramProcess.Terminate);
         Assert.Equal(0, await silo.ExitAsync());
     }
@@ -304,8 +302,6 @@ public sealed class TelemetryTests
 
     private static async Task AssertMetricsAndLogsAsync(OtlpReceiver receiver, Federation federation)
     {
-        if (OperatingSystem.IsWindows())
-            return; // the rest needs POSIX signals
         for (var i = 0; i < Federation.Replicas; i++)
             federation[i].Signal(ProgramProcess.Terminate);
         // On exit, a silo exports what is left.

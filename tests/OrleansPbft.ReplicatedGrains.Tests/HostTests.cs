@@ -238,12 +238,18 @@ public sealed class HostTests
             builder.Services.AddSingleton(hold);
         builder.UseOrleans(silo =>
         {
-            AddGrain(silo.UseOneProcess().AddPbftLocalCluster(configure), grain);
+            AddGrain(silo.UseOneProcess().AddPbftLocalCluster(Configure), grain);
             add?.Invoke(silo);
         });
         var host = builder.Build();
         await host.StartAsync(TestContext.Current.CancellationToken);
         return host;
+
+        void Configure(PbftOptions options)
+        {
+            options.ClientTimeout = SafetyNet.Limit;
+            configure?.Invoke(options);
+        }
     }
 
     internal static void AddGrain(ISiloBuilder silo, Type grain) =>

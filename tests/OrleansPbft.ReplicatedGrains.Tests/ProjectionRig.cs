@@ -37,10 +37,8 @@ internal sealed class ProjectionRig : IAsyncDisposable
     public async Task UseAsync(string provider)
     {
         var server = Environment.GetEnvironmentVariable("PBFT_POSTGRES");
-        Assert.SkipWhen(
-            provider != "SQLite" && server is null,
-            "Set PBFT_POSTGRES to a connection string. .ci/run does."
-        );
+        if (provider != "SQLite" && server is null)
+            Requires.Missing("postgresql", "Set PBFT_POSTGRES to a connection string. .ci/run does.");
         _database =
             provider == "SQLite"
                 ? options => options.UseSqlite($"Data Source={Path.Combine(_folder.FullName, "stock.db")}")

@@ -4,6 +4,7 @@ using System.Globalization;
 using System.Text;
 using Microsoft.Extensions.Logging;
 using Microsoft.Extensions.Options;
+using OrleansPbft.Tests;
 
 namespace OrleansPbft.Weaver.Tests;
 
@@ -61,7 +62,8 @@ public sealed partial class EqualResultTests
         ["without a year"] = static () => DateOnly.ParseExact("03-01", "MM-dd"),
         ["time zone"] = static () => $"{new DateTime(2030, 3, 1):zzz}",
         ["stack trace"] = static () => $"{new InvalidOperationException()}",
-        ["has not completed"] = static () => Task.Delay(1000).ContinueWith(static _ => 1, TaskScheduler.Default).Result,
+        ["has not completed"] = static () =>
+            Task.Delay(60_000).ContinueWith(static _ => 1, TaskScheduler.Default).Result,
     };
 
     // A machine in UTC would give the expected times without the weaver. Windows ignores this variable.
@@ -99,7 +101,11 @@ public sealed partial class EqualResultTests
     [Fact]
     public void Outside_of_a_call_ICU_and_the_time_zone_decide()
     {
-        Assert.SkipWhen(OperatingSystem.IsWindows(), "Windows has no time zone for one process.");
+        Requires.Unix("the variable TZ");
+        if (!TimeZoneInfo.TryFindSystemTimeZoneById("Europe/Berlin", out _))
+            Requires.Missing("tzdata", "Install that package.");
+        if (CultureInfo.GetCultures(CultureTypes.SpecificCultures).Length <= 1)
+            Requires.Missing("icu", "Install ICU, and unset DOTNET_SYSTEM_GLOBALIZATION_INVARIANT.");
 
         Assert.Equal(["alice", TimeSpan.FromHours(1)], [Cases["tuple key"].Work(), Cases["parsed offset"].Work()]);
     }

@@ -1,4 +1,3 @@
-using System.ComponentModel;
 using System.Diagnostics;
 
 namespace OrleansPbft.Tests;
@@ -6,9 +5,6 @@ namespace OrleansPbft.Tests;
 /// <summary>A real Redis on loopback, which stores nothing on disk.</summary>
 internal sealed class RedisServer(Process process, int port) : IDisposable
 {
-    private const string Missing =
-        "There is no redis-server here. Install it (Debian: apt-get install redis-server). CI sets PBFT_REQUIRE_REDIS=1 and needs one.";
-
     public int Port => port;
 
     /// <summary>Returns once the server accepts connections. Skips the test if Redis is not installed.</summary>
@@ -16,24 +12,16 @@ internal sealed class RedisServer(Process process, int port) : IDisposable
     {
         var port = TestPorts.Reserve();
         string[] arguments = ["--port", $"{port}", "--bind", "127.0.0.1", "--save", "", "--appendonly", "no"];
-        try
+        var process = Process.Start(
+            new ProcessStartInfo(Requires.Program("redis-server"), arguments) { RedirectStandardOutput = true }
+        )!;
+        while (process.StandardOutput.ReadLine() is { } line)
         {
-            var process = Process.Start(
-                new ProcessStartInfo("redis-server", arguments) { RedirectStandardOutput = true }
-            )!;
-            while (process.StandardOutput.ReadLine() is { } line)
-            {
-                if (line.Contains("Ready to accept connections", StringComparison.Ordinal))
-                    return new(process, port);
-            }
+            if (line.Contains("Ready to accept connections", StringComparison.Ordinal))
+                return new(process, port);
+        }
 
-            throw new InvalidOperationException($"redis-server ended before it listened on port {port}.");
-        }
-        catch (Win32Exception)
-        {
-            Assert.SkipUnless(Environment.GetEnvironmentVariable("PBFT_REQUIRE_REDIS") == "1", Missing);
-            throw;
-        }
+        throw new InvalidOperationException($"redis-server ended before it listened on port {port}.");
     }
 
     public void Dispose()

@@ -1,5 +1,6 @@
 using System.Text.Json;
 using System.Text.Json.Serialization;
+using OrleansPbft.Tests;
 
 namespace OrleansPbft.EndToEnd.Jepsen;
 
@@ -26,10 +27,7 @@ public sealed class JepsenTests(ITestOutputHelper output)
     public async Task A_federation_stays_correct_under_a_nemesis_and_its_probes_tell_the_truth()
     {
         if (Testbed.FindMissing() is { } missing)
-        {
-            Assert.SkipUnless(Environment.GetEnvironmentVariable("PBFT_REQUIRE_NEMESIS") == "1", missing);
-            Assert.Fail(missing);
-        }
+            Requires.Missing("testbed", missing);
 
         Directory.CreateDirectory(_options.Artifacts);
         Report($"seed {_options.Seed}, {_options.Duration.TotalMinutes} minutes, artifacts in {_options.Artifacts}");

@@ -5,6 +5,7 @@ using System.Text.Json;
 using System.Text.Json.Nodes;
 using OrleansPbft.Security;
 using OrleansPbft.Services;
+using OrleansPbft.Tests;
 
 namespace OrleansPbft.EndToEnd.Jepsen;
 
@@ -55,8 +56,7 @@ internal sealed class Testbed(History history, string artifacts) : IAsyncDisposa
         if (!OperatingSystem.IsLinux() || !Environment.IsPrivilegedProcess)
             return "This test needs Linux and root, for network namespaces and loop devices.";
         string[] programs = ["ip", "nft", "nsenter", "mkfs.ext4", "fsfreeze"];
-        var path = Environment.GetEnvironmentVariable("PATH")!.Split(':');
-        return Node.FakeTime is not null && programs.All(name => path.Any(folder => File.Exists($"{folder}/{name}")))
+        return Node.FakeTime is not null && programs.All(static name => Requires.FindProgram(name) is not null)
             ? null
             : "This test needs Debian's packages iproute2, nftables, libfaketime, e2fsprogs and util-linux.";
     }

@@ -11,6 +11,7 @@ namespace OrleansPbft.EndToEnd;
 /// </summary>
 internal sealed partial class ProgramProcess : IAsyncDisposable
 {
+    // Linux's numbers for signals. Signal translates them for other systems.
     public const int Interrupt = 2;
     public const int Kill = 9;
     public const int Terminate = 15;
@@ -45,6 +46,8 @@ internal sealed partial class ProgramProcess : IAsyncDisposable
     // this undoes it for the programs they start.
     static ProgramProcess()
     {
+        if (OperatingSystem.IsWindows())
+            return;
         var before = Handle(Interrupt, ByDefault);
         if (before != Ignored)
             Handle(Interrupt, before);
@@ -100,13 +103,7 @@ internal sealed partial class ProgramProcess : IAsyncDisposable
             Path.IsPathRooted(program) ? program : PathOf(program),
             .. arguments,
         ];
-        var start = new ProcessStartInfo(command[0], command[1..])
-        {
-            RedirectStandardInput = true,
-            RedirectStandardOutput = true,
-            RedirectStandardError = true,
-            WorkingDirectory = Path.GetTempPath(), // a program must not depend on the folder where it is started
-        };
+        var start = CreateStartInfo(command[0], command[1..]);
         foreach (var (name, value) in ShortLived.Concat([.. environment]))
             start.Environment[name] = value;
         return new(Process.Start(start)!);
@@ -121,17 +118,7 @@ internal sealed partial class ProgramProcess : IAsyncDisposable
 
     /// <summary>Starts another program that is installed on this machine.</summary>
     public static ProgramProcess StartCommand(string command, IEnumerable<string> arguments) =>
-        new(
-            Process.Start(
-                new ProcessStartInfo(command, arguments)
-                {
-                    RedirectStandardInput = true,
-                    RedirectStandardOutput = true,
-                    RedirectStandardError = true,
-                    WorkingDirectory = Path.GetTempPath(),
-                }
-            )!
-        );
+        new(Process.Start(CreateStartInfo(command, arguments))!);
 
     /// <summary>Waits for a line of its standard output with this beginning, and returns it.</summary>
     public Task<string> LineAsync(string start) =>
@@ -175,7 +162,24 @@ internal sealed partial class ProgramProcess : IAsyncDisposable
     /// <summary>Writes a line to its standard input, which stays open.</summary>
     public Task TypeLineAsync(string line) => _process.StandardInput.WriteLineAsync(line);
 
-    public void Signal(int signal) => Assert.Equal(0, Send(_process.Id, signal));
+    /// <summary>Sends a signal. Windows can only kill a process, so any other signal skips the test there.</summary>
+    public void Signal(int signal)
+    {
+        if (signal == Kill)
+        {
+            _process.Kill();
+            return;
+        }
+
+        Requires.Unix("signals");
+        var number = signal switch
+        {
+            Stop when OperatingSystem.IsMacOS() => 17,
+            Continue when OperatingSystem.IsMacOS() => 19,
+            _ => signal,
+        };
+        Assert.Equal(0, Send(_process.Id, number));
+    }
 
     /// <summary>Waits until it ends.</summary>
     /// <param name="limit">How long to wait; <see cref="SafetyNet.Limit"/> if not given.</param>
@@ -212,6 +216,19 @@ internal sealed partial class ProgramProcess : IAsyncDisposable
         await _reading;
         _process.Dispose();
     }
+
+    private static ProcessStartInfo CreateStartInfo(string command, IEnumerable<string> arguments) =>
+        new(command, arguments)
+        {
+            RedirectStandardInput = true,
+            RedirectStandardOutput = true,
+            RedirectStandardError = true,
+            // On Windows, the default is the console's code page.
+            StandardInputEncoding = new UTF8Encoding(encoderShouldEmitUTF8Identifier: false),
+            StandardOutputEncoding = Encoding.UTF8,
+            StandardErrorEncoding = Encoding.UTF8,
+            WorkingDirectory = Path.GetTempPath(), // a program must not depend on the folder where it is started
+        };
 
     private async Task ReadAsync(StreamReader reader, StringBuilder text)
     {

@@ -9,7 +9,7 @@ public class SiloFixture : IAsyncLifetime
     internal SiloProcess Silo { get; private set; } = null!;
 
     /// <summary>The silo's command line.</summary>
-    protected virtual string[] Settings => [];
+    protected virtual string[] Settings => SiloProcess.Patient;
 
     public async ValueTask InitializeAsync() => Silo = await SiloProcess.StartAsync(Settings);
 

@@ -15,6 +15,15 @@ internal sealed class SiloProcess : IAsyncDisposable
     /// <summary>Keeps a working primary in place, however long a test takes. A later setting replaces it.</summary>
     public const string NoRotation = "--Pbft:PrimaryTerm=01:00:00";
 
+    /// <summary>Settings that keep the view and let calls wait, however slow the machine is.</summary>
+    public static readonly string[] Patient =
+    [
+        NoRotation,
+        "--Pbft:SilenceTimeout=01:00:00",
+        $"--Pbft:RequestTimeout={SafetyNet.Limit}",
+        $"--Pbft:ClientTimeout={SafetyNet.Limit}",
+    ];
+
     private SiloProcess(ProgramProcess process, Uri address)
     {
         _process = process;

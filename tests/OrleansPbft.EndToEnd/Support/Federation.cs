@@ -94,7 +94,8 @@ internal sealed class Federation : IAsyncDisposable
         string program = "Silo"
     )
     {
-        Assert.SkipWhen(isProxied && !OperatingSystem.IsLinux(), "The proxies need Linux to tell the processes apart.");
+        if (isProxied)
+            Requires.Linux("/proc, which tells the proxies who has connected");
         var folder = Path.Combine(Directory.CreateTempSubdirectory("orleanspbft-federation-").FullName, "cluster");
         var (port, httpPort) = FreePorts();
         if (isOneOrleansCluster)

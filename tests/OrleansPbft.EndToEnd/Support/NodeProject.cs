@@ -1,4 +1,3 @@
-using System.ComponentModel;
 using OrleansPbft.Tests;
 
 namespace OrleansPbft.EndToEnd;
@@ -7,9 +6,6 @@ namespace OrleansPbft.EndToEnd;
 /// <param name="name">The folder's path below <c>tests</c>.</param>
 internal sealed class NodeProject(string name)
 {
-    private const string Needs =
-        "This test needs Node.js 18 or newer with npm: https://nodejs.org, or on Debian 'apt-get install nodejs npm'.";
-
     private readonly Lazy<Task> _restored = new(() => RestoreAsync(FolderOf(name)));
 
     public string PathOf(string file) => Path.Combine(FolderOf(name), file);
@@ -17,16 +13,9 @@ internal sealed class NodeProject(string name)
     /// <summary>Starts a script. Installs the packages first if they are missing.</summary>
     public async Task<ProgramProcess> StartAsync(string script, params string[] arguments)
     {
-        try
-        {
-            await _restored.Value;
-            return ProgramProcess.StartCommand("node", [PathOf(script), .. arguments]);
-        }
-        catch (Win32Exception missing)
-        {
-            Assert.SkipUnless(Environment.GetEnvironmentVariable("PBFT_REQUIRE_NODE") == "1", Needs);
-            throw new InvalidOperationException(Needs, missing);
-        }
+        var node = Requires.Program("node", package: "nodejs");
+        await _restored.Value;
+        return ProgramProcess.StartCommand(node, [PathOf(script), .. arguments]);
     }
 
     private static string FolderOf(string name) => Path.Combine(Repository.Root, "tests", name);
@@ -35,10 +24,11 @@ internal sealed class NodeProject(string name)
     {
         if (File.Exists(Path.Combine(folder, "node_modules", ".package-lock.json")))
             return;
-        await using var npm = ProgramProcess.StartCommand(
-            OperatingSystem.IsWindows() ? "npm.cmd" : "npm",
-            ["ci", "--prefix", folder, "--ignore-scripts", "--no-audit", "--no-fund"]
-        );
+        var path = Requires.Program("npm");
+        string[] arguments = ["ci", "--prefix", folder, "--ignore-scripts", "--no-audit", "--no-fund"];
+        await using var npm = OperatingSystem.IsWindows()
+            ? ProgramProcess.StartCommand("cmd.exe", ["/c", "npm", .. arguments]) // npm is a batch file there
+            : ProgramProcess.StartCommand(path, arguments);
         Assert.True(await npm.ExitAsync(TimeSpan.FromMinutes(10)) == 0, $"'npm ci' in {folder} failed:\n{npm.Errors}");
     }
 }

@@ -1,4 +1,3 @@
-using System.ComponentModel;
 using System.Globalization;
 using System.Net.Http.Json;
 using System.Text.Json;
@@ -11,8 +10,6 @@ namespace OrleansPbft.EndToEnd;
 internal sealed partial class Prometheus : IAsyncDisposable
 {
     private const int FirstShippedPort = 9464;
-    private const string Missing =
-        "There is no prometheus here. Install it (Debian: apt-get install prometheus). CI sets PBFT_REQUIRE_PROMETHEUS=1 and needs one.";
 
     private readonly DirectoryInfo _folder = Directory.CreateTempSubdirectory("orleanspbft-prometheus-");
     private readonly ProgramProcess _process;
@@ -40,19 +37,6 @@ internal sealed partial class Prometheus : IAsyncDisposable
                 $"--web.listen-address={_http.BaseAddress.Authority}",
             ]
         );
-    }
-
-    /// <summary>Skips the test if Prometheus is not installed, unless it is required.</summary>
-    public static async Task RequireAsync()
-    {
-        try
-        {
-            await using var version = ProgramProcess.StartCommand("prometheus", ["--version"]);
-        }
-        catch (Win32Exception) when (Environment.GetEnvironmentVariable("PBFT_REQUIRE_PROMETHEUS") != "1")
-        {
-            Assert.Skip(Missing);
-        }
     }
 
     /// <summary>Waits until it answers queries.</summary>

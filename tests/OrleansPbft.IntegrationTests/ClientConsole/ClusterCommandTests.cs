@@ -383,7 +383,7 @@ public sealed class ClusterCommandTests : IAsyncDisposable
 
     private static string[] Shell(string script)
     {
-        Assert.SkipWhen(OperatingSystem.IsWindows(), "The stand-in for a silo needs a POSIX shell.");
+        Requires.Unix("a shell script in place of a silo");
         return ["--", "sh", "-c", script, "silo"];
     }
 

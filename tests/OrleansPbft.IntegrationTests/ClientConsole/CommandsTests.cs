@@ -1,11 +1,14 @@
+using System.Globalization;
 using OrleansPbft.ClientConsole.Tests.Support;
+using OrleansPbft.Server.Tests.Support;
+using OrleansPbft.Tests;
 
 namespace OrleansPbft.ClientConsole.Tests;
 
 /// <summary>
 /// Each command against a real cluster: its text, its JSON and its exit code. Each test has its own keys.
 /// </summary>
-public sealed class CommandsTests(ScriptedSilo cluster) : IClassFixture<ScriptedSilo>
+public sealed class CommandsTests(PatientSilo cluster) : IClassFixture<PatientSilo>
 {
     [Fact]
     public async Task Put_and_get_show_the_value_and_who_agreed()
@@ -178,9 +181,9 @@ public sealed class CommandsTests(ScriptedSilo cluster) : IClassFixture<Scripted
     {
         await RunAsync("put", "read/a", "x");
 
-        var get = (await RunAsync("get", "read/a", "--json")).Json;
+        var get = (await ReadByQuorumAsync("get", "read/a", "--json")).Json;
         var ordered = (await RunAsync("get", "read/a", "--ordered", "--json")).Json;
-        var list = (await RunAsync("list", "read/", "--json")).Json;
+        var list = (await ReadByQuorumAsync("list", "read/", "--json")).Json;
         var orderedList = (await RunAsync("list", "read/", "--ordered", "--json")).Json;
 
         Assert.Equal(
@@ -188,7 +191,11 @@ public sealed class CommandsTests(ScriptedSilo cluster) : IClassFixture<Scripted
             new[] { get, ordered, list, orderedList }.Select(static json => json.GetProperty("read").GetString())
         );
         Assert.True(ordered.GetProperty("sequence").GetInt64() > get.GetProperty("sequence").GetInt64());
-        Assert.EndsWith(", by quorum read\n", (await RunAsync("get", "read/a")).Output, StringComparison.Ordinal);
+        Assert.EndsWith(
+            ", by quorum read\n",
+            (await ReadByQuorumAsync("get", "read/a")).Output,
+            StringComparison.Ordinal
+        );
         Assert.EndsWith(", ordered\n", (await RunAsync("list", "read/", "--ordered")).Output, StringComparison.Ordinal);
     }
 
@@ -198,7 +205,18 @@ public sealed class CommandsTests(ScriptedSilo cluster) : IClassFixture<Scripted
         cluster.Gateway.IsMute = true;
         try
         {
-            var run = await RunAsync("put", "unanswered", "x", "--timeout", "0.2", "--json");
+            var run = await SafetyNet.TimeOutAsync(
+                seconds =>
+                    RunAsync(
+                        "put",
+                        "unanswered",
+                        "x",
+                        "--timeout",
+                        seconds.ToString(CultureInfo.InvariantCulture),
+                        "--json"
+                    ),
+                wasTooShort: static attempt => attempt.Output.Contains("unreachable", StringComparison.Ordinal)
+            );
 
             Assert.Equal(ExitCode.NoQuorum, run.ExitCode);
             Assert.Equal("no-quorum", run.Json.GetProperty("error").GetProperty("code").GetString());
@@ -217,4 +235,14 @@ public sealed class CommandsTests(ScriptedSilo cluster) : IClassFixture<Scripted
 
     private Task<ConsoleRun> RunAsync(params string[] arguments) =>
         ConsoleRun.OfAsync(["--endpoint", cluster.Address, .. arguments]);
+
+    /// <summary>Repeats a read while it is ordered, which happens if a slow machine answers late.</summary>
+    private async Task<ConsoleRun> ReadByQuorumAsync(params string[] arguments)
+    {
+        ConsoleRun run = null!;
+        await TestSilo.Eventually(async () =>
+            !(run = await RunAsync(arguments)).Output.Contains("ordered", StringComparison.Ordinal)
+        );
+        return run;
+    }
 }

@@ -33,10 +33,10 @@ public sealed class CompletionCommandTests
     [InlineData("pbft keys init --access=", "", "Listed Open")]
     public async Task Bash_completes_with_its_script(string line, string replaced, string words)
     {
-        Assert.SkipUnless(File.Exists("/bin/bash"), "There is no bash here.");
+        Requires.Unix("a shell script");
         var script = (await ConsoleRun.OfAsync("completion", "bash")).Output;
         var suggested = (await ConsoleRun.OfAsync("[suggest]", line)).Output; // a shell function replays it
-        var start = new ProcessStartInfo("/bin/bash", ["--norc", "-s"])
+        var start = new ProcessStartInfo(Requires.Program("bash"), ["--norc", "-s"])
         {
             RedirectStandardInput = true,
             RedirectStandardOutput = true,

@@ -130,15 +130,6 @@ public sealed class ConsoleProgramTests
         Assert.DoesNotContain("never", errors, StringComparison.Ordinal);
     }
 
-    private static async Task<(int ExitCode, string Output, string Errors)> RunAsync(
-        string[] arguments,
-        string input = ""
-    )
-    {
-        using var reader = new StringReader(input);
-        await using var output = new StringWriter { NewLine = "\n" };
-        await using var errors = new StringWriter { NewLine = "\n" };
-        var exitCode = await ConsoleProgram.RunAsync(arguments, new(reader, output, errors));
-        return (exitCode, output.ToString(), errors.ToString());
-    }
+    private static Task<ConsoleRun> RunAsync(string[] arguments, string input = "") =>
+        ConsoleRun.OfAsync(arguments, new StringReader(input));
 }

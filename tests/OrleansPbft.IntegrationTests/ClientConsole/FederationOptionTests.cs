@@ -1,5 +1,8 @@
+using System.Globalization;
+using System.Runtime.Versioning;
 using OrleansPbft.ClientConsole.Tests.Support;
 using OrleansPbft.Services;
+using OrleansPbft.Tests;
 
 namespace OrleansPbft.ClientConsole.Tests;
 
@@ -37,10 +40,10 @@ public sealed class FederationOptionTests : IDisposable
 
     /// <summary>The console refuses to use its key if others can read the file.</summary>
     [Fact]
+    [UnsupportedOSPlatform("windows")]
     public async Task A_key_that_others_can_read_is_not_used()
     {
-        if (OperatingSystem.IsWindows())
-            return;
+        Requires.Unix("file modes");
         await InitAsync();
         File.SetUnixFileMode(Path.Combine(Client, "client.pem"), UnixFileMode.UserRead | UnixFileMode.OtherRead);
 
@@ -58,7 +61,14 @@ public sealed class FederationOptionTests : IDisposable
         await InitAsync();
         var file = ClusterFile.Load(Path.Combine(Client, "cluster.json"));
 
-        var put = await ConsoleRun.OfAsync("put", "a", "b", "--config", Client, "--timeout", "1", "--json");
+        string[] command = ["put", "a", "b", "--config", Client, "--json", "--timeout"];
+        var put = await SafetyNet.TimeOutAsync(
+            seconds => ConsoleRun.OfAsync([.. command, seconds.ToString(CultureInfo.InvariantCulture)]),
+            wasTooShort: attempt =>
+                file.Current.Members.Any(member =>
+                    !attempt.Output.Contains($"{member.Address}", StringComparison.Ordinal)
+                )
+        );
         var status = await ConsoleRun.OfAsync("status", "--config", Client);
 
         Assert.Equal((ExitCode.Failure, ExitCode.Failure), (put.ExitCode, status.ExitCode));

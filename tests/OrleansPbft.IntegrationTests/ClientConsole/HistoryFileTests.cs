@@ -1,4 +1,6 @@
+using System.Runtime.Versioning;
 using OrleansPbft.ClientConsole.Prompt;
+using OrleansPbft.Tests;
 
 namespace OrleansPbft.ClientConsole.Tests;
 
@@ -27,10 +29,10 @@ public sealed class HistoryFileTests : IDisposable
     }
 
     [Fact]
+    [UnsupportedOSPlatform("windows")]
     public void Only_the_owner_can_read_the_history()
     {
-        if (OperatingSystem.IsWindows())
-            return;
+        Requires.Unix("file modes");
         New().Append("put secret 1");
 
         Assert.Equal(UnixFileMode.UserRead | UnixFileMode.UserWrite, System.IO.File.GetUnixFileMode(File));
@@ -105,8 +107,7 @@ public sealed class HistoryFileTests : IDisposable
     [InlineData(null, null, null)]
     public void The_history_file_is_in_the_users_state_folder(string? state, string? home, string? path)
     {
-        if (OperatingSystem.IsWindows())
-            return;
+        Requires.Unix("the variables HOME and XDG_STATE_HOME");
         Assert.Equal(
             path,
             HistoryFile.DefaultPath(name =>

@@ -1,7 +1,9 @@
+using System.Runtime.Versioning;
 using OrleansPbft.ClientConsole.Commands;
 using OrleansPbft.ClientConsole.Tests.Support;
 using OrleansPbft.Security;
 using OrleansPbft.Services;
+using OrleansPbft.Tests;
 
 namespace OrleansPbft.ClientConsole.Tests;
 
@@ -211,10 +213,10 @@ public sealed class KeysCommandTests : IDisposable
     }
 
     [Fact]
+    [UnsupportedOSPlatform("windows")]
     public async Task A_private_key_that_others_can_read_is_refused_with_the_command_to_fix_it()
     {
-        if (OperatingSystem.IsWindows())
-            return;
+        Requires.Unix("file modes");
         await InitAsync();
         var path = Path.Combine(Out, "replica-1", "identity.pem");
         File.SetUnixFileMode(path, OwnerOnly | UnixFileMode.OtherRead);

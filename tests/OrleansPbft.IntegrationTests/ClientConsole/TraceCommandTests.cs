@@ -6,7 +6,7 @@ using OrleansPbft.ClientConsole.Tests.Support;
 namespace OrleansPbft.ClientConsole.Tests;
 
 /// <summary>The sequence diagram as text.</summary>
-public sealed class TraceCommandTests(ScriptedSilo cluster) : IClassFixture<ScriptedSilo>
+public sealed class TraceCommandTests(PatientSilo cluster) : IClassFixture<PatientSilo>
 {
     private static readonly ConsoleIo Elsewhere = new(TextReader.Null, TextWriter.Null, TextWriter.Null);
 

@@ -11,7 +11,7 @@ public sealed class HostileInputTests
     [Trait("Category", "Long")]
     public async Task Garbage_to_every_replica_is_counted_and_harmless()
     {
-        await using var silo = await TestSilo.StartAsync();
+        await using var silo = await TestSilo.StartAsync(configure: TestSilo.BePatient);
         var client = silo.Connect();
         await client.SubmitAsync([1]);
         var before = (await silo.StatusOf(1)).Rejected.Values.Sum();
@@ -45,7 +45,7 @@ public sealed class HostileInputTests
     [Trait("Category", "Long")]
     public async Task A_request_replayed_a_thousand_times_is_ordered_and_executed_only_once()
     {
-        await using var silo = await TestSilo.StartAsync();
+        await using var silo = await TestSilo.StartAsync(configure: TestSilo.BePatient);
         var client = silo.Connect();
         var first = await client.SubmitAsync([1]);
         var replayed = client.RequestOf(1).Envelope;
@@ -105,7 +105,7 @@ public sealed class HostileInputTests
     [Trait("Category", "Long")]
     public async Task A_reply_goes_only_to_the_client_that_sent_the_request()
     {
-        await using var silo = await TestSilo.StartAsync();
+        await using var silo = await TestSilo.StartAsync(configure: TestSilo.BePatient);
         var one = silo.Connect();
         var other = silo.Connect();
 

@@ -28,7 +28,7 @@ public sealed class MaintenanceTraceTests : IDisposable
     [Trait("Category", "Long")]
     public async Task The_order_span_of_a_forwarded_request_is_a_child_of_its_forward_span()
     {
-        await using var silo = await TestSilo.StartAsync();
+        await using var silo = await TestSilo.StartAsync(configure: TestSilo.BePatient);
         var session = silo.Connect();
         var client = RecordedContext();
         session.TraceParent = $"00-{client.TraceId}-{client.SpanId}-01";
@@ -58,6 +58,7 @@ public sealed class MaintenanceTraceTests : IDisposable
             {
                 RequestTimeout = TimeSpan.FromSeconds(1),
                 SilenceTimeout = TimeSpan.FromHours(1),
+                ViewChangeTimeout = options.Protocol.MaxViewChangeTimeout, // so the first view change is the last
             }
         );
         using var suspicions = new MetricCollector<long>(silo.Metrics.Meter, "pbft.suspicions");

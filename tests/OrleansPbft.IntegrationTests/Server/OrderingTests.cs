@@ -54,7 +54,7 @@ public sealed class OrderingTests
     [Trait("Category", "Long")]
     public async Task A_leader_gives_its_proposals_to_its_own_replica_directly()
     {
-        await using var silo = await TestSilo.StartAsync();
+        await using var silo = await TestSilo.StartAsync(configure: TestSilo.BePatient);
         var sent = new ConcurrentBag<(ReplicaId From, ReplicaId To)>();
         silo.Peers.OnSent = (from, to, _) => sent.Add((from, to));
         await silo.Connect().SubmitAsync([1]);

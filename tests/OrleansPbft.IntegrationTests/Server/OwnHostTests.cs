@@ -27,6 +27,7 @@ public sealed class OwnHostTests : IAsyncDisposable
     private const string Token = "the-operators-token";
 
     private readonly DirectoryInfo _folder = Directory.CreateTempSubdirectory("orleanspbft-own-host-");
+    private readonly MemberFolders _members = new(LinkedCluster.FreeAddresses(4));
     private readonly List<WebApplication> _apps = [];
     private readonly HttpClient _http = new() { Timeout = SafetyNet.Limit };
 
@@ -96,12 +97,11 @@ public sealed class OwnHostTests : IAsyncDisposable
     [Trait("Category", "Long")]
     public async Task A_longer_request_timeout_gives_the_links_more_time()
     {
-        using var folders = new MemberFolders(LinkedCluster.FreeAddresses(4));
         var patience = TimeSpan.FromSeconds(40);
 
         var app = await StartAsync(silo =>
             silo.UseOneProcess()
-                .AddPbftFederationMember(folders[0], pbft =>
+                .AddPbftFederationMember(_members[0], pbft =>
                     pbft.Protocol = pbft.Protocol with { RequestTimeout = patience }
                 )
                 .AddPbftEndpoints("http://127.0.0.1:0")
@@ -122,11 +122,10 @@ public sealed class OwnHostTests : IAsyncDisposable
         string refusal
     )
     {
-        using var folders = new MemberFolders(LinkedCluster.FreeAddresses(4));
         var app = await StartAsync(
             silo =>
                 _ = isFederation
-                    ? silo.UseOneProcess().AddPbftFederationMember(folders[0]).AddPbftEndpoints("http://127.0.0.1:0")
+                    ? silo.UseOneProcess().AddPbftFederationMember(_members[0]).AddPbftEndpoints("http://127.0.0.1:0")
                     : silo.UseOneProcess().AddPbftLocalCluster().AddPbftEndpoints("http://127.0.0.1:0"),
             token
         );
@@ -155,7 +154,6 @@ public sealed class OwnHostTests : IAsyncDisposable
             }
         }
 
-        await app.StopAsync(Cancelled); // before its folder is deleted
         Assert.Equal(["/", "/health/live", "/health/ready", "/pbft/v1/client", "/v1/cluster", "/v1/epochs"], open);
         Assert.Contains("GET /v1/kv/{key}", refused);
         Assert.Equal(isFederation, refused.Contains("GET /v1/links"));
@@ -234,6 +232,7 @@ public sealed class OwnHostTests : IAsyncDisposable
         await Task.WhenAll(_apps.Select(static app => app.StopAsync()));
         foreach (var app in _apps)
             await app.DisposeAsync();
+        _members.Dispose();
         _folder.Delete(recursive: true);
     }
 

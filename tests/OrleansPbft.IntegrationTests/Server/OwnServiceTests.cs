@@ -2,6 +2,7 @@ using System.Net.Http.Json;
 using System.Text.Json;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Hosting;
+using OrleansPbft.ClientConsole.Tests.Support;
 using OrleansPbft.Server.Tests.Support;
 using OrleansPbft.Tests;
 
@@ -47,9 +48,21 @@ public sealed class OwnServiceTests : IAsyncLifetime
         );
 
         Assert.Equal(2, BitConverter.ToInt64(answer.Results[0].Data.Span));
-        Assert.Equal(2, BitConverter.ToInt64(read.Results[0].Data.Span));
+        // If the answers come late, the read is ordered, and then the service counts it too.
+        Assert.Equal(read.Path == AnswerPath.Ordered ? 3 : 2, BitConverter.ToInt64(read.Results[0].Data.Span));
         Assert.Equal("Written", $"{written}");
         Assert.Throws<ArgumentException>(() => client.For("Unknown"));
+    }
+
+    [Fact]
+    [Trait("Category", "Long")]
+    public async Task The_benchmark_finds_a_key_value_store_that_is_not_the_first_service()
+    {
+        var run = await ConsoleRun.OfAsync($"bench --endpoint {_address} --operations 4 --warmup 0 --json".Split(' '));
+        var list = await ConsoleRun.OfAsync("list", "--endpoint", _address);
+
+        Assert.Empty(run.Json.GetProperty("errors").EnumerateObject());
+        Assert.Contains("bench", list.Output, StringComparison.Ordinal);
     }
 
     [Fact]

@@ -1,6 +1,7 @@
 using Microsoft.Extensions.Configuration;
 using OrleansPbft.ClientConsole.Tests.Support;
 using OrleansPbft.Security;
+using OrleansPbft.Tests;
 
 namespace OrleansPbft.Server.Tests;
 
@@ -43,7 +44,7 @@ public sealed class ReplicaFolderTests : IAsyncLifetime
     [InlineData(Token, UnixFileMode.UserRead | UnixFileMode.OtherRead, "chmod 600")]
     public void A_token_file_that_protects_nothing_is_refused(string text, UnixFileMode mode, string problem)
     {
-        Assert.SkipWhen(OperatingSystem.IsWindows(), "Windows has no file modes.");
+        Requires.Unix("file modes");
         WriteToken(text, mode);
 
         Assert.Null(ReplicaFolder.Load(Folder, _problems));

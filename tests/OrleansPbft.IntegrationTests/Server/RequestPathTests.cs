@@ -33,7 +33,7 @@ public sealed class RequestPathTests
         await using var silo = await TestSilo.StartWithAsync(builder =>
             Observe(
                 builder
-                    .AddPbftLocalCluster(BePatient)
+                    .AddPbftLocalCluster(TestSilo.BePatient)
                     .AddGrainDirectory(GrainDirectoryAttribute.DEFAULT_GRAIN_DIRECTORY, static (_, _) =>
                         new UnreachableDirectory()
                     )
@@ -50,7 +50,7 @@ public sealed class RequestPathTests
         var (builder, started) = (new InProcessTestClusterBuilder(4), -1);
         builder.ConfigureSiloHost(static (_, host) => host.Logging.ClearProviders());
         builder.ConfigureSilo(
-            (_, silo) => Observe(silo.AddPbftReplica(folders[Interlocked.Increment(ref started)], BePatient))
+            (_, silo) => Observe(silo.AddPbftReplica(folders[Interlocked.Increment(ref started)], TestSilo.BePatient))
         );
         await using var orleans = builder.Build();
         await orleans.DeployAsync(Cancelled);
@@ -183,21 +183,8 @@ public sealed class RequestPathTests
         Assert.Equal(8 + 1, _calls.Seen.Count(static name => name == "ClientGrain.Relay"));
     }
 
-    /// <summary>Keeps the view, however long a test or the machine holds up the primary.</summary>
-    internal static void BePatient(PbftOptions options)
-    {
-        options.ClientTimeout = SafetyNet.Limit;
-        options.Protocol = options.Protocol with
-        {
-            PrimaryTerm = TimeSpan.FromDays(1),
-            SilenceTimeout = SafetyNet.Limit,
-            RequestTimeout = SafetyNet.Limit,
-            ViewChangeTimeout = options.Protocol.MaxViewChangeTimeout,
-        };
-    }
-
     private Task<TestSilo> StartLocalAsync() =>
-        TestSilo.StartWithAsync(silo => Observe(silo.AddPbftLocalCluster(BePatient)));
+        TestSilo.StartWithAsync(silo => Observe(silo.AddPbftLocalCluster(TestSilo.BePatient)));
 
     private void Observe(ISiloBuilder silo) => _calls.AddTo(silo.AddPbftEndpoints(TestSilo.AnyPort).Services);
 

@@ -14,7 +14,7 @@ public sealed class SessionTests
     [Trait("Category", "Long")]
     public async Task Votes_are_sent_with_macs_and_proposals_with_signatures()
     {
-        await using var silo = await TestSilo.StartAsync();
+        await using var silo = await TestSilo.StartAsync(configure: TestSilo.BePatient);
         var tags = new ConcurrentDictionary<(MessageKind Kind, byte Tag), int>();
         var limits = silo.Cluster.Verifier.Limits;
         silo.Peers.OnSent = (_, _, envelope) =>
@@ -56,8 +56,10 @@ public sealed class SessionTests
     public async Task Session_keys_are_replaced_under_load_without_disturbing_requests()
     {
         await using var silo = await TestSilo.StartAsync(configure: static options =>
-            options.SessionKeyLifetime = TimeSpan.FromSeconds(1)
-        );
+        {
+            TestSilo.BePatient(options);
+            options.SessionKeyLifetime = TimeSpan.FromSeconds(1);
+        });
         var keys = 0;
         silo.Peers.OnSent = (_, _, envelope) =>
         {
@@ -80,7 +82,7 @@ public sealed class SessionTests
     [Trait("Category", "Long")]
     public async Task A_client_cannot_harm_the_cluster_with_bad_macs()
     {
-        await using var silo = await TestSilo.StartAsync();
+        await using var silo = await TestSilo.StartAsync(configure: TestSilo.BePatient);
         var (client, honest) = (silo.Connect(), silo.Connect());
         for (var i = 0; i < 3; i++)
             await client.SubmitAsync([1]); // by now it shares session keys with all replicas
@@ -113,6 +115,12 @@ public sealed class SessionTests
 
         for (byte i = 0; i < 10; i++)
             Assert.Equal(ReplyStatus.Executed, (await honest.SubmitAsync([i])).Reply.Status);
+        // A replica takes turns among clients, so the honest requests can overtake the bad ones.
+        await TestSilo.Eventually(async () =>
+            (await silo.StatusOfAll()).All(static status =>
+                status.Rejected.GetValueOrDefault(nameof(RejectReason.BadSignature)) >= 16
+            )
+        );
         var statuses = await silo.Converge(silo.Cluster.Options.Cluster.All);
         Assert.Single(statuses.Select(static status => status.StateDigest).Distinct());
         Assert.All(statuses, static status => Assert.Equal((0L, 0L), (status.View, status.Accusations)));

@@ -31,8 +31,8 @@ public sealed class TelemetryTests
         );
         var spans = new ConcurrentQueue<Activity>();
         using var listener = Listen(client.TraceId, spans);
-        await using var silo = await TestSilo.StartAsync();
-        var session = silo.Connect();
+        await using var silo = await TestSilo.StartAsync(configure: TestSilo.BePatient);
+        var session = silo.Connect(retransmitAfter: SafetyNet.Limit);
 
         session.TraceParent = $"00-{client.TraceId}-{client.SpanId}-01";
         var accepted = await session.SubmitAsync([1], [2]);
@@ -76,7 +76,7 @@ public sealed class TelemetryTests
     {
         var cancelled = TestContext.Current.CancellationToken;
         await using var silo = await TestSilo.StartWithAsync(static silo =>
-            silo.AddPbftLocalCluster(RequestPathTests.BePatient).AddPbftEndpoints(TestSilo.AnyPort)
+            silo.AddPbftLocalCluster(TestSilo.BePatient).AddPbftEndpoints(TestSilo.AnyPort)
         );
         await using var outside = await PbftClient.ConnectAsync(silo.Address, cancellationToken: cancelled);
         using var caller = Client.Spans.Adopt(
@@ -113,8 +113,8 @@ public sealed class TelemetryTests
         );
         var spans = new ConcurrentQueue<Activity>();
         using var listener = Listen(client.TraceId, spans);
-        await using var silo = await TestSilo.StartAsync();
-        var session = silo.Connect();
+        await using var silo = await TestSilo.StartAsync(configure: TestSilo.BePatient);
+        var session = silo.Connect(retransmitAfter: SafetyNet.Limit);
 
         session.TraceParent = $"00-{client.TraceId}-{client.SpanId}-00";
         await session.SubmitAsync([1]);
@@ -135,8 +135,8 @@ public sealed class TelemetryTests
                 ActivitySamplingResult.AllDataAndRecorded,
             ActivityStopped = spans.Enqueue,
         };
-        await using var silo = await TestSilo.StartAsync();
-        var session = silo.Connect();
+        await using var silo = await TestSilo.StartAsync(configure: TestSilo.BePatient);
+        var session = silo.Connect(retransmitAfter: SafetyNet.Limit);
         await session.SubmitAsync([0]);
         await silo.Converge(silo.Cluster.Options.Cluster.All);
         ActivitySource.AddActivityListener(listener);

@@ -483,7 +483,8 @@ public sealed class RocksEngineTests : IDisposable
     private static void CopyFiles(string from, string to)
     {
         Directory.CreateDirectory(to);
-        foreach (var file in Directory.GetFiles(from))
+        // Windows does not let others open the lock file, which is empty anyway.
+        foreach (var file in Directory.GetFiles(from).Where(static file => Path.GetFileName(file) != "LOCK"))
             File.Copy(file, Path.Combine(to, Path.GetFileName(file)));
     }
 

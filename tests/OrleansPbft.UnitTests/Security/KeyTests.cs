@@ -1,6 +1,8 @@
 using System.Diagnostics;
+using System.Runtime.Versioning;
 using System.Security.Cryptography;
 using OrleansPbft.Core;
+using OrleansPbft.Tests;
 
 namespace OrleansPbft.Security.Tests;
 
@@ -76,10 +78,10 @@ public sealed class KeyTests : IDisposable
     }
 
     [Fact]
+    [UnsupportedOSPlatform("windows")]
     public void A_key_file_must_be_accessible_to_its_owner_only()
     {
-        if (OperatingSystem.IsWindows())
-            return;
+        Requires.Unix("file modes");
         using var pair = KeyPair.Create();
         var path = Path.Combine(_directory, "client.pem");
         KeyFile.Save(path, pair);
@@ -96,10 +98,10 @@ public sealed class KeyTests : IDisposable
     [Theory]
     [InlineData(true)]
     [InlineData(false)]
+    [UnsupportedOSPlatform("windows")]
     public void The_group_may_read_a_key_file_only_if_root_owns_it(bool isOwnedByRoot)
     {
-        if (!OperatingSystem.IsLinux())
-            return;
+        Requires.Linux("the owner of a file");
         Assert.SkipWhen(isOwnedByRoot && !Environment.IsPrivilegedProcess, "Only root can make a file that root owns.");
         using var pair = KeyPair.Create();
         var (path, link) = (Path.Combine(_directory, "data.pem"), Path.Combine(_directory, "client.pem"));

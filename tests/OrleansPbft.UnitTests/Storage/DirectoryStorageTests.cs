@@ -1,3 +1,6 @@
+using System.Runtime.Versioning;
+using OrleansPbft.Tests;
+
 namespace OrleansPbft.Storage.Tests;
 
 /// <summary>Tests the journal's storage on a real file system.</summary>
@@ -12,7 +15,7 @@ public sealed class DirectoryStorageTests : IDisposable
     [Fact]
     public void A_lock_that_cannot_be_opened_is_an_error_and_not_taken_for_another_owner()
     {
-        Assert.SkipWhen(OperatingSystem.IsWindows(), "Windows needs privileges for symbolic links.");
+        Requires.Unix("symbolic links");
         var storage = new DirectoryStorage(Path);
         using var held = storage.TryLock("held");
         File.CreateSymbolicLink(System.IO.Path.Combine(Path, "loop"), "loop"); // fails like EIO, with a plain IOException
@@ -69,7 +72,7 @@ public sealed class DirectoryStorageTests : IDisposable
     [Fact]
     public void A_flush_that_the_operating_system_fails_is_reported()
     {
-        Assert.SkipUnless(OperatingSystem.IsLinux(), "It needs a file that cannot be flushed.");
+        Requires.Linux("a file that cannot be flushed");
         using var file = new DirectoryStorage("/dev").Open("null"); // Create would make the device private
 
         Assert.StartsWith("Could not flush", Assert.Throws<IOException>(file.Flush).Message, StringComparison.Ordinal);
@@ -91,10 +94,10 @@ public sealed class DirectoryStorageTests : IDisposable
     }
 
     [Fact]
+    [UnsupportedOSPlatform("windows")]
     public void Other_users_cannot_read_the_journal_directory()
     {
-        if (OperatingSystem.IsWindows())
-            return;
+        Requires.Unix("file modes");
         JournalDirectory.Acquire(Path, Make.Cluster, new(0)).Dispose();
 
         Assert.Equal(
@@ -143,8 +146,7 @@ public sealed class DirectoryStorageTests : IDisposable
     [Fact]
     public void A_full_disk_is_recognized_as_full()
     {
-        if (!File.Exists("/dev/full"))
-            return;
+        Requires.Linux("/dev/full");
         using var file = new DirectoryStorage("/dev").Create("full");
 
         Assert.Throws<StorageFullException>(() => file.Write(0, [1]));

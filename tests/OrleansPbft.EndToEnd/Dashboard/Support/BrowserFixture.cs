@@ -14,22 +14,15 @@ public sealed class BrowserTests : ICollectionFixture<BrowserFixture>;
 /// One Chromium for all tests. It is not downloaded. It is Debian's package, or the one that <c>PBFT_CHROMIUM</c>
 /// names.
 /// </summary>
-/// <remarks>
-/// Without Chromium the tests are skipped, and say what to install. With <c>PBFT_REQUIRE_BROWSER=1</c>, as in CI, they
-/// fail.
-/// </remarks>
 public sealed class BrowserFixture : IAsyncLifetime
 {
-    private const string Missing =
-        "There is no Chromium here. Install it (Debian: apt-get install chromium), or say where it is: PBFT_CHROMIUM=/path/to/chromium. "
-        + "CI sets PBFT_REQUIRE_BROWSER=1 and needs one.";
-
     private static readonly string[] UsualPlaces =
     [
         "/usr/bin/chromium",
         "/usr/bin/chromium-browser",
         "/usr/bin/google-chrome",
         "/Applications/Google Chrome.app/Contents/MacOS/Google Chrome",
+        @"C:\Program Files\Google\Chrome\Application\chrome.exe",
     ];
 
     /// <summary>
@@ -58,11 +51,7 @@ public sealed class BrowserFixture : IAsyncLifetime
     public async ValueTask InitializeAsync()
     {
         if (Executable is not { } path)
-        {
-            if (Environment.GetEnvironmentVariable("PBFT_REQUIRE_BROWSER") == "1")
-                throw new InvalidOperationException(Missing);
             return; // each test reports the missing browser
-        }
 
         SetDefaultExpectTimeout((float)SafetyNet.Limit.TotalMilliseconds);
         _playwright = await Playwright.CreateAsync();
@@ -84,11 +73,10 @@ public sealed class BrowserFixture : IAsyncLifetime
         bool isLive = true
     )
     {
-        Assert.SkipWhen(_browser is null, Missing);
         window ??= new();
         window.ViewportSize ??= new() { Width = 1440, Height = 900 };
         window.AcceptDownloads = true;
-        var context = await _browser.NewContextAsync(window);
+        var context = await RequireBrowser().NewContextAsync(window);
         if (before is not null)
             await context.AddInitScriptAsync(before);
         var page = new DashboardPage(context, silo);
@@ -99,21 +87,26 @@ public sealed class BrowserFixture : IAsyncLifetime
     }
 
     /// <summary>Opens an empty window.</summary>
-    internal async Task<IPage> NewPageAsync()
-    {
-        Assert.SkipWhen(_browser is null, Missing);
-        return await _browser.NewPageAsync(
-            new()
-            {
-                ViewportSize = new() { Width = 1440, Height = 900 },
-            }
-        );
-    }
+    internal Task<IPage> NewPageAsync() =>
+        RequireBrowser()
+            .NewPageAsync(
+                new()
+                {
+                    ViewportSize = new() { Width = 1440, Height = 900 },
+                }
+            );
 
     public async ValueTask DisposeAsync()
     {
         if (_browser is not null)
             await _browser.DisposeAsync();
         _playwright?.Dispose();
+    }
+
+    private IBrowser RequireBrowser()
+    {
+        if (_browser is null)
+            Requires.Missing("chromium", "Install it (Debian: apt-get install chromium), or set PBFT_CHROMIUM.");
+        return _browser;
     }
 }

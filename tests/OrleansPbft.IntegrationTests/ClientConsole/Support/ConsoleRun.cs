@@ -23,8 +23,8 @@ internal sealed record ConsoleRun(int ExitCode, string Output, string Errors)
         CancellationTokenSource? stop = null
     )
     {
-        await using var output = new StringWriter { NewLine = "\n" };
-        await using var errors = new StringWriter { NewLine = "\n" };
+        await using var output = new StringWriter();
+        await using var errors = new StringWriter();
         using var raw = new MemoryStream();
         var io = new ConsoleIo(lines, output, errors)
         {
@@ -35,6 +35,10 @@ internal sealed record ConsoleRun(int ExitCode, string Output, string Errors)
             OutputBytes = () => raw,
         };
         var exitCode = await ConsoleProgram.RunAsync(arguments, io, stop?.Token ?? CancellationToken.None).InTime();
-        return new(exitCode, output + System.Text.Encoding.Latin1.GetString(raw.ToArray()), errors.ToString());
+        return new(exitCode, TextOf(output) + System.Text.Encoding.Latin1.GetString(raw.ToArray()), TextOf(errors));
+
+        // Tests expect the same line ends on every system.
+        static string TextOf(StringWriter writer) =>
+            writer.ToString().Replace(Environment.NewLine, "\n", StringComparison.Ordinal);
     }
 }

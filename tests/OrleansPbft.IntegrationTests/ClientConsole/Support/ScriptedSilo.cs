@@ -6,6 +6,7 @@ using Microsoft.Extensions.Hosting;
 using Microsoft.Extensions.Logging;
 using OrleansPbft.Admin;
 using OrleansPbft.Server;
+using OrleansPbft.Server.Tests.Support;
 
 namespace OrleansPbft.ClientConsole.Tests.Support;
 
@@ -13,7 +14,7 @@ namespace OrleansPbft.ClientConsole.Tests.Support;
 /// A local cluster behind a stand-in for the HTTP API, whose answers to the console a test can change. The replicas and
 /// the client port are real.
 /// </summary>
-public sealed class ScriptedSilo : IAsyncLifetime
+public class ScriptedSilo : IAsyncLifetime
 {
     private WebApplication? _app;
 
@@ -44,14 +45,15 @@ public sealed class ScriptedSilo : IAsyncLifetime
         builder.UseOrleans(silo =>
         {
             silo.UseOneProcess();
-            silo.AddPbftLocalCluster(static options =>
+            silo.AddPbftLocalCluster(options =>
             {
                 options.FaultInjection.Enabled = true;
                 // So that the view does not depend on the machine's speed.
                 options.Protocol = options.Protocol with { PrimaryTerm = TimeSpan.FromDays(1) };
+                Configure(options);
             });
             if (HasSecondService)
-                silo.AddService<KeyValueStore>().AddService<Server.Tests.Support.RegisterService>();
+                silo.AddService<KeyValueStore>().AddService<RegisterService>();
         });
         builder.Services.AddSingleton<ClientGrainGateway>();
         builder.Services.AddSingleton<IClientGateway>(static services => new MutableGateway(
@@ -89,5 +91,17 @@ public sealed class ScriptedSilo : IAsyncLifetime
         await app.DisposeAsync();
     }
 
-    public async ValueTask DisposeAsync() => await StopAsync();
+    public async ValueTask DisposeAsync()
+    {
+        GC.SuppressFinalize(this);
+        await StopAsync();
+    }
+
+    protected virtual void Configure(PbftOptions options) { }
+}
+
+/// <summary>A <see cref="ScriptedSilo"/> that stays in view 0, however slow the machine is.</summary>
+public sealed class PatientSilo : ScriptedSilo
+{
+    protected override void Configure(PbftOptions options) => TestSilo.BePatient(options);
 }

@@ -35,6 +35,7 @@ internal sealed class TestClient : IReplySink, IEnvelopeSink, IDisposable
                 Cluster = silo.Cluster.Options.Cluster,
                 Window = silo.Cluster.Options.SessionWindow,
                 RetransmitAfter = retransmitAfter,
+                MaxRetransmitAfter = TimeSpans.Max(retransmitAfter, TimeSpan.FromSeconds(8)),
             },
             SessionId.Create(_time.Now.Plus(TimeSpan.FromMinutes(9)), random: 1)
         );

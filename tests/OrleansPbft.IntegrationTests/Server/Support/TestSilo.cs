@@ -62,6 +62,7 @@ internal sealed class TestSilo : IAsyncDisposable
                 silo.AddPbftLocalCluster(options =>
                 {
                     options.Replicas = replicas;
+                    options.ClientTimeout = SafetyNet.Limit;
                     options.Service = RegisterService.ServiceName;
                     // So that the view does not depend on the machine's speed.
                     options.Protocol = options.Protocol with { PrimaryTerm = TimeSpan.FromDays(1) };
@@ -104,6 +105,19 @@ internal sealed class TestSilo : IAsyncDisposable
             await ((IAsyncDisposable)host).DisposeAsync(); // the next start needs the files that this host had open
             throw;
         }
+    }
+
+    /// <summary>Keeps the view, however long a test or the machine holds up the primary.</summary>
+    public static void BePatient(PbftOptions options)
+    {
+        options.ClientTimeout = SafetyNet.Limit;
+        options.Protocol = options.Protocol with
+        {
+            PrimaryTerm = TimeSpan.FromDays(1),
+            SilenceTimeout = SafetyNet.Limit,
+            RequestTimeout = SafetyNet.Limit,
+            ViewChangeTimeout = options.Protocol.MaxViewChangeTimeout,
+        };
     }
 
     public TestClient Connect(TimeSpan? retransmitAfter = null)

@@ -145,7 +145,7 @@ public sealed class ClientPortTests
             cancellationToken: TestContext.Current.CancellationToken
         );
         using var key = KeyPair.Create();
-        await using var client = connection.CreateClient(key);
+        await using var client = connection.CreateClient(key, PortUnderTest.Patient);
 
         await client.QueryAsync("get"u8.ToArray(), TestContext.Current.CancellationToken).InTime();
 
@@ -164,7 +164,7 @@ public sealed class ClientPortTests
             cancellationToken: TestContext.Current.CancellationToken
         );
         using var key = KeyPair.Create();
-        await using var client = connection.CreateClient(key);
+        await using var client = connection.CreateClient(key, PortUnderTest.Patient);
         await client.SubmitAsync("op"u8.ToArray(), TestContext.Current.CancellationToken).InTime();
         while (port.Node.Delivered.Reader.TryRead(out _)) { }
 

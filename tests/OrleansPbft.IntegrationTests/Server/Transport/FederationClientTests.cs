@@ -56,11 +56,18 @@ public sealed class FederationClientTests : IAsyncDisposable
 
         var outcome = await client.SubmitAsync("op"u8.ToArray(), Cancelled).InTime();
         await _ports[0].DisposeAsync();
-        await using var patient = connection.CreateClient(_keys, new() { RequestTimeout = TimeSpan.FromSeconds(1) });
-        var failure = await Assert.ThrowsAsync<PbftConnectionException>(() =>
-            patient.SubmitAsync("op"u8.ToArray(), Cancelled).InTime()
+        var failure = await SafetyNet.TimeOutAsync(
+            seconds =>
+                Assert.ThrowsAnyAsync<PbftException>(() =>
+                    client.SubmitAsync("op"u8.ToArray(), TimeSpan.FromSeconds(seconds), Cancelled)
+                ),
+            wasTooShort: attempt =>
+                _cluster
+                    .Addresses[2..]
+                    .Any(address => !attempt.Message.Contains($"{address}", StringComparison.Ordinal))
         );
 
+        Assert.IsType<PbftConnectionException>(failure);
         Assert.Equal("{0,1}", outcome.Replicas.ToString());
         Assert.Contains("1 of 4 replicas can be reached, and 2 are needed", failure.Message, StringComparison.Ordinal);
         Assert.Contains(

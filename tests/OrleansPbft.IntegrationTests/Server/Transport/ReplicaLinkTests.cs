@@ -43,7 +43,7 @@ public sealed class ReplicaLinkTests : IDisposable
     [Fact]
     public async Task Both_sides_read_on_the_thread_of_their_replica()
     {
-        Assert.SkipUnless(OperatingSystem.IsLinux(), "Other systems read on the thread pool.");
+        Requires.Linux("epoll");
         await using var zero = await LinkedSilo.StartAsync(_cluster.IdentityOf(0));
         await using var one = await LinkedSilo.StartAsync(_cluster.IdentityOf(1));
 

@@ -1,4 +1,3 @@
-using System.ComponentModel;
 using System.Diagnostics;
 using System.Text.RegularExpressions;
 using OrleansPbft.Tests;
@@ -25,7 +24,9 @@ public sealed partial class OutsideVerifierTests : IDisposable
     [Trait("Category", "Long")]
     public async Task The_documented_recipe_for_openssl_accepts_receipts_and_refuses_changed_ones()
     {
-        Require(await HasAsync("bash", "--version") && await HasAsync("openssl", "version"), "OPENSSL", "bash openssl");
+        Requires.Unix("a shell script");
+        Requires.Program("bash");
+        Requires.Program("openssl");
         var page = await File.ReadAllTextAsync(
             Path.Combine(Repository.Root, "docs/reference/ledger-format.md"),
             Cancelled
@@ -41,11 +42,9 @@ public sealed partial class OutsideVerifierTests : IDisposable
     [Trait("Category", "Nightly")]
     public async Task The_packages_note_and_tlog_of_Go_accept_receipts_and_refuse_changed_ones()
     {
-        Require(
-            Directory.Exists($"{GoPath}/src/golang.org/x/mod/sumdb") && await HasAsync("go", "version"),
-            "GO",
-            "golang-go golang-golang-x-mod-dev"
-        );
+        Requires.Program("go", package: "golang-go");
+        if (!Directory.Exists($"{GoPath}/src/golang.org/x/mod/sumdb"))
+            Requires.Missing("go", "Go also needs Debian's package golang-golang-x-mod-dev.");
         var source = Path.Combine(Repository.Root, "tests/OrleansPbft.UnitTests/Services/Ledger/verify-receipt.go");
         var program = Path.Combine(_folder.FullName, "verify-receipt");
         Assert.Equal(
@@ -58,15 +57,6 @@ public sealed partial class OutsideVerifierTests : IDisposable
             [program],
             [.. from last in places from index in places where index <= last select (index, last + 1)]
         );
-    }
-
-    /// <summary>Skips the test if programs are missing, unless they are required.</summary>
-    private static void Require(bool isInstalled, string name, string packages)
-    {
-        var missing =
-            $"This test needs programs (Debian: apt-get install {packages}). PBFT_REQUIRE_{name}=1 requires them.";
-        Assert.SkipUnless(isInstalled || Environment.GetEnvironmentVariable($"PBFT_REQUIRE_{name}") == "1", missing);
-        Assert.True(isInstalled, missing);
     }
 
     /// <summary>The first block of bash in the section.</summary>
@@ -118,18 +108,6 @@ public sealed partial class OutsideVerifierTests : IDisposable
 
     private Task WriteAsync(string name, string text) =>
         File.WriteAllTextAsync(Path.Combine(_folder.FullName, name), text, Cancelled);
-
-    private async Task<bool> HasAsync(params string[] command)
-    {
-        try
-        {
-            return (await RunAsync(command)).ExitCode == 0;
-        }
-        catch (Win32Exception)
-        {
-            return false; // there is no such program
-        }
-    }
 
     private async Task<(int ExitCode, string Output)> RunAsync(params string[] command)
     {

@@ -10,13 +10,17 @@ internal sealed record SimulatorRun(int ExitCode, string Output, string Errors)
 
     public static async Task<SimulatorRun> OfAsync(params string[] arguments)
     {
-        using var output = new StringWriter { NewLine = "\n" };
-        using var errors = new StringWriter { NewLine = "\n" };
+        using var output = new StringWriter();
+        using var errors = new StringWriter();
         var exitCode = await SimulatorProgram.RunAsync(
             arguments,
             new(output, errors),
             TestContext.Current.CancellationToken
         );
-        return new(exitCode, output.ToString(), errors.ToString());
+        return new(exitCode, TextOf(output), TextOf(errors));
+
+        // Tests expect the same line ends on every system.
+        static string TextOf(StringWriter writer) =>
+            writer.ToString().Replace(Environment.NewLine, "\n", StringComparison.Ordinal);
     }
 }

@@ -87,6 +87,7 @@ internal sealed class PortUnderTest : IAsyncDisposable
         int from = 1
     )
     {
+        Requires.LoopbackAddress(from); // in the callback below, the skip would become a connection error
         var socket = new ClientWebSocket();
         socket.Options.CollectHttpResponseDetails = true;
         socket.Options.AddSubProtocol(LinkFrame.Subprotocol);
@@ -104,6 +105,7 @@ internal sealed class PortUnderTest : IAsyncDisposable
     /// <summary>Opens a TCP connection to a port of this machine, from one of its many loopback addresses.</summary>
     public static async ValueTask<Stream> DialAsync(int port, int from, CancellationToken cancelled)
     {
+        Requires.LoopbackAddress(from);
         var socket = new Socket(AddressFamily.InterNetwork, SocketType.Stream, ProtocolType.Tcp);
         socket.Bind(new IPEndPoint(new IPAddress([127, 0, 0, (byte)from]), 0));
         await socket.ConnectAsync(IPAddress.Loopback, port, cancelled);
@@ -152,7 +154,7 @@ internal sealed class PortUnderTest : IAsyncDisposable
             Endpoint,
             cancellationToken: TestContext.Current.CancellationToken
         );
-        await using var client = connection.CreateClient(key);
+        await using var client = connection.CreateClient(key, Patient);
         var outcome = await client.SubmitAsync("op"u8.ToArray(), TestContext.Current.CancellationToken).InTime();
         Assert.Equal("done"u8, outcome.Result.Data.Span);
     }
