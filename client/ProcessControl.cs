@@ -1,6 +1,7 @@
 using System.ComponentModel;
 using System.Diagnostics;
 using System.Runtime.InteropServices;
+using System.Text;
 
 namespace OrleansPbft.ClientConsole;
 
@@ -33,6 +34,7 @@ internal static partial class ProcessControl
         catch (OperationCanceledException)
         {
             process.Kill(entireProcessTree: true);
+            await process.WaitForExitAsync(CancellationToken.None); // Windows cannot delete its open files before
             throw;
         }
     }
@@ -57,6 +59,8 @@ internal static partial class ProcessControl
     public static Process StartRedirected(ProcessStartInfo start)
     {
         start.RedirectStandardInput = start.RedirectStandardOutput = start.RedirectStandardError = true;
+        // Silos and the .NET SDK write UTF-8, whatever the terminal's code page is.
+        start.StandardOutputEncoding = start.StandardErrorEncoding = Encoding.UTF8;
         var process = Start(start);
         process.StandardInput.Close();
         return process;

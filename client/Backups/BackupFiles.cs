@@ -75,25 +75,11 @@ internal static class BackupFiles
     /// <inheritdoc cref="Verify"/>
     public static BackupSummary Export(string path, FileStream output, ConsoleIo io)
     {
-        using var spool = CreatePrivate($"{output.Name}.{Guid.NewGuid():N}", FileOptions.DeleteOnClose);
+        using var spool = PrivateFiles.Create($"{output.Name}.{Guid.NewGuid():N}", FileOptions.DeleteOnClose);
         using var lines = new ExportWriter(output, spool, ConsoleJson.OneLine.Encoder);
         var summary = Read(path, io, lines.Write);
         lines.Complete();
         return summary;
-    }
-
-    /// <summary>Makes a new file that only its owner can read.</summary>
-    public static FileStream CreatePrivate(string path, FileOptions flags = FileOptions.None)
-    {
-        var options = new FileStreamOptions
-        {
-            Mode = FileMode.CreateNew,
-            Access = FileAccess.ReadWrite,
-            Options = flags,
-        };
-        if (!OperatingSystem.IsWindows())
-            options.UnixCreateMode = UnixFileMode.UserRead | UnixFileMode.UserWrite;
-        return new(path, options);
     }
 
     private static async Task<long?> DownloadAsync(
@@ -118,7 +104,7 @@ internal static class BackupFiles
             if (!response.IsSuccessStatusCode)
                 throw await SiloHttp.RefusalAsync(response, silo, MemberPaths.Backup, cancelled);
             io.ShowProgress("fetching the state ...");
-            await using var file = CreatePrivate(path);
+            await using var file = PrivateFiles.Create(path);
             await response.Content.CopyToAsync(file, cancelled);
             await file.FlushAsync(cancelled);
             FileSync.Flush(file.SafeFileHandle, path);

@@ -86,9 +86,10 @@ internal sealed record BenchOptions
             Bundle <= limits.MaxOperationsPerRequest,
             $"--bundle is {Bundle}, but this cluster allows {limits.MaxOperationsPerRequest} operations in a request (MaxOperationsPerRequest)."
         );
+        var addressBytes = ServiceAddress.Add(default, service: 0, cluster.Services.Count).Length;
         var bytes = MessageEncoding.RequestEnvelopeBytes(
             Bundle,
-            (long)Bundle * OperationSource.MaxOperationBytes(Payload)
+            (long)Bundle * (addressBytes + OperationSource.MaxOperationBytes(Payload))
         );
         Require(
             bytes <= limits.MaxRequestBytes,

@@ -27,7 +27,8 @@ internal sealed class BenchRun : IAsyncDisposable
         _io = io;
     }
 
-    public IReadOnlyList<PbftClient> Clients => _clients;
+    /// <summary>The clients, each addressed to the key-value store, which need not be the first service.</summary>
+    public IReadOnlyList<IPbftClient> Clients => _clients.ConvertAll(static client => client.For(nameof(KeyValueStore)));
 
     /// <summary>Runs a benchmark. If it is cancelled, it ends early and reports what was measured until then.</summary>
     /// <exception cref="UsageException">The options are invalid, or exceed the limits of the cluster.</exception>
@@ -63,7 +64,7 @@ internal sealed class BenchRun : IAsyncDisposable
         Require(_options.Problems(cluster));
         Connect(cluster, clientOptions);
 
-        var callers = _clients
+        var callers = Clients
             .SelectMany(client => Enumerable.Repeat(client, _options.Concurrency))
             .Select((client, index) => new BenchClient(client, new(_options, index), _time));
         var loops = new ClosedLoops([.. callers], _io);

@@ -75,7 +75,7 @@ internal sealed class ClusterFolder(DirectoryInfo directory)
             .. Silos()
                 .Select(static silo => Path.Combine(silo.FullName, ConfigFolder.Cluster))
                 .Where(File.Exists)
-                .DistinctBy(File.ReadAllText) // verification is slow, and most of the files are equal
+                .DistinctBy(FileSharing.ReadText) // verification is slow, and most of the files are equal
                 .Select(ClusterFile.LoadOwn),
         ];
         return files is []

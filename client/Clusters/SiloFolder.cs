@@ -49,18 +49,18 @@ internal sealed record SiloFolder(string FullName)
     public void RotateLog()
     {
         if (File.Exists(LogFile))
-            File.Move(LogFile, LogFile + ".old", overwrite: true);
+            FileSharing.Replace(LogFile, LogFile + ".old");
     }
 
     /// <summary>
     /// Asks the supervisor to stop the silo. The request is lost if the supervisor has not written the pid file yet, so
     /// callers repeat it.
     /// </summary>
-    public void RequestStop() => File.Delete(PidFile);
+    public void RequestStop() => FileSharing.Retry(() => File.Delete(PidFile));
 
     /// <summary>Opens a file so that another process may write or delete it meanwhile, also on Windows.</summary>
     public static FileStream OpenShared(string path, FileMode mode, FileAccess access) =>
-        new(path, mode, access, FileShare.ReadWrite | FileShare.Delete, bufferSize: 0);
+        FileSharing.Retry(() => new FileStream(path, mode, access, FileShare.ReadWrite | FileShare.Delete, bufferSize: 0));
 
     private static IEnumerable<string> ReadLines(string path)
     {

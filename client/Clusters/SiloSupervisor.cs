@@ -98,7 +98,7 @@ internal static class SiloSupervisor
                 await EndsWithinAsync(exit, PollInterval);
             // Delete only this silo's pid file. If the folder was recreated, the file may belong to another silo.
             if (folder.ReadProcessId() == silo.Id)
-                File.Delete(folder.PidFile);
+                FileSharing.Retry(() => File.Delete(folder.PidFile));
         }
         finally
         {

@@ -70,7 +70,7 @@ internal static class BackupCommand
             var file = parse.GetRequiredValue(output);
             var summary = await WriteNewAsync(file, async path =>
             {
-                await using var lines = BackupFiles.CreatePrivate(path);
+                await using var lines = PrivateFiles.Create(path);
                 return BackupFiles.Export(parse.GetRequiredValue(backup).FullName, lines, context.Io);
             });
             return Describe(summary, file);
@@ -88,7 +88,7 @@ internal static class BackupCommand
         try
         {
             var result = await write(unfinished);
-            File.Move(unfinished, file.FullName);
+            FileSharing.Retry(() => File.Move(unfinished, file.FullName));
             FileSync.FlushDirectory(file.DirectoryName!);
             return result;
         }

@@ -1,6 +1,5 @@
 using System.CommandLine;
 using System.Text;
-using OrleansPbft.ClientConsole.Backups;
 using OrleansPbft.Security;
 
 namespace OrleansPbft.ClientConsole.Commands;
@@ -25,7 +24,7 @@ internal sealed class ReceiptOption
     public static void Save(Receipt receipt, FileInfo path)
     {
         RequireNew(path);
-        using var file = BackupFiles.CreatePrivate(path.FullName);
+        using var file = PrivateFiles.Create(path.FullName);
         file.Write(Encoding.UTF8.GetBytes(receipt.ToString()));
         file.Flush();
         FileSync.Flush(file.SafeFileHandle, path.FullName);

@@ -128,8 +128,8 @@ internal static class RecoverCommand
             return [];
         var agreed = state.Header.Timestamp.ToDateTimeOffset();
         var path = Path.Combine(folder.FullName, OutgoingWork.FileName);
-        using var file = BackupFiles.CreatePrivate(path);
-        using var writer = new StreamWriter(file);
+        using var file = PrivateFiles.Create(path);
+        using var writer = new StreamWriter(file) { NewLine = "\n" };
         var summary = OutgoingWork.Write(state.OpenTables()[grains], lost, agreed > now ? agreed : now, writer);
         writer.Flush();
         FileSync.Flush(file.SafeFileHandle, path);

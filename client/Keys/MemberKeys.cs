@@ -86,13 +86,7 @@ internal static class KeyFolder
     {
         if (Directory.Exists(folder))
             return;
-        if (OperatingSystem.IsWindows())
-            Directory.CreateDirectory(folder);
-        else
-            Directory.CreateDirectory(
-                folder,
-                UnixFileMode.UserRead | UnixFileMode.UserWrite | UnixFileMode.UserExecute
-            );
+        PrivateFiles.CreateDirectory(folder);
         WritePublic(Path.Combine(folder, ".gitignore"), "# Here are private keys.\n*\n");
     }
 

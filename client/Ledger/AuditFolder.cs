@@ -183,7 +183,7 @@ internal sealed class AuditFolder : MerkleLog
         var path = BodyPathOf(index);
         Directory.CreateDirectory(Path.GetDirectoryName(path)!);
         File.Delete(path); // an interrupted audit may have left a partial file
-        using var file = Backups.BackupFiles.CreatePrivate(path);
+        using var file = PrivateFiles.Create(path);
         file.Write(body);
         file.Flush();
         FileSync.Flush(file.SafeFileHandle, path);

@@ -1,3 +1,5 @@
+using OrleansPbft.Security;
+
 namespace OrleansPbft.ClientConsole.Prompt;
 
 /// <summary>
@@ -68,7 +70,7 @@ internal sealed class HistoryFile(string? path, TextWriter notices)
         Try(file =>
         {
             if (Path.GetDirectoryName(file) is { Length: > 0 } folder)
-                MakeFolder(folder);
+                PrivateFiles.CreateDirectory(folder);
             using var writer = new StreamWriter(Open(file, FileMode.Append));
             writer.Write(line + "\n");
         });
@@ -83,7 +85,7 @@ internal sealed class HistoryFile(string? path, TextWriter notices)
                 writer.Write(line + "\n");
         }
 
-        File.Move(temporary, file, overwrite: true);
+        FileSharing.Replace(temporary, file);
     }
 
     private static FileStream Open(string file, FileMode mode)
@@ -97,14 +99,6 @@ internal sealed class HistoryFile(string? path, TextWriter notices)
         if (!OperatingSystem.IsWindows())
             options.UnixCreateMode = OwnersFile;
         return new(file, options);
-    }
-
-    private static void MakeFolder(string folder)
-    {
-        if (OperatingSystem.IsWindows())
-            Directory.CreateDirectory(folder);
-        else
-            Directory.CreateDirectory(folder, OwnersFile | UnixFileMode.UserExecute);
     }
 
     private void Try(Action<string> attempt)

@@ -1,5 +1,6 @@
 using System.Collections.Concurrent;
 using System.Reflection;
+using System.Runtime.CompilerServices;
 using System.Runtime.InteropServices;
 using System.Text.Json;
 using Orleans.Concurrency;
@@ -20,7 +21,7 @@ internal sealed class GrainMethod
     private readonly Codec? _result;
     private readonly bool[] _isNeverNull;
     private readonly bool _takesToken;
-    private bool? _takesObservers;
+    private StrongBox<bool>? _takesObservers; // another thread could see half of a bool?
 
     private GrainMethod(MethodInfo method)
     {
@@ -77,9 +78,13 @@ internal sealed class GrainMethod
 
     /// <summary>True if an argument can contain a reference to a grain observer.</summary>
     public bool TakesObservers =>
-        _takesObservers ??= _arguments
-            .SelectMany(static codec => Codecs.Walk("", codec))
-            .Any(static part => part.Codec.Type.IsAssignableTo(typeof(IGrainObserver)));
+        (
+            _takesObservers ??= new(
+                _arguments
+                    .SelectMany(static codec => Codecs.Walk("", codec))
+                    .Any(static part => part.Codec.Type.IsAssignableTo(typeof(IGrainObserver)))
+            )
+        ).Value;
 
     /// <summary>Its parameters, without a cancellation token.</summary>
     public IEnumerable<(ParameterInfo Parameter, Codec Codec)> Parameters => _parameters.Zip(_arguments);

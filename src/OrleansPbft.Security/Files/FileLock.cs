@@ -5,11 +5,10 @@ internal static class FileLock
 {
     private const int WouldBlock = 11; // EWOULDBLOCK on Linux
     private const int WouldBlockMac = 35; // EWOULDBLOCK on macOS
-    private const int SharingViolationWindows = unchecked((int)0x80070020);
 
     // .NET reports a locked file as a plain IOException, so only this HResult identifies that case.
     private static readonly int SharingViolation =
-        OperatingSystem.IsWindows() ? SharingViolationWindows
+        OperatingSystem.IsWindows() ? FileSharing.Violation
         : OperatingSystem.IsLinux() ? WouldBlock
         : WouldBlockMac;
 

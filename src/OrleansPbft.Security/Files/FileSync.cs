@@ -11,6 +11,9 @@ namespace OrleansPbft.Security;
 internal static partial class FileSync
 {
     private const int FullSync = 51; // F_FULLFSYNC: on macOS, fsync leaves the data in the drive's cache
+    private const int NotSupportedMac = 45; // ENOTSUP
+    private const int InvalidFunctionWindows = unchecked((int)0x80070001);
+    private const FileOptions BackupSemantics = (FileOptions)0x02000000; // lets Windows open a directory
 
     /// <summary>
     /// Writes a file that is not secret, and makes it durable. A crash leaves either the old file or the new file.
@@ -27,7 +30,7 @@ internal static partial class FileSync
                 Flush(file.SafeFileHandle, unfinished);
             }
 
-            File.Move(unfinished, path, overwrite: true);
+            FileSharing.Replace(unfinished, path);
             FlushDirectory(Path.GetDirectoryName(Path.GetFullPath(path))!);
         }
         finally
@@ -44,31 +47,25 @@ internal static partial class FileSync
         // fdatasync includes the length, and leaves out the file's times. That is several times faster than fsync.
         if (OperatingSystem.IsWindows())
             RandomAccess.FlushToDisk(file);
-        else if ((OperatingSystem.IsMacOS() ? Control(file, FullSync) : FlushData(file)) != 0)
+        else if ((OperatingSystem.IsMacOS() ? FlushOnMac(file) : FlushData(file)) != 0)
             throw Failure(path, "flush");
     }
 
-    /// <summary>Makes a directory's entries durable. This calls libc, because .NET cannot open a directory.</summary>
-    /// <remarks>
-    /// Windows has no such call. NTFS logs changes of file names in order, so a crash can lose only the latest changes.
-    /// That guarantee is enough for the replica's write-ahead log.
-    /// </remarks>
+    /// <summary>Makes a directory's entries durable.</summary>
     public static void FlushDirectory(string path)
     {
         if (OperatingSystem.IsWindows())
+        {
+            FlushWindowsDirectory(path);
             return;
-        var descriptor = Open(path, 0); // O_RDONLY
+        }
+
+        var descriptor = Open(path, 0); // O_RDONLY; .NET cannot open a directory on Unix
         if (descriptor < 0)
             throw Failure(path, "open");
-        try
-        {
-            if (FlushAll(descriptor) != 0)
-                throw Failure(path, "flush");
-        }
-        finally
-        {
-            _ = Close(descriptor); // the descriptor is read-only, so a failed close loses nothing
-        }
+        using var directory = new SafeFileHandle(descriptor, ownsHandle: true);
+        if ((OperatingSystem.IsMacOS() ? FlushOnMac(directory) : FlushAll(directory)) != 0)
+            throw Failure(path, "flush");
     }
 
     /// <summary>
@@ -77,12 +74,48 @@ internal static partial class FileSync
     /// <returns>False if the name exists, or if the system or the file system has no such call.</returns>
     public static bool TryLink(string path, string newPath) => !OperatingSystem.IsWindows() && Link(path, newPath) == 0;
 
+    /// <summary>Flushes the drive's cache too, unless the file system cannot do that, as on a network share.</summary>
+    private static int FlushOnMac(SafeFileHandle file) =>
+        Control(file, FullSync) == 0 ? 0
+        : Marshal.GetLastPInvokeError() == NotSupportedMac ? FlushAll(file)
+        : -1;
+
+    private static void FlushWindowsDirectory(string path)
+    {
+        try
+        {
+            using var directory = FileSharing.Retry(TryOpen);
+            if (directory is not null)
+                RandomAccess.FlushToDisk(directory);
+        }
+        catch (IOException failure) when (failure.HResult == InvalidFunctionWindows)
+        {
+            // A network share cannot flush a directory.
+        }
+
+        SafeFileHandle? TryOpen()
+        {
+            try
+            {
+                const FileShare All = FileShare.ReadWrite | FileShare.Delete;
+                return File.OpenHandle(path, FileMode.Open, FileAccess.Write, All, BackupSemantics);
+            }
+            catch (UnauthorizedAccessException)
+            {
+                // A user may be allowed to add only subdirectories, as in C:\. NTFS logs changes of names in order, so
+                // the first flush of the new subdirectory makes its name durable too.
+                return null;
+            }
+        }
+    }
+
     private static IOException Failure(string path, string call)
     {
         var error = Marshal.GetLastPInvokeError();
         return new($"Could not {call} '{path}': {Marshal.GetPInvokeErrorMessage(error)} ({error}).");
     }
 
+    // open and fcntl are variadic. Pass only their fixed arguments, because macOS on Arm expects others on the stack.
     [LibraryImport("libc", EntryPoint = "open", SetLastError = true, StringMarshalling = StringMarshalling.Utf8)]
     private static partial int Open(string path, int flags);
 
@@ -90,14 +123,11 @@ internal static partial class FileSync
     private static partial int Link(string path, string newPath);
 
     [LibraryImport("libc", EntryPoint = "fsync", SetLastError = true)]
-    private static partial int FlushAll(int descriptor);
+    private static partial int FlushAll(SafeHandle descriptor);
 
     [LibraryImport("libc", EntryPoint = "fdatasync", SetLastError = true)]
     private static partial int FlushData(SafeHandle descriptor);
 
     [LibraryImport("libc", EntryPoint = "fcntl", SetLastError = true)]
     private static partial int Control(SafeHandle descriptor, int command);
-
-    [LibraryImport("libc", EntryPoint = "close", SetLastError = true)]
-    private static partial int Close(int descriptor);
 }

@@ -21,14 +21,14 @@ internal static partial class SecretFile
     /// <exception cref="UnauthorizedAccessException">This user may not read the file.</exception>
     public static string ReadText(string path)
     {
-        using var stream = new FileStream(path, FileMode.Open, FileAccess.Read, FileShare.Read);
+        using var stream = FileSharing.Retry(() => File.OpenRead(path));
         if (!IsPrivate(stream.SafeFileHandle))
         {
             throw new CryptographicException(
                 $"The file {path} can be read or changed by others than its owner. Make it private: chmod 600 {path}"
                     + (
                         OperatingSystem.IsLinux()
-                            ? " (If root owns it, as with a mounted secret, mode 0440 works too.)"
+                            ? " (If root owns it, as with a mounted secret, mode 0440 works too. With musl, that needs version 1.2.5.)"
                             : ""
                     )
             );
@@ -52,11 +52,20 @@ internal static partial class SecretFile
     /// <summary>
     /// Returns true if root owns the file. This calls libc, because .NET has no API for a file's owner on Linux.
     /// </summary>
-    private static bool IsOwnedByRoot(SafeFileHandle file) =>
-        OperatingSystem.IsLinux()
-        && GetStatus(file, "", EmptyPath, UserField, out var status) == 0
-        && (status.Fields & UserField) != 0
-        && status.User == 0;
+    private static bool IsOwnedByRoot(SafeFileHandle file)
+    {
+        try
+        {
+            return OperatingSystem.IsLinux()
+                && GetStatus(file, "", EmptyPath, UserField, out var status) == 0
+                && (status.Fields & UserField) != 0
+                && status.User == 0;
+        }
+        catch (EntryPointNotFoundException)
+        {
+            return false; // musl has statx since 1.2.5, which the refusal of the file mentions
+        }
+    }
 
     [LibraryImport("libc", EntryPoint = "statx", StringMarshalling = StringMarshalling.Utf8)]
     private static partial int GetStatus(

@@ -6,8 +6,8 @@ namespace OrleansPbft;
 
 /// <summary>Private keys as PEM files that only their owner can read.</summary>
 /// <remarks>
-/// On Linux, a file that root owns may also be readable by its group, as a mounted secret is. On Windows a file has the
-/// rights of its directory, and this class does not check them.
+/// On Linux, a file that root owns may also be readable by its group, as a mounted secret is. On Windows a new file
+/// admits only its user, SYSTEM and the administrators, but the rights of an existing file are not checked.
 /// </remarks>
 /// <example>
 /// <code>
@@ -17,8 +17,6 @@ namespace OrleansPbft;
 /// </example>
 public static class KeyFile
 {
-    private const UnixFileMode OwnerOnly = UnixFileMode.UserRead | UnixFileMode.UserWrite;
-
     /// <summary>Writes a key pair to a new file with mode 0600, and flushes the file's contents to the disk.</summary>
     /// <param name="path">The file to create. Its directory must exist.</param>
     /// <param name="keyPair">The key pair, whose private key is written without encryption.</param>
@@ -29,11 +27,7 @@ public static class KeyFile
     /// <exception cref="ArgumentException"><paramref name="path"/> is null or empty.</exception>
     public static void Save(string path, KeyPair keyPair)
     {
-        var options = new FileStreamOptions { Mode = FileMode.CreateNew, Access = FileAccess.Write };
-        // Set the mode at creation. If it were set afterwards, another user could open the file in between.
-        if (!OperatingSystem.IsWindows())
-            options.UnixCreateMode = OwnerOnly;
-        using var file = new FileStream(path, options);
+        using var file = PrivateFiles.Create(path);
         file.Write(Encoding.ASCII.GetBytes(keyPair.ToPem()));
         file.Flush();
         FileSync.Flush(file.SafeFileHandle, path);
@@ -95,7 +89,7 @@ public static class KeyFile
         var next = ConfigFolder.NextOf(path);
         if (wanted is null || PublicKeyIn(next) != wanted)
             return Load(path);
-        File.Move(next, path, overwrite: true);
+        FileSharing.Replace(next, path);
         FileSync.FlushDirectory(Path.GetDirectoryName(Path.GetFullPath(path))!);
         return Load(path);
     }
@@ -119,7 +113,7 @@ public static class KeyFile
             Save(unfinished, key);
             // On Unix, File.Move checks and then renames, so it can replace a key that another process has just made.
             if (!FileSync.TryLink(unfinished, path))
-                File.Move(unfinished, path);
+                FileSharing.Retry(() => File.Move(unfinished, path));
         }
         catch (IOException) when (File.Exists(path))
         {

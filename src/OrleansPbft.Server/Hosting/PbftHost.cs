@@ -26,6 +26,7 @@ public static class PbftHost
     /// <example>A complete Program.cs: <code>return OrleansPbft.PbftHost.Run(args);</code></example>
     public static int Run(string[] args, Action<ISiloBuilder>? configure = null)
     {
+        StandardStreams.UseUnicode();
         // Some libraries write to the console themselves, with text from peers and clients that must be escaped.
         Console.SetOut(new TerminalWriter(Console.Out) { IsByLine = true });
         return SiloRunner

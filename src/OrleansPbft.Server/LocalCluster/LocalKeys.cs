@@ -139,7 +139,7 @@ internal static class LocalKeys
         for (var i = 0; i < replicas; i++)
             new BootstrapMarker(ConfigFolder.JournalOf(Path.GetDirectoryName(folder)!, i)).Create();
         new DirectoryStorage(unfinished).FlushDirectory(); // the keys must be on disk before any journal is
-        Directory.Move(unfinished, folder);
+        FileSharing.MoveDirectory(unfinished, folder);
         new DirectoryStorage(Path.GetDirectoryName(folder)!).FlushDirectory();
     }
 

@@ -84,7 +84,7 @@ internal sealed class MembershipFile(string path, string clusterId) : IMembershi
                 path + ".new",
                 JsonSerializer.SerializeToUtf8Bytes(table, MembershipJson.Default.MembershipTable)
             );
-            File.Move(path + ".new", path, overwrite: true); // atomic, so a crash leaves the old or the new table
+            FileSharing.Replace(path + ".new", path); // atomic, so a crash leaves the old or the new table
             return true;
         });
 

@@ -265,7 +265,7 @@ internal sealed class ClusterFile
             throw new InvalidDataException($"The file {path} is too long to be a cluster file.");
         try
         {
-            return parse(File.ReadAllText(path));
+            return parse(FileSharing.ReadText(path));
         }
         catch (InvalidDataException wrong)
         {

@@ -27,6 +27,7 @@ internal sealed class DirectoryFile : IJournalFile
 
     /// <summary>
     /// Creates a file that only its owner can read, because the file may contain a private key or clients' data.
+    /// On Windows the file inherits the rights of its directory.
     /// </summary>
     public static IJournalFile Create(string path)
     {
@@ -64,7 +65,7 @@ internal sealed class DirectoryFile : IJournalFile
             for (var at = 0; at < bytes.Length; at += piece)
                 RandomAccess.Write(_handle, bytes.Slice(at, Math.Min(piece, bytes.Length - at)), offset + at);
         }
-        catch (IOException failure) when (DirectoryStorage.IsFull(failure))
+        catch (IOException failure) when (DiskErrors.IsFull(failure))
         {
             throw new StorageFullException(failure.Message, failure);
         }

@@ -6,12 +6,6 @@ namespace OrleansPbft.Storage;
 /// <param name="path">The path of the directory, which is created together with the first file.</param>
 internal sealed class DirectoryStorage(string path) : IJournalStorage
 {
-    private const int NoSpaceLeft = 28; // ENOSPC
-    private const int QuotaExceeded = 122; // EDQUOT on Linux
-    private const int QuotaExceededMac = 69; // EDQUOT on macOS
-    private const int DiskFullWindows = unchecked((int)0x80070070);
-    private const int HandleDiskFullWindows = unchecked((int)0x80070027);
-
     public string Name { get; } = Path.GetFullPath(path);
 
     public IReadOnlyList<string> List()
@@ -34,14 +28,14 @@ internal sealed class DirectoryStorage(string path) : IJournalStorage
     public void Rename(string from, string to) =>
         Attempt(() =>
         {
-            File.Move(PathOf(from), PathOf(to), overwrite: true);
+            FileSharing.Replace(PathOf(from), PathOf(to));
             return true;
         });
 
     public void Delete(string name)
     {
         if (Directory.Exists(Name))
-            File.Delete(PathOf(name));
+            FileSharing.Retry(() => File.Delete(PathOf(name)));
     }
 
     public void FlushDirectory() => FileSync.FlushDirectory(Name);
@@ -68,12 +62,6 @@ internal sealed class DirectoryStorage(string path) : IJournalStorage
         return FileLock.TryAcquire(PathOf(name));
     }
 
-    /// <summary>Returns true if an operation failed because the disk is full, or a disk quota is exceeded.</summary>
-    internal static bool IsFull(IOException failure) =>
-        failure.HResult is DiskFullWindows or HandleDiskFullWindows
-        || (!OperatingSystem.IsWindows() && failure.HResult is NoSpaceLeft or QuotaExceeded)
-        || (OperatingSystem.IsMacOS() && failure.HResult == QuotaExceededMac);
-
     /// <summary>Runs an operation, and reports a full disk as a <see cref="StorageFullException"/>.</summary>
     internal static T Attempt<T>(Func<T> operation)
     {
@@ -81,7 +69,7 @@ internal sealed class DirectoryStorage(string path) : IJournalStorage
         {
             return operation();
         }
-        catch (IOException failure) when (IsFull(failure))
+        catch (IOException failure) when (DiskErrors.IsFull(failure))
         {
             throw new StorageFullException(failure.Message, failure);
         }
@@ -95,14 +83,7 @@ internal sealed class DirectoryStorage(string path) : IJournalStorage
         var parents = new Stack<string>();
         for (var at = Name; !Directory.Exists(at) && Path.GetDirectoryName(at) is { } parent; at = parent)
             parents.Push(parent);
-        Attempt(() =>
-            OperatingSystem.IsWindows()
-                ? Directory.CreateDirectory(Name)
-                : Directory.CreateDirectory(
-                    Name,
-                    UnixFileMode.UserRead | UnixFileMode.UserWrite | UnixFileMode.UserExecute
-                )
-        );
+        Attempt(() => PrivateFiles.CreateDirectory(Name));
         // A new directory is durable only after its parent is flushed. Otherwise a crash could remove the directory
         // with all its files.
         foreach (var parent in parents)

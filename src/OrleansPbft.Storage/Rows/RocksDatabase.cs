@@ -114,19 +114,19 @@ internal sealed class RocksDatabase : IDisposable
     /// </returns>
     public static Exception ExceptionOf(nint error)
     {
-        var text = Marshal.PtrToStringUTF8(error)!;
+        // The text of a system error is in the ANSI code page on Windows, and in UTF-8 elsewhere.
+        var text = Marshal.PtrToStringAnsi(error)!;
         rocksdb_free(error);
-        var message = $"RocksDB says: {text.TrimEnd('.')}.";
-        string[] ofDamage =
-        [
-            "Corruption",
-            "No such file",
-            "does not exist",
-            "Input/output error",
-            "Bad message",
-            "Structure needs cleaning",
-        ];
-        return ofDamage.Any(text.Contains) ? new InvalidDataException(message)
+        return Classify(text);
+    }
+
+    /// <summary>Converts the text of a native error, as <see cref="ExceptionOf"/> describes.</summary>
+    public static Exception Classify(string text)
+    {
+        var message = $"RocksDB says: {text.TrimEnd().TrimEnd('.')}.";
+        // The quoted texts are RocksDB's own, and equal on all systems.
+        string[] ofDamage = ["Corruption", "No such file", "does not exist"];
+        return ofDamage.Any(text.Contains) || DiskErrors.MentionsDamage(text) ? new InvalidDataException(message)
             : text.Contains("No space left on device", StringComparison.Ordinal) ? new StorageFullException(message)
             : new IOException(message);
     }

@@ -102,7 +102,7 @@ internal sealed class RocksEngine(string parent, bool isReadOnly, string name = 
     private static void Delete(string path)
     {
         if (Directory.Exists(path))
-            Directory.Delete(path, recursive: true);
+            FileSharing.Retry(() => Directory.Delete(path, recursive: true));
     }
 
     /// <summary>Runs a check on a snapshot. Returns false if the check fails, or hits an unreadable row.</summary>
@@ -283,7 +283,7 @@ internal sealed class RocksEngine(string parent, bool isReadOnly, string name = 
         catch (Exception failure) when (failure.GetBaseException() is DllNotFoundException missing)
         {
             throw new IOException(
-                $"RocksDB's native library cannot be loaded. docs/guides/storage.md lists the platforms that it runs on. {missing.Message}",
+                $"RocksDB's native library cannot be loaded. docs/reference/platforms.md lists the platforms that it runs on. {missing.Message}",
                 failure
             );
         }
@@ -304,7 +304,7 @@ internal sealed class RocksEngine(string parent, bool isReadOnly, string name = 
     private void CompleteSwap()
     {
         if (!Directory.Exists(_path) && Directory.Exists(CopyPath))
-            Directory.Move(CopyPath, _path);
+            FileSharing.MoveDirectory(CopyPath, _path);
         new DirectoryStorage(_path).MakeDirectory();
         FileSync.FlushDirectory(parent);
         Delete(CopyPath);
@@ -331,7 +331,7 @@ internal sealed class RocksEngine(string parent, bool isReadOnly, string name = 
         else if (IsReadable(OriginalPath))
         {
             Discard(_path);
-            Directory.Move(OriginalPath, _path);
+            FileSharing.MoveDirectory(OriginalPath, _path);
             FileSync.FlushDirectory(parent);
         }
     }
@@ -346,7 +346,8 @@ internal sealed class RocksEngine(string parent, bool isReadOnly, string name = 
             return; // another thread has already salvaged or closed the database
         Delete(CopyPath);
         var size = new DirectoryInfo(_path).GetFiles().Sum(static file => file.Exists ? file.Length : 0);
-        if (new DriveInfo(_path).AvailableFreeSpace < size)
+        var isWindowsShare = _path.StartsWith(@"\\", StringComparison.Ordinal); // DriveInfo refuses such paths
+        if (!isWindowsShare && new DriveInfo(_path).AvailableFreeSpace < size)
             throw new StorageFullException(
                 $"{_path} is damaged, and {size >> 20} MiB are needed to copy what is sound."
             );
@@ -370,7 +371,7 @@ internal sealed class RocksEngine(string parent, bool isReadOnly, string name = 
         if (Directory.Exists(OriginalPath))
             Discard(_path); // the database is itself an unrepaired copy, so the first original is kept
         else
-            Directory.Move(_path, OriginalPath);
+            FileSharing.MoveDirectory(_path, OriginalPath);
         CompleteSwap();
         _database = new(_path, isReadOnly: false);
         (_isDamaged, _hasFailed) = (false, 0);
@@ -386,7 +387,7 @@ internal sealed class RocksEngine(string parent, bool isReadOnly, string name = 
             if (!Directory.Exists(path))
                 return;
             Delete(DiscardedPath);
-            Directory.Move(path, DiscardedPath);
+            FileSharing.MoveDirectory(path, DiscardedPath);
             FileSync.FlushDirectory(parent);
             Delete(DiscardedPath);
         }

@@ -216,10 +216,10 @@ internal static unsafe partial class RocksNative
 
     /// <summary>
     /// Loads the musl build of the library on systems such as Alpine. The NuGet package ships that build under a
-    /// different name.
+    /// different name. A .NET that a distribution has built may have the distribution's name as its identifier.
     /// </summary>
     private static nint Resolve(string name, Assembly assembly, DllImportSearchPath? path) =>
-        name == Library && RuntimeInformation.RuntimeIdentifier.Contains("musl", StringComparison.Ordinal)
+        name == Library && RuntimeInformation.RuntimeIdentifier.Split('-', '.') is ["linux", "musl", ..] or ["alpine", ..]
             ? NativeLibrary.Load($"{Library}-musl", assembly, path)
             : 0;
 }

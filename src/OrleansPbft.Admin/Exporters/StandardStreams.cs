@@ -1,0 +1,29 @@
+using System.Text;
+
+namespace OrleansPbft.Admin;
+
+/// <summary>Chooses the encoding of this process's standard streams.</summary>
+internal static class StandardStreams
+{
+    /// <summary>
+    /// Makes redirected streams use UTF-8 and line feeds, and lets a Windows terminal show all characters. By default
+    /// .NET uses the code page or the locale's character set, and silently replaces the characters that are missing.
+    /// </summary>
+    public static void UseUnicode()
+    {
+        // With UTF-16, .NET calls WriteConsoleW. UTF-8 would change the terminal's code page, also for later programs.
+        if (OperatingSystem.IsWindows())
+            Console.OutputEncoding = Encoding.Unicode;
+        if (Console.OutputEncoding.CodePage == Encoding.UTF8.CodePage)
+            return;
+        if (Console.IsInputRedirected)
+            Console.SetIn(new StreamReader(Console.OpenStandardInput()));
+        if (Console.IsOutputRedirected)
+            Console.SetOut(CreateWriter(Console.OpenStandardOutput()));
+        if (Console.IsErrorRedirected)
+            Console.SetError(CreateWriter(Console.OpenStandardError()));
+    }
+
+    private static StreamWriter CreateWriter(Stream stream) =>
+        new(stream, new UTF8Encoding(encoderShouldEmitUTF8Identifier: false)) { AutoFlush = true, NewLine = "\n" };
+}
