@@ -2,7 +2,6 @@ using System.Security.Cryptography.X509Certificates;
 using System.Text.Json;
 using OrleansPbft.Client;
 using OrleansPbft.Core;
-using OrleansPbft.Security;
 using OrleansPbft.Services;
 
 namespace OrleansPbft.Admin;
@@ -31,11 +30,10 @@ internal static class FederationStatus
     )
     {
         var size = configuration.Membership.Cluster;
-        using var certificate = keys is null ? null : TlsCertificate.Create(keys);
         var answers = await Task.WhenAll(
             Enumerable
                 .Range(0, size.Replicas)
-                .Select(i => AskAsync(configuration, new(i), certificate, cancellationToken))
+                .Select(i => AskAsync(configuration, new(i), keys?.Certificate, cancellationToken))
         );
         if (answers.All(static answer => answer.Status is null))
         {

@@ -22,8 +22,19 @@ public sealed class MembershipTests(ITestOutputHelper output) : IDisposable
     [Trait("Category", "Long")]
     public async Task A_member_is_replaced_under_load_and_one_that_was_down_follows_by_itself()
     {
-        await using var federation = await Federation.CreateAsync(Federation.SmallWindow, Federation.Quick);
+        // The console and members 1, 2 and 4 use the sockets and TLS settings of Windows and macOS. While members 0 and
+        // 3 are down, those three are the whole federation.
+        await using var federation = await Federation.CreateAsync(
+            Federation.SmallWindow,
+            Federation.Quick,
+            environment: [(PortableNetwork.Variable, "1")]
+        );
+        federation.EnvironmentOf = static member => [(PortableNetwork.Variable, member is 0 or 3 ? "0" : "1")];
         await federation.StartAllAsync();
+        await federation[1].SaidAsync("The link to replica 2", "is open (Tls12, portable sockets)");
+        await federation[2].SaidAsync("The link to replica 0", "is open (Tls12, portable sockets)");
+        if (OperatingSystem.IsLinux())
+            await federation[0].SaidAsync("The link to replica 3", "is open (Tls13, epoll sockets)");
         await using var load = federation.BeginLoad(clients: 2);
 
         var newcomer = await federation.PrepareMemberAsync(4);

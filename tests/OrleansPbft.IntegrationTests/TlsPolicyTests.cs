@@ -43,7 +43,8 @@ public sealed class TlsPolicyTests
                 AssertPinned(
                     server.CertificateChainPolicy,
                     server.CertificateRevocationCheckMode,
-                    server.EnabledSslProtocols
+                    server.EnabledSslProtocols,
+                    server.AllowRenegotiation || server.AllowTlsResume
                 )
         );
         Assert.All(
@@ -56,14 +57,21 @@ public sealed class TlsPolicyTests
                 AssertPinned(
                     client.CertificateChainPolicy,
                     client.CertificateRevocationCheckMode,
-                    client.EnabledSslProtocols
+                    client.EnabledSslProtocols,
+                    client.AllowRenegotiation || client.AllowTlsResume
                 )
         );
 
-        static void AssertPinned(X509ChainPolicy? chain, X509RevocationMode revocation, SslProtocols protocols)
+        static void AssertPinned(
+            X509ChainPolicy? chain,
+            X509RevocationMode revocation,
+            SslProtocols protocols,
+            bool renegotiatesOrResumes
+        )
         {
             AssertOffline(chain, revocation, X509ChainTrustMode.CustomRootTrust);
-            Assert.Equal(SslProtocols.Tls13, protocols);
+            Assert.Equal(SslProtocols.Tls12, protocols & ~SslProtocols.Tls13);
+            Assert.False(renegotiatesOrResumes);
         }
     }
 
@@ -91,12 +99,14 @@ public sealed class TlsPolicyTests
             + @"|ClientWebSocket::ConnectAsync(?!.*HttpMessageInvoker)",
         nameof(TlsPolicy)
     )]
+    [InlineData(@"CertificateRequest::|X509CertificateLoader::", nameof(TlsCertificate))]
+    [InlineData(@"\.ECDsa::Verify", nameof(EcdsaSignature))]
     [InlineData(@"\.TlsOptions::|::UseTls\(", nameof(SiloTls))]
     [InlineData(
         @"\.EC(Dsa|DiffieHellman)::Create\((?![\w.]+ECCurve)|Cryptography\.\w+::Import|::Get(EC\w+|RSA)PublicKey",
         $"{nameof(KeyPair)} {nameof(PublicKey)}"
     )]
-    public void Only_the_designated_types_make_tls_options_or_import_keys(string methods, string types)
+    public void Only_the_designated_types_make_tls_options_or_handle_keys(string methods, string types)
     {
         var callers = Calls.Value.Where(call => Regex.IsMatch(call.Method, methods)).Select(static call => call.Caller);
 

@@ -62,7 +62,7 @@ public sealed class ClusterConnection : IAsyncDisposable
     /// </summary>
     /// <param name="file">The keys and addresses of the replicas. It must come from a source that you trust.</param>
     /// <param name="keyPair">
-    /// The key of the client. The replicas send replies to this client only. Not disposed with the connection.
+    /// The key of the client. The replicas send replies to this client only. Dispose of it after the connection.
     /// </param>
     /// <param name="path">
     /// The path at which to save <paramref name="file"/> after each change of the configuration (each new epoch), or

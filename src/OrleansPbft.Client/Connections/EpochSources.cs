@@ -77,13 +77,12 @@ internal static class EpochSources
         CancellationToken cancellationToken
     )
     {
-        using var own = keys is null ? null : TlsCertificate.Create(keys);
         for (ClusterFile? asked = null; asked != file; )
         {
             asked = file;
             file = await FollowAsync(
                 file,
-                file.Current.Members.Select(member => OfMember(member.Address, own)),
+                file.Current.Members.Select(member => OfMember(member.Address, keys?.Certificate)),
                 cancellationToken
             );
         }

@@ -1,7 +1,5 @@
 using System.Collections.Immutable;
-using System.Security.Cryptography.X509Certificates;
 using OrleansPbft.Core;
-using OrleansPbft.Security;
 
 namespace OrleansPbft.Client;
 
@@ -16,7 +14,6 @@ namespace OrleansPbft.Client;
 internal sealed class FederationTransport : IClientTransport, IAsyncDisposable
 {
     private readonly ImmutableArray<WebSocketClientTransport> _replicas;
-    private readonly X509Certificate2 _certificate;
     private readonly int _weakQuorum;
     private volatile bool _isClosed;
 
@@ -28,13 +25,12 @@ internal sealed class FederationTransport : IClientTransport, IAsyncDisposable
         TimeProvider time
     )
     {
-        _certificate = TlsCertificate.Create(keys);
         _weakQuorum = cluster.Cluster.WeakQuorum;
         _replicas =
         [
             .. cluster.Configuration!.Members.Select(
                 (member, i) =>
-                    new WebSocketClientTransport(new(i), member.Address, cluster, _certificate, options, time)
+                    new WebSocketClientTransport(new(i), member.Address, cluster, keys.Certificate, options, time)
                     {
                         Follower = follower,
                     }
@@ -96,7 +92,6 @@ internal sealed class FederationTransport : IClientTransport, IAsyncDisposable
             return;
         _isClosed = true;
         await Task.WhenAll(_replicas.Select(static replica => replica.DisposeAsync().AsTask()));
-        _certificate.Dispose();
     }
 
     /// <summary>One receiver, attached to every replica's connection.</summary>

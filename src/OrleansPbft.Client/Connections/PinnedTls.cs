@@ -5,7 +5,7 @@ using OrleansPbft.Security;
 namespace OrleansPbft.Client;
 
 /// <summary>
-/// Configures TLS 1.3 to one replica with a pinned key. The replica's certificate must have the public key that the
+/// Configures TLS to one replica with a pinned key. The replica's certificate must have the public key that the
 /// cluster's configuration lists for the replica's silo (its identity key). Certificate authorities and host names are
 /// ignored.
 /// </summary>

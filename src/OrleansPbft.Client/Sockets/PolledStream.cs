@@ -86,13 +86,24 @@ internal sealed class PolledStream : Stream
     /// <exception cref="SocketException">No address accepts the connection, or the host name is unknown.</exception>
     public static async ValueTask<Stream> ConnectAsync(DnsEndPoint host, CancellationToken cancellationToken)
     {
-        if (!SocketPoller.IsSupported)
-            return await ConnectUnpolledAsync(host, cancellationToken);
         var error = SocketError.HostNotFound;
         foreach (var address in await Dns.GetHostAddressesAsync(host.Host, cancellationToken))
         {
             if (address.AddressFamily == AddressFamily.InterNetworkV6 && !Socket.OSSupportsIPv6)
                 continue;
+            if (!SocketPoller.IsSupported)
+            {
+                try
+                {
+                    return await PortableSocket.ConnectAsync(new(address, host.Port), cancellationToken);
+                }
+                catch (SocketException failure)
+                {
+                    error = failure.SocketErrorCode;
+                    continue;
+                }
+            }
+
             var stream = new PolledStream(new(address.AddressFamily, SocketType.Stream, ProtocolType.Tcp));
             try
             {
@@ -231,21 +242,6 @@ internal sealed class PolledStream : Stream
         Fail(_reader, new IOException("The connection was closed by this side."));
         Fail(_writer, new IOException("The connection was closed by this side."));
         base.Dispose(disposing);
-    }
-
-    private static async Task<Stream> ConnectUnpolledAsync(DnsEndPoint host, CancellationToken cancellationToken)
-    {
-        var socket = new Socket(SocketType.Stream, ProtocolType.Tcp) { NoDelay = true };
-        try
-        {
-            await socket.ConnectAsync(host, cancellationToken);
-            return new NetworkStream(socket, ownsSocket: true);
-        }
-        catch
-        {
-            socket.Dispose();
-            throw;
-        }
     }
 
     private static void RequireWouldBlock(SocketError error)

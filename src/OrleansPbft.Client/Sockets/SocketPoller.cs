@@ -2,6 +2,7 @@ using System.Collections.Concurrent;
 using System.ComponentModel;
 using System.Runtime.InteropServices;
 using Microsoft.Win32.SafeHandles;
+using OrleansPbft.Security;
 
 namespace OrleansPbft.Client;
 
@@ -72,7 +73,7 @@ internal sealed partial class SocketPoller : IDisposable
     }
 
     /// <summary>True if there can be a <see cref="PolledStream"/> on this system.</summary>
-    public static bool IsSupported => OperatingSystem.IsLinux();
+    public static bool IsSupported => OperatingSystem.IsLinux() && !PortableNetwork.IsForced;
 
     /// <summary>The default poller of every stream, which runs on its own background thread.</summary>
     public static SocketPoller Shared => SharedPoller.Value;

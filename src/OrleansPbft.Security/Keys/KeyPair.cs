@@ -1,4 +1,5 @@
 using System.Security.Cryptography;
+using System.Security.Cryptography.X509Certificates;
 using OrleansPbft.Core;
 using OrleansPbft.Security;
 
@@ -20,6 +21,8 @@ public sealed class KeyPair : IDisposable
 
     private readonly ECParameters _parameters;
     private readonly KeyPool<ECDsa> _keys;
+    private X509Certificate2? _certificate;
+    private object? _certificateGate;
 
     private KeyPair(ECDsa key)
     {
@@ -34,6 +37,10 @@ public sealed class KeyPair : IDisposable
 
     /// <summary>The id of the client that has this key.</summary>
     public ClientId ClientId => PublicKey.ClientId;
+
+    /// <summary>The key's TLS certificate. It is made on first use, and is disposed of with the key pair.</summary>
+    internal X509Certificate2 Certificate =>
+        LazyInitializer.EnsureInitialized(ref _certificate, ref _certificateGate, () => TlsCertificate.Create(this));
 
     /// <summary>Generates a random key pair.</summary>
     /// <returns>The new key pair. The caller must dispose it.</returns>
@@ -62,14 +69,15 @@ public sealed class KeyPair : IDisposable
         {
             key.ImportFromPem(pem);
             var curve = key.ExportParameters(includePrivateParameters: true).Curve; // throws for a public key
-            if (curve.Oid.Value != ECCurve.NamedCurves.nistP256.Oid.Value)
+            if (!curve.IsNamed || curve.Oid.Value != ECCurve.NamedCurves.nistP256.Oid.Value)
                 throw new CryptographicException("The key is not on the curve P-256.");
             return new(key);
         }
-        catch (ArgumentException e)
+        // Windows and macOS report an invalid key or an unknown curve as not supported.
+        catch (Exception e) when (e is ArgumentException or PlatformNotSupportedException)
         {
             key.Dispose();
-            throw new CryptographicException("The text has no private key in PEM.", e);
+            throw new CryptographicException("The text has no P-256 private key in PEM.", e);
         }
         catch (CryptographicException)
         {
@@ -120,6 +128,7 @@ public sealed class KeyPair : IDisposable
     public void Dispose()
     {
         _keys.Dispose();
+        _certificate?.Dispose();
         CryptographicOperations.ZeroMemory(_parameters.D);
     }
 

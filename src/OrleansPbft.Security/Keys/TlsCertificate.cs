@@ -1,3 +1,4 @@
+using System.Runtime.CompilerServices;
 using System.Security.Cryptography;
 using System.Security.Cryptography.X509Certificates;
 
@@ -19,8 +20,16 @@ internal static class TlsCertificate
     // RFC 5280, section 4.1.2.5: no well-defined expiration date.
     private static readonly DateTimeOffset Never = new(9999, 12, 31, 23, 59, 59, TimeSpan.Zero);
 
-    /// <summary>Makes a certificate, with its private key.</summary>
-    public static X509Certificate2 Create(KeyPair keys)
+    private static readonly ConditionalWeakTable<X509Certificate2, object?> DisposedAtExit = CreateExitList();
+
+    /// <summary>
+    /// Makes a certificate, with its private key. On Windows and macOS that writes a file, so prefer
+    /// <see cref="KeyPair.Certificate"/>.
+    /// </summary>
+    public static X509Certificate2 Create(KeyPair keys) => Create(keys, DateTimeOffset.UnixEpoch, Never);
+
+    /// <inheritdoc cref="Create(KeyPair)"/>
+    public static X509Certificate2 Create(KeyPair keys, DateTimeOffset notBefore, DateTimeOffset notAfter)
     {
         using var key = keys.ToECDsa();
         var request = new CertificateRequest(
@@ -34,7 +43,16 @@ internal static class TlsCertificate
         request.CertificateExtensions.Add(
             new X509EnhancedKeyUsageExtension([new(ServerAuthentication), new(ClientAuthentication)], critical: false)
         );
-        return request.CreateSelfSigned(DateTimeOffset.UnixEpoch, Never);
+        var certificate = request.CreateSelfSigned(notBefore, notAfter);
+        if (OperatingSystem.IsWindows() || PortableNetwork.IsForced)
+        {
+            using var ephemeral = certificate;
+            certificate = CopyToKeyStore(ephemeral);
+        }
+
+        if (!OperatingSystem.IsLinux() || PortableNetwork.IsForced)
+            DisposedAtExit.Add(certificate, null);
+        return certificate;
     }
 
     /// <summary>Reads the P-256 public key of a certificate. False if it has none.</summary>
@@ -70,5 +88,41 @@ internal static class TlsCertificate
             ? null
             : $"The certificate of {holder} has the key {(hasKey ? key.Fingerprint : "of another kind")}, "
                 + $"but the cluster file has {pin.Fingerprint}. Another machine answers, or one side has an old cluster file.";
+    }
+
+    /// <summary>
+    /// Windows performs handshakes in a system process, which cannot use a key that is only in this process's memory.
+    /// Loading PKCS #12 puts the key into Windows' key store, until the result is disposed of.
+    /// </summary>
+    private static X509Certificate2 CopyToKeyStore(X509Certificate2 certificate)
+    {
+        var pkcs12 = certificate.Export(X509ContentType.Pkcs12);
+        try
+        {
+            return X509CertificateLoader.LoadPkcs12(pkcs12, password: null, X509KeyStorageFlags.UserKeySet);
+        }
+        catch (CryptographicException) // an account without a loaded profile, as under IIS, has no key store
+        {
+            return X509CertificateLoader.LoadPkcs12(pkcs12, password: null, X509KeyStorageFlags.MachineKeySet);
+        }
+        finally
+        {
+            CryptographicOperations.ZeroMemory(pkcs12);
+        }
+    }
+
+    /// <summary>
+    /// .NET deletes a certificate's key file (Windows) or temporary keychain (macOS) when the certificate is disposed
+    /// of or finalized. No finalizer runs at exit, so every run of a silo would leave files behind.
+    /// </summary>
+    private static ConditionalWeakTable<X509Certificate2, object?> CreateExitList()
+    {
+        ConditionalWeakTable<X509Certificate2, object?> certificates = [];
+        AppDomain.CurrentDomain.ProcessExit += (_, _) =>
+        {
+            foreach (var (certificate, _) in certificates)
+                certificate.Dispose();
+        };
+        return certificates;
     }
 }

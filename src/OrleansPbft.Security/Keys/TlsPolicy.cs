@@ -14,10 +14,21 @@ namespace OrleansPbft.Security;
 internal static class TlsPolicy
 {
     /// <summary>
-    /// Only TLS 1.3 is allowed. The bytes that its handshake signs can never be a protocol message, so one key can
-    /// safely sign both (ADR 0012).
+    /// Windows has TLS 1.3 from Server 2022 and Windows 11 on. On macOS, .NET has it only for clients, as an option.
     /// </summary>
-    private const SslProtocols PinnedProtocols = SslProtocols.Tls13;
+    private static readonly bool HasTls13 =
+        !PortableNetwork.IsForced
+        && (OperatingSystem.IsLinux() || OperatingSystem.IsWindowsVersionAtLeast(10, 0, 20348));
+
+    /// <summary>
+    /// Every system accepts TLS 1.2, because the other side may have nothing newer. ADR 0012 explains why one key can
+    /// safely sign both these handshakes and our own messages.
+    /// </summary>
+    private static readonly SslProtocols PinnedProtocols = HasTls13
+        ? SslProtocols.Tls12 | SslProtocols.Tls13
+        : SslProtocols.Tls12;
+
+    private static readonly CipherSuitesPolicy? PinnedCipherSuites = CreateCipherSuites();
 
     /// <summary>
     /// Prepares this side's certificate for handshakes. That takes a millisecond, so cache the result.
@@ -69,6 +80,7 @@ internal static class TlsPolicy
     public static void ApplyPinned(SslServerAuthenticationOptions options)
     {
         options.EnabledSslProtocols = PinnedProtocols;
+        options.CipherSuitesPolicy = PinnedCipherSuites;
         options.CertificateChainPolicy = CreateOfflinePolicy(X509ChainTrustMode.CustomRootTrust);
         options.CertificateRevocationCheckMode = X509RevocationMode.NoCheck;
         options.AllowRenegotiation = false;
@@ -79,6 +91,7 @@ internal static class TlsPolicy
     public static void ApplyPinned(SslClientAuthenticationOptions options)
     {
         options.EnabledSslProtocols = PinnedProtocols;
+        options.CipherSuitesPolicy = PinnedCipherSuites;
         options.CertificateChainPolicy = CreateOfflinePolicy(X509ChainTrustMode.CustomRootTrust);
         options.CertificateRevocationCheckMode = X509RevocationMode.NoCheck;
         options.AllowRenegotiation = false;
@@ -116,6 +129,23 @@ internal static class TlsPolicy
                 CertificateRevocationCheckMode = X509RevocationMode.NoCheck,
             },
         };
+
+    /// <summary>
+    /// Allows only cipher suites with forward secrecy and authenticated encryption. Returns null on Windows, where only
+    /// the machine's administrator can choose them.
+    /// </summary>
+    private static CipherSuitesPolicy? CreateCipherSuites()
+    {
+        if (!OperatingSystem.IsLinux() && !OperatingSystem.IsMacOS())
+            return null;
+        TlsCipherSuite[] tls12 =
+        [
+            TlsCipherSuite.TLS_ECDHE_ECDSA_WITH_AES_256_GCM_SHA384,
+            TlsCipherSuite.TLS_ECDHE_ECDSA_WITH_AES_128_GCM_SHA256,
+        ];
+        TlsCipherSuite[] tls13 = [TlsCipherSuite.TLS_AES_256_GCM_SHA384, TlsCipherSuite.TLS_AES_128_GCM_SHA256];
+        return new(HasTls13 ? [.. tls13, .. tls12] : tls12);
+    }
 
     private static X509ChainPolicy CreateOfflinePolicy(X509ChainTrustMode trust) =>
         new()

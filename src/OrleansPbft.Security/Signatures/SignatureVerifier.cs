@@ -78,7 +78,7 @@ internal sealed class SignatureVerifier(SignatureCache signatures, int maxKeys =
         hash.CopyTo(hashBytes);
         var ecdsa = slots.Take();
         var began = CryptographyMetrics.Begin();
-        var ok = ecdsa.VerifyHash(hashBytes, signature, DSASignatureFormat.IeeeP1363FixedFieldConcatenation);
+        var ok = EcdsaSignature.Verify(ecdsa, hashBytes, signature);
         CryptographyMetrics.OnVerified(began);
         _doneByThisThread++;
         slots.Return(ecdsa);

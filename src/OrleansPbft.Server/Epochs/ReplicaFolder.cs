@@ -236,7 +236,7 @@ internal sealed class ReplicaFolder : IMemberFolder
 
     private sealed record Credentials(KeyPair Key, string? NotErased)
     {
-        public X509Certificate2 Certificate { get; } = TlsCertificate.Create(Key);
+        public X509Certificate2 Certificate { get; } = Key.Certificate; // made now, so that a failure is reported early
 
         /// <summary>
         /// Loads the identity key. A replacement key (the next key) waits in a second file, which is renamed once the

@@ -178,11 +178,8 @@ internal sealed class SiloEnvironment : LifecycleService, INodeEnvironment, INod
         );
     }
 
-    public void TryConnections(EpochContext cluster, ReplicaHost replica, KeyPair identity)
-    {
-        using var certificate = TlsCertificate.Create(identity);
-        _network.TryConnections(cluster, replica, certificate);
-    }
+    public void TryConnections(EpochContext cluster, ReplicaHost replica, KeyPair identity) =>
+        _network.TryConnections(cluster, replica, identity.Certificate);
 
     public void Enter(EpochContext cluster, ReplicaHost? replica)
     {

@@ -143,7 +143,7 @@ public static class PbftSiloBuilderExtensions
     ) => builder.AddFederationMember(builder.LoadFolder(folder), configure).AddPbftEndpoints();
 
     /// <summary>
-    /// Secures the connections between the silos of an Orleans cluster with TLS 1.3. A silo with a replica
+    /// Secures the connections between the silos of an Orleans cluster with TLS. A silo with a replica
     /// authenticates itself with its member's identity key, and any other silo with the application's key from
     /// <c>AddPbftOrleansClient</c> or <c>AddPbftClient</c>. No other key is admitted.
     /// </summary>
@@ -161,7 +161,7 @@ public static class PbftSiloBuilderExtensions
                 "UseReplicaTls secures the silos of an Orleans cluster. Call AddPbftReplica(folder) before it. "
                     + "On a silo without a replica, call AddPbftOrleansClient or AddPbftClient before it."
             );
-        var certificate = TlsCertificate.Create(application.Client.Key);
+        var certificate = application.Client.Key.Certificate;
 
         // The members of a cluster outside are other organisations, and must not join the application's silos.
         return builder.UseSiloTls(
@@ -179,13 +179,15 @@ public static class PbftSiloBuilderExtensions
     /// </summary>
     /// <remarks>
     /// Orleans always opens a silo port, and trusts whoever connects. So this method has every incoming connection
-    /// closed unread. There is no gateway for Orleans clients.
+    /// closed unread. There is no gateway for Orleans clients. To keep an idle silo quiet, Orleans does not watch for
+    /// stalls of the thread pool, and samples the processor's load only if load shedding is enabled.
     /// </remarks>
     /// <returns>The same builder, for chaining.</returns>
     public static ISiloBuilder UseOneProcess(this ISiloBuilder builder) =>
         builder
             .FilterOrleansLogs()
             .UseLocalhostClustering()
+            .StopMonitorsForOtherSilos()
             .Configure<EndpointOptions>(static endpoint =>
             {
                 endpoint.SiloListeningEndpoint = new(IPAddress.Loopback, 0);
@@ -454,7 +456,7 @@ public static class PbftSiloBuilderExtensions
         );
     }
 
-    /// <summary>Admits only silos that prove over TLS 1.3 that they hold the application's or a member's key.</summary>
+    /// <summary>Admits only silos that prove over TLS that they hold the application's or a member's key.</summary>
     /// <param name="members">Gets the newest members that this silo has heard of; null to admit no member.</param>
     private static ISiloBuilder UseSiloTls(
         this ISiloBuilder builder,

@@ -30,7 +30,7 @@ internal sealed class StartupBanner(SiloServices silo, EndpointSettings settings
         {
             if (self is not null && new Uri(address).Port == (settings.Listen ?? self.Address).Port)
             {
-                lines.Add($"  links        https://{new Uri(address).Authority}  for peers and clients, TLS 1.3");
+                lines.Add($"  links        https://{new Uri(address).Authority}  for peers and clients");
                 continue;
             }
 

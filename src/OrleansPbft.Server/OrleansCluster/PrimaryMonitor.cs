@@ -1,6 +1,7 @@
 using System.Net;
 using System.Net.Sockets;
 using Microsoft.AspNetCore.Connections;
+using OrleansPbft.Client;
 
 namespace OrleansPbft.Server;
 
@@ -44,10 +45,9 @@ internal sealed class PrimaryMonitor(
     private static async Task<bool> IsRefusedAsync(IPEndPoint address)
     {
         using var late = new CancellationTokenSource(DialTimeout);
-        using var socket = new Socket(SocketType.Stream, ProtocolType.Tcp);
         try
         {
-            await socket.ConnectAsync(address, late.Token);
+            await using var connection = await PortableSocket.ConnectAsync(address, late.Token);
             return false;
         }
         catch (Exception failure) when (failure is SocketException or OperationCanceledException)

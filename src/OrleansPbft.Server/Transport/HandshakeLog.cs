@@ -6,7 +6,7 @@ namespace OrleansPbft.Server;
 /// <summary>Logs connections that end before their first request. If a peer refuses this silo's
 /// certificate, this is the only sign of it on this side.</summary>
 /// <remarks>
-/// In TLS 1.3 the handshake may succeed here before the other side has checked the certificate, so failed handshakes
+/// The handshake may succeed here before the other side has checked the certificate, so failed handshakes
 /// alone are not enough. Anybody can make such connections, so at most one line per interval is logged.
 /// </remarks>
 internal sealed class HandshakeLog(TimeProvider time, ILogger log)

@@ -3,6 +3,7 @@ using System.Net;
 using System.Net.Security;
 using System.Net.Sockets;
 using System.Security.Authentication;
+using System.Security.Cryptography;
 using System.Security.Cryptography.X509Certificates;
 using Microsoft.AspNetCore.Connections;
 using Microsoft.AspNetCore.Connections.Features;
@@ -228,6 +229,7 @@ internal sealed class TlsConnection : ConnectionContext, ITlsConnectionFeature, 
             when (failure
                     is IOException
                         or AuthenticationException
+                        or CryptographicException // the system cannot read the caller's certificate
                         or OperationCanceledException
                         or ObjectDisposedException
             )

@@ -19,8 +19,13 @@ internal static partial class TransportLog
     [LoggerMessage(3103, LogLevel.Debug, "Client connection refused: {Reason}")]
     public static partial void ConnectionRefused(this ILogger log, string reason);
 
-    [LoggerMessage(3201, LogLevel.Information, "The link to {Peer} is open")]
-    public static partial void LinkOpened(this ILogger log, string peer);
+    [LoggerMessage(3201, LogLevel.Information, "The link to {Peer} is open ({Protocol}, {Sockets} sockets)")]
+    public static partial void LinkOpened(
+        this ILogger log,
+        string peer,
+        System.Security.Authentication.SslProtocols protocol,
+        string sockets
+    );
 
     [LoggerMessage(EventId = 3202, Message = "{Problem}")]
     public static partial void NoLink(this ILogger log, LogLevel level, string problem);
@@ -58,7 +63,7 @@ internal static partial class TransportLog
     [LoggerMessage(
         3207,
         LogLevel.Information,
-        "A TLS connection from {Address} ended before its first request: the other side does not accept this silo's certificate, or has no TLS 1.3. "
+        "A TLS connection from {Address} ended before its first request: the other side does not accept this silo's certificate, or shares no TLS version and cipher suite with it. "
             + "{Unsaid} similar connections were not logged"
     )]
     public static partial void NothingAsked(this ILogger log, System.Net.EndPoint? address, long unsaid);

@@ -1,5 +1,4 @@
 using System.Globalization;
-using System.Security.Cryptography;
 using System.Text;
 using OrleansPbft.Core;
 using OrleansPbft.Security;
@@ -98,12 +97,12 @@ internal readonly struct SigningInput
         Span<byte> hash = stackalloc byte[Digest.Bytes];
         _hash.CopyTo(hash);
         using var verifier = key.TryImport();
-        return signature is { Length: EnvelopeEncoding.SignatureBytes }
-            && verifier?.VerifyHash(hash, signature, DSASignatureFormat.IeeeP1363FixedFieldConcatenation) == true;
+        return verifier is not null && EcdsaSignature.Verify(verifier, hash, signature);
     }
 
     private static string Text(long number) => number.ToString(CultureInfo.InvariantCulture);
 
+    // Words must be printable text, or a TLS 1.2 handshake could sign a statement with an identity key (ADR 0012).
     private static SigningInput Of(params string[] words) =>
         new(Digest.Of(Encoding.UTF8.GetBytes($"OrleansPbft/1 statement\0{string.Join('\0', words)}")));
 }

@@ -52,6 +52,9 @@ internal sealed class Federation : IAsyncDisposable
     /// <summary>The environment variables of every silo and of the console.</summary>
     public (string Name, string Value)[] Environment { get; init; } = [];
 
+    /// <summary>Chooses the environment variables of a member's silo, in place of <see cref="Environment"/>.</summary>
+    public Func<int, (string Name, string Value)[]>? EnvironmentOf { get; set; }
+
     /// <summary>The command through which a member's silo is started; empty to start it directly.</summary>
     public Func<int, string[]> Launcher { get; set; } = static _ => [];
 
@@ -192,7 +195,7 @@ internal sealed class Federation : IAsyncDisposable
                     : [$"--Pbft:Links:Listen=127.0.0.1:{Text(_port + (2 * MaxMembers) + replica)}"],
                 .. settings,
             ],
-            Environment
+            EnvironmentOf?.Invoke(replica) ?? Environment
         );
 
     /// <summary>Kills a silo without a graceful shutdown.</summary>

@@ -22,17 +22,28 @@ public sealed class TlsCertificateTests
         Assert.Equal("replica 0 showed no certificate.", FindProblem(null));
     }
 
+    /// <summary>On Windows and macOS, each certificate has a file until it is disposed of.</summary>
+    [Fact]
+    public void A_key_pair_has_one_certificate_and_disposes_of_it()
+    {
+        X509Certificate2 certificate;
+        using (var keys = KeyPair.Create())
+        {
+            certificate = keys.Certificate;
+            Assert.Same(certificate, keys.Certificate);
+            Assert.NotEqual(nint.Zero, certificate.Handle);
+        }
+
+        Assert.Equal(nint.Zero, certificate.Handle);
+    }
+
     [Theory]
     [InlineData(-10)]
     [InlineData(10)]
     public void A_certificate_is_accepted_when_the_clocks_are_ten_years_apart(int years)
     {
-        using var key = _keys.ToECDsa();
         var made = DateTimeOffset.UtcNow.AddYears(years);
-        using var certificate = new CertificateRequest("CN=a", key, HashAlgorithmName.SHA256).CreateSelfSigned(
-            made,
-            made.AddDays(1)
-        );
+        using var certificate = TlsCertificate.Create(_keys, made, made.AddDays(1));
 
         Assert.Null(FindProblem(certificate));
     }

@@ -1,6 +1,6 @@
 using System.Buffers.Binary;
+using System.ComponentModel;
 using System.Net.Security;
-using System.Net.Sockets;
 using System.Runtime.CompilerServices;
 using System.Security.Authentication;
 using System.Security.Cryptography;
@@ -60,7 +60,10 @@ internal sealed class LinkConnection
         _maxSilence = maxSilence;
         _time = time;
         _tick = TimeSpans.Min(TimeSpan.FromSeconds(1), maxSilence / 5); // short, in case the peer's limit is lower
-        _timer = time.CreateTimer(static self => ((LinkConnection)self!).OnTick(), this, _tick, _tick);
+
+        // All connections tick at the same moments, so that they wake an idle process only once.
+        var firstTick = _tick - TimeSpan.FromTicks(time.GetUtcNow().UtcTicks % _tick.Ticks);
+        _timer = time.CreateTimer(static self => ((LinkConnection)self!).OnTick(), this, firstTick, _tick);
     }
 
     /// <summary>
@@ -69,7 +72,7 @@ internal sealed class LinkConnection
     public static bool IsFailure(Exception exception) =>
         exception
             is IOException
-                or SocketException
+                or Win32Exception // from a socket, or from Windows' TLS library
                 or AuthenticationException
                 or CryptographicException
                 or InvalidOperationException;

@@ -394,6 +394,7 @@ internal sealed class ReplicaLink(
 
     private LinkConnection Open(Stream tcp, SslStream tls, long epoch)
     {
+        var protocol = tls.SslProtocol;
         var connection = new LinkConnection(this, tcp, tls, options.MaxSilence, time);
         lock (_gate)
         {
@@ -407,7 +408,7 @@ internal sealed class ReplicaLink(
                 connection.Notify(ReplicaProtocol.NoticeOf(_route.Epoch));
             OpenOrSuspend();
             metrics.OnOpened();
-            log.LinkOpened(_route.PeerName);
+            log.LinkOpened(_route.PeerName, protocol, tcp is PolledStream ? "epoll" : "portable");
             if (_end is { } end)
                 End(end); // the link was ended during the greeting
         }

@@ -48,7 +48,7 @@ internal static class ReplicaLinkExtensions
     }
 
     /// <summary>
-    /// Configures an endpoint for peers and clients: TLS 1.3 with this replica's certificate. The handshake accepts any
+    /// Configures an endpoint for peers and clients: TLS with this replica's certificate. The handshake accepts any
     /// client certificate, and proves only that the caller holds the certificate's key. The endpoints for peers
     /// and clients then check whose key it is. Failed handshakes are logged at a limited rate.
     /// </summary>

@@ -1,6 +1,6 @@
 using System.Net.Security;
 using System.Net.WebSockets;
-using System.Security.Authentication;
+using OrleansPbft.Client;
 using OrleansPbft.Security;
 using OrleansPbft.Tests;
 
@@ -227,16 +227,9 @@ public sealed class ConnectionGuardTests : IDisposable
     {
         var stream = new SslStream(connection, leaveInnerStreamOpen: false);
         _open.Add(stream);
+        var certificate = certificateOf is { } peer ? _cluster.IdentityOf(peer).Certificate : null;
         await stream.AuthenticateAsClientAsync(
-            new SslClientAuthenticationOptions
-            {
-                TargetHost = "silo",
-                EnabledSslProtocols = SslProtocols.Tls13,
-                RemoteCertificateValidationCallback = static (_, shown, _, _) => shown is not null,
-                ClientCertificateContext = certificateOf is { } peer
-                    ? SslStreamCertificateContext.Create(_cluster.IdentityOf(peer).Certificate, null, offline: true)
-                    : null,
-            },
+            new PinnedTls(pin: null, "the silo", certificate).CreateOptions("silo"),
             TestContext.Current.CancellationToken
         );
         return stream;

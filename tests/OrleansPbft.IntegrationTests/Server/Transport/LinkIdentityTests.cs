@@ -1,10 +1,9 @@
 using System.Net;
 using System.Net.WebSockets;
-using System.Security.Cryptography;
-using System.Security.Cryptography.X509Certificates;
 using Microsoft.AspNetCore.Builder;
 using Microsoft.AspNetCore.Hosting;
 using Microsoft.Extensions.Logging;
+using OrleansPbft.Security;
 using OrleansPbft.Tests;
 
 namespace OrleansPbft.Server.Tests.Transport;
@@ -65,12 +64,8 @@ public sealed class LinkIdentityTests : IDisposable
     [InlineData(10)]
     public async Task Peers_connect_when_a_certificate_is_ten_years_out_of_date(int years)
     {
-        using var key = _cluster.Keys[1].ToECDsa();
         var made = DateTimeOffset.UtcNow.AddYears(years);
-        using var certificate = new CertificateRequest("CN=b", key, HashAlgorithmName.SHA256).CreateSelfSigned(
-            made,
-            made.AddDays(1)
-        );
+        using var certificate = TlsCertificate.Create(_cluster.Keys[1], made, made.AddDays(1));
         await using var zero = await LinkedSilo.StartAsync(_cluster.IdentityOf(0));
         await using var one = await LinkedSilo.StartAsync(_cluster.IdentityOf(1) with { Certificate = certificate });
 

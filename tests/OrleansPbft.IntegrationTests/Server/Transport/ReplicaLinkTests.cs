@@ -43,7 +43,7 @@ public sealed class ReplicaLinkTests : IDisposable
     [Fact]
     public async Task Both_sides_read_on_the_thread_of_their_replica()
     {
-        Requires.Linux("epoll");
+        Assert.SkipUnless(Client.SocketPoller.IsSupported, "Without epoll, sockets are read on the thread pool.");
         await using var zero = await LinkedSilo.StartAsync(_cluster.IdentityOf(0));
         await using var one = await LinkedSilo.StartAsync(_cluster.IdentityOf(1));
 

@@ -1,6 +1,5 @@
 using System.Diagnostics.Metrics;
 using System.Net;
-using System.Net.Security;
 using System.Net.WebSockets;
 using System.Security.Cryptography.X509Certificates;
 using System.Threading.Channels;
@@ -10,7 +9,6 @@ using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Logging;
 using OrleansPbft.Client;
 using OrleansPbft.Core;
-using OrleansPbft.Security;
 using OrleansPbft.Tests;
 
 namespace OrleansPbft.Server.Tests.Transport;
@@ -108,17 +106,7 @@ internal sealed class LinkedSilo : IPeerInbox, IAsyncDisposable
         socket.Options.CollectHttpResponseDetails = true;
         socket.Options.AddSubProtocol(subprotocol);
         var pin = silo.Membership.Identities[silo.Replica.Index];
-        using var handler = new SocketsHttpHandler
-        {
-            SslOptions = new SslClientAuthenticationOptions
-            {
-                RemoteCertificateValidationCallback = (_, shown, _, _) =>
-                    TlsCertificate.FindProblem(shown as X509Certificate2, pin, "the silo") is null,
-                ClientCertificateContext = certificate is null
-                    ? null
-                    : SslStreamCertificateContext.Create(certificate, null, offline: true),
-            },
-        };
+        using var handler = new PinnedTls(pin, "the silo", certificate).CreateHandler(SafetyNet.Limit);
         using var invoker = new HttpMessageInvoker(handler);
         var address = $"wss://{silo.Addresses[silo.Replica.Index]}{path}";
         await socket.ConnectAsync(new(address), invoker, TestContext.Current.CancellationToken).InTime();
