@@ -3,7 +3,7 @@ using static System.FormattableString;
 
 namespace OrleansPbft.Benchmarks;
 
-/// <summary>Measures what a failed or slow primary costs a durable federation, and what an idle silo uses.</summary>
+/// <summary>Measures what a failed or slow primary costs a durable federation, and a silo's memory.</summary>
 internal static class AvailabilityReport
 {
     private const int Keys = 20_000;
@@ -36,20 +36,13 @@ internal static class AvailabilityReport
         }
     }
 
-    /// <summary>Prints the memory of a silo under load, and its processor time 10 to 25 s after that load.</summary>
-    public static async Task MeasureIdleAsync(Checkout checkout)
+    /// <summary>Prints the memory of a silo under load.</summary>
+    public static async Task MeasureMemoryAsync(Checkout checkout)
     {
-        var window = TimeSpan.FromSeconds(15);
         using var federation = new MeasuredCluster(checkout, 4, 7600);
         await federation.StartAsync();
         await federation.Load.RunAsync(Workload.Put(256, Keys, 15));
-        await Task.Delay(TimeSpan.FromSeconds(10));
-        var before = federation.ProcessorTime;
-        await Task.Delay(window);
-        var share = (federation.ProcessorTime - before) / window;
-        Console.WriteLine(
-            Invariant($"A silo had at most {federation.PeakMemory:N0} MiB. Idle, it uses {100 * share:N1} % of a core.")
-        );
+        Console.WriteLine(Invariant($"A silo had at most {federation.PeakMemory:N0} MiB."));
     }
 
     /// <summary>

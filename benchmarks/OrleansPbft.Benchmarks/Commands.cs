@@ -55,6 +55,8 @@ internal static class Commands
         var sizes = PositiveList("--replicas", "The sizes of the federations.", [4, 7, 10]);
         var callers = PositiveList("--callers", "The numbers of concurrent callers.", [1024, 64, 1]);
         var seconds = Positive("--seconds", "How long the primaries are slow.", 60);
+        var rest = Positive("--rest", "The seconds between the last write and the measurement.", 60);
+        var window = Positive("--seconds", "How long the idle silos are measured.", 60);
         return new("speed", "Throughput, latency and availability of clusters of real processes.")
         {
             Writes(),
@@ -91,8 +93,14 @@ internal static class Commands
                 [Baseline],
                 parsed => AvailabilityReport.MeasureFailoverAsync(CheckoutOf(parsed))
             ),
-            Define("idle", "A silo's memory under load, and its processor time afterwards.", [Baseline], parsed =>
-                AvailabilityReport.MeasureIdleAsync(CheckoutOf(parsed))
+            Define("idle", "The processor time of idle silos, compared with the baseline.", [rest, window], parsed =>
+                IdleReport.RunAsync(
+                    TimeSpan.FromSeconds(parsed.GetValue(rest)),
+                    TimeSpan.FromSeconds(parsed.GetValue(window))
+                )
+            ),
+            Define("memory", "A silo's memory under load.", [Baseline], parsed =>
+                AvailabilityReport.MeasureMemoryAsync(CheckoutOf(parsed))
             ),
             Define("floor", "The throughput with f slow primaries in a row.", [Replicas, seconds, Baseline], parsed =>
                 AvailabilityReport.MeasureFloorAsync(

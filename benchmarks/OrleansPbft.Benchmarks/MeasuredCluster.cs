@@ -73,7 +73,7 @@ internal sealed class MeasuredCluster(Checkout checkout, int replicas, int port)
 
     /// <summary>The processor time that a silo has used so far, on average.</summary>
     public TimeSpan ProcessorTime =>
-        TimeSpan.FromSeconds(_silos.Average(static silo => silo!.TotalProcessorTime.TotalSeconds));
+        TimeSpan.FromSeconds(_silos.OfType<Process>().Average(static silo => silo.TotalProcessorTime.TotalSeconds));
 
     private string Cluster => Path.Combine(_workspace.Folder, "cluster");
 

@@ -152,7 +152,8 @@ public sealed record ProtocolOptions
 
     /// <summary>
     /// How long the primary may be completely silent, while a request waits, before a backup suspects it. A primary
-    /// sends three heartbeats in that time. The time-out doubles with every view without progress.
+    /// sends a heartbeat after a third of that time, or after two thirds while it is idle. The time-out doubles with
+    /// every view without progress.
     /// </summary>
     /// <value>750 ms by default; 30 ms to 1 h.</value>
     public TimeSpan SilenceTimeout { get; init; } = TimeSpan.FromMilliseconds(750);

@@ -73,6 +73,9 @@ internal sealed class ReplicaMonitor : ILoopObserver
     /// </summary>
     public Action? OnEnded { get; set; }
 
+    /// <summary>Called after an iteration that has changed the replica's condition or its last executed batch.</summary>
+    public Action? OnChanged { get; set; }
+
     /// <summary>True once the first iteration is over. That iteration replays the journal.</summary>
     public bool HasStepped => _hasStepped;
 
@@ -214,6 +217,7 @@ internal sealed class ReplicaMonitor : ILoopObserver
 
     void ILoopObserver.OnPerformed()
     {
+        var hasChanged = _stats.LastExecuted != _machine.LastExecuted || _stats.Condition != _machine.Condition;
         _stats = new(
             _machine.Condition,
             _machine.View,
@@ -256,6 +260,8 @@ internal sealed class ReplicaMonitor : ILoopObserver
         }
 
         _hasStepped = true;
+        if (hasChanged)
+            OnChanged?.Invoke();
         if (_loop.End is not null)
             OnEnded?.Invoke();
     }

@@ -18,9 +18,16 @@ internal sealed class Scrubber(ReplicaContext context, IStateStorage storage) : 
     /// </summary>
     private const int MinWeightPerSecond = 64 << 10;
 
+    // So that an idle silo is quiet, the pauses grow while there is no new checkpoint and no damage: by their normal
+    // length in each SlowdownSeconds, and up to MaxSlowdown times that length. A pass still takes at most a day.
+    private const int SlowdownSeconds = 5;
+    private const int MaxSlowdown = 60;
+
+    private (SequenceNumber Checkpoint, Instant Since)? _unchanged;
     private Job<bool>? _check;
     private long _damage; // the storage's damage counter when the check began
     private Instant _stepAt;
+    private TimeSpan _extraPause;
     private (byte Table, byte[] Key)? _next;
 
     /// <summary>
@@ -29,7 +36,9 @@ internal sealed class Scrubber(ReplicaContext context, IStateStorage storage) : 
     /// </summary>
     public override void Poll()
     {
-        if (_check is null && Now >= _stepAt)
+        if (_unchanged is { } unchanged && (unchanged.Checkpoint != LowWatermark || storage.Damage != _damage))
+            (_unchanged, _extraPause) = (null, TimeSpan.Zero);
+        if (_check is null && Now >= _stepAt.Plus(_extraPause))
             StartCheck();
         if (_check is not { IsDone: true, Result: var isSound })
             return;
@@ -53,7 +62,8 @@ internal sealed class Scrubber(ReplicaContext context, IStateStorage storage) : 
                 .TakeWhile(range => range.Table < table || (range.Table == table && !range.Keys.IsBelowEnd(key)))
                 .Count()
             : (int)(Context.Clock.WallTime.Microseconds / 1_000_000 % RoundSeconds * ranges.Length / RoundSeconds);
-        var weightPerSecond = Math.Max(MinWeightPerSecond, ranges.Sum(static range => range.Weight) / RoundSeconds);
+        var totalWeight = ranges.Sum(static range => range.Weight);
+        var weightPerSecond = Math.Max(MinWeightPerSecond, totalWeight / RoundSeconds);
         var weight = 0L;
         var first = position;
         while (position < ranges.Length && weight < weightPerSecond)
@@ -64,6 +74,12 @@ internal sealed class Scrubber(ReplicaContext context, IStateStorage storage) : 
 
         var next = ranges[position % ranges.Length];
         _next = (next.Table, next.Keys.From);
-        _stepAt = Now.Plus(TimeSpan.FromSeconds(Math.Max(1, weight / weightPerSecond)));
+        var seconds = Math.Max(1, weight / weightPerSecond);
+        _stepAt = Now.Plus(TimeSpan.FromSeconds(seconds));
+
+        _unchanged ??= (LowWatermark, Now);
+        var slowdown = Math.Min((long)Now.Since(_unchanged.Value.Since).TotalSeconds / SlowdownSeconds, MaxSlowdown);
+        var shareOfDay = totalWeight == 0 ? RoundSeconds : RoundSeconds * weight / totalWeight;
+        _extraPause = TimeSpan.FromSeconds(Math.Max(0, Math.Min(seconds * slowdown, shareOfDay) - seconds));
     }
 }

@@ -15,7 +15,8 @@ internal sealed class Synchronizer(ReplicaContext context) : ReplicaComponent(co
     public const int MaxResentSlots = 16;
 
     /// <summary>
-    /// How many heartbeats a primary sends within <see cref="ProtocolOptions.SilenceTimeout"/>, at least.
+    /// How many heartbeats a primary with open work sends within <see cref="ProtocolOptions.SilenceTimeout"/>, at least.
+    /// An idle primary leaves out every second heartbeat, and makes up for it as soon as a request arrives.
     /// </summary>
     private const int HeartbeatsPerTimeout = 3;
 
@@ -39,7 +40,7 @@ internal sealed class Synchronizer(ReplicaContext context) : ReplicaComponent(co
 
     private Instant HeartbeatDue =>
         IsPrimary && Replica.IsActive && Cluster.Replicas > 1
-            ? _broadcastAt.Plus(Options.SilenceTimeout / HeartbeatsPerTimeout)
+            ? _broadcastAt.Plus(Options.SilenceTimeout / HeartbeatsPerTimeout * (_wasIdle ? 2 : 1))
             : Instant.Never;
 
     private TimeSpan MaxTimeout => Options.StatusInterval * (1 << MaxDoublings);

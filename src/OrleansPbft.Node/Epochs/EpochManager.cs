@@ -19,7 +19,7 @@ namespace OrleansPbft.Node;
 /// </remarks>
 internal sealed class EpochManager(INodeEnvironment host, NodeScheduler scheduler) : IDisposable
 {
-    /// <summary>The polling interval, for conditions that cause no wake-up.</summary>
+    /// <summary>The polling interval during and after a handover, for conditions that cause no wake-up.</summary>
     private static readonly TimeSpan Interval = TimeSpan.FromMilliseconds(250);
 
     /// <summary>
@@ -35,6 +35,7 @@ internal sealed class EpochManager(INodeEnvironment host, NodeScheduler schedule
     private volatile ReplicaHost? _replica;
     private (JournalDirectory? Directory, ReplicaJournal? Journal, KeyPair? VotingKey) _ofReplica;
     private TaskCompletionSource? _polling;
+    private TaskCompletionSource? _changed;
     private bool _hasOldJournals;
     private bool _isUpgradeUnchecked;
     private (long Epoch, int Working) _reportedWait;
@@ -147,6 +148,9 @@ internal sealed class EpochManager(INodeEnvironment host, NodeScheduler schedule
             && status.State is nameof(ReplicaCondition.Normal) or nameof(ReplicaCondition.ViewChanging)
         );
 
+    /// <summary>Waits until the replica executes a batch, changes its condition, or is replaced.</summary>
+    public Task WaitForChangeAsync() => (_changed ??= new()).Task;
+
     public async Task RunAsync()
     {
         var isBroken = false;
@@ -159,7 +163,9 @@ internal sealed class EpochManager(INodeEnvironment host, NodeScheduler schedule
                 isBroken = false;
                 _polling = new(); // created before the poll, so that a wake-up during the poll is not lost
                 await PollAsync();
-                await scheduler.Delay(Interval, _polling);
+                var isBehind = _newest.Current.Epoch > _directory!.Cluster.Current.Epoch;
+                var mustPoll = isBehind || _hasOldJournals || _isUpgradeUnchecked;
+                await (mustPoll ? scheduler.Delay(Interval, _polling) : _polling.Task);
             }
             catch (Exception failure) // such as a full disk; reopening the directory recovers from any point
             {
@@ -177,6 +183,12 @@ internal sealed class EpochManager(INodeEnvironment host, NodeScheduler schedule
     }
 
     private void Wake() => scheduler.Post(_ => _polling?.TrySetResult(), null);
+
+    private void OnChanged()
+    {
+        (var changed, _changed) = (_changed, null);
+        changed?.SetResult();
+    }
 
     private void Open()
     {
@@ -205,6 +217,7 @@ internal sealed class EpochManager(INodeEnvironment host, NodeScheduler schedule
         Standing = standing;
         _replica = replica;
         host.Enter(cluster, replica);
+        OnChanged();
         if (inactive is null)
             host.Log.EpochEntered(file.Current.Epoch, cluster.Hosted[0], cluster.Options.Cluster, file.Start.Sequence);
         else if (standing == MemberStanding.Superseded || (standing == MemberStanding.Voting && !endsForUpgrade))
@@ -235,6 +248,7 @@ internal sealed class EpochManager(INodeEnvironment host, NodeScheduler schedule
         _ofReplica.Journal = recovered.Journal;
         var replica = host.CreateReplica(cluster, recovered);
         replica.Monitor.OnEnded = Wake;
+        replica.Monitor.OnChanged = OnChanged;
         return replica;
     }
 

@@ -19,6 +19,7 @@ internal sealed class MemberAgent(INodeEnvironment host, EpochManager epochs, No
 
     private readonly Dictionary<string, string> _lastLogged = []; // by subject, to avoid repeated log messages
     private readonly Dictionary<Digest, string?> _buildProblems = []; // by the digest of a configuration
+    private Task _idle = Task.CompletedTask; // until it ends, there can be nothing to report
     private bool _isSafeToStop;
 
     /// <summary>The name of this silo's member.</summary>
@@ -38,6 +39,7 @@ internal sealed class MemberAgent(INodeEnvironment host, EpochManager epochs, No
         while (true)
         {
             await scheduler.Delay(Interval);
+            await _idle;
             await TryReportAsync();
         }
     }
@@ -88,8 +90,12 @@ internal sealed class MemberAgent(INodeEnvironment host, EpochManager epochs, No
         }
         else if (cluster.Inactive is null)
         {
-            if (epochs.Replica?.Gauges.State == nameof(ReplicaCondition.Normal))
-                await ConfirmReadyAsync(current, Proposals.Where(AwaitsThisSilo));
+            if (epochs.Replica?.Gauges.State != nameof(ReplicaCondition.Normal))
+                return;
+            if (Array.FindAll(Proposals, AwaitsThisSilo) is [_, ..] waiting)
+                await ConfirmReadyAsync(current, waiting);
+            else
+                _idle = epochs.WaitForChangeAsync();
         }
         else if (epochs.Standing == MemberStanding.Voting)
         {

@@ -44,6 +44,7 @@ internal sealed class ReplicaLoop
     private Instant _flushBegan;
     private Instant _retryFlushAt;
     private Instant _replicaWakeAt = Instant.Never;
+    private Instant _observerWakeAt = Instant.Never;
 
     public ReplicaLoop(Replica replica, LoopContext context)
     {
@@ -107,7 +108,9 @@ internal sealed class ReplicaLoop
         : _hasMore || _sender.Waiting > 0 ? _clock.Now
         : NextTimer;
 
-    private Instant NextTimer => Instant.Min(Inbox.ThrottledUntil, Instant.Min(_replicaWakeAt, Leader.WakeAt));
+    private Instant NextTimer => Instant.Min(Inbox.ThrottledUntil, Instant.Min(TickAt, Leader.WakeAt));
+
+    private Instant TickAt => Instant.Min(_replicaWakeAt, _observerWakeAt);
 
     /// <summary>An injected crash: the loop stands still like a stopped process, and continues where it stopped.</summary>
     private bool IsPaused => _context.Faults?.Current is { IsPaused: true };
@@ -289,8 +292,11 @@ internal sealed class ReplicaLoop
     /// </summary>
     public void Broadcast(IPeerMessage message) => _sender.Add(_clock.Now, Effect.Broadcast(message), null);
 
-    /// <summary>Asks for an iteration at this time at the latest. Only on the loop's thread.</summary>
-    public void WakeBy(Instant at) => _replicaWakeAt = Instant.Min(_replicaWakeAt, at);
+    /// <summary>
+    /// Asks for an iteration at this time at the latest, in place of the time of the previous call. Only on the loop's
+    /// thread.
+    /// </summary>
+    public void WakeBy(Instant at) => _observerWakeAt = at;
 
     /// <summary>Steps the replica with the waiting inputs. Returns false if there was nothing to do.</summary>
     private bool TryStepInputs()
@@ -321,9 +327,9 @@ internal sealed class ReplicaLoop
             StepSignedRequests();
 
             // Time-outs come after the messages, because a message that has already arrived may cancel a time-out.
-            if (_clock.Now >= _replicaWakeAt)
+            if (_clock.Now >= TickAt)
             {
-                _replicaWakeAt = Instant.Never;
+                _replicaWakeAt = _observerWakeAt = Instant.Never;
                 StepInput(new(Input.Tick, null, _clock.Now));
             }
 
@@ -452,7 +458,7 @@ internal sealed class ReplicaLoop
         foreach (ref readonly var effect in _output.Buffer.Effects)
         {
             if (effect.Kind == EffectKind.WakeAt)
-                WakeBy(effect.At);
+                _replicaWakeAt = Instant.Min(_replicaWakeAt, effect.At);
             else if (effect.Kind == EffectKind.Order)
                 Order(now, effect.Request!); // every Order has a request
             else if (effect.Kind == EffectKind.InformLeader)

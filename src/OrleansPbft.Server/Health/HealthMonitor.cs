@@ -27,7 +27,7 @@ internal sealed class HealthMonitor(
     /// </summary>
     public HealthCheckResult CheckReadiness()
     {
-        var replicas = CheckReplicas();
+        var replicas = Check([.. nodes.All.Select(static replica => replica.Health)]);
         return membershipTable is { HasProblem: true }
             ? new(
                 replicas.Status == HealthStatus.Healthy ? HealthStatus.Degraded : replicas.Status,
@@ -36,11 +36,8 @@ internal sealed class HealthMonitor(
             : replicas;
     }
 
-    private HealthCheckResult CheckReplicas() =>
-        nodes
-            .All.Select(static replica => replica.Health)
-            .MaxBy(static health => (health.IsReady, health.FaultTolerance))
-            is { } best
+    private HealthCheckResult Check(ReplicaHealthDocument[] replicas) =>
+        replicas.MaxBy(static health => (health.IsReady, health.FaultTolerance)) is { } best
             ? new(best.IsReady ? HealthStatus.Healthy : HealthStatus.Unhealthy, best.Detail)
             : HealthCheckResult.Unhealthy(
                 $"This silo runs no replica. {epochs.Cluster.Inactive ?? "It is entering the next epoch."}"
@@ -78,10 +75,12 @@ internal sealed class HealthMonitor(
     {
         if (nodes.All.Length == 1 && CheckLiveness().Status != HealthStatus.Healthy)
             OnHalted?.Invoke();
-        LogReadiness();
-        if (nodes.All is [var replica, ..])
+        var all = nodes.All;
+        ReplicaHealthDocument[] reports = [.. all.Select(static replica => replica.Health)];
+        LogReadiness(reports);
+        if (all is [var replica, ..])
         {
-            var health = membershipTable?.AddProblem(replica.Health) ?? replica.Health;
+            var health = membershipTable?.AddProblem(reports[0]) ?? reports[0];
             foreach (var finding in Doctor.ExamineMachine(replica.Id.Index, health))
                 Warn(finding);
         }
@@ -89,11 +88,11 @@ internal sealed class HealthMonitor(
         return default;
     }
 
-    private void LogReadiness()
+    private void LogReadiness(ReplicaHealthDocument[] replicas)
     {
-        var readiness = CheckReplicas();
-        var unavailable = nodes.All.Min(static replica =>
-            (int?)replica.Health.Peers.Count(static peer => peer.State != PeerHealthDocument.Available)
+        var readiness = Check(replicas);
+        var unavailable = replicas.Min(static replica =>
+            (int?)replica.Peers.Count(static peer => peer.State != PeerHealthDocument.Available)
         );
         _availability.Observe(readiness.Status == HealthStatus.Healthy, unavailable ?? 0, readiness.Description!);
     }

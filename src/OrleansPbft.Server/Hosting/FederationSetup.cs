@@ -1,5 +1,4 @@
 using System.Net;
-using System.Threading.RateLimiting;
 using Microsoft.AspNetCore.Server.Kestrel.Core;
 using Microsoft.Extensions.Options;
 using OrleansPbft.Core;
@@ -122,24 +121,43 @@ internal static class FederationSetup
 /// <remarks>
 /// Each organisation of the federation, each client whose key the cluster has admitted, and each other IP address has
 /// its own limit. So no caller can prevent another caller from fetching an epoch's certificate. The queues need no
-/// limit, because the number of connections is limited.
+/// limit, because the number of connections is limited. .NET's PartitionedRateLimiter is not used, because its timer
+/// wakes an idle process ten times a second.
 /// </remarks>
-internal sealed class PublicRequestLimiter : IDisposable
+internal sealed class PublicRequestLimiter
 {
     public const int MaxPerOwner = 2;
 
-    private readonly PartitionedRateLimiter<object> _limiter = PartitionedRateLimiter.Create<object, object>(
-        static owner =>
-            RateLimitPartition.GetConcurrencyLimiter(owner, static _ =>
-                new() { PermitLimit = MaxPerOwner, QueueLimit = int.MaxValue }
-            )
-    );
+    // Has only the owners whose requests run or wait now.
+    private readonly Dictionary<object, (SemaphoreSlim Slots, int Requests)> _owners = [];
 
     public async Task ServeAsync(HttpContext context, RequestDelegate next)
     {
-        using var lease = await _limiter.AcquireAsync(Caller.Of(context).Connection.Owner, 1, context.RequestAborted);
-        await next(context);
+        var owner = Caller.Of(context).Connection.Owner;
+        var slots = CountRequests(owner, +1);
+        var hasSlot = false;
+        try
+        {
+            await slots.WaitAsync(context.RequestAborted);
+            hasSlot = true;
+            await next(context);
+        }
+        finally
+        {
+            if (hasSlot)
+                slots.Release();
+            CountRequests(owner, -1);
+        }
     }
 
-    public void Dispose() => _limiter.Dispose();
+    private SemaphoreSlim CountRequests(object owner, int change)
+    {
+        lock (_owners)
+        {
+            var (slots, requests) = _owners.Remove(owner, out var known) ? known : (new SemaphoreSlim(MaxPerOwner), 0);
+            if (requests + change > 0)
+                _owners.Add(owner, (slots, requests + change));
+            return slots;
+        }
+    }
 }

@@ -22,7 +22,7 @@ internal static class GrainsApi
         var grains = endpoints
             .MapGroup("/v1/grains")
             .WithTags("Replicated grains")
-            .RequireRateLimiting(HttpApi.OperationsPolicy);
+            .WithMetadata(OperationLimiter.Marker);
         ReceiptFilter
             .AddTo(grains.MapPost("", CallAsync))
             .Produces<OperationAnswer>()

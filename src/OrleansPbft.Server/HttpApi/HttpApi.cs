@@ -1,7 +1,6 @@
 using System.Text.Json.Serialization;
 using Microsoft.AspNetCore.Http.Features;
 using Microsoft.AspNetCore.Http.Metadata;
-using Microsoft.AspNetCore.RateLimiting;
 using Microsoft.AspNetCore.Server.Kestrel.Transport.Sockets;
 using OrleansPbft.Admin;
 
@@ -15,9 +14,6 @@ internal static class HttpApi
     public const string OpenApiPath = "/openapi/v1.json";
     public const string LivePath = "/health/live";
     public const string ReadyPath = "/health/ready";
-
-    /// <summary>The rate-limiting policy for everything that submits operations.</summary>
-    public const string OperationsPolicy = "operations";
 
     /// <summary>
     /// The longest refused body that the server still reads to its end. A longer one closes the connection.
@@ -73,7 +69,7 @@ internal static class HttpApi
                 }
             ));
         services.AddHealthChecks().AddPbft();
-        services.AddRateLimiter(limiter => Limit(limiter, http));
+        services.AddSingleton(_ => new OperationLimiter(http.MaxOperationsInFlight));
         services.AddSingleton<EventStreams>();
     }
 
@@ -82,7 +78,7 @@ internal static class HttpApi
         app.UseExceptionHandler();
         app.UseStatusCodePages();
         app.Use(RefuseTooLargeAsync);
-        app.UseRateLimiter();
+        app.Use(app.Services.GetRequiredService<OperationLimiter>().ServeAsync);
         app.MapOpenApi("/openapi/{documentName}.json");
         app.MapHealthApi();
         var api = app.MapGroup("").WithMetadata(new BodyLimit(silo.Epochs));
@@ -149,26 +145,6 @@ internal static class HttpApi
             StatusCodes.Status413PayloadTooLarge,
             "too-large",
             ProblemMapper.TooLarge
-        );
-    }
-
-    private static void Limit(RateLimiterOptions limiter, HttpOptions http)
-    {
-        limiter.RejectionStatusCode = StatusCodes.Status429TooManyRequests;
-        limiter.OnRejected = (rejected, _) =>
-        {
-            rejected.HttpContext.Response.Headers.RetryAfter = "1";
-            return new(
-                ProblemMapper.WriteAsync(
-                    rejected.HttpContext,
-                    StatusCodes.Status429TooManyRequests,
-                    "busy",
-                    $"This silo has {http.MaxOperationsInFlight} operations under way, which is the limit (Pbft:Http:MaxOperationsInFlight). Nothing was sent. Try again after the time in Retry-After."
-                )
-            );
-        };
-        limiter.AddConcurrencyLimiter(OperationsPolicy, operations =>
-            operations.PermitLimit = http.MaxOperationsInFlight
         );
     }
 

@@ -18,7 +18,7 @@ internal static class KeyValueApi
         var store = endpoints
             .MapGroup("/v1/kv")
             .WithTags("Key-value store")
-            .RequireRateLimiting(HttpApi.OperationsPolicy)
+            .WithMetadata(OperationLimiter.Marker)
             .AddEndpointFilter(RequireStoreAsync);
         ReceiptFilter.AddTo(store);
         store

@@ -19,7 +19,7 @@ internal static class LedgerApi
         var ledger = endpoints
             .MapGroup("/v1")
             .WithTags("Ledger")
-            .RequireRateLimiting(HttpApi.OperationsPolicy)
+            .WithMetadata(OperationLimiter.Marker)
             .AddEndpointFilter(
                 static (invocation, next) =>
                     RefuseWithoutLedger(invocation.HttpContext) is { } refusal ? new(refusal) : next(invocation)

@@ -17,7 +17,7 @@ internal static class OutboxApi
             .WithSummary("A page of the requests that wait for this silo's member, the oldest first.");
         outbox
             .MapPost(OutboxEndRequest.Path, EndAsync)
-            .RequireRateLimiting(HttpApi.OperationsPolicy)
+            .WithMetadata(OperationLimiter.Marker)
             .ProducesOrderingProblems()
             .WithSummary("Ends requests that wait for this silo's member. Their grains get the status Cancelled.");
     }

@@ -9,6 +9,9 @@ namespace OrleansPbft.Server;
 /// </remarks>
 internal sealed class WorkSignal : IDisposable
 {
+    /// <summary>A timer that is early by less than this is left alone, so that a busy loop rarely changes it.</summary>
+    private static readonly TimeSpan MaxEarly = TimeSpan.FromMilliseconds(800);
+
     private readonly HostClock _clock;
     private readonly ITimer _timer;
     private readonly Lock _gate = new(); // guards the next three fields
@@ -44,7 +47,7 @@ internal sealed class WorkSignal : IDisposable
             if (!_isSet && until > now)
             {
                 _waiter = waiter;
-                if (until < _timerAt)
+                if (until < _timerAt || (until != Instant.Never && until.Since(_timerAt) > MaxEarly))
                 {
                     _timerAt = until;
                     var milliseconds = Math.Min(Math.Ceiling(until.Since(now).TotalMilliseconds), int.MaxValue);

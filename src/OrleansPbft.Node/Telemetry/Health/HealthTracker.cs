@@ -36,6 +36,12 @@ internal sealed class HealthTracker(ReplicaId self, ProtocolOptions options, Hos
     /// <summary>How long requests may wait while nothing is executed, before the replica reports a stall.</summary>
     public static readonly TimeSpan StallTimeout = TimeSpan.FromSeconds(10);
 
+    /// <summary>
+    /// How much earlier or later than <see cref="Interval"/> a HEALTH may be sent. So the reports of an idle replica
+    /// fall in step with the primary's heartbeats, and need no wake-ups of their own.
+    /// </summary>
+    private static readonly TimeSpan Slack = Interval / 10;
+
     /// <summary>A clock offset counts only if two HEALTH messages in a row agree on it this closely.</summary>
     private const double MaxJitterSeconds = 0.25;
 
@@ -61,7 +67,7 @@ internal sealed class HealthTracker(ReplicaId self, ProtocolOptions options, Hos
     private ReplicaSet _accused;
     private Instant _sendAt = clock.Now;
 
-    /// <summary>When the next HEALTH is due.</summary>
+    /// <summary>When the next HEALTH is due at the latest.</summary>
     public Instant SendAt
     {
         get
@@ -135,9 +141,9 @@ internal sealed class HealthTracker(ReplicaId self, ProtocolOptions options, Hos
             if (own.LastExecuted != _own.LastExecuted)
                 _executedAt = now;
             _own = own;
-            if (now < SendAt)
+            if (now.Plus(2 * Slack) < SendAt)
                 return null;
-            _sendAt = now.Plus(Interval);
+            _sendAt = now.Plus(Interval + Slack);
             return new(own.View, own.LastExecuted, self)
             {
                 At = Instant.Max(default, clock.WallNow),

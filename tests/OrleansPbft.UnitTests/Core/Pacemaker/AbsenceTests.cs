@@ -151,6 +151,35 @@ public sealed class AbsenceTests
     }
 
     [Fact]
+    public void An_idle_primary_leaves_out_every_second_heartbeat_until_a_request_arrives()
+    {
+        var primary = new ReplicaUnderTest(self: 0, configure: static options =>
+            options with
+            {
+                SilenceTimeout = TimeSpan.FromMilliseconds(750),
+            }
+        );
+
+        primary.Tick(TimeSpan.FromMilliseconds(10_300));
+        Assert.Equal(20, primary.Broadcast<Status>().Count());
+        primary.Step(Make.Request(1));
+
+        Assert.Equal(21, primary.Broadcast<Status>().Count());
+    }
+
+    [Theory]
+    [InlineData(5005)]
+    [InlineData(5250)]
+    [InlineData(5495)]
+    public void A_primary_that_falls_silent_while_idle_is_replaced_within_the_silence_time_out(int idleMilliseconds)
+    {
+        var cluster = Working();
+        cluster.Pass(TimeSpan.FromMilliseconds(idleMilliseconds), step: Step);
+
+        Assert.InRange(TimeToReplace(cluster), TimeSpan.FromMilliseconds(245), TimeSpan.FromMilliseconds(760));
+    }
+
+    [Fact]
     public void A_backup_that_was_woken_late_listens_again_before_it_suspects()
     {
         var backup = Listening();

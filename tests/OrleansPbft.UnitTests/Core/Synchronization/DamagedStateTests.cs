@@ -223,6 +223,26 @@ public sealed class DamagedStateTests
     }
 
     [Fact]
+    public void The_scrubber_slows_down_in_an_idle_cluster_but_still_finds_damage()
+    {
+        var (cluster, step) = (new StoreCluster().Fill(Keys), TimeSpan.FromMilliseconds(500));
+        var readsAtFirst = CountReads(seconds: 6);
+        CountReads(seconds: 400);
+
+        Assert.InRange(CountReads(seconds: 120), 1, readsAtFirst / 2);
+        cluster.Disks[3].Corrupt(Table, new(Make.Bytes(Key(Damaged)), 1, new byte[20]));
+        CountReads(seconds: 65);
+        Assert.NotEmpty(cluster.Replicas.Events(3, ProtocolEventKind.StateRepaired));
+
+        long CountReads(int seconds)
+        {
+            cluster.Disks[3].Reads = 0;
+            cluster.Replicas.Pass(TimeSpan.FromSeconds(seconds), step: step);
+            return cluster.Disks[3].Reads;
+        }
+    }
+
+    [Fact]
     public void A_wrong_row_that_is_overwritten_is_repaired_as_a_divergence()
     {
         var cluster = new StoreCluster().Fill(Keys);

@@ -35,6 +35,28 @@ public sealed class HealthTrackerTests
         }
     }
 
+    [Theory]
+    [InlineData(0)]
+    [InlineData(150)]
+    [InlineData(380)]
+    public void Reports_fall_in_step_with_the_heartbeats_and_then_need_no_wake_ups(int offsetMilliseconds)
+    {
+        var clock = new HostClock(_time);
+        var tracker = new HealthTracker(new(1), new() { Cluster = new(4) }, clock);
+        List<bool> wasSentAtHeartbeat = [];
+
+        for (var milliseconds = 0; milliseconds < 20_000; milliseconds += 10)
+        {
+            var isHeartbeat = milliseconds % 500 == offsetMilliseconds;
+            if ((isHeartbeat || clock.Now >= tracker.SendAt) && tracker.OnProgress(default) is not null)
+                wasSentAtHeartbeat.Add(isHeartbeat);
+            _time.Advance(TimeSpan.FromMilliseconds(10));
+        }
+
+        Assert.Equal(20, wasSentAtHeartbeat.Count);
+        Assert.DoesNotContain(false, wasSentAtHeartbeat[5..]);
+    }
+
     [Fact]
     public void A_replica_that_is_cut_off_is_not_ready_and_no_other_is_safe_to_stop()
     {
