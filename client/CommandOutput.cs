@@ -1,4 +1,5 @@
 using System.Text;
+using System.Text.Json;
 using System.Text.Json.Nodes;
 using OrleansPbft.Admin;
 using Spectre.Console.Rendering;
@@ -11,14 +12,11 @@ namespace OrleansPbft.ClientConsole;
 /// </remarks>
 internal sealed record CommandOutput
 {
-    // Lazy, because a command that prints text should not wait for the serializer to start.
-    private readonly Lazy<JsonObject> _json;
-
     private CommandOutput(int exitCode, string text, object[] json)
     {
         ExitCode = exitCode;
         Text = text;
-        _json = new(() => ConsoleJson.Merge(json));
+        LazyJson = new(() => ConsoleJson.Merge(json));
     }
 
     /// <summary>See <see cref="ClientConsole.ExitCode"/>.</summary>
@@ -30,12 +28,15 @@ internal sealed record CommandOutput
     /// <summary>The output for programs.</summary>
     public JsonObject Json
     {
-        get => _json.Value;
-        init => _json = new(value);
+        get => LazyJson.Value;
+        init => LazyJson = new(value);
     }
 
     /// <summary>Bytes to write instead of the text; null for none. They are escaped only on a terminal.</summary>
     public ReadOnlyMemory<byte>? Raw { get; init; }
+
+    // Starting the serializer takes a tenth of a short command's time, which a command that prints text can save.
+    private Lazy<JsonObject> LazyJson { get; init; }
 
     private bool IsError { get; init; }
 
@@ -79,6 +80,18 @@ internal sealed record CommandOutput
 
     /// <summary>Returns a copy with one more line of text. The JSON does not change.</summary>
     public CommandOutput WithLine(string line) => this with { Text = $"{Text}\n{TerminalWriter.EscapeLine(line)}" };
+
+    /// <summary>Returns a copy with one more member in the JSON answer or error. The text does not change.</summary>
+    public CommandOutput WithMember(string name, object value) =>
+        this with
+        {
+            LazyJson = new(() =>
+            {
+                var json = Json.DeepClone().AsObject();
+                (json["error"] ?? json)[name] = JsonSerializer.SerializeToNode(value, ConsoleJson.OneLine);
+                return json;
+            }),
+        };
 
     /// <summary>Writes answers and all JSON to standard output, and failures to standard error.</summary>
     public async Task WriteAsync(ConsoleIo io, bool asJson)

@@ -4,6 +4,7 @@ using System.CommandLine.Invocation;
 using OrleansPbft.Client;
 using OrleansPbft.ClientConsole.Commands;
 using OrleansPbft.ClientConsole.Prompt;
+using OrleansPbft.Security;
 
 namespace OrleansPbft.ClientConsole;
 
@@ -20,11 +21,11 @@ internal sealed class ConsoleProgram
     private readonly ConsoleRoot _root;
     private bool _isPrompting;
 
-    private ConsoleProgram(CommandContext context)
+    private ConsoleProgram(CommandContext context, IReadOnlyList<string>? words = null)
     {
         _io = context.Io;
         _options = context.Options;
-        _root = new(context);
+        _root = new(context, words);
         context.WithAction(_root, OpenPromptAsync);
     }
 
@@ -37,10 +38,35 @@ internal sealed class ConsoleProgram
     )
     {
         var settings = new ConsoleSettings();
+        var usesFederation = settings.Folder is not null || arguments.Contains("--config");
+        if (usesFederation && OperatingSystem.IsLinux())
+            _ = Task.Run(PrepareTls, stop); // a failure recurs when the command connects, and is reported then
         SiloHttp.Token = settings.Token;
         using var telemetry = ConsoleTelemetry.Start(settings.All, io.Errors);
         await using var session = new ConsoleSession(io.Errors);
-        return await new ConsoleProgram(new(session, io)).InvokeAsync(arguments, isLine: false, stop);
+        // Compiling the definitions of all commands is slow. Only help, errors, completion and the prompt need them.
+        var program = new ConsoleProgram(new(session, io), arguments);
+        if (!program.RunsOneCommand(arguments))
+            program = new(new(session, io));
+        return await program.InvokeAsync(arguments, isLine: false, stop);
+    }
+
+    /// <summary>
+    /// Makes .NET read the system's root certificates, which it does on Linux before its first use of any certificate,
+    /// even if no root is trusted. That takes a fifth of a short command's time, unless another core does it early.
+    /// </summary>
+    private static void PrepareTls()
+    {
+        using var keys = KeyPair.Create();
+        using var certificate = TlsCertificate.Create(keys);
+        TlsPolicy.CreateContext(certificate);
+    }
+
+    private bool RunsOneCommand(IReadOnlyList<string> arguments)
+    {
+        var parse = _root.Parse(arguments, Parser);
+        var command = parse.CommandResult.Command;
+        return command != _root && parse.Action == command.Action;
     }
 
     private async Task<CommandOutput> OpenPromptAsync(ParseResult parse, CancellationToken cancellationToken)

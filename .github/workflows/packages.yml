@@ -24,7 +24,9 @@ jobs:
       - uses: actions/setup-dotnet@v5
         with:
           global-json-file: global.json
-      - run: dotnet pack -o artifacts/packages
+      - run: dotnet pack -o artifacts/packages -p:AllPlatforms=true
+      - name: No download of the console has more than 36 MB
+        run: test -z "$(find artifacts/packages -name 'OrleansPbft.Console.*' -size +36000000c)"
       - uses: actions/upload-artifact@v4
         with:
           name: packages
@@ -53,4 +55,7 @@ jobs:
             echo "::notice::Nothing was published, because the secret NUGET_API_KEY is not set."
             exit 0
           fi
-          dotnet nuget push '*.nupkg' --source https://api.nuget.org/v3/index.json --api-key "$NUGET_API_KEY" --skip-duplicate
+          # The console's platforms go first, because OrleansPbft.Console cannot be installed without them.
+          for package in OrleansPbft.Console.[a-z]*.nupkg *.nupkg; do
+            dotnet nuget push "$package" --source https://api.nuget.org/v3/index.json --api-key "$NUGET_API_KEY" --skip-duplicate
+          done

@@ -19,7 +19,7 @@ internal static class SiloBuild
     /// <inheritdoc cref="BuildAsync"/>
     public static async Task<string> StandardAsync(ConsoleIo io, CancellationToken cancelled)
     {
-        var carried = Path.Combine(AppContext.BaseDirectory, "silo", StandardAssembly);
+        var carried = Path.Combine(AppContext.BaseDirectory, StandardAssembly);
         if (File.Exists(carried))
             return carried;
         return LaunchCommands.Repository is { } root

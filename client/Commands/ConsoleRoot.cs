@@ -10,7 +10,10 @@ internal sealed record CommandGroup(string Heading, Command[] Commands);
 /// <summary>The tree of all commands, and its help.</summary>
 internal sealed class ConsoleRoot : RootCommand
 {
-    public ConsoleRoot(CommandContext context)
+    /// <param name="words">
+    /// A command line, to leave out top-level commands that it does not name; null for all commands.
+    /// </param>
+    public ConsoleRoot(CommandContext context, IReadOnlyList<string>? words = null)
         : base("A client of an OrleansPbft cluster. Without a command it opens a prompt.")
     {
         Groups =
@@ -18,24 +21,36 @@ internal sealed class ConsoleRoot : RootCommand
             new("Key-value store", StoreCommands.Create(context)),
             new(
                 "Grains and ledger",
-                [CallCommand.Create(context), GrainsCommand.Create(context), LedgerCommand.Create(context)]
+                [
+                    .. IfNamed("call", CallCommand.Create),
+                    .. IfNamed("grains", GrainsCommand.Create),
+                    .. IfNamed("ledger", LedgerCommand.Create),
+                ]
             ),
             new(
                 "Observe",
-                [StatusCommand.Create(context), DoctorCommand.Create(context), TraceCommand.Create(context)]
+                [
+                    .. IfNamed("status", StatusCommand.Create),
+                    .. IfNamed("doctor", DoctorCommand.Create),
+                    .. IfNamed("trace", TraceCommand.Create),
+                ]
             ),
             new(
                 "Experiment",
-                [FaultCommand.Create(context), DemoCommand.Create(context), BenchCommand.Create(context)]
+                [
+                    .. IfNamed("fault", FaultCommand.Create),
+                    .. IfNamed("demo", DemoCommand.Create),
+                    .. IfNamed("bench", BenchCommand.Create),
+                ]
             ),
             new(
                 "Operate",
                 [
-                    ClusterCommand.Create(context),
-                    KeysCommand.Create(context),
-                    MembersCommand.Create(context),
-                    BackupCommand.Create(context),
-                    CompletionCommand.Create(context),
+                    .. IfNamed("cluster", ClusterCommand.Create),
+                    .. IfNamed("keys", KeysCommand.Create),
+                    .. IfNamed("members", MembersCommand.Create),
+                    .. IfNamed("backup", BackupCommand.Create),
+                    .. IfNamed("completion", CompletionCommand.Create),
                 ]
             ),
         ];
@@ -43,6 +58,9 @@ internal sealed class ConsoleRoot : RootCommand
             Add(command);
         context.Options.AddTo(this);
         Directives.OfType<SuggestDirective>().Single().Action = new CompletionCommand.SuggestAction(new(this, []));
+
+        Command[] IfNamed(string name, Func<CommandContext, Command> create) =>
+            words is null || words.Contains(name) ? [create(context)] : [];
     }
 
     public IReadOnlyList<CommandGroup> Groups { get; }

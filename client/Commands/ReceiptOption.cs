@@ -48,16 +48,15 @@ internal sealed class ReceiptOption
     {
         if (Interlocked.Exchange(ref _client, null) is not { IsAnswered: true } client)
             return result;
-        var json = result.Json["error"] ?? result.Json;
         if (client.LedgerIndex is not { } index)
             return parse.GetValue(Option) is null ? result : Fail(ReceiptClient.Unrecorded);
-        json["ledgerIndex"] = index;
+        result = result.WithMember("ledgerIndex", index);
         if (parse.GetValue(Option) is not { } file)
             return result.WithLine($"  ledger entry {index}");
         try
         {
             Save(await ((IPbftClient)client).GetReceiptAsync(index, cancelled), file);
-            json["receipt"] = file.FullName;
+            result = result.WithMember("receipt", file.FullName);
             return result.WithLine($"  ledger entry {index}, whose receipt is in {file}");
         }
         catch (Exception failure)
@@ -70,8 +69,8 @@ internal sealed class ReceiptOption
 
         CommandOutput Fail(string problem)
         {
-            json["receiptProblem"] = problem;
-            return result.WithLine(problem) with { ExitCode = ExitCode.Failure, Raw = null };
+            var explained = result.WithMember("receiptProblem", problem).WithLine(problem);
+            return explained with { ExitCode = ExitCode.Failure, Raw = null };
         }
     }
 
