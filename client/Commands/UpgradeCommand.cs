@@ -13,7 +13,28 @@ namespace OrleansPbft.ClientConsole.Commands;
 internal static class UpgradeCommand
 {
     public static Command Create(CommandContext context) =>
-        new("upgrade", "Change the code of the grains.") { CreateCheck(context), CreatePropose(context) };
+        new("upgrade", "Change the code of the grains.") { CreateDigest(context), CreateCheck(context), CreatePropose(context) };
+
+    private static Command CreateDigest(CommandContext context)
+    {
+        var command = new Command("digest", "Print the digest of a build's program, to compare it with other builds.");
+        var build = SiloProgram.AddArgument(command, "the build", ArgumentArity.OneOrMore);
+        return context.WithAction(command, async (parse, cancelled) =>
+        {
+            using var silo = new SiloProgram();
+            var task = new OfflineTask(new(Backup: null, [], [], Until: null), IsRecovery: false)
+            {
+                OnlyIdentifies = true,
+            };
+            var program = (await silo.RunAsync(parse.GetRequiredValue(build), task, context.Io, cancelled)).Program;
+            var settings = ConfigurationChanges.Of(program);
+            var digest = settings.Digest.ToHex();
+            return CommandOutput.Done(
+                [digest, .. settings.Values.Select(static setting => $"  {setting.Key} {setting.Value}")],
+                new { digest, program }
+            );
+        });
+    }
 
     private static Command CreateCheck(CommandContext context)
     {

@@ -40,6 +40,17 @@ internal static class AssemblyWeaver
         if (!declaresGrains && !options.IsGrainLibrary)
             return [];
 
+        try
+        {
+            if (LineEnds.Normalize(module, options))
+                return Run(options with { Recompile = null });
+        }
+        catch (InvalidDataException failure)
+        {
+            var advice = "Save the project's sources with LF, because the build cannot convert their line ends.";
+            return [new(new(options.Assembly), Rules.Machine, $"{advice} {failure.Message}")];
+        }
+
         references.Trusted.UnionWith(
             types
                 .Modules.SelectMany(static visible => visible.Assembly.CustomAttributes)

@@ -22,6 +22,9 @@ internal sealed record WeaverOptions(string Assembly, IReadOnlyList<string> Refe
     /// <summary>True if the project sets PbftWeave, because grains of other projects call its code.</summary>
     public bool IsGrainLibrary { get; init; }
 
+    /// <summary>Compiles the assembly again, as <see cref="CompilerCommand.Repeat"/> does; null if that is not possible.</summary>
+    public Action<IReadOnlyDictionary<string, string>>? Recompile { get; init; }
+
     /// <summary>True if the project's settings for compiler warnings turn this warning into an error.</summary>
     public bool TreatsAsError(string rule) =>
         (TreatWarningsAsErrors || WarningsAsErrors.Contains(rule)) && !WarningsNotAsErrors.Contains(rule);
@@ -42,6 +45,9 @@ internal sealed record WeaverOptions(string Assembly, IReadOnlyList<string> Refe
             WarningsNotAsErrors = Ids("warning"),
             KeyFile = values["key"].SingleOrDefault(),
             IsGrainLibrary = IsSet("weave"),
+            Recompile = values["arguments"].SingleOrDefault() is { } arguments
+                ? new CompilerCommand(values["compiler"].Single(), arguments).Repeat
+                : null,
         };
 
         string[] Ids(string name) => [.. values[name].SelectMany(static ids => ids.Split(',', ' '))];

@@ -1,4 +1,7 @@
 using System.Security.Cryptography;
+using System.Text.Json;
+using OrleansPbft.Services;
+using OrleansPbft.Tests;
 
 namespace OrleansPbft.EndToEnd;
 
@@ -59,6 +62,9 @@ public sealed class NewVersionTests(NewVersionTests.Builds builds) : IClassFixtu
         );
         await federation.StartAllAsync(without: 0); // so replica 3 takes part in every call
         Assert.Equal(0, (await federation.AskAsync("call", "Purse", "alice", "Put", "100")).ExitCode);
+        var agreed = ConfigurationChanges.Of(federation.Newest().Current.Program).Digest.ToHex();
+        Assert.Equal(agreed, await PrintDigestAsync(builds.FirstAgain));
+        Assert.NotEqual(agreed, await PrintDigestAsync(builds.Second));
         await federation.KillAsync(3);
 
         federation.Program = builds.Second;
@@ -76,6 +82,18 @@ public sealed class NewVersionTests(NewVersionTests.Builds builds) : IClassFixtu
             (await federation.AskAsync("call", "Purse", "alice", "Put", "100")).Output,
             StringComparison.Ordinal
         );
+    }
+
+    private static async Task<string?> PrintDigestAsync(string program)
+    {
+        await using var console = ProgramProcess.Start(
+            "Client",
+            ["cluster", "upgrade", "digest", "--json", "--", "dotnet", program]
+        );
+        Assert.True(await console.ExitAsync() == 0, console.Output + console.Errors);
+        var json = JsonElement.Parse(console.Output);
+        Assert.Empty(JsonFields.Problems("cluster upgrade digest", json));
+        return json.GetProperty("digest").GetString();
     }
 
     private static async Task<long> PutAsync(SiloProcess silo, long cents)

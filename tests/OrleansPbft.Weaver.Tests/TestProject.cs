@@ -90,10 +90,23 @@ internal sealed partial class TestProject : IDisposable
             Path.Combine(_folder.FullName, $"{name}.dll")
         );
         File.WriteAllText(file, source);
+        Emit(file, assembly);
+        return new(assembly, [.. References, .. _libraries])
+        {
+            Sources = [file],
+            NoWarn = NoWarn,
+            Recompile = replacements => Emit(replacements[file], assembly),
+        };
+    }
+
+    public void Dispose() => _folder.Delete(recursive: true);
+
+    private void Emit(string file, string assembly)
+    {
         var compilation = CSharpCompilation.Create(
-            name,
+            Path.GetFileNameWithoutExtension(assembly),
             [
-                CSharpSyntaxTree.ParseText(source, path: file, encoding: Encoding.UTF8),
+                CSharpSyntaxTree.ParseText(File.ReadAllText(file), path: file, encoding: Encoding.UTF8),
                 CSharpSyntaxTree.ParseText(Usings, encoding: Encoding.UTF8),
             ],
             [.. Metadata.Values, .. _libraries.Select(static path => MetadataReference.CreateFromFile(path))],
@@ -105,10 +118,7 @@ internal sealed partial class TestProject : IDisposable
             result.Success,
             string.Join('\n', result.Diagnostics.Where(static problem => problem.Severity == DiagnosticSeverity.Error))
         );
-        return new(assembly, [.. References, .. _libraries]) { Sources = [file], NoWarn = NoWarn };
-    }
-
-    public void Dispose() => _folder.Delete(recursive: true);
+        }
 
     private static IReadOnlyList<string> ReadReferences()
     {

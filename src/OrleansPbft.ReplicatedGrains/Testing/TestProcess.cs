@@ -1,4 +1,5 @@
 using System.Diagnostics;
+using System.Diagnostics.CodeAnalysis;
 using System.Globalization;
 using System.Reflection;
 using System.Runtime.InteropServices;
@@ -20,6 +21,7 @@ internal sealed class TestProcess : IDisposable
     private readonly Process _process;
     private readonly Task<string> _errors;
 
+    [UnconditionalSuppressMessage("SingleFile", "IL3000", Justification = "Only test programs run this code.")]
     public TestProcess(Type[] grains, Action<IServiceCollection>? addServices)
     {
         if (addServices?.Target?.GetType().GetFields(Member.AnyInstance).Length > 0)

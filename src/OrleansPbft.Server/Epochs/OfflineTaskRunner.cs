@@ -1,3 +1,4 @@
+using Microsoft.Extensions.Options;
 using OrleansPbft.Core;
 using OrleansPbft.Node;
 using OrleansPbft.Security;
@@ -27,6 +28,8 @@ internal sealed class OfflineTaskRunner(AddedServices services, IServiceProvider
     {
         try
         {
+            if (task.OnlyIdentifies)
+                return Identify();
             using var storage = new RecoveryStorage();
             if (task.Import is not null)
                 return Import(task.Import, directory, storage);
@@ -48,6 +51,12 @@ internal sealed class OfflineTaskRunner(AddedServices services, IServiceProvider
         {
             return new([], [], [failure.Message]);
         }
+    }
+
+    private OfflineResult Identify()
+    {
+        var selected = services.CreateNamed(provider.GetRequiredService<IOptions<PbftOptions>>().Value.Service);
+        return new(services.ProgramOf(selected).Identify().ToSettings(), [], []);
     }
 
     private OfflineResult Import(string lines, string directory, RecoveryStorage storage)

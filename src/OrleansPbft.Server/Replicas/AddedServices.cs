@@ -80,14 +80,7 @@ internal sealed class AddedServices(IServiceProvider services, IEnumerable<Servi
     /// <inheritdoc cref="Create"/>
     public IStateMachine[] CreateApplication(EpochContext cluster)
     {
-        // The last registration of a name wins, as in any service collection.
-        IStateMachine[] own =
-        [
-            .. (cluster.Configuration?.Service ?? cluster.Service)
-                .Split(',')
-                .Where(static name => name != ILedger.ServiceName)
-                .Select(name => _all.Last(service => service.Name == name).CreateForReplica(services)),
-        ];
+        var own = CreateNamed(cluster.Configuration?.Service ?? cluster.Service);
         foreach (var grains in own.OfType<ReplicatedGrainService>())
         {
             grains.Options = cluster.Options;
@@ -104,6 +97,16 @@ internal sealed class AddedServices(IServiceProvider services, IEnumerable<Servi
 
         return own;
     }
+
+    /// <summary>Makes services that belong to no cluster yet.</summary>
+    /// <param name="names">Their names, with commas. The last registration of a name wins.</param>
+    public IStateMachine[] CreateNamed(string names) =>
+        [
+            .. names
+                .Split(',')
+                .Where(static name => name != ILedger.ServiceName)
+                .Select(name => _all.Last(service => service.Name == name).CreateForReplica(services)),
+        ];
 
     /// <summary>Describes the application code that these services run.</summary>
     public ApplicationProgram ProgramOf(IStateMachine[] created) => new(services, created);

@@ -89,7 +89,7 @@ internal static class GrainsService
         if (classes.Fed.Length > 0)
         {
             var program = new ApplicationProgram(provider, [new ReplicatedGrainService(classes)]).Identify();
-            classes.Program = Digest.Of(System.Text.Encoding.UTF8.GetBytes(program.ToString()));
+            classes.Program = program.CodeDigest;
         }
 
         return classes;

@@ -1,4 +1,5 @@
 using System.CodeDom.Compiler;
+using System.Diagnostics.CodeAnalysis;
 using System.Reflection;
 using System.Reflection.Metadata;
 using System.Reflection.Metadata.Ecma335;
@@ -11,10 +12,10 @@ namespace OrleansPbft.Server;
 
 /// <summary>Digests what an assembly does: its types, IL, constants and resources (ECMA-335, partition II).</summary>
 /// <remarks>
-/// The digest leaves out the version, the assembly's attributes, the module's id, the symbols and the versions of
-/// source generators. Those change with the commit, the directory or the tools of a build, and the same code must give
-/// the same digest. Clusters store the digests in their agreed configuration, so the algorithm must never change within
-/// 1.x.
+/// The digest leaves out the version, the assembly's attributes, the module's id, the symbols, ReadyToRun's native code
+/// and the notes of source generators. Those change with the commit, the directory or the tools of a build, and the same
+/// code must give the same digest. Clusters store the digests in their agreed configuration, so the algorithm must never
+/// change within 1.x.
 /// </remarks>
 internal sealed partial class AssemblyDigest : IDisposable
 {
@@ -22,26 +23,33 @@ internal sealed partial class AssemblyDigest : IDisposable
     private readonly PEReader _image;
     private readonly MetadataReader _metadata;
 
-    private AssemblyDigest(string path)
+    private AssemblyDigest(Stream image)
     {
-        _image = new(File.OpenRead(path));
+        _image = new(image);
         _metadata = _image.GetMetadataReader();
     }
 
     /// <summary>
-    /// Digests a loaded assembly. An assembly without a file, as in a single-file application, is identified by its
-    /// module version id instead.
+    /// Digests a loaded assembly, also in a single-file application. An assembly that the application has loaded from
+    /// memory cannot be read again, and is identified by its module version id instead.
     /// </summary>
-    public static string Of(Assembly assembly) =>
-        assembly.Location.Length > 0
-            ? OfFile(assembly.Location)
+    [UnconditionalSuppressMessage("SingleFile", "IL3000", Justification = "An empty location is handled.")]
+    public static string Of(Assembly assembly)
+    {
+        if (assembly.Location.Length > 0)
+            return OfFile(assembly.Location);
+        return SingleFileBundle.Read(Environment.ProcessPath!, $"{assembly.GetName().Name}.dll") is { } image
+            ? Of(new MemoryStream(image))
             : assembly.ManifestModule.ModuleVersionId.ToString("N");
+    }
 
     /// <summary>Digests the file of an assembly.</summary>
     /// <returns>SHA-256, as 64 hexadecimal digits.</returns>
-    public static string OfFile(string path)
+    public static string OfFile(string path) => Of(File.OpenRead(path));
+
+    private static string Of(Stream image)
     {
-        using var digest = new AssemblyDigest(path);
+        using var digest = new AssemblyDigest(image);
         digest.AddReferences();
         foreach (var type in digest._metadata.TypeDefinitions)
             digest.AddType(type);
@@ -138,19 +146,32 @@ internal sealed partial class AssemblyDigest : IDisposable
     {
         foreach (var attribute in _metadata.CustomAttributes.Select(_metadata.GetCustomAttribute))
         {
-            if (attribute.Parent.Kind != HandleKind.AssemblyDefinition && !NamesGenerator(attribute))
+            if (attribute.Parent.Kind != HandleKind.AssemblyDefinition && !IsNoteOfGenerator(attribute))
                 Add(attribute.Parent, attribute.Constructor, attribute.Value);
         }
     }
 
-    private bool NamesGenerator(CustomAttribute attribute) =>
-        attribute.Constructor.Kind == HandleKind.MemberReference
-        && _metadata.GetMemberReference((MemberReferenceHandle)attribute.Constructor).Parent
-            is { Kind: HandleKind.TypeReference } type
-        && _metadata.StringComparer.Equals(
-            _metadata.GetTypeReference((TypeReferenceHandle)type).Name,
-            nameof(GeneratedCodeAttribute)
+    /// <summary>
+    /// True for the attributes with a source generator's version, and with the checksum of the source file in which a
+    /// generated method replaces a call. That checksum depends on the file's line ends.
+    /// </summary>
+    private bool IsNoteOfGenerator(CustomAttribute attribute)
+    {
+        var type =
+            attribute.Constructor.Kind == HandleKind.MemberReference
+                ? _metadata.GetMemberReference((MemberReferenceHandle)attribute.Constructor).Parent
+                : _metadata.GetMethodDefinition((MethodDefinitionHandle)attribute.Constructor).GetDeclaringType();
+        var name = _metadata.GetString(
+            type.Kind switch
+            {
+                HandleKind.TypeReference => _metadata.GetTypeReference((TypeReferenceHandle)type).Name,
+                HandleKind.TypeDefinition => _metadata.GetTypeDefinition((TypeDefinitionHandle)type).Name,
+                _ => default(StringHandle),
+            }
         );
+        return name == nameof(GeneratedCodeAttribute)
+            || name.EndsWith("InterceptsLocationAttribute", StringComparison.Ordinal); // usually a file class
+    }
 
     private void AddLiterals()
     {

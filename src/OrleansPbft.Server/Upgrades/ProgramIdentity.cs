@@ -1,4 +1,5 @@
 using System.Globalization;
+using System.Text;
 using OrleansPbft.Services;
 
 namespace OrleansPbft.Server;
@@ -19,6 +20,9 @@ internal sealed class ProgramIdentity
 
     /// <summary>True if the replicas run only services that come with the library.</summary>
     public bool IsEmpty => _digests.Count == 0;
+
+    /// <summary>The digest of the application's code, without the runtime.</summary>
+    public Digest CodeDigest => Digest.Of(Encoding.UTF8.GetBytes(ToString()));
 
     /// <summary>The properties of this process on which the results of application code depend.</summary>
     private (string Name, string Value)[] Runtime =>
@@ -66,7 +70,7 @@ internal sealed class ProgramIdentity
         foreach (var (name, value) in Runtime)
             settings[Setting.Program + name] = value;
         foreach (var (name, digest) in _digests)
-            settings[$"{Setting.Program}code:{(System.Text.Ascii.IsValid(name) ? name : Uri.EscapeDataString(name))}"] =
+            settings[$"{Setting.Program}code:{(Ascii.IsValid(name) ? name : Uri.EscapeDataString(name))}"] =
                 digest;
         return settings;
     }

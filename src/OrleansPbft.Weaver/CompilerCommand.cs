@@ -1,0 +1,34 @@
+using System.Diagnostics;
+
+namespace OrleansPbft.Weaver;
+
+/// <summary>The call of the C# compiler that has made a project's assembly.</summary>
+/// <param name="compiler">The path of csc.dll.</param>
+/// <param name="argumentsFile">The file with one argument in each line. Paths are relative to the current directory.</param>
+internal sealed class CompilerCommand(string compiler, string argumentsFile)
+{
+    /// <summary>Repeats the call with other source files.</summary>
+    /// <param name="replacements">For the full path of a source file, the file to compile in its place.</param>
+    /// <exception cref="InvalidDataException">The compiler has failed.</exception>
+    public void Repeat(IReadOnlyDictionary<string, string> replacements)
+    {
+        var arguments = File.ReadLines(argumentsFile)
+            .Where(static argument => !argument.StartsWith("/errorlog:", StringComparison.Ordinal))
+            .Select(argument => replacements.GetValueOrDefault(Path.GetFullPath(argument), argument))
+            .Select(static argument => argument.Contains('"', StringComparison.Ordinal) ? argument : $"\"{argument}\"");
+
+        // The first call has reported the warnings, and has written them to the error log.
+        var responseFile = Path.ChangeExtension(argumentsFile, "rsp");
+        File.WriteAllLines(responseFile, [.. arguments, "/skipanalyzers+", "/warnaserror-", "/warn:0", "/nologo"]);
+        using var process = Process.Start(
+            new ProcessStartInfo(Environment.ProcessPath!, ["exec", compiler, "/noconfig", $"@{responseFile}"])
+            {
+                RedirectStandardOutput = true,
+            }
+        )!;
+        var output = process.StandardOutput.ReadToEnd();
+        process.WaitForExit();
+        if (process.ExitCode != 0)
+            throw new InvalidDataException($"The compiler ended with exit code {process.ExitCode}. {output}");
+    }
+}
