@@ -1,3 +1,4 @@
+using System.Buffers;
 using System.Buffers.Binary;
 using System.Text;
 using System.Text.Json;
@@ -25,10 +26,11 @@ public sealed class FrozenTests : IDisposable
     {
         Converters = { new JsonStringEnumConverter() },
     };
-    private static readonly Type[] Grains = [typeof(Archive), typeof(ArchiveLog)];
+    private static readonly Type[] Grains = [typeof(Archive), typeof(ArchiveLog), typeof(Cabinet)];
 
     private readonly string _copy = Directory.CreateTempSubdirectory("orleanspbft-frozen-").FullName;
     private readonly List<string> _steps = [];
+    private readonly List<string?> _notAgreed = [];
 
     public static TheoryData<string> Releases => FrozenFiles.Releases;
 
@@ -50,11 +52,62 @@ public sealed class FrozenTests : IDisposable
         var state = recovery.Run(epoch => CreateServices(recovery.Cluster.UpTo(epoch.Epoch)));
 
         Assert.Equal(backup.Id, state.Id);
-        var steps = PathOf(release, "steps.txt");
-        if (release == Repository.Freezing)
-            File.WriteAllLines(steps, _steps);
-        Assert.NotEmpty(_steps);
-        Assert.Equal(File.ReadAllLines(steps), _steps);
+        AssertFrozen(release, "steps.txt", _steps);
+        Assert.Equal(["Cabinet/first.Differ", nameof(GrainCall.Remind)], _notAgreed.Distinct());
+    }
+
+    /// <summary>
+    /// No journal has reads. But a client needs equal answers from silos of two releases, and subscribers and
+    /// projections resume at the positions in those answers.
+    /// </summary>
+    [Theory, MemberData(nameof(Releases))]
+    public void Subscribers_and_projections_get_the_same_answers(string release)
+    {
+        using var storage = new RecoveryStorage();
+        using var backup = BackupFile.Open(PathOf(release, "backup.pbft"));
+        var grains = CreateServices(backup.Cluster)[0];
+        Assert.True(grains.Restore(backup.CopyTo(storage.Create()).OpenTables()[1]));
+        string[] sources = ["Cabinet/state", "Cabinet/$fields", "Cabinet/notes/", "Cabinet/scrolls/"];
+        List<string> transcript = [];
+
+        Read(GrainCall.ListKeys("Cabinet", after: null, limit: 10));
+        Read(GrainCall.GetState("Cabinet", "first"));
+        Read(GrainCall.ListClients(after: ""));
+        Read(GrainCall.ScanValues(sources, seen: null, after: ""));
+        Read(GrainCall.ReadValue(sources[0], seen: null, "Cabinet/first", offset: 0, digest: null));
+        var store = new OrderedStore();
+        store.Restore(grains.State);
+        var changes = new EventLog(new(store), EventLog.Changes).KeysAfter(default);
+        Read(GrainCall.ReadChanges(sources, seen: null, EventPosition.Parse($"{changes.First().Position}")));
+        ReadAndResume("Cabinet", key: null);
+        ReadAndResume(EventLog.Streams + "exhibits", "first");
+        ReadAndResume(EventLog.Observers, key: null);
+
+        AssertFrozen(release, "reads.txt", transcript);
+
+        void ReadAndResume(string log, string? key)
+        {
+            var first = Read(GrainCall.ReadEvents(log, key, after: null)).GetProperty("events")[0];
+            Read(GrainCall.ReadEvents(log, key, first.GetProperty("position").Deserialize<EventPosition>()));
+        }
+
+        JsonElement Read(GrainCall call)
+        {
+            var answer = new ArrayBufferWriter<byte>();
+            grains.Query(call.Encode(), backup.Cluster.Current.RoleAuthority.Single(), answer);
+            transcript.Add(Encoding.UTF8.GetString(call.Encode()));
+            transcript.Add($"  {Encoding.UTF8.GetString(answer.WrittenSpan)}");
+            return JsonElement.Parse(answer.WrittenSpan);
+        }
+    }
+
+    [Theory, MemberData(nameof(Releases))]
+    public async Task The_export_has_each_type_of_value_and_nothing_of_the_calls_that_were_not_agreed(string release)
+    {
+        var cabinet = Import(release, out _).GetGrain<ICabinet>("first");
+
+        Assert.True(await cabinet.IsIntact());
+        Assert.Equal("Cancelled, ammonite", await cabinet.Notes());
     }
 
     [Theory, MemberData(nameof(Releases))]
@@ -96,9 +149,7 @@ public sealed class FrozenTests : IDisposable
     public async Task The_export_is_imported_with_all_its_values(string release)
     {
         var export = PathOf(release, "export.jsonl");
-        var state = ImportTests.ImportFile(export, Grains, new KeyValueStore());
-        var grains = new ReplicatedGrainTester(Grains);
-        grains.Import(ImportTests.Export(state));
+        var grains = Import(release, out var state);
 
         var archive = await grains.GetGrain<IArchive>("second").Describe();
 
@@ -244,18 +295,11 @@ public sealed class FrozenTests : IDisposable
         Assert.Equal(before, FrozenFiles.Fingerprint(_copy));
     }
 
-    /// <summary>
-    /// The compatibility tests are skipped while no release is frozen. This test demands the frozen files as soon as
-    /// the changelog lists the release.
-    /// </summary>
     [Fact]
-    public void From_rc2_on_each_version_of_the_formats_has_its_files()
+    public void Each_version_of_the_formats_has_its_files()
     {
-        var isReleased = File.ReadLines(Path.Combine(Repository.Root, "CHANGELOG.md"))
-            .Any(static line => line.StartsWith("## 1.0.0-rc.2", StringComparison.Ordinal));
-
         Assert.Equal(
-            Enumerable.Range(1, isReleased ? FormatVersions.Newest : 0),
+            Enumerable.Range(1, FormatVersions.Newest),
             Repository
                 .FrozenReleases.Select(static release =>
                     ClusterFile.Load(PathOf(release, "cluster.json")).Current.Options.FormatVersion
@@ -265,6 +309,23 @@ public sealed class FrozenTests : IDisposable
     }
 
     private static string PathOf(string release, string name) => Path.Combine(release, name);
+
+    /// <summary>Compares lines with a file of the release. While eng/freeze makes the release, writes the file first.</summary>
+    private static void AssertFrozen(string release, string name, List<string> lines)
+    {
+        if (release == Repository.Freezing)
+            File.WriteAllLines(PathOf(release, name), lines);
+        Assert.NotEmpty(lines);
+        Assert.Equal(File.ReadAllLines(PathOf(release, name)), lines);
+    }
+
+    private static ReplicatedGrainTester Import(string release, out StateSnapshot state)
+    {
+        state = ImportTests.ImportFile(PathOf(release, "export.jsonl"), Grains, new KeyValueStore());
+        var grains = new ReplicatedGrainTester(Grains);
+        grains.Import(ImportTests.Export(state));
+        return grains;
+    }
 
     /// <summary>Reads the filings of the archive "second" from an export, without the product's code.</summary>
     private static IEnumerable<Filing?> ReadFilings(string export) =>
@@ -286,6 +347,8 @@ public sealed class FrozenTests : IDisposable
     {
         if (batch.Outcome is not { } agreed)
             return;
+        if (agreed.FailsNext)
+            _notAgreed.Add(GrainCall.NameIn(batch.Requests[agreed.Outcomes.Length].Operations[0].Span));
         var trial = state.TryCreateTrial(BatchEncoding.Encode(batch.Timestamp, batch.Requests))!;
         trial.Run(monitor: null);
         var accepted = trial.Finished.Take(agreed.Outcomes.Length).ToArray();
@@ -302,12 +365,14 @@ public sealed class FrozenTests : IDisposable
             );
     }
 
-    private IStateMachine[] CreateServices(ClusterFile file)
+    private static IStateMachine[] CreateServices(ClusterFile file)
     {
         var provider = new ServiceCollection().AddOptions().BuildServiceProvider();
+        // The log of changes names the program that has written it, and would begin anew for any other program.
+        var program = new ProgramIdentity([("Archive", file.Current.Program[$"{Setting.Program}code:Archive"])]);
         ServiceRegistration[] own =
         [
-            new(GrainCall.Service, _ => new ReplicatedGrainService(new(Grains, provider))),
+            new(GrainCall.Service, _ => new ReplicatedGrainService(new(Grains, provider) { Program = program.CodeDigest })),
             new(nameof(KeyValueStore), static _ => new KeyValueStore()),
         ];
         var cluster = EpochContext.CreateMember(

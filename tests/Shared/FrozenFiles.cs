@@ -7,18 +7,8 @@ namespace OrleansPbft.Tests;
 /// <summary>Lists, unpacks and compares the directories in tests/frozen.</summary>
 internal static class FrozenFiles
 {
-    /// <summary>The folders of the releases under test, or a skipped row while there is none.</summary>
-    /// <remarks>SkipTestWithoutData would fail in xUnit's own runner (findings/xunit-counts-a-skipped-theory-as-failed.sh).</remarks>
-    public static TheoryData<string> Releases =>
-        Repository.FrozenUnderTest.Any()
-            ? [.. Repository.FrozenUnderTest]
-            :
-            [
-                new TheoryDataRow<string>("none")
-                {
-                    Skip = "No release is frozen yet. 'eng/freeze --trial' runs this test.",
-                },
-            ];
+    /// <summary>The folders of the releases under test.</summary>
+    public static TheoryData<string> Releases => [.. Repository.FrozenUnderTest];
 
     /// <summary>Extracts a .tar.gz file into a directory, and returns that directory.</summary>
     public static string Unpack(string archive, string directory)

@@ -8,12 +8,10 @@ internal static class Repository
     /// <summary>The files of 1.0.0-rc.1. Only its export and its receipts stay readable.</summary>
     public static string FrozenRc1 => Path.Combine(Frozen, "1.0.0-rc.1");
 
-    /// <summary>The files that the current build has recorded, and may record again.</summary>
-    public static string FrozenUnreleased => Path.Combine(Frozen, "unreleased");
 
     /// <summary>The folder of each release that this build must stay compatible with.</summary>
     public static IEnumerable<string> FrozenReleases =>
-        Directory.GetDirectories(Frozen).Except([FrozenRc1, FrozenUnreleased]);
+        Directory.GetDirectories(Frozen).Except([FrozenRc1]);
 
     /// <summary>
     /// The folders that compatibility tests check: the folder that eng/freeze is creating, or else those of all
@@ -24,7 +22,7 @@ internal static class Repository
     /// <summary>The folder that eng/freeze is making, into which tests record their files; null in any other run.</summary>
     public static string? Freezing => Environment.GetEnvironmentVariable("PBFT_FREEZING");
 
-    private static string Frozen => Path.Combine(Root, "tests", "frozen");
+    public static string Frozen => Path.Combine(Root, "tests", "frozen");
 
     private static string Find()
     {

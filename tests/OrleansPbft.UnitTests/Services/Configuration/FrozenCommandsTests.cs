@@ -7,8 +7,7 @@ namespace OrleansPbft.Services.Tests.Configuration;
 
 /// <summary>The members' commands of each release still have the same results, steps and rows (docs/reference/compatibility.md).</summary>
 /// <remarks>
-/// No frozen journal has them, because a journal ends with its epoch. Never change the files of a release. After an
-/// intended change, PBFT_RECORD=1 records those in the folder "unreleased" again.
+/// No frozen journal has them, because a journal ends with its epoch. Never change the files of a release.
 /// </remarks>
 public sealed class FrozenCommandsTests
 {
@@ -18,16 +17,14 @@ public sealed class FrozenCommandsTests
 
     private static readonly Instant Now = new(1_700_000_000_000_000);
 
-    public static TheoryData<string> Releases => [Repository.FrozenUnreleased, .. Repository.FrozenUnderTest];
+    public static TheoryData<string> Releases => [.. Repository.FrozenUnderTest];
 
     [Theory, MemberData(nameof(Releases))]
     public void Each_command_has_its_frozen_outcome(string release)
     {
         var founding = Path.Combine(release, "commands.cluster.json");
         var transcript = Path.Combine(release, "commands.txt");
-        var recordsAgain =
-            release == Repository.FrozenUnreleased && Environment.GetEnvironmentVariable("PBFT_RECORD") == "1";
-        if (recordsAgain || release == Repository.Freezing)
+        if ( release == Repository.Freezing)
         {
             var file = Found(isListed: true, hasProgram: false);
             file.Save(founding);
