@@ -77,10 +77,6 @@ internal sealed class LoadProcess(Process process, IEnumerable<Process> servers)
             )
         );
 
-    /// <summary>
-    /// Reads each thread's voluntary and involuntary context switches. Linux drops a thread's counts when the thread
-    /// ends, so two totals for a whole process could not be subtracted.
-    /// </summary>
     private static long ReadLoopbackBytes() => long.Parse(File.ReadAllText("/sys/class/net/lo/statistics/tx_bytes"));
 
     /// <summary>Reads a thread's voluntary and involuntary context switches.</summary>

@@ -28,7 +28,8 @@ internal sealed class BenchRun : IAsyncDisposable
     }
 
     /// <summary>The clients, each addressed to the key-value store, which need not be the first service.</summary>
-    public IReadOnlyList<IPbftClient> Clients => _clients.ConvertAll(static client => client.For(nameof(KeyValueStore)));
+    public IReadOnlyList<IPbftClient> Clients =>
+        _clients.ConvertAll(static client => client.For(nameof(KeyValueStore)));
 
     /// <summary>Runs a benchmark. If it is cancelled, it ends early and reports what was measured until then.</summary>
     /// <exception cref="UsageException">The options are invalid, or exceed the limits of the cluster.</exception>
@@ -158,8 +159,8 @@ internal sealed class BenchRun : IAsyncDisposable
         };
     }
 
-    /// <summary>
-    /// Waits until all replicas have executed all requests. The answers needed only f + 1 of them, so the others may be
+    /// Waits until all reachable replicas have executed all requests. The answers needed only f + 1 of them, so the
+    /// others may be behind.
     /// behind.
     /// </summary>
     /// <returns>Their status, or why it is unknown: the measurements are reported in either case.</returns>
@@ -178,9 +179,12 @@ internal sealed class BenchRun : IAsyncDisposable
                 return (null, failure.Message);
             }
 
+            var reachable = status
+                .Replicas.Where(static replica => replica.State != FederationStatus.Unreachable)
+                .ToList();
             var settled =
-                status.Replicas.Select(static replica => replica.LastExecuted).Distinct().Count() == 1
-                && status.Replicas.All(static replica => replica.StateDigest.Length > 0);
+                reachable.Select(static replica => replica.LastExecuted).Distinct().Count() == 1
+                && reachable.All(static replica => replica.StateDigest.Length > 0);
             if (settled || _time.GetElapsedTime(began) > SettleTimeout)
                 return (status, null);
             await Task.Delay(SettleInterval, _time);
