@@ -60,7 +60,9 @@ internal sealed record SiloFolder(string FullName)
 
     /// <summary>Opens a file so that another process may write or delete it meanwhile, also on Windows.</summary>
     public static FileStream OpenShared(string path, FileMode mode, FileAccess access) =>
-        FileSharing.Retry(() => new FileStream(path, mode, access, FileShare.ReadWrite | FileShare.Delete, bufferSize: 0));
+        FileSharing.Retry(() =>
+            new FileStream(path, mode, access, FileShare.ReadWrite | FileShare.Delete, bufferSize: 0)
+        );
 
     private static IEnumerable<string> ReadLines(string path)
     {

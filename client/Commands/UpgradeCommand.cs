@@ -13,7 +13,12 @@ namespace OrleansPbft.ClientConsole.Commands;
 internal static class UpgradeCommand
 {
     public static Command Create(CommandContext context) =>
-        new("upgrade", "Change the code of the grains.") { CreateDigest(context), CreateCheck(context), CreatePropose(context) };
+        new("upgrade", "Change the code of the grains.")
+        {
+            CreateDigest(context),
+            CreateCheck(context),
+            CreatePropose(context),
+        };
 
     private static Command CreateDigest(CommandContext context)
     {

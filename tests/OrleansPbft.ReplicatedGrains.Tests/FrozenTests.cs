@@ -372,7 +372,9 @@ public sealed class FrozenTests : IDisposable
         var program = new ProgramIdentity([("Archive", file.Current.Program[$"{Setting.Program}code:Archive"])]);
         ServiceRegistration[] own =
         [
-            new(GrainCall.Service, _ => new ReplicatedGrainService(new(Grains, provider) { Program = program.CodeDigest })),
+            new(GrainCall.Service, _ => new ReplicatedGrainService(
+                new(Grains, provider) { Program = program.CodeDigest }
+            )),
             new(nameof(KeyValueStore), static _ => new KeyValueStore()),
         ];
         var cluster = EpochContext.CreateMember(

@@ -111,7 +111,10 @@ public sealed class ProgramDigestTests
         var options = project.Compile("Grains", source);
         File.WriteAllText(options.Sources[0], source, Encoding.Latin1);
 
-        Assert.Matches("error PBFT005: Save .* with LF.* not in UTF-8", $"{Assert.Single(AssemblyWeaver.Run(options))}");
+        Assert.Matches(
+            "error PBFT005: Save .* with LF.* not in UTF-8",
+            $"{Assert.Single(AssemblyWeaver.Run(options))}"
+        );
     }
 
     private static string DigestOf(string source, OptimizationLevel optimization)

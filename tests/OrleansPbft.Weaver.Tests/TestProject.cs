@@ -118,7 +118,7 @@ internal sealed partial class TestProject : IDisposable
             result.Success,
             string.Join('\n', result.Diagnostics.Where(static problem => problem.Severity == DiagnosticSeverity.Error))
         );
-        }
+    }
 
     private static IReadOnlyList<string> ReadReferences()
     {

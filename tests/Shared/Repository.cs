@@ -8,10 +8,8 @@ internal static class Repository
     /// <summary>The files of 1.0.0-rc.1. Only its export and its receipts stay readable.</summary>
     public static string FrozenRc1 => Path.Combine(Frozen, "1.0.0-rc.1");
 
-
     /// <summary>The folder of each release that this build must stay compatible with.</summary>
-    public static IEnumerable<string> FrozenReleases =>
-        Directory.GetDirectories(Frozen).Except([FrozenRc1]);
+    public static IEnumerable<string> FrozenReleases => Directory.GetDirectories(Frozen).Except([FrozenRc1]);
 
     /// <summary>
     /// The folders that compatibility tests check: the folder that eng/freeze is creating, or else those of all

@@ -104,7 +104,6 @@ public sealed class Cabinet(
 {
     private const int ScrollLength = 140_000;
 
-
     private readonly ReplicatedObserverManager<ICabinetVisitor> _visitors = new(TimeSpan.FromDays(1));
     private StreamSubscriptionHandle<Specimen>? _subscription;
 

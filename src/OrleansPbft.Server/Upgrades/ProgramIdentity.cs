@@ -70,8 +70,7 @@ internal sealed class ProgramIdentity
         foreach (var (name, value) in Runtime)
             settings[Setting.Program + name] = value;
         foreach (var (name, digest) in _digests)
-            settings[$"{Setting.Program}code:{(Ascii.IsValid(name) ? name : Uri.EscapeDataString(name))}"] =
-                digest;
+            settings[$"{Setting.Program}code:{(Ascii.IsValid(name) ? name : Uri.EscapeDataString(name))}"] = digest;
         return settings;
     }
 

@@ -219,7 +219,8 @@ internal static unsafe partial class RocksNative
     /// different name. A .NET that a distribution has built may have the distribution's name as its identifier.
     /// </summary>
     private static nint Resolve(string name, Assembly assembly, DllImportSearchPath? path) =>
-        name == Library && RuntimeInformation.RuntimeIdentifier.Split('-', '.') is ["linux", "musl", ..] or ["alpine", ..]
+        name == Library
+        && RuntimeInformation.RuntimeIdentifier.Split('-', '.') is ["linux", "musl", ..] or ["alpine", ..]
             ? NativeLibrary.Load($"{Library}-musl", assembly, path)
             : 0;
 }

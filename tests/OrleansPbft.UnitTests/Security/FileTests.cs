@@ -15,7 +15,8 @@ public sealed class FileTests : IDisposable
     public void An_operation_is_repeated_while_its_file_is_in_use_and_not_after_another_error()
     {
         var attempts = 0;
-        void Fail() => throw (++attempts < 3 ? new IOException("", FileSharing.Violation) : new FileNotFoundException());
+        void Fail() =>
+            throw (++attempts < 3 ? new IOException("", FileSharing.Violation) : new FileNotFoundException());
 
         Assert.Throws<FileNotFoundException>(() => FileSharing.Retry(Fail));
 

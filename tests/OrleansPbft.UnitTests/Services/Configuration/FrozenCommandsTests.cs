@@ -24,7 +24,7 @@ public sealed class FrozenCommandsTests
     {
         var founding = Path.Combine(release, "commands.cluster.json");
         var transcript = Path.Combine(release, "commands.txt");
-        if ( release == Repository.Freezing)
+        if (release == Repository.Freezing)
         {
             var file = Found(isListed: true, hasProgram: false);
             file.Save(founding);
