@@ -81,7 +81,7 @@ install_windows() {
 }
 
 # Ends the processes of this Wine prefix, and no others.
-stop_windows() { if [ -d "$WINEPREFIX" ] && wineserver --kill; then wineserver --wait; fi; }
+stop_windows() { if [ -d "$WINEPREFIX" ] && wineserver --kill; then limited wineserver --wait; fi; }
 
 # The command before an executable. Wine decodes arguments and file names by the locale, and its drive Z: is the root.
 # shellcheck disable=SC2034
