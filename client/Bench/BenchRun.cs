@@ -159,9 +159,9 @@ internal sealed class BenchRun : IAsyncDisposable
         };
     }
 
+    /// <summary>
     /// Waits until all reachable replicas have executed all requests. The answers needed only f + 1 of them, so the
     /// others may be behind.
-    /// behind.
     /// </summary>
     /// <returns>Their status, or why it is unknown: the measurements are reported in either case.</returns>
     private async Task<(StatusDocument? Status, string? Problem)> SettleAsync()
