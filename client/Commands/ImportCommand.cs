@@ -42,7 +42,8 @@ internal static class ImportCommand
             var report = (await silo.RunAsync(parse.GetRequiredValue(build), task, context.Io, cancelled)).Report;
             var file = ClusterFile.Load(silo.PathOf(ConfigFolder.Cluster), allowsUnsigned: true);
             KeyFolder.Create(folder.FullName);
-            File.Move(silo.PathOf(OfflineTask.StateFile), Path.Combine(folder.FullName, ConfigFolder.RecoveredState));
+            var recovered = Path.Combine(folder.FullName, ConfigFolder.RecoveredState);
+            FileSharing.Retry(() => File.Move(silo.PathOf(OfflineTask.StateFile), recovered));
             file.Save(Path.Combine(folder.FullName, ConfigFolder.Cluster));
             return CommandOutput.Done(
                 [

@@ -12,9 +12,9 @@ internal static class StandardStreams
     public static void UseUnicode()
     {
         // With UTF-16, .NET calls WriteConsoleW. UTF-8 would change the terminal's code page, also for later programs.
-        if (OperatingSystem.IsWindows())
+        if (OperatingSystem.IsWindows() && !(Console.IsOutputRedirected && Console.IsErrorRedirected))
             Console.OutputEncoding = Encoding.Unicode;
-        if (Console.OutputEncoding.CodePage == Encoding.UTF8.CodePage)
+        if (!OperatingSystem.IsWindows() && Console.OutputEncoding.CodePage == Encoding.UTF8.CodePage)
             return;
         if (Console.IsInputRedirected)
             Console.SetIn(new StreamReader(Console.OpenStandardInput()));

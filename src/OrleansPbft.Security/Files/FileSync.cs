@@ -12,6 +12,8 @@ internal static partial class FileSync
 {
     private const int FullSync = 51; // F_FULLFSYNC: on macOS, fsync leaves the data in the drive's cache
     private const int NotSupportedMac = 45; // ENOTSUP
+    private const int InvalidArgument = 22; // EINVAL
+    private const int UnknownControl = 25; // ENOTTY
     private const int InvalidFunctionWindows = unchecked((int)0x80070001);
     private const FileOptions BackupSemantics = (FileOptions)0x02000000; // lets Windows open a directory
 
@@ -77,7 +79,7 @@ internal static partial class FileSync
     /// <summary>Flushes the drive's cache too, unless the file system cannot do that, as on a network share.</summary>
     private static int FlushOnMac(SafeFileHandle file) =>
         Control(file, FullSync) == 0 ? 0
-        : Marshal.GetLastPInvokeError() == NotSupportedMac ? FlushAll(file)
+        : Marshal.GetLastPInvokeError() is NotSupportedMac or InvalidArgument or UnknownControl ? FlushAll(file)
         : -1;
 
     private static void FlushWindowsDirectory(string path)

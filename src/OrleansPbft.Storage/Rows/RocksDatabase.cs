@@ -124,7 +124,8 @@ internal sealed class RocksDatabase : IDisposable
     public static Exception Classify(string text)
     {
         var message = $"RocksDB says: {text.TrimEnd().TrimEnd('.')}.";
-        // The quoted texts are RocksDB's own, and equal on all systems.
+        // The quoted texts are RocksDB's own, and equal on all systems. An exceeded quota does not count as a full
+        // disk here, because RocksDB resumes its writes only after the error that it calls "No space".
         string[] ofDamage = ["Corruption", "No such file", "does not exist"];
         return ofDamage.Any(text.Contains) || DiskErrors.MentionsDamage(text) ? new InvalidDataException(message)
             : text.Contains("No space left on device", StringComparison.Ordinal) ? new StorageFullException(message)
