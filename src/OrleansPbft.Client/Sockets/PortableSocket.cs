@@ -18,7 +18,7 @@ internal static class PortableSocket
         try
         {
             socket.NoDelay = true;
-            if (OperatingSystem.IsWindows() && IPAddress.IsLoopback(address.Address))
+            if (OperatingSystem.IsWindowsVersionAtLeast(10, 0, 16299) && IPAddress.IsLoopback(address.Address))
                 ReportRefusalAtOnce(socket);
             await socket.ConnectAsync(address, cancellationToken);
             return new NetworkStream(socket, ownsSocket: true);
@@ -32,7 +32,7 @@ internal static class PortableSocket
 
     /// <summary>
     /// Windows repeats a refused attempt for about two seconds, which would hide that a process is gone. Loopback loses
-    /// no packets, so one attempt is enough there.
+    /// no packets, so one attempt is enough there. Before build 16299, Windows would take 0xFE for 254 retransmissions.
     /// </summary>
     private static void ReportRefusalAtOnce(Socket socket)
     {

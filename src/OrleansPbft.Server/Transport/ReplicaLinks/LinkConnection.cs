@@ -60,10 +60,7 @@ internal sealed class LinkConnection
         _maxSilence = maxSilence;
         _time = time;
         _tick = TimeSpans.Min(TimeSpan.FromSeconds(1), maxSilence / 5); // short, in case the peer's limit is lower
-
-        // All connections tick at the same moments, so that they wake an idle process only once.
-        var firstTick = _tick - TimeSpan.FromTicks(time.GetUtcNow().UtcTicks % _tick.Ticks);
-        _timer = time.CreateTimer(static self => ((LinkConnection)self!).OnTick(), this, firstTick, _tick);
+        _timer = time.CreateTimer(static self => ((LinkConnection)self!).OnTick(), this, _tick, _tick);
     }
 
     /// <summary>
@@ -72,7 +69,7 @@ internal sealed class LinkConnection
     public static bool IsFailure(Exception exception) =>
         exception
             is IOException
-                or Win32Exception // from a socket, or from Windows' TLS library
+                or Win32Exception // from a socket, or from shutting down TLS on Windows
                 or AuthenticationException
                 or CryptographicException
                 or InvalidOperationException;
