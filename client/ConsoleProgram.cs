@@ -46,9 +46,14 @@ internal sealed class ConsoleProgram
         await using var session = new ConsoleSession(io.Errors);
         // Compiling the definitions of all commands is slow. Only help, errors, completion and the prompt need them.
         var program = new ConsoleProgram(new(session, io), arguments);
-        if (!program.RunsOneCommand(arguments))
+        var command = program.FindCommand(arguments);
+        if (command is null)
             program = new(new(session, io));
-        return await program.InvokeAsync(arguments, isLine: false, stop);
+        using var profile =
+            command is not null && io.ProfileFolder is { } folder ? new JitProfile(folder, command.GetPath()) : null;
+        var exitCode = await program.InvokeAsync(arguments, isLine: false, stop);
+        await session.DisconnectAsync(); // while the profile still records
+        return exitCode;
     }
 
     /// <summary>
@@ -62,11 +67,12 @@ internal sealed class ConsoleProgram
         TlsPolicy.CreateContext(certificate);
     }
 
-    private bool RunsOneCommand(IReadOnlyList<string> arguments)
+    /// <summary>Gets the command that would run; null for help, errors, completion and the prompt.</summary>
+    private Command? FindCommand(IReadOnlyList<string> arguments)
     {
         var parse = _root.Parse(arguments, Parser);
         var command = parse.CommandResult.Command;
-        return command != _root && parse.Action == command.Action;
+        return command != _root && parse.Action == command.Action ? command : null;
     }
 
     private async Task<CommandOutput> OpenPromptAsync(ParseResult parse, CancellationToken cancellationToken)
