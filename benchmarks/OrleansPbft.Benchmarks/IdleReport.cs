@@ -11,11 +11,12 @@ internal static class IdleReport
     {
         string[] names = ["federation, key-value store", "federation, grains", "local cluster"];
         var (current, baseline) = (ClustersOf(Checkout.Current, 7600), ClustersOf(Checkout.Baseline, 7620));
-        MeasuredCluster[] all = [.. baseline, .. current];
+        MeasuredCluster[] all = [.. current.Zip(baseline).SelectMany(static pair => new[] { pair.Second, pair.First })];
         try
         {
-            foreach (var cluster in all)
-                await cluster.StartAsync();
+            // A young process still compiles code, so the clusters that are compared must have the same age.
+            foreach (var (ours, theirs) in current.Zip(baseline))
+                await Task.WhenAll(ours.StartAsync(), theirs.StartAsync());
             foreach (var cluster in all)
             {
                 var kind = cluster.Grains is null ? WorkloadKind.Fill : WorkloadKind.OpenAccounts;

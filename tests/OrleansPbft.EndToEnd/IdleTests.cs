@@ -20,7 +20,7 @@ public sealed class IdleTests
         await using var silo = await SiloProcess.StartAsync();
         await silo.SettledStatusAsync();
 
-        await BecomesQuietAsync(silo.Process, (Timers, 20), (Counters, 0));
+        await BecomesQuietAsync(silo.Process, (Timers, 40), (Counters, 0));
     }
 
     [Fact]

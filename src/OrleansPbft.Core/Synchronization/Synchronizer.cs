@@ -16,7 +16,8 @@ internal sealed class Synchronizer(ReplicaContext context) : ReplicaComponent(co
 
     /// <summary>
     /// How many heartbeats a primary with open work sends within <see cref="ProtocolOptions.SilenceTimeout"/>, at least.
-    /// An idle primary leaves out every second heartbeat, and makes up for it as soon as a request arrives.
+    /// A primary that has been idle for <see cref="ProtocolOptions.HeartbeatInterval"/> leaves out every second
+    /// heartbeat, and makes up for it as soon as a request arrives.
     /// </summary>
     private const int HeartbeatsPerTimeout = 3;
 
@@ -40,7 +41,7 @@ internal sealed class Synchronizer(ReplicaContext context) : ReplicaComponent(co
 
     private Instant HeartbeatDue =>
         IsPrimary && Replica.IsActive && Cluster.Replicas > 1
-            ? _broadcastAt.Plus(Options.SilenceTimeout / HeartbeatsPerTimeout * (_wasIdle ? 2 : 1))
+            ? _broadcastAt.Plus(Options.SilenceTimeout / HeartbeatsPerTimeout * (_wasIdle && _expirations > 0 ? 2 : 1))
             : Instant.Never;
 
     private TimeSpan MaxTimeout => Options.StatusInterval * (1 << MaxDoublings);

@@ -22,7 +22,10 @@ internal sealed class AvailabilityLogger(ILogger log)
     private int _reported; // how many replicas are unavailable, or Unready
     private int _score;
 
-    /// <summary>Records the current availability. Call it once a second.</summary>
+    /// <summary>True if all replicas were available at the last observation, and no earlier outage still counts.</summary>
+    public bool IsCalm => _reported == 0 && _score == 0;
+
+    /// <summary>Records the current availability. Call it once a second, unless <see cref="IsCalm"/>.</summary>
     public void Observe(bool isReady, int unavailablePeers, string detail)
     {
         var now = isReady ? unavailablePeers : Unready;

@@ -8,15 +8,21 @@ namespace OrleansPbft.Server;
 internal sealed class HealthMonitor(
     CurrentEpoch epochs,
     SiloNodes nodes,
-    TimeProvider time,
+    SharedTicks time,
     ILogger<HealthMonitor> log,
     MembershipTableMonitor? membershipTable = null
 ) : PeriodicService(HealthTracker.Interval, time)
 {
+    /// <summary>
+    /// While all replicas are available, only every fifth tick looks for something to log. Probes are never delayed.
+    /// </summary>
+    private const int TicksPerCalmCheck = 5;
+
     private static readonly TimeSpan RepeatAfter = TimeSpan.FromMinutes(10);
 
     private readonly Dictionary<string, long> _warnedAt = [];
     private readonly AvailabilityLogger _availability = new(log);
+    private long _ticks;
 
     /// <summary>Called once a second if the silo's only replica has halted (stopped for good after an error).</summary>
     public Action? OnHalted { get; set; }
@@ -73,8 +79,10 @@ internal sealed class HealthMonitor(
 
     protected override ValueTask OnTickAsync(CancellationToken stop)
     {
-        if (nodes.All.Length == 1 && CheckLiveness().Status != HealthStatus.Healthy)
+        if (nodes.All is [{ Halted: not null }])
             OnHalted?.Invoke();
+        if (_ticks++ % TicksPerCalmCheck != 0 && _availability.IsCalm)
+            return default;
         var all = nodes.All;
         ReplicaHealthDocument[] reports = [.. all.Select(static replica => replica.Health)];
         LogReadiness(reports);

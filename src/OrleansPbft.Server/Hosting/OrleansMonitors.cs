@@ -1,3 +1,4 @@
+using Microsoft.Extensions.DependencyInjection.Extensions;
 using Microsoft.Extensions.Options;
 using Orleans.Configuration;
 using Orleans.Statistics;
@@ -31,6 +32,12 @@ internal static class OrleansMonitors
                         publisher.DeploymentLoadPublisherRefreshTime = TimeSpan.FromMinutes(1);
                 }
             );
+
+        // Orleans must still look for calls that have timed out, but that needs no wake-up of its own.
+        builder.Services.TryAddSingleton<SharedTicks>();
+        builder.Services.TryAddKeyedSingleton<TimeProvider>(TimeProviderNames.Messaging, static (services, _) =>
+            services.GetRequiredService<SharedTicks>()
+        );
         return builder.AddStartupTask(StopAsync, ServiceLifecycleStage.RuntimeInitialize);
     }
 

@@ -107,6 +107,9 @@ public sealed class SiloEnvironmentTests : IAsyncLifetime
 
         Assert.Equal(next.Current.Digest, followed.Current.Digest);
         var stranger = limiter.ServeAsync(RequestOf("y/client"), static _ => Task.CompletedTask);
+        var aborted = RequestOf("y/client");
+        aborted.RequestAborted = new(canceled: true);
+        await Assert.ThrowsAnyAsync<OperationCanceledException>(() => limiter.ServeAsync(aborted, _ => unread.Task));
         Assert.False(stranger.IsCompleted);
         unread.SetResult();
         await Task.WhenAll([.. held, stranger]);

@@ -156,15 +156,16 @@ public sealed class AbsenceTests
         var primary = new ReplicaUnderTest(self: 0, configure: static options =>
             options with
             {
+                HeartbeatInterval = TimeSpan.FromSeconds(1),
                 SilenceTimeout = TimeSpan.FromMilliseconds(750),
             }
         );
 
         primary.Tick(TimeSpan.FromMilliseconds(10_300));
-        Assert.Equal(20, primary.Broadcast<Status>().Count());
+        Assert.Equal(4 + (9 * 2), primary.Broadcast<Status>().Count());
         primary.Step(Make.Request(1));
 
-        Assert.Equal(21, primary.Broadcast<Status>().Count());
+        Assert.Single(primary.Broadcast<Status>());
     }
 
     [Theory]
