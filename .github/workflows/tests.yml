@@ -40,15 +40,17 @@ jobs:
       fail-fast: false
       matrix:
         include:
-          - { name: windows, runner: windows-2025 }
-          - { name: macos, runner: macos-15 }
-          - { name: arm, runner: ubuntu-24.04-arm }
-          - { name: alpine, runner: ubuntu-24.04, image: "mcr.microsoft.com/dotnet/sdk:10.0-alpine" }
+          - { name: windows, runner: windows-2025, programs: node npm }
+          - { name: macos, runner: macos-15, programs: bash icu node npm openssl tzdata }
+          - { name: arm, runner: ubuntu-24.04-arm, programs: bash icu node npm openssl tzdata }
+          - { name: alpine, runner: ubuntu-24.04, image: "mcr.microsoft.com/dotnet/sdk:10.0-alpine", programs: bash icu tzdata }
     runs-on: ${{ matrix.runner }}
     container:
       image: ${{ matrix.image }} # without an image, the job runs on the runner itself
       options: --init # reaps the processes that `cluster start` detaches
     timeout-minutes: 90
+    env:
+      PBFT_REQUIRE: ${{ matrix.programs }}
     steps:
       - if: ${{ matrix.image }}
         run: apk add --no-cache bash && git config --global --add safe.directory "$GITHUB_WORKSPACE"
@@ -60,13 +62,17 @@ jobs:
         with:
           global-json-file: global.json
       - run: dotnet test
-      - run: dotnet test --no-build -m:1 -p:Category=Long
-      - run: dotnet pack -o ../packages
-      - run: |
+      - if: ${{ !cancelled() }}
+        run: dotnet test --no-build -m:1 -p:Category=Long
+      - if: ${{ !cancelled() }}
+        run: dotnet pack -o ../packages
+      - if: ${{ !cancelled() }}
+        run: |
           cd ../packages
           dotnet new install OrleansPbft.Templates.*.nupkg
           dotnet new pbft -o ../Bank --packages "$PWD"
           cd ../Bank
           dotnet test
-      - run: eng/try-readme
+      - if: ${{ !cancelled() }}
+        run: eng/try-readme
         shell: bash

@@ -15,7 +15,7 @@ internal sealed class DirectoryFile : IJournalFile
     private readonly SafeFileHandle _handle;
     private readonly string _path;
 
-    private DirectoryFile(SafeFileHandle handle, string path)
+    internal DirectoryFile(SafeFileHandle handle, string path)
     {
         _handle = handle;
         // Error messages use the file's final name, because the handle stays open when the file is renamed.

@@ -165,6 +165,7 @@ internal sealed partial class ProgramProcess : IAsyncDisposable
     /// <summary>Sends a signal. Windows can only kill a process, so any other signal skips the test there.</summary>
     public void Signal(int signal)
     {
+        Assert.False(HasExited, $"The process has ended by itself. It said:\n{Output}{Errors}");
         if (signal == Kill)
         {
             _process.Kill();

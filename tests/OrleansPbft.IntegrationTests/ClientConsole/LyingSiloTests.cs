@@ -156,7 +156,8 @@ public sealed partial class LyingSiloTests : IClassFixture<LyingSiloTests.Silo>
                 using var journal = directory.Open().Journal;
             }
 
-            var run = await RunAsync($"cluster journal inspect {folder.FullName}");
+            string[] command = ["cluster", "journal", "inspect", folder.FullName];
+            var run = await ConsoleRun.OfAsync(command, TextReader.Null, isTerminal: true);
 
             Assert.Contains("current or last owner:\n  \\u001b]0;pwned", run.Output, StringComparison.Ordinal);
             AssertHarmless(run);

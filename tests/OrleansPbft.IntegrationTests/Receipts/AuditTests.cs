@@ -3,6 +3,7 @@ using System.Security.Cryptography;
 using OrleansPbft.ClientConsole;
 using OrleansPbft.ClientConsole.Ledger;
 using OrleansPbft.ClientConsole.Tests.Support;
+using OrleansPbft.Security;
 using OrleansPbft.Server.Tests.Support;
 
 namespace OrleansPbft.Receipts.Tests;
@@ -302,7 +303,9 @@ public sealed class AuditTests(LedgerSilo silo) : IClassFixture<LedgerSilo>
     }
 
     private long PinnedSize() =>
-        File.Exists(Checkpoint) ? long.Parse(File.ReadLines(Checkpoint).ElementAt(1), CultureInfo.InvariantCulture) : 0;
+        File.Exists(Checkpoint)
+            ? long.Parse(FileSharing.ReadText(Checkpoint).Split('\n')[1], CultureInfo.InvariantCulture)
+            : 0;
 
     /// <summary>Runs an audit, and returns the ledger size of the checkpoint that the audit has pinned.</summary>
     private async Task<long> AuditAsync(LedgerSilo of, params string[] options) =>

@@ -32,8 +32,15 @@ public sealed class OwnServiceTests : IAsyncLifetime
     [Trait("Category", "Long")]
     public async Task Programs_call_it_beside_other_services()
     {
+        // A less patient client would order a slow read, which this service would count.
         await using var client = await PbftClient.ConnectAsync(
             _address,
+            new()
+            {
+                RequestTimeout = SafetyNet.Limit,
+                RetransmitAfter = SafetyNet.Limit,
+                MaxRetransmitAfter = SafetyNet.Limit,
+            },
             cancellationToken: TestContext.Current.CancellationToken
         );
         var register = client.For(nameof(RegisterService));
@@ -48,8 +55,7 @@ public sealed class OwnServiceTests : IAsyncLifetime
         );
 
         Assert.Equal(2, BitConverter.ToInt64(answer.Results[0].Data.Span));
-        // If the answers come late, the read is ordered, and then the service counts it too.
-        Assert.Equal(read.Path == AnswerPath.Ordered ? 3 : 2, BitConverter.ToInt64(read.Results[0].Data.Span));
+        Assert.Equal(2, BitConverter.ToInt64(read.Results[0].Data.Span));
         Assert.Equal("Written", $"{written}");
         Assert.Throws<ArgumentException>(() => client.For("Unknown"));
     }

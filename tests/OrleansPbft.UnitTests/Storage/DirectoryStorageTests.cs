@@ -147,7 +147,9 @@ public sealed class DirectoryStorageTests : IDisposable
     public void A_full_disk_is_recognized_as_full()
     {
         Requires.Linux("/dev/full");
-        using var file = new DirectoryStorage("/dev").Create("full");
+        // Create would try to make the device private.
+        var device = File.OpenHandle("/dev/full", FileMode.Open, FileAccess.Write, FileShare.ReadWrite);
+        using var file = new DirectoryFile(device, "full");
 
         Assert.Throws<StorageFullException>(() => file.Write(0, [1]));
     }
