@@ -15,7 +15,7 @@ internal sealed class CompilerCommand(string compiler, string argumentsFile)
         var arguments = File.ReadLines(argumentsFile)
             .Where(static argument => !argument.StartsWith("/errorlog:", StringComparison.Ordinal))
             .Select(argument => replacements.GetValueOrDefault(Path.GetFullPath(argument), argument))
-            .Select(static argument => argument.Contains('"', StringComparison.Ordinal) ? argument : $"\"{argument}\"");
+            .Select(Quote);
 
         // The first call has reported the warnings, and has written them to the error log.
         var responseFile = Path.ChangeExtension(argumentsFile, "rsp");
@@ -31,4 +31,13 @@ internal sealed class CompilerCommand(string compiler, string argumentsFile)
         if (process.ExitCode != 0)
             throw new InvalidDataException($"The compiler ended with exit code {process.ExitCode}. {output}");
     }
+
+    /// <summary>
+    /// Quotes an argument, unless MSBuild has left its quotes in it. Backslashes before the closing quote are doubled,
+    /// so that they do not escape it.
+    /// </summary>
+    private static string Quote(string argument) =>
+        argument.Contains('"', StringComparison.Ordinal)
+            ? argument
+            : $"\"{argument}{argument[argument.TrimEnd('\\').Length..]}\"";
 }
