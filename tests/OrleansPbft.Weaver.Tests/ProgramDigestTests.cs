@@ -25,7 +25,8 @@ public sealed class ProgramDigestTests
         [
             .. from file in (string[])["Archive.cs", "Cabinet.cs"]
             from level in Enum.GetValues<OptimizationLevel>()
-            select $"{file} {level} {DigestOf(File.ReadAllText(Path.Combine(Repository.Frozen, file)), level)}",
+            let source = File.ReadAllText(Path.Combine(Repository.Frozen, "grains", file))
+            select $"{file} {level} {DigestOf(source, level)}",
         ];
         if (release == Repository.Freezing)
             File.WriteAllLines(expected, digests);

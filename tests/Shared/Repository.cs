@@ -9,7 +9,7 @@ internal static class Repository
     public static string FrozenRc1 => Path.Combine(Frozen, "1.0.0-rc.1");
 
     /// <summary>The folder of each release that this build must stay compatible with.</summary>
-    public static IEnumerable<string> FrozenReleases => Directory.GetDirectories(Frozen).Except([FrozenRc1]);
+    public static IEnumerable<string> FrozenReleases => Directory.GetDirectories(Frozen, "1.*").Except([FrozenRc1]);
 
     /// <summary>
     /// The folders that compatibility tests check: the folder that eng/freeze is creating, or else those of all
