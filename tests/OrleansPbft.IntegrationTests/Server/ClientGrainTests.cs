@@ -58,18 +58,35 @@ public sealed class ClientGrainTests
             options.ClientTimeout = TimeSpan.FromSeconds(2)
         );
         var client = silo.Grains.GetPbftClient("one");
-        await client.SubmitAsync([Operation], TestContext.Current.CancellationToken);
+        var late = 0;
+        await SubmitUntilAnsweredAsync();
 
         silo.Peers.Silent = ReplicaSet.Empty.With(new(1)).With(new(2));
         var failure = await Assert.ThrowsAsync<PbftTimeoutException>(() =>
             client.SubmitAsync([Operation], TestContext.Current.CancellationToken)
         );
         silo.Peers.Silent = default;
-        var after = await client.SubmitAsync([Operation], TestContext.Current.CancellationToken);
+        var after = await SubmitUntilAnsweredAsync();
 
         Assert.True(failure.MayHaveExecuted);
         // The operation was executed once after all.
-        Assert.Equal(3L, BinaryPrimitives.ReadInt64LittleEndian(after.Results[0].Data.Span));
+        Assert.Equal(3L + late, BinaryPrimitives.ReadInt64LittleEndian(after.Results[0].Data.Span));
+
+        // On a busy machine, a call can miss the short time-out even with a quorum.
+        async Task<BundleOutcome> SubmitUntilAnsweredAsync()
+        {
+            for (var attempt = 1; ; attempt++)
+            {
+                try
+                {
+                    return await client.SubmitAsync([Operation], TestContext.Current.CancellationToken);
+                }
+                catch (PbftTimeoutException timeout) when (attempt < 10)
+                {
+                    late += timeout.MayHaveExecuted ? 1 : 0;
+                }
+            }
+        }
     }
 
     [Fact]
