@@ -34,7 +34,6 @@ internal sealed record ConsoleIo
             CanRedraw = !Console.IsOutputRedirected && !IsDumb(Environment.GetEnvironmentVariable("TERM")),
             Width = static () => Math.Max(40, Console.WindowWidth),
             HistoryPath = HistoryFile.DefaultPath(Environment.GetEnvironmentVariable),
-            ProfileFolder = Path.GetDirectoryName(HistoryFile.DefaultPath(Environment.GetEnvironmentVariable)),
             InputBytes = Console.OpenStandardInput,
             OutputBytes = Console.OpenStandardOutput,
             EnterAsync = WaitForEnterAsync,
@@ -89,9 +88,6 @@ internal sealed record ConsoleIo
 
     /// <summary>The file that keeps the lines typed at the prompt; null for none.</summary>
     public string? HistoryPath { get; init; }
-
-    /// <summary>The folder for each command's <see cref="JitProfile"/>; null for none.</summary>
-    public string? ProfileFolder { get; init; }
 
     /// <summary>Standard input as bytes.</summary>
     public Func<Stream> InputBytes { get; init; } = static () => Stream.Null;

@@ -38,41 +38,40 @@ internal sealed class ConsoleProgram
     )
     {
         var settings = new ConsoleSettings();
-        var usesFederation = settings.Folder is not null || arguments.Contains("--config");
-        if (usesFederation && OperatingSystem.IsLinux())
-            _ = Task.Run(PrepareTls, stop); // a failure recurs when the command connects, and is reported then
+        if (settings.Folder is not null)
+            PrepareTls();
         SiloHttp.Token = settings.Token;
         using var telemetry = ConsoleTelemetry.Start(settings.All, io.Errors);
         await using var session = new ConsoleSession(io.Errors);
         // Compiling the definitions of all commands is slow. Only help, errors, completion and the prompt need them.
         var program = new ConsoleProgram(new(session, io), arguments);
-        var command = program.FindCommand(arguments);
-        if (command is null)
+        if (!program.RunsOneCommand(arguments))
             program = new(new(session, io));
-        using var profile =
-            command is not null && io.ProfileFolder is { } folder ? new JitProfile(folder, command.GetPath()) : null;
-        var exitCode = await program.InvokeAsync(arguments, isLine: false, stop);
-        await session.DisconnectAsync(); // while the profile still records
-        return exitCode;
+        return await program.InvokeAsync(arguments, isLine: false, stop);
     }
 
     /// <summary>
     /// Makes .NET read the system's root certificates, which it does on Linux before its first use of any certificate,
     /// even if no root is trusted. That takes a fifth of a short command's time, unless another core does it early.
     /// </summary>
-    private static void PrepareTls()
+    public static void PrepareTls()
     {
-        using var keys = KeyPair.Create();
-        using var certificate = TlsCertificate.Create(keys);
-        TlsPolicy.CreateContext(certificate);
+        if (OperatingSystem.IsLinux())
+            _ = Task.Run(UseCertificate); // a failure recurs when the command connects, and is reported then
+
+        static void UseCertificate()
+        {
+            using var keys = KeyPair.Create();
+            using var certificate = TlsCertificate.Create(keys);
+            TlsPolicy.CreateContext(certificate);
+        }
     }
 
-    /// <summary>Gets the command that would run; null for help, errors, completion and the prompt.</summary>
-    private Command? FindCommand(IReadOnlyList<string> arguments)
+    private bool RunsOneCommand(IReadOnlyList<string> arguments)
     {
         var parse = _root.Parse(arguments, Parser);
         var command = parse.CommandResult.Command;
-        return command != _root && parse.Action == command.Action ? command : null;
+        return command != _root && parse.Action == command.Action;
     }
 
     private async Task<CommandOutput> OpenPromptAsync(ParseResult parse, CancellationToken cancellationToken)

@@ -2,6 +2,8 @@ using OrleansPbft.Admin;
 using OrleansPbft.ClientConsole;
 using OrleansPbft.ClientConsole.Clusters;
 
+if (args is [not SiloSupervisor.Argument, ..] && args.Contains("--config"))
+    ConsoleProgram.PrepareTls(); // first, because it takes longer than all else before the connection
 StandardStreams.UseUnicode();
 if (OperatingSystem.IsWindows())
     WindowsTerminal.EnableEscapeSequences();
