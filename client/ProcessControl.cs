@@ -91,6 +91,10 @@ internal static partial class ProcessControl
 
     private static Process Start(ProcessStartInfo start)
     {
+        // .NET looks for a relative path beside this process's executable first, and could start another build than the
+        // user means. Only a bare name that the current directory lacks is left to its search.
+        if (Path.GetFileName(start.FileName) != start.FileName || File.Exists(start.FileName))
+            start.FileName = Path.GetFullPath(start.FileName);
         try
         {
             return Process.Start(start)!;

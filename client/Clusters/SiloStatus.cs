@@ -23,6 +23,14 @@ internal sealed record SiloStatus(
     [JsonIgnore]
     public bool AwaitsUpgrade => ExitCode == SiloExitCode.Upgrade;
 
+    /// <summary>True if the silo runs no replica, because its build is not the one that the members have agreed on.</summary>
+    [JsonIgnore]
+    public bool HasOtherProgram { get; } =
+        IsRunning
+        && Folder.ReadLog().LastOrDefault(static line => line.Contains("This silo runs ", StringComparison.Ordinal))
+            is { } latest
+        && latest.Contains("another program than the agreed one", StringComparison.Ordinal);
+
     public string Name => Folder.Name;
 
     public string Log => Folder.LogFile;
@@ -35,6 +43,7 @@ internal sealed record SiloStatus(
     private string State =>
         (IsRunning, ProcessId, ExitCode) switch
         {
+            (true, { } id, _) when HasOtherProgram => $"running another program than the agreed one, process {id}",
             (true, { } id, _) => $"running, process {id}",
             (true, null, _) => "stopping",
             (false, _, null or 0) => "stopped",

@@ -37,6 +37,10 @@ internal static class ClusterCommand
         {
             var start = new ClusterStart(options, parse, context.Io);
             var started = await start.RunAsync(parse.GetValue(members) ?? [], cancelled);
+            var configuration = start.Cluster.ReadConfiguration();
+            var silos = SiloStatus.ReadAll(start.Cluster, configuration);
+            if (FindWrongBuild(start.Cluster, configuration, silos) is { } advice)
+                throw new StartFailedException([.. SiloStatus.LinesOf(silos), advice]);
             return Describe(start.Cluster, new { started = started.Select(static silo => silo.Name) });
         });
     }
@@ -121,6 +125,17 @@ internal static class ClusterCommand
         );
     }
 
+    /// <summary>Returns advice if more than f silos run another program than the agreed one; otherwise null.</summary>
+    private static string? FindWrongBuild(
+        ClusterFolder cluster,
+        ClusterConfiguration configuration,
+        SiloStatus[] silos
+    ) =>
+        silos.Count(static silo => silo.HasOtherProgram) > configuration.Membership.Cluster.MaxFaulty
+            ? "The cluster cannot serve with this build, and each silo.log says what differs. "
+                + $"Run '{cluster.CommandTo("stop")}', and then: {cluster.CommandTo("start")} -- dotnet AGREED-BUILD.dll"
+            : null;
+
     private static string[] NextCommands(
         ClusterFolder cluster,
         LaunchSettings launch,
@@ -134,6 +149,8 @@ internal static class ClusterCommand
             [
                 $"The members have agreed on another build. To start it: {cluster.CommandTo("start")} -- dotnet NEW-BUILD.dll",
             ];
+        if (FindWrongBuild(cluster, configuration, silos) is { } advice)
+            return [advice];
         var running = Array.FindAll(silos, static silo => silo is { IsRunning: true, Replica: not null });
         var quorum = configuration.Membership.Cluster.Quorum;
         if (running.Length < quorum)

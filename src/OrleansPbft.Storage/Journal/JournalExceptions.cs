@@ -16,7 +16,9 @@ public abstract class JournalException : Exception
 /// <summary>The directory of a journal cannot be made or used.</summary>
 internal sealed class JournalAccessException(string directory, Exception cause)
     : JournalException(
-        $"The journal's directory {directory} cannot be used: {cause.Message.TrimEnd('.')}. Let the silo's user write there, or set JournalDirectory to another directory.",
+        cause.GetBaseException() is DllNotFoundException
+            ? cause.Message // the directory is not to blame
+            : $"The journal's directory {directory} cannot be used: {cause.Message.TrimEnd('.')}. Let the silo's user write there, or set JournalDirectory to another directory.",
         cause
     )
 {

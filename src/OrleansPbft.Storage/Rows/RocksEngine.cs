@@ -283,7 +283,9 @@ internal sealed class RocksEngine(string parent, bool isReadOnly, string name = 
         catch (Exception failure) when (failure.GetBaseException() is DllNotFoundException missing)
         {
             throw new IOException(
-                $"RocksDB's native library cannot be loaded. docs/reference/platforms.md lists the platforms that it runs on. {missing.Message}",
+                "RocksDB's native library cannot be loaded. Copy all published files: a single-file silo needs its native libraries beside it, "
+                    + "unless it is published with IncludeNativeLibrariesForSelfExtract. "
+                    + $"If nothing is missing, see the requirements in docs/reference/platforms.md. {missing.Message}",
                 failure
             );
         }

@@ -122,6 +122,29 @@ public sealed class ClusterCommandTests : IAsyncDisposable
 
     [Fact]
     [Trait("Category", "Long")]
+    public async Task A_start_with_another_program_than_the_agreed_one_fails()
+    {
+        const string Entry = "This silo runs no replica in epoch 1. It has another program than the agreed one";
+
+        var start = await StartAsync($"echo '{Entry}'; {Serve}", "--replicas", "1");
+
+        Assert.Equal(ExitCode.Failure, start.ExitCode);
+        Assert.Contains("AGREED-BUILD", start.Errors, StringComparison.Ordinal);
+        Assert.DoesNotContain("Try:", (await RunAsync("list")).Output, StringComparison.Ordinal);
+    }
+
+    [Fact]
+    [Trait("Category", "Long")]
+    public async Task A_relative_command_is_not_looked_up_beside_the_executable_that_starts_it()
+    {
+        // The supervisor's executable is dotnet, and the current directory has no such file.
+        var start = await RunAsync("start", "--replicas", "1", "--", "./dotnet");
+
+        Assert.Contains($"'{Path.GetFullPath("dotnet")}' cannot be started", start.Errors, StringComparison.Ordinal);
+    }
+
+    [Fact]
+    [Trait("Category", "Long")]
     public async Task A_failed_start_keeps_older_keys_and_is_not_remembered()
     {
         await StartAsync(Serve, "--replicas", "1");
