@@ -307,7 +307,7 @@ internal sealed class WebSocketClientTransport : IClientTransport, IAsyncDisposa
                 $"The silo at {Name} has only one replica of a federation, and one replica alone cannot be trusted. "
                     + "Connect to all of them with a client's folder, such as cluster/client: in a program in place of the address, and in the console with --config.",
             HttpStatusCode.Gone =>
-                $"The silo at {Name} has left epoch {_membership.Epoch}, but does not prove what followed.",
+                $"The silo at {Name} has left epoch {_membership.Epoch}, but no valid certificate of the next epoch arrived in time. Try again.",
             0 => SiloHttp.DescribeUnreachable(new(Name), failure.InnerException),
             _ =>
                 $"{Name} answers {(int)status} to GET {LinkFrame.ClientPath}: it is not a silo of OrleansPbft. Give the silo's address.",
@@ -319,7 +319,8 @@ internal sealed class WebSocketClientTransport : IClientTransport, IAsyncDisposa
         {
             HttpStatusCode.MisdirectedRequest =>
                 $"{Name} belongs to another cluster than {_membership.ClusterId}. Compare the cluster.json files of both. A recovered cluster has a new one.",
-            HttpStatusCode.Gone => $"{Name} has left epoch {_membership.Epoch}, but does not prove what followed.",
+            HttpStatusCode.Gone =>
+                $"{Name} has left epoch {_membership.Epoch}, but no valid certificate of the next epoch arrived in time. Try again.",
             HttpStatusCode.ServiceUnavailable => $"{Name} accepts no more connections now.",
             0 => $"{Name} cannot be reached: {failure.GetBaseException().Message.TrimEnd('.')}.",
             _ => $"{Name} answers {(int)status} to GET {LinkFrame.ClientPath}: it is not a silo of OrleansPbft.",
