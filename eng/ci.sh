@@ -77,19 +77,6 @@ start_postgres() {
   PBFT_REQUIRE+=" postgresql"
 }
 
-# Runs a command with its temporary files in memory, if 4 GiB are free there and programs can run there. Each start of a
-# replica writes 32 MiB of empty journal, so tests that restart clusters would mostly wait for the disk.
-with_files_in_memory() (
-  local free options
-  read -r free options < <(findmnt --noheadings --bytes --output AVAIL,OPTIONS /dev/shm) || true
-  if [[ ${free:-0} -ge $((4 << 30)) && $options != *noexec* && -w /dev/shm ]]; then
-    TMPDIR=$(mktemp -d --tmpdir=/dev/shm) || exit
-    export TMPDIR
-    trap 'rm -rf "$TMPDIR"' EXIT
-  fi
-  "$@"
-)
-
 count() { grep -ho "<Counters [^>]*" "$results"/*.trx | grep -o " $1=\"[0-9]*" | awk -F'"' '{ n += $2 } END { print n + 0 }'; }
 
 # Adds up the durations of each class's tests. Classes run side by side, and the start of a fixture is not included.
