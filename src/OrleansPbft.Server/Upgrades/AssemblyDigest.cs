@@ -4,6 +4,7 @@ using System.Reflection;
 using System.Reflection.Metadata;
 using System.Reflection.Metadata.Ecma335;
 using System.Reflection.PortableExecutable;
+using System.Runtime.CompilerServices;
 using System.Security.Cryptography;
 using System.Text;
 using System.Text.RegularExpressions;
@@ -19,6 +20,9 @@ namespace OrleansPbft.Server;
 /// </remarks>
 internal sealed partial class AssemblyDigest : IDisposable
 {
+    // A loaded assembly never changes, and a process with tests may start hundreds of silos.
+    private static readonly ConditionalWeakTable<Assembly, string> Known = [];
+
     private readonly IncrementalHash _hash = IncrementalHash.CreateHash(HashAlgorithmName.SHA256);
     private readonly PEReader _image;
     private readonly MetadataReader _metadata;
@@ -33,8 +37,10 @@ internal sealed partial class AssemblyDigest : IDisposable
     /// Digests a loaded assembly, also in a single-file application. An assembly that the application has loaded from
     /// memory cannot be read again, and is identified by its module version id instead.
     /// </summary>
+    public static string Of(Assembly assembly) => Known.GetValue(assembly, Compute);
+
     [UnconditionalSuppressMessage("SingleFile", "IL3000", Justification = "An empty location is handled.")]
-    public static string Of(Assembly assembly)
+    private static string Compute(Assembly assembly)
     {
         if (assembly.Location.Length > 0)
             return OfFile(assembly.Location);
