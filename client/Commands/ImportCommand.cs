@@ -44,6 +44,9 @@ internal static class ImportCommand
             KeyFolder.Create(folder.FullName);
             var recovered = Path.Combine(folder.FullName, ConfigFolder.RecoveredState);
             FileSharing.Retry(() => File.Move(silo.PathOf(OfflineTask.StateFile), recovered));
+            // A move from another volume is a copy, which is not on disk yet. Saving the cluster file flushes the folder.
+            using (var moved = FileSharing.Retry(() => File.OpenHandle(recovered, access: FileAccess.Write)))
+                FileSync.Flush(moved, recovered);
             file.Save(Path.Combine(folder.FullName, ConfigFolder.Cluster));
             return CommandOutput.Done(
                 [
