@@ -38,6 +38,7 @@ internal static class FileSharing
             }
             catch (Exception failure) when (pause <= MaxPauseMilliseconds && IsInUse(failure))
             {
+                // The callers block on file I/O anyway, and Windows sends no signal when a file becomes free.
                 Thread.Sleep(pause);
             }
         }
