@@ -207,7 +207,10 @@ internal static class FederationGenerator
             && Directory.Exists(Path.GetDirectoryName(copy))
             && !File.Exists(copy)
         )
-            File.Copy(state, copy);
+        {
+            using var source = File.OpenRead(state);
+            FileSync.Replace(copy, source.CopyTo);
+        }
     }
 
     private static void WriteClient(string folder, KeyPair key, ClusterFile? cluster)
