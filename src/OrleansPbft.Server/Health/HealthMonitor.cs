@@ -8,7 +8,7 @@ namespace OrleansPbft.Server;
 internal sealed class HealthMonitor(
     CurrentEpoch epochs,
     SiloNodes nodes,
-    SharedTicks time,
+    CoalescingTimeProvider time,
     ILogger<HealthMonitor> log,
     MembershipTableMonitor? membershipTable = null
 ) : PeriodicService(HealthTracker.Interval, time)

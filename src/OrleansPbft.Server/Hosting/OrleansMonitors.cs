@@ -34,9 +34,9 @@ internal static class OrleansMonitors
             );
 
         // Orleans must still look for calls that have timed out, but that needs no wake-up of its own.
-        builder.Services.TryAddSingleton<SharedTicks>();
+        builder.Services.TryAddSingleton<CoalescingTimeProvider>();
         builder.Services.TryAddKeyedSingleton<TimeProvider>(TimeProviderNames.Messaging, static (services, _) =>
-            services.GetRequiredService<SharedTicks>()
+            services.GetRequiredService<CoalescingTimeProvider>()
         );
         return builder.AddStartupTask(StopAsync, ServiceLifecycleStage.RuntimeInitialize);
     }

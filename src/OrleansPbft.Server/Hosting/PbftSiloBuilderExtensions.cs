@@ -383,7 +383,7 @@ public static class PbftSiloBuilderExtensions
             provider.GetRequiredService<AddedServices>()
         );
         services.TryAddSingleton(TimeProvider.System);
-        services.TryAddSingleton<SharedTicks>();
+        services.TryAddSingleton<CoalescingTimeProvider>();
         services.AddSingleton<HostClock>();
         services.AddSingleton<ReplyMonitor>();
         services.TryAddSingleton<ReplyRouter>();

@@ -29,7 +29,7 @@ internal static class ReplicaLinkExtensions
             services.Configure(configure);
         services.AddMetrics();
         services.TryAddSingleton(TimeProvider.System);
-        services.TryAddSingleton<SharedTicks>();
+        services.TryAddSingleton<CoalescingTimeProvider>();
         services.TryAddSingleton<ReplicaLinks>();
         services.TryAddEnumerable(ServiceDescriptor.Singleton<IStartupFilter, HandshakeLog.Filter>());
         services.AddHostedService(static provider => provider.GetRequiredService<ReplicaLinks>());

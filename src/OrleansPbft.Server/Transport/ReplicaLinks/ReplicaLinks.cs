@@ -29,7 +29,7 @@ internal sealed class ReplicaLinks : IHostedLifecycleService, IDisposable
         IOptions<ReplicaLinkOptions> options,
         IMeterFactory meters,
         IHostApplicationLifetime lifetime,
-        SharedTicks time,
+        CoalescingTimeProvider time,
         ILogger<ReplicaLinks> log
     )
     {

@@ -4,14 +4,14 @@ namespace OrleansPbft.Server;
 /// A clock whose timers with a period of one second all fire together, so that they wake an idle process only once. The
 /// first tick of such a timer may come early. All other timers are ordinary timers.
 /// </summary>
-internal sealed class SharedTicks : TimeProvider, IDisposable
+internal sealed class CoalescingTimeProvider : TimeProvider, IDisposable
 {
     private static readonly TimeSpan Second = TimeSpan.FromSeconds(1);
 
     private readonly TimeProvider _time;
     private readonly ITimer _timer;
 
-    public SharedTicks(TimeProvider time)
+    public CoalescingTimeProvider(TimeProvider time)
     {
         _time = time;
         _timer = time.CreateTimer(_ => Ticked?.Invoke(), null, Second, Second);

@@ -2,7 +2,7 @@ using OrleansPbft.Tests;
 
 namespace OrleansPbft.Server.Tests;
 
-public sealed class SharedTicksTests
+public sealed class CoalescingTimeProviderTests
 {
     private static readonly TimeSpan Second = TimeSpan.FromSeconds(1);
 
@@ -10,7 +10,7 @@ public sealed class SharedTicksTests
     public void Timers_share_one_wake_up_until_they_are_changed_or_disposed_of()
     {
         var (time, fired) = (new ManualTime(), "");
-        using var ticks = new SharedTicks(time);
+        using var ticks = new CoalescingTimeProvider(time);
         using var first = ticks.CreateTimer(name => fired += name, "a", Second, Second);
         time.Advance(Second / 2);
         var second = ticks.CreateTimer(name => fired += name, "b", Second, Second);
