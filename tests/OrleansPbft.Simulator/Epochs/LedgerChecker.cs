@@ -80,8 +80,20 @@ internal sealed class LedgerChecker(EpochChecker epochs, EpochReport report)
             report.Count(EpochWitness.FirstEpochSignedByNewMember);
     }
 
+    /// <summary>Checks that a correct replica sends an entry's body only to a client that may read the body.</summary>
+    /// <remarks>A faulty replica can send any body to any client, so a receipt may still contain the body.</remarks>
+    public void Answered(Member member, ClientId client, long index, EntryPart answer)
+    {
+        var entry = _log[(int)index].Entry;
+        var isErasure = entry.Call is { Service: ILedger.ServiceName, Result.Status: OperationStatus.Done };
+        epochs.Require(
+            answer.Part.IsEmpty || entry.Client == client || isErasure,
+            $"Access: {member.Name} has sent the body of entry {index} to another client."
+        );
+    }
+
     /// <summary>Checks a receipt that a client has assembled from the replicas' answers.</summary>
-    public void Collected(ClientId client, Receipt receipt)
+    public void Collected(Receipt receipt)
     {
         var proven = Receipt.Verify(receipt.ToString(), _founding);
         var (entry, epoch, _) = _log[(int)receipt.Index];
@@ -89,11 +101,6 @@ internal sealed class LedgerChecker(EpochChecker epochs, EpochReport report)
             proven.Entry with { Call = null } == entry with { Call = null }
                 && (proven.Entry.Call is null || $"{proven.Entry.Call}" == $"{entry.Call}"),
             $"Ledger: the receipt of entry {entry.Index} proves another call."
-        );
-        var isErasure = entry.Call is { Service: ILedger.ServiceName, Result.Status: OperationStatus.Done };
-        epochs.Require(
-            proven.Entry.Call is null || entry.Client == client || isErasure,
-            $"Access: the body of entry {entry.Index} has reached another client."
         );
         report.Count(proven.Entry.Call is null ? EpochWitness.ReceiptsWithoutBody : EpochWitness.ReceiptsWithBody);
         if (epoch < proven.Epoch)

@@ -45,11 +45,15 @@ internal sealed class ReceiptPoll
         if (results[0].Status == OperationStatus.Rejected)
             return;
         if (!isOfFaulty)
+        {
             ledger.Signed(member, _index, results[0].Data.Span[..EnvelopeEncoding.SignatureBytes]);
+            ledger.Answered(member, Message.Client, _index, EntryPart.Read(results[1].Data));
+        }
+
         EpochCertificate[] epochs = [.. _run.Checker.History.UpTo(_cluster.Epoch).Certificates];
         if (_isDone || _answers.Add(_cluster, epochs, reply.Sender, results) is not { } receipt)
             return;
         _isDone = true;
-        ledger.Collected(Message.Client, receipt);
+        ledger.Collected(receipt);
     }
 }
