@@ -3,7 +3,7 @@ namespace OrleansPbft.Core;
 /// <summary>The versions of formats and behaviour that this build has (docs/reference/compatibility.md).</summary>
 /// <remarks>
 /// Replicas with different builds must behave alike. So a change to a message, a journal record, a result, a digest, or
-/// the execution cost that replicas count for a grain call needs a new version. The change must apply only while
+/// a price in <see cref="Work"/> needs a new version, from 1.0.0 on. The change must apply only while
 /// <see cref="ProtocolOptions.FormatVersion"/> is at least that version.
 /// Execution takes the version of a batch from <c>ReplicatedState.OptionsAt</c>, if that is set.
 /// </remarks>
@@ -21,13 +21,14 @@ internal static class FormatVersions
             : $"FormatVersion {options.FormatVersion} is newer than this build of OrleansPbft, which has version {Newest}. Use a newer release.";
 
     /// <summary>Returns the error message for data in a format version that this build does not read.</summary>
-    /// <param name="ofRc1">The version that 1.0.0-rc.1 wrote, if the format has changed since.</param>
-    public static string DescribeOther(string what, long found, int own, int? ofRc1 = null)
+    /// <param name="ofCandidates">The versions that 1.0.0-rc.1, rc.2 and so on wrote, in that order.</param>
+    public static string DescribeOther(string what, long found, int own, ReadOnlySpan<long> ofCandidates = default)
     {
-        if (found == ofRc1)
+        if (ofCandidates.IndexOf(found) is >= 0 and var index)
         {
-            return $"{what} was written by 1.0.0-rc.1, whose formats this build of OrleansPbft does not read. "
-                + "To keep the data of a federation or an Orleans cluster, run 'pbft backup' and 'pbft backup export' with 1.0.0-rc.1, "
+            var candidate = $"1.0.0-rc.{index + 1}";
+            return $"{what} was written by {candidate}, whose formats this build of OrleansPbft does not read. "
+                + $"To keep the data of a federation or an Orleans cluster, run 'pbft backup' and 'pbft backup export' with {candidate}, "
                 + "and then 'pbft cluster import' with this build and new folders. A local cluster needs a new JournalDirectory, and starts empty.";
         }
 

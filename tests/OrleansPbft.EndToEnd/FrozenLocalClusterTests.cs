@@ -23,6 +23,8 @@ public sealed class FrozenLocalClusterTests : IDisposable
 
     public static TheoryData<string> Releases => FrozenFiles.Releases;
 
+    public static TheoryData<string> Candidates => FrozenFiles.Candidates;
+
     private string Keys => Path.Combine(_data, "keys");
 
     public void Dispose() => Directory.Delete(_data, recursive: true);
@@ -39,16 +41,16 @@ public sealed class FrozenLocalClusterTests : IDisposable
         Assert.Equal("3"u8.ToArray(), await StartAndIncrementAsync(savesState: false));
     }
 
-    [Fact]
-    public async Task A_directory_of_rc1_is_refused_by_name_and_stays_untouched()
+    [Theory, MemberData(nameof(Candidates))]
+    public async Task A_directory_of_a_candidate_is_refused_by_name_and_stays_untouched(string candidate)
     {
-        FrozenFiles.Unpack(Path.Combine(Repository.FrozenRc1, "local.tar.gz"), _data);
+        FrozenFiles.Unpack(Path.Combine(candidate, "local.tar.gz"), _data);
         WriteKeys();
         var before = FrozenFiles.Fingerprint(_data);
 
         await ProgramProcess
             .Start("Silo", [$"--Pbft:JournalDirectory={_data}", "--Urls=http://127.0.0.1:0"])
-            .AssertRefusesAsync(1, "written by 1.0.0-rc.1");
+            .AssertRefusesAsync(1, $"written by {Path.GetFileName(candidate)}");
 
         Assert.Equal(before, FrozenFiles.Fingerprint(_data));
     }

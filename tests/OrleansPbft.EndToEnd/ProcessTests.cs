@@ -254,7 +254,7 @@ public sealed class ProcessTests(SharedSilos silos)
         await store.IncrementAsync("n", 1, Cancelled);
 
         using var hostile = new ClientWebSocket();
-        hostile.Options.AddSubProtocol("orleans-pbft.client.v1");
+        hostile.Options.AddSubProtocol("orleans-pbft.client.v2");
         await hostile.ConnectAsync(new($"ws://{silo.Address.Authority}/pbft/v1/client"), Cancelled);
         var garbage = new byte[4096];
         new Random(1).NextBytes(garbage);

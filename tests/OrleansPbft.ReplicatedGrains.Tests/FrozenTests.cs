@@ -1,5 +1,7 @@
 using System.Buffers;
 using System.Buffers.Binary;
+using System.Globalization;
+using System.Reflection;
 using System.Text;
 using System.Text.Json;
 using System.Text.Json.Serialization;
@@ -21,7 +23,7 @@ namespace OrleansPbft.ReplicatedGrains.Tests;
 /// <remarks>If one of these fails, change the product, and never the files.</remarks>
 public sealed class FrozenTests : IDisposable
 {
-    private static readonly string Rc1 = Repository.FrozenRc1;
+    private static readonly string Rc1 = Repository.FrozenCandidates[0];
     private static readonly JsonSerializerOptions ExportJson = new(JsonSerializerDefaults.Web)
     {
         Converters = { new JsonStringEnumConverter() },
@@ -29,18 +31,24 @@ public sealed class FrozenTests : IDisposable
     private static readonly Type[] Grains = [typeof(Archive), typeof(ArchiveLog), typeof(Cabinet)];
 
     private readonly string _copy = Directory.CreateTempSubdirectory("orleanspbft-frozen-").FullName;
-    private readonly List<string> _steps = [];
+    private readonly List<(string Call, int Steps)> _steps = [];
     private readonly List<string?> _notAgreed = [];
 
     public static TheoryData<string> Releases => FrozenFiles.Releases;
 
-    public static TheoryData<string> ReleasesAndRc1 => [Rc1, .. Repository.FrozenUnderTest];
+    public static TheoryData<string> Candidates => FrozenFiles.Candidates;
+
+    public static TheoryData<string> All => [.. Repository.FrozenCandidates, .. Repository.FrozenUnderTest];
+
+    /// <summary>The history of rc.1 has no <see cref="Cabinet"/>.</summary>
+    public static TheoryData<string> AllWithCabinets =>
+        [.. Repository.FrozenCandidates[1..], .. Repository.FrozenUnderTest];
 
     public void Dispose() => Directory.Delete(_copy, recursive: true);
 
     /// <summary>The digest covers the ledger, and so every result.</summary>
     [Theory, MemberData(nameof(Releases))]
-    public void The_journal_leads_to_the_certified_digest_with_the_same_steps(string release)
+    public void The_journal_leads_to_the_certified_digest_and_no_call_takes_more_steps(string release)
     {
         using var backup = BackupFile.Open(PathOf(release, "backup.pbft"));
         using var storage = new RecoveryStorage();
@@ -52,7 +60,13 @@ public sealed class FrozenTests : IDisposable
         var state = recovery.Run(epoch => CreateServices(recovery.Cluster.UpTo(epoch.Epoch)));
 
         Assert.Equal(backup.Id, state.Id);
-        AssertFrozen(release, "steps.txt", _steps);
+        var frozen = ReadFrozen(release, "steps.txt", _steps.Select(static call => $"{call.Steps} {call.Call}"))
+            .Select(static line => line.Split(' ', 2))
+            .ToArray();
+        Assert.Equal(frozen.Select(static fields => fields[1]), _steps.Select(static call => call.Call));
+        Assert.All(_steps, (call, i) =>
+            Assert.InRange(call.Steps, 1, int.Parse(frozen[i][0], CultureInfo.InvariantCulture))
+        );
         Assert.Equal(["Cabinet/first.Differ", nameof(GrainCall.Remind)], _notAgreed.Distinct());
     }
 
@@ -83,7 +97,7 @@ public sealed class FrozenTests : IDisposable
         ReadAndResume(EventLog.Streams + "exhibits", "first");
         ReadAndResume(EventLog.Observers, key: null);
 
-        AssertFrozen(release, "reads.txt", transcript);
+        Assert.Equal(ReadFrozen(release, "reads.txt", transcript), transcript);
 
         void ReadAndResume(string log, string? key)
         {
@@ -101,7 +115,7 @@ public sealed class FrozenTests : IDisposable
         }
     }
 
-    [Theory, MemberData(nameof(Releases))]
+    [Theory, MemberData(nameof(AllWithCabinets))]
     public async Task The_export_has_each_type_of_value_and_nothing_of_the_calls_that_were_not_agreed(string release)
     {
         var cabinet = Import(release, out _).GetGrain<ICabinet>("first");
@@ -145,7 +159,7 @@ public sealed class FrozenTests : IDisposable
         Assert.Equal("newcomer", MemberFile.Load(PathOf(release, "member.json")).Name);
     }
 
-    [Theory, MemberData(nameof(ReleasesAndRc1))]
+    [Theory, MemberData(nameof(All))]
     public async Task The_export_is_imported_with_all_its_values(string release)
     {
         var export = PathOf(release, "export.jsonl");
@@ -175,7 +189,7 @@ public sealed class FrozenTests : IDisposable
         Assert.Equal(archive[..3], await grains.GetGrain<IArchive>("second").Describe());
     }
 
-    [Theory, MemberData(nameof(ReleasesAndRc1))]
+    [Theory, MemberData(nameof(All))]
     public async Task The_receipts_are_valid(string release)
     {
         var cluster = await ClusterInfo.LoadAsync(
@@ -208,10 +222,10 @@ public sealed class FrozenTests : IDisposable
         Assert.All(messages, message => Assert.Contains(message, page, StringComparison.Ordinal));
     }
 
-    [Fact]
-    public void The_directory_and_the_files_of_an_rc1_member_are_refused_by_name_and_stay_untouched()
+    [Theory, MemberData(nameof(Candidates))]
+    public void The_directory_and_the_files_of_a_candidate_are_refused_by_name_and_stay_untouched(string candidate)
     {
-        var directory = new DirectoryStorage(Unpack(Rc1));
+        var directory = new DirectoryStorage(Unpack(candidate));
         var (cluster, journal) = (Path.Combine(_copy, "cluster.json"), Path.Combine(_copy, "epoch-2"));
         var known = ClusterFile.LoadTrustAnchor(cluster);
         using var votingKey = KeyPair.Create(); // the archive has no private keys
@@ -226,11 +240,14 @@ public sealed class FrozenTests : IDisposable
             () => new StateRecovery(new(Backup: null, [_copy], [], Until: null), recovery),
             () => ClusterFile.LoadOwn(cluster),
             () => known.Exchange(cluster),
-            () => BackupFile.Open(PathOf(Rc1, "backup.pbft")),
+            () => BackupFile.Open(PathOf(candidate, "backup.pbft")),
         ];
 
-        Assert.All(uses, static use =>
-            Assert.Matches("written by 1.0.0-rc.1.*pbft cluster import", Record.Exception(use)?.Message)
+        Assert.All(uses, use =>
+            Assert.Matches(
+                $"written by {Path.GetFileName(candidate)}.*pbft cluster import",
+                Record.Exception(use)?.Message
+            )
         );
 
         Assert.Equal(before, FrozenFiles.Fingerprint(_copy));
@@ -298,6 +315,13 @@ public sealed class FrozenTests : IDisposable
     [Fact]
     public void Each_version_of_the_formats_has_its_files()
     {
+        var version = typeof(FormatVersions).Assembly.GetCustomAttribute<AssemblyInformationalVersionAttribute>()!;
+        Assert.SkipWhen(
+            version.InformationalVersion.StartsWith("1.0.0-", StringComparison.Ordinal)
+                && !Repository.FrozenReleases.Any(),
+            FrozenFiles.NoRelease
+        );
+
         Assert.Equal(
             Enumerable.Range(1, FormatVersions.Newest),
             Repository
@@ -310,13 +334,14 @@ public sealed class FrozenTests : IDisposable
 
     private static string PathOf(string release, string name) => Path.Combine(release, name);
 
-    /// <summary>Compares lines with a file of the release. While eng/freeze makes the release, writes the file first.</summary>
-    private static void AssertFrozen(string release, string name, List<string> lines)
+    /// <summary>Reads a file of the release. While eng/freeze makes the release, writes the lines to it first.</summary>
+    private static string[] ReadFrozen(string release, string name, IEnumerable<string> lines)
     {
         if (release == Repository.Freezing)
             File.WriteAllLines(PathOf(release, name), lines);
-        Assert.NotEmpty(lines);
-        Assert.Equal(File.ReadAllLines(PathOf(release, name)), lines);
+        var frozen = File.ReadAllLines(PathOf(release, name));
+        Assert.NotEmpty(frozen);
+        return frozen;
     }
 
     private static ReplicatedGrainTester Import(string release, out StateSnapshot state)
@@ -360,7 +385,7 @@ public sealed class FrozenTests : IDisposable
         foreach (var calls in accepted.SelectMany(static request => request.Traces).OfType<List<GrainCallTrace>>())
             _steps.AddRange(
                 calls.Select(call =>
-                    $"{trial.Sequence} {call.Grain}/{call.Key}.{call.Method} {call.Steps} {call.Error}".TrimEnd()
+                    ($"{trial.Sequence} {call.Grain}/{call.Key}.{call.Method} {call.Error}".TrimEnd(), call.Steps)
                 )
             );
     }

@@ -7,8 +7,17 @@ namespace OrleansPbft.Tests;
 /// <summary>Lists, unpacks and compares the directories in tests/frozen.</summary>
 internal static class FrozenFiles
 {
-    /// <summary>The folders of the releases under test.</summary>
-    public static TheoryData<string> Releases => [.. Repository.FrozenUnderTest];
+    public const string NoRelease =
+        "No release is frozen yet. 'eng/freeze --trial' runs the tests of releases on the files of this build.";
+
+    /// <summary>The folders of the releases under test, or one skipped row if there are none.</summary>
+    public static TheoryData<string> Releases =>
+        Repository.FrozenUnderTest.Any()
+            ? [.. Repository.FrozenUnderTest]
+            : [new TheoryDataRow<string>("") { Skip = NoRelease }];
+
+    /// <inheritdoc cref="Repository.FrozenCandidates"/>
+    public static TheoryData<string> Candidates => [.. Repository.FrozenCandidates];
 
     /// <summary>Extracts a .tar.gz file into a directory, and returns that directory.</summary>
     public static string Unpack(string archive, string directory)

@@ -5,15 +5,16 @@ internal static class Repository
 {
     public static string Root { get; } = Find();
 
-    /// <summary>The files of 1.0.0-rc.1. Only its export and its receipts stay readable.</summary>
-    public static string FrozenRc1 => Path.Combine(Frozen, "1.0.0-rc.1");
+    /// <summary>The folders of earlier release candidates. Only their exports and receipts stay readable.</summary>
+    public static string[] FrozenCandidates => [Path.Combine(Frozen, "1.0.0-rc.1"), Path.Combine(Frozen, "1.0.0-rc.2")];
 
     /// <summary>The folder of each release that this build must stay compatible with.</summary>
-    public static IEnumerable<string> FrozenReleases => Directory.GetDirectories(Frozen, "1.*").Except([FrozenRc1]);
+    public static IEnumerable<string> FrozenReleases =>
+        Directory.GetDirectories(Frozen, "1.*").Except(FrozenCandidates);
 
     /// <summary>
     /// The folders that compatibility tests check: the folder that eng/freeze is creating, or else those of all
-    /// releases.
+    /// releases. There may be none before 1.0.0, and those tests are then reported as skipped.
     /// </summary>
     public static IEnumerable<string> FrozenUnderTest => Freezing is null ? FrozenReleases : [Freezing];
 

@@ -45,7 +45,6 @@ internal sealed class WebSocketClientTransport : IClientTransport, IAsyncDisposa
     private bool _isRunning;
     private bool _isWanted;
     private FramePump? _pump;
-    private volatile bool _acceptsTraceContext;
     private volatile TransportState _state;
     private volatile string? _problem;
 
@@ -113,7 +112,7 @@ internal sealed class WebSocketClientTransport : IClientTransport, IAsyncDisposa
     public bool Send(ReplicaSet to, ReadOnlyMemory<byte> envelope, string? traceParent)
     {
         var pump = Connect();
-        var notice = traceParent is not null && _acceptsTraceContext ? LinkNotice.OfTrace(traceParent) : null;
+        var notice = traceParent is not null ? LinkNotice.OfTrace(traceParent) : null;
         return pump is not null && pump.TryAdd(to, envelope, notice);
     }
 
@@ -255,7 +254,6 @@ internal sealed class WebSocketClientTransport : IClientTransport, IAsyncDisposa
         TimeSpan connectTimeout
     )
     {
-        socket.Options.AddSubProtocol(LinkFrame.SubprotocolWithTraces);
         socket.Options.AddSubProtocol(LinkFrame.Subprotocol);
         socket.Options.CollectHttpResponseDetails = true;
         socket.Options.KeepAliveInterval = _silos.Length > 1 ? connectTimeout / 3 : _options.MaxSilence;
@@ -270,7 +268,6 @@ internal sealed class WebSocketClientTransport : IClientTransport, IAsyncDisposa
             handler.ConnectCallback = async (to, token) => tcp = await PolledStream.ConnectAsync(to.DnsEndPoint, token);
             using var invoker = new HttpMessageInvoker(handler, disposeHandler: false);
             await socket.ConnectAsync(Address, invoker, either.Token);
-            _acceptsTraceContext = socket.SubProtocol == LinkFrame.SubprotocolWithTraces;
             return (true, tcp as PolledStream);
         }
         catch (WebSocketException failure)
@@ -308,6 +305,7 @@ internal sealed class WebSocketClientTransport : IClientTransport, IAsyncDisposa
                     + "Connect to all of them with a client's folder, such as cluster/client: in a program in place of the address, and in the console with --config.",
             HttpStatusCode.Gone =>
                 $"The silo at {Name} has left epoch {_membership.Epoch}, but no valid certificate of the next epoch arrived in time. Try again.",
+            HttpStatusCode.BadRequest => DescribeOtherProtocol(),
             0 => SiloHttp.DescribeUnreachable(new(Name), failure.InnerException),
             _ =>
                 $"{Name} answers {(int)status} to GET {LinkFrame.ClientPath}: it is not a silo of OrleansPbft. Give the silo's address.",
@@ -322,9 +320,14 @@ internal sealed class WebSocketClientTransport : IClientTransport, IAsyncDisposa
             HttpStatusCode.Gone =>
                 $"{Name} has left epoch {_membership.Epoch}, but no valid certificate of the next epoch arrived in time. Try again.",
             HttpStatusCode.ServiceUnavailable => $"{Name} accepts no more connections now.",
+            HttpStatusCode.BadRequest => DescribeOtherProtocol(),
             0 => $"{Name} cannot be reached: {failure.GetBaseException().Message.TrimEnd('.')}.",
             _ => $"{Name} answers {(int)status} to GET {LinkFrame.ClientPath}: it is not a silo of OrleansPbft.",
         };
+
+    private string DescribeOtherProtocol() =>
+        $"{Name} answers 400 to the protocol {LinkFrame.Subprotocol}. "
+        + "If it is a silo, it runs an incompatible release of OrleansPbft: use a client of the same release.";
 
     private void SetProblem(string problem, bool isFinal)
     {

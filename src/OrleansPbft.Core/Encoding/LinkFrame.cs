@@ -14,14 +14,8 @@ internal static class LinkFrame
     /// <summary>Bytes of a frame before its envelope.</summary>
     public const int HeaderBytes = sizeof(uint) + sizeof(byte);
 
-    /// <summary>The name of version 1 of these frames as a WebSocket subprotocol.</summary>
-    public const string Subprotocol = "orleans-pbft.client.v1";
-
-    /// <summary>
-    /// The subprotocol in which a client may also send trace contexts to the silo (<see cref="LinkNotice"/>). A client
-    /// offers both subprotocols, and a silo prefers this one.
-    /// </summary>
-    public const string SubprotocolWithTraces = "orleans-pbft.client.v1.1";
+    /// <summary>The WebSocket subprotocol. Its version covers these frames, and the messages and results in them.</summary>
+    public const string Subprotocol = "orleans-pbft.client.v2";
 
     /// <summary>The HTTP path of a silo's WebSocket endpoint for clients.</summary>
     public const string ClientPath = "/pbft/v1/client";

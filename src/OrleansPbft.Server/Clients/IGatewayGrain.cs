@@ -6,7 +6,11 @@ namespace OrleansPbft.Server;
 /// Carries authenticated messages between replicas and the clients in a process without a replica. The grain is
 /// activated on any silo with a replica, so any grain key will do.
 /// </summary>
-[Alias("OrleansPbft.IGatewayGrain")]
+/// <remarks>
+/// The alias has the version of <see cref="Core.LinkFrame.Subprotocol"/>, so that a client which would misread the
+/// replies cannot call this grain.
+/// </remarks>
+[Alias("OrleansPbft.IGatewayGrainV2")]
 internal interface IGatewayGrain : IGrainWithIntegerKey
 {
     /// <summary>

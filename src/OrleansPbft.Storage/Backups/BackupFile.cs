@@ -39,8 +39,7 @@ internal sealed partial class BackupJson : JsonSerializerContext;
 internal sealed class BackupFile : IDisposable
 {
     private const string Title = "OrleansPbft backup ";
-    private const int Version = 4;
-    private const int Rc1Version = 3;
+    private const int Version = 5;
     private const int MaxFrameBytes = 128 << 20; // twice the limit for an operation's result, which the state may hold
 
     private readonly Stream _stream;
@@ -55,7 +54,7 @@ internal sealed class BackupFile : IDisposable
                 words.StartsWith(Title, StringComparison.Ordinal)
                 && int.TryParse(words.AsSpan(Title.Length), out var version)
                 && version != Version
-                    ? FormatVersions.DescribeOther("The backup", version, Version, Rc1Version)
+                    ? FormatVersions.DescribeOther("The backup", version, Version, CandidateVersions)
                     : "It is no backup of OrleansPbft."
             );
         var head = ReadHead();
@@ -89,6 +88,9 @@ internal sealed class BackupFile : IDisposable
     public StateReader State { get; }
 
     private static byte[] Magic { get; } = Encoding.ASCII.GetBytes($"{Title}{Version}\n");
+
+    /// <summary>The versions that 1.0.0-rc.1 and rc.2 wrote.</summary>
+    private static ReadOnlySpan<long> CandidateVersions => [3, 4];
 
     /// <summary>Opens a file, and verifies everything but the state's key-value entries.</summary>
     /// <param name="isCertified">

@@ -91,9 +91,7 @@ internal sealed class ClientPort : IHostedLifecycleService
         using var socket = await context.WebSockets.AcceptWebSocketAsync(
             new WebSocketAcceptContext
             {
-                SubProtocol = context.WebSockets.WebSocketRequestedProtocols.Contains(LinkFrame.SubprotocolWithTraces)
-                    ? LinkFrame.SubprotocolWithTraces
-                    : LinkFrame.Subprotocol,
+                SubProtocol = LinkFrame.Subprotocol,
                 KeepAliveInterval = _options.MaxSilence,
                 KeepAliveTimeout = _options.MaxSilence,
             }
@@ -171,13 +169,12 @@ internal sealed class ClientPort : IHostedLifecycleService
             );
         }
 
-        var offered = context.WebSockets.WebSocketRequestedProtocols;
-        if (!offered.Contains(LinkFrame.Subprotocol) && !offered.Contains(LinkFrame.SubprotocolWithTraces))
+        if (!context.WebSockets.WebSocketRequestedProtocols.Contains(LinkFrame.Subprotocol))
         {
             return new(
                 "OtherProtocol",
                 StatusCodes.Status400BadRequest,
-                $"The client port requires the WebSocket subprotocol {LinkFrame.Subprotocol}."
+                $"The client port requires the WebSocket subprotocol {LinkFrame.Subprotocol}. Use a client of the same release of OrleansPbft as this silo."
             );
         }
 

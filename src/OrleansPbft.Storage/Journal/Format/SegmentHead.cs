@@ -41,7 +41,7 @@ internal readonly record struct SegmentHead(
     public const int Bytes = 4096;
 
     /// <summary>The version of the format. Journals of other versions are refused.</summary>
-    public const int Version = 9;
+    public const int Version = 10;
 
     /// <summary>
     /// The space reserved at the end of a segment for a <see cref="RecordKinds.Mark"/> and the
@@ -49,13 +49,15 @@ internal readonly record struct SegmentHead(
     /// </summary>
     public const int ReservedBytes = 2 * RecordHead.Bytes;
 
-    private const int Rc1Version = 8;
     private const int ChecksumOffset = Bytes - sizeof(uint);
 
     /// <summary>The file offset of the seal, which is the record that says that the next segment exists.</summary>
     public long SealOffset => Length - RecordHead.Bytes;
 
     private static ReadOnlySpan<byte> Magic => "PBFTSEG\0"u8;
+
+    /// <summary>The versions that 1.0.0-rc.1 and rc.2 wrote.</summary>
+    private static ReadOnlySpan<long> CandidateVersions => [8, 9];
 
     public void Write(Span<byte> block)
     {
@@ -89,7 +91,7 @@ internal readonly record struct SegmentHead(
     /// </summary>
     public static string? FindOtherVersion(ReadOnlySpan<byte> block) =>
         FindDamage(block) is null && VersionOf(block) != Version
-            ? FormatVersions.DescribeOther("It", VersionOf(block), Version, Rc1Version)
+            ? FormatVersions.DescribeOther("It", VersionOf(block), Version, CandidateVersions)
             : null;
 
     /// <summary>Reads a head. If it is invalid, returns null and says why.</summary>

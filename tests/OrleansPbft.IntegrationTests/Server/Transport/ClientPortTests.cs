@@ -1,5 +1,9 @@
 using System.Net;
 using System.Net.WebSockets;
+using Microsoft.AspNetCore.Builder;
+using Microsoft.AspNetCore.Hosting;
+using Microsoft.AspNetCore.Http;
+using Microsoft.Extensions.Logging;
 using OrleansPbft.Client;
 using OrleansPbft.Core;
 using OrleansPbft.Security;
@@ -239,6 +243,8 @@ public sealed class ClientPortTests
         "OtherCluster"
     )]
     [InlineData("", "other.protocol", null, HttpStatusCode.BadRequest, "OtherProtocol")]
+    [InlineData("", "orleans-pbft.client.v1", null, HttpStatusCode.BadRequest, "OtherProtocol")]
+    [InlineData("", "orleans-pbft.client.v1.1", null, HttpStatusCode.BadRequest, "OtherProtocol")]
     [InlineData("", null, "http://evil.example", HttpStatusCode.Forbidden, "OtherOrigin")]
     public async Task A_handshake_that_is_not_meant_for_this_port_is_refused(
         string query,
@@ -263,6 +269,28 @@ public sealed class ClientPortTests
         Assert.Equal(expected, socket.HttpStatusCode);
         Assert.Equal(1, port.Counted[$"connections.refused/{reason}"]);
         await port.AssertServesAsync();
+    }
+
+    [Fact]
+    public async Task A_client_explains_that_a_silo_refuses_its_subprotocol()
+    {
+        using var replicas = new SignedReplicas();
+        var builder = WebApplication.CreateSlimBuilder();
+        builder.Logging.ClearProviders();
+        builder.WebHost.UseUrls("http://127.0.0.1:0");
+        await using var silo = builder.Build();
+        silo.Run(TypedResults.BadRequest().ExecuteAsync);
+        await silo.StartAsync(TestContext.Current.CancellationToken);
+        await using var transport = new WebSocketClientTransport(
+            new(silo.Urls.Single()),
+            replicas.Cluster,
+            new() { ConnectTimeout = SafetyNet.Limit }
+        );
+
+        transport.Connect();
+
+        Assert.True(SpinWait.SpinUntil(() => transport.Problem is not null, SafetyNet.Limit));
+        Assert.Contains("incompatible release", transport.Problem, StringComparison.Ordinal);
     }
 
     [Fact]

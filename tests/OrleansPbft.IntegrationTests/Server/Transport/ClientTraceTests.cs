@@ -1,8 +1,5 @@
 using System.Net.WebSockets;
 using System.Text;
-using Microsoft.AspNetCore.Builder;
-using Microsoft.AspNetCore.Hosting;
-using Microsoft.Extensions.Logging;
 using OrleansPbft.Client;
 using OrleansPbft.Core;
 using OrleansPbft.Tests;
@@ -10,8 +7,7 @@ using OrleansPbft.Tests;
 namespace OrleansPbft.Server.Tests.Transport;
 
 /// <summary>
-/// The trace context of a client's request. It is not signed, its size is limited, it is never trusted, and an older
-/// silo never receives it.
+/// The trace context of a client's request. It is not signed, its size is limited, and it is never trusted.
 /// </summary>
 public sealed class ClientTraceTests
 {
@@ -47,7 +43,7 @@ public sealed class ClientTraceTests
     public async Task A_request_with_an_invalid_trace_context_is_still_delivered(string text)
     {
         await using var port = await PortUnderTest.StartAsync();
-        using var socket = await ConnectRawAsync(port);
+        using var socket = await port.ConnectAsync();
 
         await PortUnderTest.SendAsync(socket, (byte[])[.. Notice(text), .. port.RequestFrame(1)]);
 
@@ -65,7 +61,7 @@ public sealed class ClientTraceTests
     public async Task An_invalid_notice_ends_the_connection(string what)
     {
         await using var port = await PortUnderTest.StartAsync();
-        using var socket = await ConnectRawAsync(port);
+        using var socket = await port.ConnectAsync();
         byte[] message = what switch
         {
             "a notice of another length" => [.. Notice(Trace + "0"), .. port.RequestFrame(1)],
@@ -82,38 +78,6 @@ public sealed class ClientTraceTests
         Assert.Empty(port.Node.Traces);
         await port.AssertServesAsync();
     }
-
-    /// <summary>A silo that knows only v1 gets no notice, and still serves a newer client.</summary>
-    [Fact]
-    public async Task An_older_silo_is_sent_no_trace_context()
-    {
-        using var replicas = new SignedReplicas();
-        var received = new TaskCompletionSource<byte[]>(TaskCreationOptions.RunContinuationsAsynchronously);
-        var builder = WebApplication.CreateSlimBuilder();
-        builder.Logging.ClearProviders();
-        builder.WebHost.UseUrls("http://127.0.0.1:0");
-        await using var app = builder.Build();
-        app.UseWebSockets();
-        app.Run(async context =>
-        {
-            Assert.Contains(LinkFrame.Subprotocol, context.WebSockets.WebSocketRequestedProtocols);
-            using var socket = await context.WebSockets.AcceptWebSocketAsync(LinkFrame.Subprotocol);
-            var buffer = new byte[1024];
-            var message = await socket.ReceiveAsync(buffer.AsMemory(), context.RequestAborted);
-            received.SetResult(buffer[..message.Count]);
-            await socket.ReceiveAsync(buffer.AsMemory(), context.RequestAborted);
-        });
-        await app.StartAsync(TestContext.Current.CancellationToken);
-        await using var transport = new WebSocketClientTransport(new(app.Urls.Single()), replicas.Cluster);
-        await ConnectAsync(transport);
-
-        Assert.True(transport.Send(ReplicaSet.Empty.With(new(0)), new byte[] { 1, 2, 3 }, Trace));
-
-        Assert.Equal(PortUnderTest.Frame(new byte[] { 1, 2, 3 }), await received.Task.InTime());
-    }
-
-    private static Task<ClientWebSocket> ConnectRawAsync(PortUnderTest port) =>
-        port.ConnectAsync(static options => options.AddSubProtocol(LinkFrame.SubprotocolWithTraces));
 
     private static byte[] Notice(string text) => Frame([2, .. Encoding.ASCII.GetBytes(text)]);
 

@@ -17,7 +17,7 @@ public sealed class FrozenCommandsTests
 
     private static readonly Instant Now = new(1_700_000_000_000_000);
 
-    public static TheoryData<string> Releases => [.. Repository.FrozenUnderTest];
+    public static TheoryData<string> Releases => FrozenFiles.Releases;
 
     [Theory, MemberData(nameof(Releases))]
     public void Each_command_has_its_frozen_outcome(string release)
