@@ -16,15 +16,7 @@ namespace OrleansPbft;
 [Experimental("PBFT903")]
 public static class GrainMeter
 {
-    internal const int MaxSteps = 5_000_000; // for all calls of a request together
-    internal const int MaxDepth = 250;
-    internal const int MaxDepthWhilePaused = 100;
-    internal const long MaxBytes = 64 << 20; // for one call, garbage included
-    private const int BytesPerStep = 64; // zeroing this many bytes takes about as long as a step
-    private const int EncodedBytesPerStep = 4;
-    private const int MaxStackBytes = 1024;
-    private const int StepsPerStackByteInLoop = 20; // stackalloc is freed only when the method returns
-    private const int StepsPerException = 500;
+    internal const int MaxSteps = GrainPrices.MaxSteps;
 
     [ThreadStatic]
     private static CallBudget? _budget;
@@ -45,7 +37,7 @@ public static class GrainMeter
     /// <param name="levels">How many exceptions the method's handlers can hold at once, and at least 1.</param>
     /// <returns>The depth before the method, for <see cref="Leave"/>; 0 outside of a call.</returns>
     /// <exception cref="OperationRejectedException">
-    /// The call exceeds 5,000,000 steps, a depth of 250, or 6 MiB of stack.
+    /// The call exceeds its steps, its depth or its stack.
     /// </exception>
     public static int Enter(int levels)
     {
@@ -57,7 +49,7 @@ public static class GrainMeter
         budget.Depth += levels;
         return budget.Depth <= budget.MaxDepth
             ? before
-            : throw budget.Abort($"The call went more than {MaxDepth} methods deep, so it was stopped.");
+            : throw budget.Abort($"The call went more than {GrainPrices.MaxDepth} methods deep, so it was stopped.");
     }
 
     /// <summary>Gets the call's depth at the start of a try block, for <see cref="Leave"/>.</summary>
@@ -66,13 +58,13 @@ public static class GrainMeter
     /// <summary>Restores the depth when a method returns, or when a catch block ends.</summary>
     public static void Leave(int depth) => _budget?.Depth = depth;
 
-    /// <summary>Charges 500 steps at the start of a catch block.</summary>
+    /// <summary>Charges for an exception, at the start of a catch block.</summary>
     /// <remarks>
     /// The depth stays as it was at the throw. .NET runs a handler on top of the frames that have thrown, and frees
     /// them only when the handler ends.
     /// </remarks>
     /// <exception cref="OperationRejectedException">The call exceeds its steps, or was stopped earlier.</exception>
-    public static void Catch() => _budget?.Charge(StepsPerException);
+    public static void Catch() => _budget?.Charge(GrainPrices.StepsPerException);
 
     /// <summary>Charges one step for a backward branch.</summary>
     /// <exception cref="OperationRejectedException">The call exceeds its steps, or was stopped earlier.</exception>
@@ -83,10 +75,10 @@ public static class GrainMeter
     {
         if (_budget is not { } budget || bytes <= 0)
             return;
-        budget.Bytes += (long)Math.Min(bytes, MaxBytes + 1);
-        if (budget.Bytes > MaxBytes)
-            throw budget.Abort($"The call took more than {MaxBytes} bytes of memory, so it was stopped.");
-        budget.Charge((int)bytes / BytesPerStep);
+        budget.Bytes += (long)Math.Min(bytes, GrainPrices.MaxBytes + 1);
+        if (budget.Bytes > GrainPrices.MaxBytes)
+            throw budget.Abort($"The call took more than {GrainPrices.MaxBytes} bytes of memory, so it was stopped.");
+        budget.Charge((int)bytes / GrainPrices.BytesPerStep);
     }
 
     /// <summary>Runs code without charging the call for it.</summary>
@@ -104,8 +96,7 @@ public static class GrainMeter
     }
 
     /// <summary>
-    /// Checks a <see langword="stackalloc"/> in a loop as <see cref="Stack"/> does, and also charges 20 steps for each
-    /// byte.
+    /// Checks a <see langword="stackalloc"/> in a loop as <see cref="Stack"/> does, and also charges for each byte.
     /// </summary>
     /// <returns><paramref name="bytes"/>, unchanged.</returns>
     /// <exception cref="OperationRejectedException">
@@ -113,7 +104,10 @@ public static class GrainMeter
     /// </exception>
     public static nuint StackInLoop(nuint bytes)
     {
-        _budget?.Charge((((int)Math.Min(bytes, MaxStackBytes) + 15) & ~15) * StepsPerStackByteInLoop);
+        _budget?.Charge(
+            (((int)Math.Min(bytes, GrainPrices.MaxStackallocBytes) + 15) & ~15)
+                * GrainPrices.StepsPerStackallocByteInLoop
+        );
         return Stack(bytes);
     }
 
@@ -121,10 +115,10 @@ public static class GrainMeter
     /// <returns><paramref name="bytes"/>, unchanged.</returns>
     /// <exception cref="OperationRejectedException">The size exceeds the limit.</exception>
     public static nuint Stack(nuint bytes) =>
-        _budget is not { } budget || bytes <= MaxStackBytes
+        _budget is not { } budget || bytes <= GrainPrices.MaxStackallocBytes
             ? bytes
             : throw budget.Abort(
-                $"The call took more than {MaxStackBytes} bytes on the stack at once, so it was stopped. Use an array."
+                $"The call took more than {GrainPrices.MaxStackallocBytes} bytes on the stack at once, so it was stopped. Use an array."
             );
 
     /// <summary>
@@ -159,7 +153,7 @@ public static class GrainMeter
             {
                 Outer = budget,
                 Depth = budget.Depth,
-                MaxDepth = budget.Depth + MaxDepthWhilePaused,
+                MaxDepth = budget.Depth + GrainPrices.MaxDepthWhilePaused,
             }
         );
     }
@@ -177,7 +171,7 @@ public static class GrainMeter
     internal static void Charge(double steps)
     {
         if (steps >= 1)
-            _budget?.Charge((int)Math.Min(steps, MaxSteps + 1));
+            _budget?.Charge((int)Math.Min(steps, GrainPrices.MaxSteps + 1));
     }
 
     /// <summary>Stops the current call, if any, because its result would differ between replicas.</summary>
@@ -188,13 +182,16 @@ public static class GrainMeter
     }
 
     /// <summary>Charges for stored bytes that are loaded, but not parsed.</summary>
-    internal static void ChargeLoaded(long bytes) => Charge((double)bytes / BytesPerStep);
+    internal static void ChargeLoaded(long bytes) => Charge((double)bytes / GrainPrices.BytesPerStep);
 
     /// <summary>Charges for decoding or encoding a value.</summary>
     internal static void ChargeEncoded(int bytes)
     {
-        _budget?.EncodingSteps += Math.Min(bytes / EncodedBytesPerStep, MaxSteps - _budget.Steps);
-        _budget?.Charge(bytes / EncodedBytesPerStep);
+        _budget?.EncodingSteps += Math.Min(
+            bytes / GrainPrices.EncodedBytesPerStep,
+            GrainPrices.MaxSteps - _budget.Steps
+        );
+        _budget?.Charge(bytes / GrainPrices.EncodedBytesPerStep);
     }
 
     /// <summary>Sets the budget that this thread charges, and returns the previous one.</summary>
@@ -228,7 +225,7 @@ internal sealed class CallBudget(int stepsTaken = 0)
 
     public int Depth { get; set; }
 
-    public int MaxDepth { get; init; } = GrainMeter.MaxDepth;
+    public int MaxDepth { get; init; } = GrainPrices.MaxDepth;
 
     /// <summary>For paused work, the budget of its call; otherwise null.</summary>
     public CallBudget? Outer { get; init; }
@@ -270,8 +267,8 @@ internal sealed class CallBudget(int stepsTaken = 0)
         var position = Unsafe.ByteOffset(ref Unsafe.NullRef<byte>(), ref marker);
         if (_stackStart == 0)
             _stackStart = position;
-        else if (_stackStart - position > GrainStack.MaxCallBytes) // the stack grows downwards on all platforms of .NET
-            throw Abort($"The call took more than {GrainStack.MaxCallBytes} bytes of stack, so it was stopped.");
+        else if (_stackStart - position > GrainPrices.MaxStackBytes) // the stack grows downwards on all platforms of .NET
+            throw Abort($"The call took more than {GrainPrices.MaxStackBytes} bytes of stack, so it was stopped.");
     }
 
     public Exception Abort(string problem) => Failure ??= new OperationRejectedException(problem);

@@ -5,18 +5,16 @@ namespace OrleansPbft.ReplicatedGrains;
 /// <summary>
 /// The stack that grain code needs. The default stack of a thread has between 0.5 and 8 MiB, by platform.
 /// </summary>
-/// <remarks>
-/// Stopping a call takes further stack: each handler on the way out throws again, on top of the exception before it.
-/// The depth limit allows <see cref="GrainMeter.MaxDepth"/> such handlers, so the 10 MiB beyond
-/// <see cref="MaxCallBytes"/> leave 40 KiB for each (ADR 0030).
-/// </remarks>
 internal static class GrainStack
 {
     /// <summary>The stack size of every thread that runs grain code.</summary>
     public const int ThreadBytes = 16 << 20;
 
-    /// <summary>How much stack a call may use before it is stopped.</summary>
-    public const int MaxCallBytes = 6 << 20;
+    /// <summary>
+    /// The stack to reserve for each level of a call's depth. Stopping a call takes further stack: each handler on the
+    /// way out throws again, on top of the exception before it (ADR 0030).
+    /// </summary>
+    public const int HandlerBytes = 40 << 10;
 
     /// <summary>
     /// Runs work on a new thread with that stack, waits for it, and passes on its result or exception.

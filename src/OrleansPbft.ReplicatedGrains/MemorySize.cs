@@ -9,6 +9,10 @@ namespace OrleansPbft.ReplicatedGrains;
 /// Estimates how many bytes a type takes, generously and for a 64-bit process (ADR 0030). It reads only declarations,
 /// and no private field of .NET, so all machines get the same numbers.
 /// </summary>
+/// <remarks>
+/// Unlike <see cref="GrainPrices"/>, these estimates are part of the stored format, because they decide which states
+/// are within <see cref="ValueEncoder.MaxStateMemory"/>.
+/// </remarks>
 internal static class MemorySize
 {
     private const int Word = 8;

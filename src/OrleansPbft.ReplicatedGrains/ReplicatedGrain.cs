@@ -179,7 +179,7 @@ public abstract class ReplicatedGrain : IGrainBase
     public Task<IGrainReminder?> GetReminder(string reminderName)
     {
         ArgumentNullException.ThrowIfNull(reminderName);
-        GrainMeter.Charge(GrainTransaction.StepsPerEntry + Key.Length + reminderName.Length);
+        GrainMeter.Charge(GrainPrices.StepsPerLookup + Key.Length + reminderName.Length);
         return Task.FromResult<IGrainReminder?>(
             new Reminders(Transaction.State).Has(Activation.Path, reminderName)
                 ? new ReminderHandle(reminderName)

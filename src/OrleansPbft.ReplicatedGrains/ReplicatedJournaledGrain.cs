@@ -74,7 +74,7 @@ public abstract class ReplicatedJournaledGrain<TState, TEvent> : ReplicatedGrain
         foreach (var @event in events)
         {
             ArgumentNullException.ThrowIfNull(@event);
-            GrainMeter.Charge(GrainTransaction.StepsPerEntry);
+            GrainMeter.Charge(GrainPrices.StepsPerLookup);
             var raised = Journal.Copy(@event); // the event may share objects with a state that changes later
             var tentative = Interlocked.Exchange(ref _tentative, null); // rebuilt if TransitionState throws
             if (tentative is not null)

@@ -27,11 +27,6 @@ internal sealed class ServiceState(OrderedStore store, Action<long>? onUnseenByt
     // which cannot follow a complete character, so the part's key never matches the prefix of a longer key.
     private const byte FirstPartByte = 0x7F;
 
-    // The metered cost of encoding or decoding a record (a value that is read or written as a typed object), expressed
-    // in loaded bytes. Each record takes a few microseconds, and parsing a byte takes much longer than loading it.
-    private const int CostOfRecord = 4 << 10;
-    private const int CostOfRecordByte = 8;
-
     private long _recordCost;
 
     /// <summary>
@@ -47,8 +42,8 @@ internal sealed class ServiceState(OrderedStore store, Action<long>? onUnseenByt
         return entry is not null;
     }
 
-    /// <summary>Adds the encoding or decoding of a record to <see cref="Cost"/>.</summary>
-    public void CountRecord(int bytes) => _recordCost += CostOfRecord + ((long)CostOfRecordByte * bytes);
+    /// <summary>Adds the cost of encoding or decoding a typed value to <see cref="Cost"/>.</summary>
+    public void AddRecordCost(long cost) => _recordCost += cost;
 
     /// <summary>
     /// Deletes a value with all its parts. Returns false if there is no value at <paramref name="key"/>.

@@ -16,7 +16,7 @@ public sealed class PortingLimitsTests
             $"the arguments from a caller outside | {options.MaxRequestBytes >> 10} KiB",
             $"all that a call writes | {options.MaxOutcomeBytes >> 10} KiB",
             $"the fields and states of a grain | {ServiceState.MaxBytes >> 20} MiB",
-            $"the work of a call | {GrainMeter.MaxSteps:N0} steps and {GrainMeter.MaxBytes >> 20} MiB",
+            $"the work of a call | {GrainPrices.MaxSteps:N0} steps and {GrainPrices.MaxBytes >> 20} MiB",
             $"the explicit subscriptions of grains to a stream | {Subscriptions.MaxSubscribers}",
             $"what a client can catch up on | {EventLog.MaxBytes >> 20} MiB",
             $"a request or an answer of the outbox | {OutboxStore.MaxValueBytes >> 10} KiB",

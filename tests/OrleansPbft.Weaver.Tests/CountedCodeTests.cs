@@ -1,3 +1,5 @@
+using OrleansPbft.ReplicatedGrains;
+
 namespace OrleansPbft.Weaver.Tests;
 
 /// <summary>The build weaves this test project too, so each method below counts its steps.</summary>
@@ -22,7 +24,7 @@ public sealed class CountedCodeTests
     {
         var count = Metered.Count(static () =>
         {
-            for (var i = 0; i < 10 * GrainMeter.MaxDepth; i++)
+            for (var i = 0; i < 10 * GrainPrices.MaxDepth; i++)
                 Catch(5);
         });
 

@@ -1,4 +1,5 @@
 using System.Text.RegularExpressions;
+using OrleansPbft.ReplicatedGrains;
 
 namespace OrleansPbft.Weaver.Tests;
 
@@ -29,7 +30,7 @@ public sealed partial class RegexTests
         Assert.Throws<OperationRejectedException>(static () =>
             Metered.Run(static () =>
             {
-                GrainMeter.Charge(GrainMeter.MaxSteps - 500);
+                GrainMeter.Charge(GrainPrices.MaxSteps - 500);
                 return Words().IsMatch("aaaaaaaaaa!");
             })
         );

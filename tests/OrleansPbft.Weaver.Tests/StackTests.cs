@@ -71,10 +71,10 @@ public sealed class StackTests : IDisposable
     [Fact]
     public void Stopping_a_call_at_the_depth_limit_fits_into_the_reserve()
     {
-        var (problem, bytes) = MeasureUntilStopped(static () => Descend(2 * GrainMeter.MaxDepth));
+        var (problem, bytes) = MeasureUntilStopped(static () => Descend(2 * GrainPrices.MaxDepth));
 
         Assert.Contains("methods deep", problem);
-        Assert.InRange(bytes, GrainMeter.MaxDepth * 1024, GrainStack.ThreadBytes - GrainStack.MaxCallBytes);
+        Assert.InRange(bytes, GrainPrices.MaxDepth * 1024, GrainStack.ThreadBytes - GrainPrices.MaxStackBytes);
 
         static int Descend(int frames)
         {
@@ -89,7 +89,7 @@ public sealed class StackTests : IDisposable
         var (problem, bytes) = MeasureUntilStopped(static () => Descend(110));
 
         Assert.Contains("bytes of stack", problem);
-        Assert.InRange(bytes, GrainStack.MaxCallBytes, GrainStack.MaxCallBytes + (1 << 20));
+        Assert.InRange(bytes, GrainPrices.MaxStackBytes, GrainPrices.MaxStackBytes + (1 << 20));
 
         static int Descend(int frames)
         {

@@ -20,9 +20,6 @@ internal sealed class SessionTable(ProtocolOptions options)
     /// <summary>How many sessions one batch releases. It is more than a batch of the default size can open.</summary>
     private const int ReleasedPerBatch = 1024;
 
-    /// <summary>How much <see cref="Work"/> one batch spends on removing sessions: about 1,000 small rows.</summary>
-    private const int RemovalWorkPerBatch = 1024 * Work.OfScannedRow;
-
     private const int HeaderBytes = (2 * sizeof(long)) + ClientId.Bytes + Digest.Bytes;
 
     private static readonly Comparer<Session> ByExpiry = Comparer<Session>.Create(
@@ -124,7 +121,7 @@ internal sealed class SessionTable(ProtocolOptions options)
         for (var left = ReleasedPerBatch; left > 0 && _held.Min?.Id.Expiry.Plus(retention) <= time; left--)
             Release(_held.Min!);
 
-        var limit = WorkDone + RemovalWorkPerBatch;
+        var limit = WorkDone + Work.OfSessionRemovalInBatch;
         while (WorkDone < limit && Count > options.MaxSessions / 32 && _removable.Min is { } oldest)
             Remove(oldest);
     }

@@ -1,9 +1,13 @@
 namespace OrleansPbft.Core;
 
 /// <summary>
-/// What running operations costs, counted in the same way at every replica. A byte of a result is one unit. So is a
-/// step of a replicated grain, whose code is instrumented at build time to count its steps.
+/// The prices and limits of execution after ordering. A byte of a result is one unit.
 /// </summary>
+/// <remarks>
+/// They decide which requests a batch defers or refuses, so replicas with different numbers would reach different
+/// states. A change needs a new format version (<see cref="FormatVersions"/>). Grain code has a table of its own, which
+/// may change. Its steps count as one unit each, but only in trials and reads.
+/// </remarks>
 internal static class Work
 {
     /// <summary>
@@ -25,6 +29,30 @@ internal static class Work
     /// deleted keys) each time.
     /// </summary>
     public const int OfScannedRow = 1024;
+
+    /// <summary>Reading or writing one entry of the list of clients.</summary>
+    public const int OfClientEntry = 128;
+
+    // The configuration.
+    public const int OfConfigurationCommandByte = 4;
+    public const int OfSettingByte = 16;
+    public const int OfPublicKey = 16 << 10;
+    public const int OfMemberSignature = 64 << 10; // includes the import of the public key
+
+    // The ledger. Each byte that is read from its storage is one more unit.
+    public const int OfLedgerEntry = 64;
+    public const int OfLedgerCommand = 256;
+    public const int OfMerkleNode = 256;
+    public const int OfLedgerSignature = 16 << 10;
+
+    /// <summary>
+    /// Once a request or read has cost the configuration or the ledger this much, that service refuses its other
+    /// commands.
+    /// </summary>
+    public const int OfCommandsInRequest = OfClientInBatch / 4;
+
+    /// <summary>How much one batch spends on removing sessions: about 1,000 small rows.</summary>
+    public const int OfSessionRemovalInBatch = 1024 * OfScannedRow;
 
     /// <summary>
     /// Once a client's requests in a batch have cost this much, its other requests in that batch are deferred to a

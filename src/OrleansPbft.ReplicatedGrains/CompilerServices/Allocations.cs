@@ -15,6 +15,9 @@ public static class Allocations
     public static long ElementBytes<T>()
         where T : allows ref struct => SizeOf<T>.Value;
 
+    /// <summary>The bytes of one character. It is a method, so that the price is not compiled into grain code.</summary>
+    public static long CharBytes() => GrainPrices.BytesPerChar;
+
     /// <summary>Charges for a new object.</summary>
     public static void NewObject<T>()
         where T : allows ref struct

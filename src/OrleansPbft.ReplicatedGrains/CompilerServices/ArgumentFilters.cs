@@ -14,7 +14,6 @@ namespace OrleansPbft.ReplicatedGrains.CompilerServices;
 [Experimental("PBFT903")]
 public static class ArgumentFilters
 {
-    private const int StepsPerDate = 100;
     private const DateTimeStyles LocalStyles = DateTimeStyles.AssumeLocal | DateTimeStyles.RoundtripKind;
 
     /// <summary>Orders strings by their code units. The default order comes from the machine's ICU library.</summary>
@@ -91,7 +90,7 @@ public static class ArgumentFilters
 
         static bool IsYear(string text, int at, int cycle)
         {
-            GrainMeter.Charge(StepsPerDate + text.Length);
+            GrainMeter.Charge(GrainPrices.StepsPerDateText + text.Length);
             var year = cycle + (int.Parse(text.AsSpan(at, 4), CultureInfo.InvariantCulture) % 400);
             var moved = string.Create(CultureInfo.InvariantCulture, $"{text.AsSpan(0, at)}{year}{text.AsSpan(at + 4)}");
             return DateTimeOffset.TryParse(

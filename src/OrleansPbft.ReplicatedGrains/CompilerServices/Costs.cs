@@ -20,19 +20,13 @@ namespace OrleansPbft.ReplicatedGrains.CompilerServices;
 [Experimental("PBFT903")]
 public static class Costs
 {
-    private const int BytesPerChar = 4; // allows for a StringBuilder's copy, or for UTF-8
-    private const int BytesPerSplitChar = 24; // every second character may become a string of its own
-    private const int ElementsPerStep = 4;
-    private const int PairsPerStep = 256;
-    private const int StepsPerNestedQuery = 1000;
-
     /// <summary>
     /// Charges for putting a read-only wrapper around a collection that is already such a wrapper. Each layer slows
     /// every access and deepens the stack, so the high charge limits a call to about 200 layers.
     /// </summary>
     public static void Wrap(object? collection) =>
         GrainMeter.Charge(
-            collection?.GetType().Namespace == "System.Collections.ObjectModel" ? GrainMeter.MaxSteps / 200 : 0
+            collection?.GetType().Namespace == "System.Collections.ObjectModel" ? GrainPrices.StepsPerNestedWrapper : 0
         );
 
     /// <summary>
@@ -47,7 +41,7 @@ public static class Costs
     }
 
     /// <summary>Charges for reading or moving elements.</summary>
-    public static void Scan(long size) => GrainMeter.Charge(size / ElementsPerStep);
+    public static void Scan(long size) => GrainMeter.Charge(size / GrainPrices.ElementsPerStep);
 
     /// <summary>
     /// Charges for copying a sequence into an array. If its size is unknown, returns a wrapper that charges for each
@@ -102,10 +96,10 @@ public static class Costs
             };
 
     /// <summary>Charges for the memory of characters, or of the bytes of a big integer.</summary>
-    public static void Text(long size) => Copy(size, BytesPerChar);
+    public static void Text(long size) => Copy(size, GrainPrices.BytesPerChar);
 
     /// <summary>Charges for splitting a string.</summary>
-    public static void Split(long size) => Copy(size, BytesPerSplitChar);
+    public static void Split(long size) => Copy(size, GrainPrices.BytesPerSplitChar);
 
     /// <summary>
     /// Charges for the memory of a padding width or a bit shift. The sign is only a direction, and is ignored.
@@ -125,7 +119,8 @@ public static class Costs
     /// <summary>
     /// Charges for work that grows with the product of two sizes, such as a big multiplication or a substring search.
     /// </summary>
-    public static void Pairs(long size, long otherSize) => GrainMeter.Charge(size * otherSize / PairsPerStep);
+    public static void Pairs(long size, long otherSize) =>
+        GrainMeter.Charge(size * otherSize / GrainPrices.PairsPerStep);
 
     /// <summary>
     /// Charges for a linear search in a collection. Look-ups in sets and dictionaries are not charged.
@@ -150,7 +145,7 @@ public static class Costs
     }
 
     /// <summary>Charges for a method that takes a few microseconds, whatever its arguments.</summary>
-    public static void Slow() => GrainMeter.Charge(StepsPerNestedQuery);
+    public static void Slow() => GrainMeter.Charge(GrainPrices.StepsPerSlowMethod);
 
     /// <summary>Charges for raising a big integer to a power.</summary>
     public static void Power(BigInteger value, long exponent)
@@ -164,13 +159,13 @@ public static class Costs
 
     /// <summary>Charges for modular exponentiation: one multiplication for each bit of the exponent.</summary>
     public static void ModularPower(long modulusSize, long exponentSize) =>
-        GrainMeter.Charge(8.0 * exponentSize * (1 + ((double)modulusSize * modulusSize / PairsPerStep)));
+        GrainMeter.Charge(8.0 * exponentSize * (1 + ((double)modulusSize * modulusSize / GrainPrices.PairsPerStep)));
 
     /// <summary>
     /// Charges for a LINQ operator that wraps another query directly, so that the nesting depth is not checked during
     /// enumeration. The charge keeps a loop from nesting enough such queries to overflow the stack.
     /// </summary>
-    public static void Nest() => GrainMeter.Charge(StepsPerNestedQuery);
+    public static void Nest() => GrainMeter.Charge(GrainPrices.StepsPerNestedQuery);
 
     /// <summary>
     /// Charges for all elements at once if their number is known, and otherwise for each element as it is enumerated.

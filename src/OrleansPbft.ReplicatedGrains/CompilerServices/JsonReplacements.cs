@@ -16,8 +16,6 @@ namespace OrleansPbft.ReplicatedGrains.CompilerServices;
 [Experimental("PBFT903")]
 public static class JsonReplacements
 {
-    private const int BytesPerParsedChar = 32; // the three characters "{}," allocate a whole object
-
     private static readonly ConditionalWeakTable<JsonSerializerOptions, JsonSerializerOptions> Portable = [];
     private static readonly IJsonTypeInfoResolver Resolver = new DefaultJsonTypeInfoResolver { Modifiers = { Check } };
 
@@ -67,7 +65,7 @@ public static class JsonReplacements
     /// <summary>Charges for parsing JSON.</summary>
     public static void Parse(long size)
     {
-        Costs.Copy(size, BytesPerParsedChar);
+        Costs.Copy(size, GrainPrices.BytesPerJsonChar);
         Costs.Scan(size);
     }
 

@@ -13,15 +13,10 @@ namespace OrleansPbft.ReplicatedGrains.CompilerServices;
 [Experimental("PBFT903")]
 public static class RegularExpressions
 {
-    private const int StepsPerSearch = 50;
-    private const int StepsPerChar = 2;
-    private const int BytesPerMatch = 128; // each character of the input may be a match
-    private const int StepsPerPatternChar = 20;
-
     /// <summary>
     /// Charges for parsing a pattern. .NET caches only 15 patterns, so the price assumes a cache miss.
     /// </summary>
-    public static void ParsePattern(long size) => GrainMeter.Charge(StepsPerPatternChar * size);
+    public static void ParsePattern(long size) => GrainMeter.Charge(GrainPrices.StepsPerRegexPatternChar * size);
 
     /// <summary>
     /// Charges for a vectorized search through the rest of the input, in a generated regular expression.
@@ -29,7 +24,8 @@ public static class RegularExpressions
     public static void SearchAhead(long size) => Costs.Pairs(size, 1);
 
     /// <summary>Charges for finding one match in an input of this length.</summary>
-    public static void MatchOnce(long size) => GrainMeter.Charge(StepsPerSearch + (StepsPerChar * size));
+    public static void MatchOnce(long size) =>
+        GrainMeter.Charge(GrainPrices.StepsPerRegexSearch + (GrainPrices.StepsPerRegexInputChar * size));
 
     /// <summary>
     /// Charges for finding all matches. The cost is quadratic, because each search may read to the end of the input.
@@ -38,7 +34,7 @@ public static class RegularExpressions
     {
         MatchOnce(size);
         Costs.Pairs(size, size);
-        Costs.Copy(size, BytesPerMatch);
+        Costs.Copy(size, GrainPrices.BytesPerRegexMatch);
     }
 
     /// <summary>

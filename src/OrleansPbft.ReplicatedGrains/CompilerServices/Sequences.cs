@@ -16,8 +16,6 @@ namespace OrleansPbft.ReplicatedGrains.CompilerServices;
 [Experimental("PBFT903")]
 public static class Sequences
 {
-    internal const int MaxQueryDepth = 1000;
-
     /// <summary>Wraps a sequence so that each element costs one step.</summary>
     public static IEnumerable<T>? Walk<T>(IEnumerable<T>? source) => Count(source, bytes: 0);
 
@@ -69,9 +67,11 @@ public static class Sequences
             budget.RequireStack();
             try
             {
-                return ++budget.QueryDepth <= MaxQueryDepth
+                return ++budget.QueryDepth <= GrainPrices.MaxQueryDepth
                     ? Advance()
-                    : throw budget.Abort($"The call nested more than {MaxQueryDepth} queries, so it was stopped.");
+                    : throw budget.Abort(
+                        $"The call nested more than {GrainPrices.MaxQueryDepth} queries, so it was stopped."
+                    );
             }
             finally
             {

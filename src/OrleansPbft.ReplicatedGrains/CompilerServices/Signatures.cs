@@ -13,9 +13,6 @@ namespace OrleansPbft.ReplicatedGrains.CompilerServices;
 [Experimental("PBFT903")]
 public static class Signatures
 {
-    private const int StepsPerKey = 20_000;
-    private const int StepsPerVerification = 50_000;
-
     /// <summary>
     /// The leading bytes and the total length of the SubjectPublicKeyInfo of an RSA key with 2,048, 3,072 and 4,096
     /// bits.
@@ -37,7 +34,7 @@ public static class Signatures
     /// </exception>
     public static void PublicKey(ReadOnlySpan<byte> key)
     {
-        GrainMeter.Charge(StepsPerKey);
+        GrainMeter.Charge(GrainPrices.StepsPerPublicKey);
         if (
             NistCurve.P256.ContainsKey(key)
             || NistCurve.P384.ContainsKey(key)
@@ -65,7 +62,7 @@ public static class Signatures
     }
 
     /// <summary>Charges for the verification of a signature.</summary>
-    public static void Verify() => GrainMeter.Charge(StepsPerVerification);
+    public static void Verify() => GrainMeter.Charge(GrainPrices.StepsPerSignature);
 
     private static bool IsRsaKey(ReadOnlySpan<byte> key)
     {

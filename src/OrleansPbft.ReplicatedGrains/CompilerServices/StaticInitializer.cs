@@ -21,7 +21,7 @@ public static class StaticInitializer
         var outer = new Ambient(GrainMeter.Current, CultureInfo.CurrentCulture, CultureInfo.CurrentUICulture);
         Apply(
             new(
-                new() { MaxDepth = GrainMeter.MaxDepthWhilePaused },
+                new() { MaxDepth = GrainPrices.MaxDepthWhilePaused },
                 CultureInfo.InvariantCulture,
                 CultureInfo.InvariantCulture
             )

@@ -17,7 +17,6 @@ namespace OrleansPbft.ReplicatedGrains.CompilerServices;
 [Experimental("PBFT903")]
 public static class TextCosts
 {
-    private const int CharsPerNumber = 16; // also the estimate for a date, a Guid or a name
     private const int MaxCharsPerDouble = 320;
 
     /// <summary>Charges for appending characters to a string.</summary>
@@ -84,7 +83,7 @@ public static class TextCosts
                 );
                 break;
             case not null:
-                Costs.Text(value is char ? 1 : CharsPerNumber);
+                Costs.Text(value is char ? 1 : GrainPrices.CharsPerNumber);
                 break;
         }
 

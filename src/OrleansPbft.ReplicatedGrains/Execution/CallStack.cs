@@ -12,9 +12,6 @@ namespace OrleansPbft.ReplicatedGrains;
 /// </summary>
 internal sealed class CallStack(GrainTransaction transaction, CallBudget budget, GrainOperation? operation)
 {
-    private const int MaxDepth = 32;
-    private const int StepsPerFailure = 1000;
-
     private readonly List<Invocation> _running = [];
     private readonly List<GrainActivation> _reentered = []; // grains that a reentrant call may have changed in memory
     private CallCost _recorded; // the total cost of the calls that have ended
@@ -39,8 +36,8 @@ internal sealed class CallStack(GrainTransaction transaction, CallBudget budget,
     /// <summary>Runs a call. If the call throws, the replicated state is rolled back to where the call began.</summary>
     public void Run(Invocation call)
     {
-        if (_running.Count == MaxDepth)
-            throw budget.Abort($"Grains called each other {MaxDepth} times deep.");
+        if (_running.Count == GrainPrices.MaxGrainDepth)
+            throw budget.Abort($"Grains called each other {GrainPrices.MaxGrainDepth} times deep.");
         var trace = operation?.Trace(call.Path, call.Name, _running.Count);
         var savepoint = transaction.State.Save();
         var (reentries, outerReadOnly) = (_reentered.Count, ReadOnlyMethod);
@@ -76,7 +73,7 @@ internal sealed class CallStack(GrainTransaction transaction, CallBudget budget,
             trace?.Error = GrainFailure.Shorten(failure.Message, GrainOperation.MaxTracedErrorChars);
             if (operation is not null && _running.Count > 1)
                 operation.NestedFailure ??= ($"{call.Path}.{call.Name}", failure.InnerException ?? failure);
-            budget.Charge(StepsPerFailure);
+            budget.Charge(GrainPrices.StepsPerFailedCall);
             throw failure;
         }
         finally

@@ -12,16 +12,6 @@ namespace OrleansPbft.ReplicatedGrains;
 /// </remarks>
 internal sealed class GrainTransaction : GrainFactoryBase, IDisposable
 {
-    /// <summary>
-    /// The charge for one look-up in the replicated state, in steps. A step is the unit of a call's work budget, about
-    /// one method call or loop iteration.
-    /// </summary>
-    public const int StepsPerEntry = 100;
-
-    private const int BytesPerReference = 256;
-    private const int StepsPerCall = 200; // dispatching a nested call takes a few microseconds
-    private const int StepsPerRecord = 1000; // a reminder, an event or a one-way call needs several writes
-
     [ThreadStatic]
     private static GrainTransaction? _current;
 
@@ -269,7 +259,7 @@ internal sealed class GrainTransaction : GrainFactoryBase, IDisposable
     /// </summary>
     public override object CreateReference(Type contract, GrainPath grain)
     {
-        GrainMeter.Allocate(BytesPerReference);
+        GrainMeter.Allocate(GrainPrices.BytesPerGrainReference);
         var (found, path) = Classes.Resolve(grain, contract);
         return GrainProxy.Create(this, found.Interface, path, found.WholeInterface);
     }
@@ -281,7 +271,7 @@ internal sealed class GrainTransaction : GrainFactoryBase, IDisposable
             throw CallEnded();
         try
         {
-            _budget.Charge(StepsPerCall);
+            _budget.Charge(GrainPrices.StepsPerNestedCall);
             if (callId is not null)
                 throw new OperationRejectedException(
                     "A call between replicated grains cannot have an id. Give the id to the call from outside."
@@ -334,7 +324,7 @@ internal sealed class GrainTransaction : GrainFactoryBase, IDisposable
     public Reminders ChangeReminders(int chars)
     {
         RequireWriter("change a reminder, a subscription or the outbox");
-        _budget.Charge(StepsPerRecord + chars);
+        _budget.Charge(GrainPrices.StepsPerRecord + chars);
         Ordered.HasScheduled = true;
         return new(State);
     }
@@ -378,7 +368,7 @@ internal sealed class GrainTransaction : GrainFactoryBase, IDisposable
     public EventPosition Append(string log, StoredEvent @event)
     {
         RequireWriter("publish an event, or call an observer");
-        _budget.Charge(StepsPerRecord);
+        _budget.Charge(GrainPrices.StepsPerRecord);
         @event = @event with { Position = Ordered.NextPosition(), Time = Now };
         new EventLog(State, log).Append(@event, Ordered.Topics);
         return @event.Position;

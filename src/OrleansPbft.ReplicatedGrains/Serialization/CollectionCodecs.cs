@@ -488,6 +488,8 @@ internal sealed class DictionaryCodec<TCollection, TKey, TValue>(Type created, C
 internal sealed class MultidimensionalArrayCodec<TArray, T>(Codecs codecs) : Codec<TArray>
     where TArray : class
 {
+    private const int MaxElements = 64 << 20; // with an empty dimension counted as 1
+
     private Codec<List<int>> Lengths => field ??= codecs.Of<List<int>>();
 
     private Codec<List<T>> Elements => field ??= codecs.Of<List<T>>();
@@ -518,7 +520,7 @@ internal sealed class MultidimensionalArrayCodec<TArray, T>(Codecs codecs) : Cod
             || lengths.Count != Type.GetArrayRank()
             || lengths.Exists(static length => length < 0)
             || lengths.Aggregate(1.0, static (product, length) => product * length) != elements.Count
-            || lengths.Aggregate(1.0, static (product, length) => product * Math.Max(1, length)) > GrainMeter.MaxBytes
+            || lengths.Aggregate(1.0, static (product, length) => product * Math.Max(1, length)) > MaxElements
         )
         {
             throw Mismatch();

@@ -10,8 +10,6 @@ internal static class NodaTimeCodec
 {
     public const string Library = "NodaTime";
 
-    private const int StepsPerText = 100;
-
     private static readonly ConditionalWeakTable<Type, Codec> Known = [];
 
     /// <summary>For each type, the static property of its pattern class.</summary>
@@ -80,7 +78,7 @@ internal static class NodaTimeCodec
 
         public override string Format(T value)
         {
-            GrainMeter.Charge(2 * StepsPerText);
+            GrainMeter.Charge(2 * GrainPrices.StepsPerDateText);
             var text = _format(value);
             return
                 _parse(text) is var result
@@ -92,13 +90,13 @@ internal static class NodaTimeCodec
 
         public override T Parse(ValueReader reader, string text)
         {
-            GrainMeter.Charge(StepsPerText);
+            GrainMeter.Charge(GrainPrices.StepsPerDateText);
             return _parse(text) is var result && _isSuccess(result) ? _valueOf(result) : throw Mismatch();
         }
 
         public string Print(object value)
         {
-            GrainMeter.Charge(StepsPerText);
+            GrainMeter.Charge(GrainPrices.StepsPerDateText);
             return _format((T)value);
         }
 

@@ -16,7 +16,6 @@ internal struct ValueCopier(bool isSnapshot)
 
     private const int StringOverheadBytes = 32;
     private const int MaxDepth = (ValueEncoder.MaxDepth / 2) - 1; // a dictionary can take two levels when it is written
-    private const int BytesPerStep = 32;
 
     private long _bytes;
     private long _sharedChars;
@@ -41,7 +40,7 @@ internal struct ValueCopier(bool isSnapshot)
     {
         var copier = new ValueCopier(isSnapshot);
         copy = codec.CopyObject(ref copier, value);
-        GrainMeter.Charge((double)(copier._bytes + copier._sharedChars) / BytesPerStep);
+        GrainMeter.Charge((double)(copier._bytes + copier._sharedChars) / GrainPrices.CopiedBytesPerStep);
         if (!isSnapshot)
             GrainMeter.Allocate(copier._bytes);
         return !copier.HasGivenUp;

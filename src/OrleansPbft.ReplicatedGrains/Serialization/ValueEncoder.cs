@@ -39,12 +39,14 @@ internal ref struct ValueEncoder(MessagePackBuffer buffer, ValueUse use, ObjectO
     /// <summary>How deep a value may be. The JSON around an argument or a result has up to four more levels.</summary>
     public const int MaxDepth = ServiceJson.MaxDepth - 4;
 
-    /// <summary>How much memory reading a state may take. The rest is left for the call.</summary>
-    private const long MaxStateMemory = GrainMeter.MaxBytes / 2;
+    /// <summary>
+    /// How much memory reading a state may take. Imports and upgrades check this, so it is part of the stored format.
+    /// </summary>
+    public const long MaxStateMemory = 32 << 20;
 
     public MessagePackWriter Pack = new(buffer.Bytes);
 
-    private readonly long _maxBytes = use == ValueUse.Feed ? GrainMeter.MaxBytes : ServiceState.MaxBytes;
+    private readonly long _maxBytes = use == ValueUse.Feed ? GrainPrices.MaxBytes : ServiceState.MaxBytes;
     private long _memoryLeft = use == ValueUse.State ? MaxStateMemory : long.MaxValue;
     private long _leastBytes; // a lower bound, because the writer tells its position only when it is flushed
     private int _depth;

@@ -14,7 +14,6 @@ namespace OrleansPbft.ReplicatedGrains;
 internal sealed class ChangeFeed(ServiceState state, GrainClasses classes)
 {
     private const string ClassesKey = "~feed";
-    private const int StepsPerChange = 500;
 
     private readonly EventLog _log = new(state, EventLog.Changes);
 
@@ -47,7 +46,7 @@ internal sealed class ChangeFeed(ServiceState state, GrainClasses classes)
     public void Charge(Savepoint beforeCall)
     {
         foreach (var location in FedLocations(state.ChangedKeysSince(beforeCall)))
-            GrainMeter.Charge(StepsPerChange + location.Length);
+            GrainMeter.Charge(GrainPrices.StepsPerFeedEntry + location.Length);
     }
 
     /// <summary>

@@ -72,7 +72,7 @@ internal readonly record struct CollectionHeader(long Id, int Count, long Head)
     /// </summary>
     public void DeleteEntries(ServiceState state, GrainPath grain, string collection)
     {
-        GrainMeter.Charge(GrainTransaction.StepsPerEntry * Math.Min(Count, MaxDeletedAtOnce));
+        GrainMeter.Charge(GrainPrices.StepsPerLookup * Math.Min(Count, MaxDeletedAtOnce));
         var prefix = PrefixIn(grain, collection);
         if (Count > MaxDeletedAtOnce)
             state.DeletePrefix(prefix);

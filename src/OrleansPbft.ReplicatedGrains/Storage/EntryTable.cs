@@ -12,12 +12,6 @@ internal abstract class EntryTable(GrainActivation activation, GrainFacet facet)
 {
     private const int MaxKeyChars = 1024;
 
-    /// <summary>
-    /// The charge to the call's work budget for changing an entry, in addition to its look-up. For the next checkpoint,
-    /// each changed entry must be sorted, hashed and stored.
-    /// </summary>
-    private const int StepsPerChange = 300;
-
     private readonly SortedDictionary<string, TrackedValue> _loaded = new(StringComparer.Ordinal);
     private CollectionHeader? _header;
     private string? _prefix;
@@ -64,7 +58,7 @@ internal abstract class EntryTable(GrainActivation activation, GrainFacet facet)
         {
             if (entry.WriteIfChanged(owners) is not { } stored)
                 continue;
-            GrainMeter.Charge(StepsPerChange);
+            GrainMeter.Charge(GrainPrices.StepsPerChange);
             State.PutBytes(Prefix + key, stored.Span);
         }
     }
@@ -124,7 +118,7 @@ internal abstract class EntryTable(GrainActivation activation, GrainFacet facet)
         // Validate before the count changes, because the grain may catch the exception and continue.
         ServiceState.RequireUnicode(key, "The key of an entry");
         var entry = new TrackedValue(activation, facet.Codec) { Value = value };
-        GrainMeter.Charge(StepsPerChange);
+        GrainMeter.Charge(GrainPrices.StepsPerChange);
         var stored = entry.Write(new());
         if (!Has(key))
             Header = Header with { Id = Count == 0 ? State.Revision + 1 : Header.Id, Count = Count + 1 };
@@ -138,7 +132,7 @@ internal abstract class EntryTable(GrainActivation activation, GrainFacet facet)
         activation.RequireWriter("change a collection");
         if (Locate(key) is not { } location || !State.Delete(location))
             return false;
-        GrainMeter.Charge(StepsPerChange);
+        GrainMeter.Charge(GrainPrices.StepsPerChange);
         _loaded.Remove(key);
         Header = Header with { Count = Count - 1 };
         return true;
@@ -151,7 +145,7 @@ internal abstract class EntryTable(GrainActivation activation, GrainFacet facet)
         for (long? revision = null; revision != State.Revision && Count > 0; )
         {
             revision = State.Revision;
-            GrainMeter.Charge(GrainTransaction.StepsPerEntry);
+            GrainMeter.Charge(GrainPrices.StepsPerLookup);
             Costs.Text(from.Length + (to?.Length ?? 0));
             foreach (var key in State.Keys(Prefix, from, to, isDescending))
             {
@@ -173,7 +167,7 @@ internal abstract class EntryTable(GrainActivation activation, GrainFacet facet)
             throw new OperationRejectedException(
                 $"The key of an entry has at most {MaxKeyChars} characters, not {key.Length}."
             );
-        GrainMeter.Charge(GrainTransaction.StepsPerEntry);
+        GrainMeter.Charge(GrainPrices.StepsPerLookup);
         GrainMeter.Current?.Entries += 1;
         if (Count == 0)
             return null;

@@ -141,7 +141,7 @@ internal sealed class EventLog(ServiceState state, string log, int capacity = Ev
 
         while (bytes > capacity)
         {
-            GrainMeter.Charge(4 * GrainTransaction.StepsPerEntry); // a large event displaces dozens of small ones
+            GrainMeter.Charge(GrainPrices.StepsPerExpiredEvent); // a large event displaces dozens of small ones
             var (entry, oldest) = state.RangeBytes(_prefix).First();
             var (at, key) = Split(entry[_prefix.Length..]);
             dropped = at > dropped ? at : dropped;
@@ -222,7 +222,7 @@ internal sealed class EventLog(ServiceState state, string log, int capacity = Ev
         {
             if (bytes > MaxPageBytes || events.Count == limit)
                 return new(events, events[^1].Position, HasMore: true, IsExpired: false);
-            GrainMeter.Charge(GrainTransaction.StepsPerEntry);
+            GrainMeter.Charge(GrainPrices.StepsPerLookup);
             events.Add(state.Get<StoredEvent>(_prefix + entry)!.ToDocument());
             bytes += ServiceJson.Encode(events[^1]).Length;
         }

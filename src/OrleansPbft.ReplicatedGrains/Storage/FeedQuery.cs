@@ -36,7 +36,6 @@ internal sealed class FeedQuery(GrainTransaction transaction, FeedSource[] sourc
     public const int PageBytes = 56 << 10;
 
     private const int MaxInlineBytes = 24 << 10;
-    private const int PageSteps = GrainMeter.MaxSteps / 10;
 
     private readonly EventLog _log = new(transaction.State, EventLog.Changes);
     private readonly StateView _view = new(transaction);
@@ -67,7 +66,7 @@ internal sealed class FeedQuery(GrainTransaction transaction, FeedSource[] sourc
         {
             if (Locate(key) is { } location && listed.Add(key))
             {
-                GrainMeter.Charge(GrainTransaction.StepsPerEntry);
+                GrainMeter.Charge(GrainPrices.StepsPerLookup);
                 Add(page, location, transaction.State.FindBytes(key));
             }
 
@@ -158,7 +157,7 @@ internal sealed class FeedQuery(GrainTransaction transaction, FeedSource[] sourc
     /// <summary>Charges for visiting a key, and parses the key. Returns null if no source includes it.</summary>
     private FeedLocation? Locate(string key)
     {
-        GrainMeter.Charge(GrainTransaction.StepsPerEntry + sources.Length + key.Length);
+        GrainMeter.Charge(GrainPrices.StepsPerLookup + sources.Length + key.Length);
         var location = FeedLocation.Parse(key);
         foreach (var source in sources)
         {
@@ -169,7 +168,8 @@ internal sealed class FeedQuery(GrainTransaction transaction, FeedSource[] sourc
         return null;
     }
 
-    private bool IsFull(MessagePackBuffer page) => page.Bytes.WrittenCount >= PageBytes || _budget.Steps >= PageSteps;
+    private bool IsFull(MessagePackBuffer page) =>
+        page.Bytes.WrittenCount >= PageBytes || _budget.Steps >= GrainPrices.MaxPageSteps;
 
     /// <summary>Appends the values at a location, in the format of <see cref="ChangePage.Values"/>.</summary>
     private void Add(MessagePackBuffer page, FeedLocation location, ReadOnlyMemory<byte>? stored)
@@ -193,7 +193,7 @@ internal sealed class FeedQuery(GrainTransaction transaction, FeedSource[] sourc
 
             // A value that could exceed the limits of this call is left to a call of its own. Otherwise one grain could
             // fail every page that includes the grain.
-            var mayFit = member.Length <= room && _budget.Steps < 2 * PageSteps;
+            var mayFit = member.Length <= room && _budget.Steps < 2 * GrainPrices.MaxPageSteps;
             var value = mayFit ? _view.ToFeed(source, location.Grain, member) : default;
             if (value.Problem is not null)
                 writer.Write(value.Problem);

@@ -61,7 +61,7 @@ internal sealed class GrainRecord
         {
             if (keys.Count == limit || chars > MaxListedChars)
                 return new(keys, Next: keys[^1]);
-            GrainMeter.Charge(GrainTransaction.StepsPerEntry + key.Length);
+            GrainMeter.Charge(GrainPrices.StepsPerLookup + key.Length);
             keys.Add(key);
             chars += key.Length + 1;
         }

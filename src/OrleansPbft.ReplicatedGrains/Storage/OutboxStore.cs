@@ -93,7 +93,6 @@ internal sealed class OutboxStore(ServiceState state)
 
     private const string ByMember = "~outbox-for/";
     private const string Counts = "~outbox-count/";
-    private const int StepsPerSignature = 50_000;
 
     public IEnumerable<OutboxRequest> All => state.Range<OutboxRequest>(ById).Select(static entry => entry.Value);
 
@@ -188,7 +187,7 @@ internal sealed class OutboxStore(ServiceState state)
     {
         if (Find(id) is not { } request || !request.Waiting.Contains(answer.Member))
             return false;
-        GrainMeter.Charge(StepsPerSignature);
+        GrainMeter.Charge(GrainPrices.StepsPerSignature);
         if (!transaction.Members.HasSigned(id, answer, signature))
             throw new OperationRejectedException($"The answer is not signed with the voting key of {answer.Member}.");
         var maxChars = answer.Status switch

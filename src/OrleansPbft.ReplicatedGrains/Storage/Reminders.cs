@@ -278,7 +278,6 @@ internal sealed class Reminders(ServiceState state)
     public const string ByAge = "~age/";
 
     private const string Channels = ByTime + "channel/";
-    private const int StepsPerListing = 1600; // four rows, each at the price of changing a collection's entry
 
     public FairQueue Lanes { get; } = new(state);
 
@@ -391,7 +390,7 @@ internal sealed class Reminders(ServiceState state)
     {
         foreach (var name in state.Keys(IdOf(grain, "")))
         {
-            GrainMeter.Charge(GrainTransaction.StepsPerEntry);
+            GrainMeter.Charge(GrainPrices.StepsPerLookup);
             yield return name;
         }
     }
@@ -432,14 +431,14 @@ internal sealed class Reminders(ServiceState state)
 
     private void List(ScheduledWork work, string prefix, Instant now)
     {
-        GrainMeter.Charge(StepsPerListing);
+        GrainMeter.Charge(GrainPrices.StepsPerListing);
         Lanes.Add(Lane.Of(work), prefix, IdOf(work), now);
         state.Put(AgeKeyOf(work), $"{work.Grain}.{work.Method}");
     }
 
     private void Unlist(ScheduledWork work)
     {
-        GrainMeter.Charge(StepsPerListing);
+        GrainMeter.Charge(GrainPrices.StepsPerListing);
         Lanes.Remove(Lane.Of(work), IdOf(work));
         state.Delete(AgeKeyOf(work));
     }

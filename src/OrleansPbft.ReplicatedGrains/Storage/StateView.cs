@@ -23,12 +23,6 @@ internal sealed class StateView(GrainTransaction transaction)
 {
     private const int MaxProblemChars = 500;
 
-    /// <summary>
-    /// Different calls may have written a grain's states, so each state is converted within limits of its own. The
-    /// reader is charged at most this, or else a reader could not afford a grain that its callers can.
-    /// </summary>
-    private const int MaxChargedSteps = GrainMeter.MaxSteps / 4;
-
     private static readonly OperationContext ProbeCall = new(new(1), new(1_000_000_000_000_000), new(1), 0, 1);
     private static readonly ClientInfo ProbeCaller = new($"{ProbeCall.Client}", "caller", []);
 
@@ -76,7 +70,7 @@ internal sealed class StateView(GrainTransaction transaction)
         }
         catch (Exception failure) when (!ReplicatedState.IsOfThisMachine(failure))
         {
-            _steps += Work.OfFailure;
+            _steps += GrainPrices.StepsPerFailure;
             // The messages of other exceptions may differ between replicas.
             var problem =
                 failure is OperationRejectedException
@@ -124,7 +118,7 @@ internal sealed class StateView(GrainTransaction transaction)
     private static byte[] Summarize(ReadOnlyMemory<byte> header) =>
         StoredRecords.Encode(new CollectionSummary(CollectionHeader.Parse(header).Count));
 
-    private void ChargeReader() => GrainMeter.Charge(Math.Min(_steps, MaxChargedSteps));
+    private void ChargeReader() => GrainMeter.Charge(Math.Min(_steps, GrainPrices.MaxViewSteps));
 
     private byte[] Convert(FeedSource source, GrainPath path, ReadOnlyMemory<byte> stored)
     {

@@ -23,7 +23,7 @@ internal static class StoredRecords
     /// <summary>Decodes a record, and counts that in <see cref="ServiceState.Cost"/>.</summary>
     public static T Decode<T>(this ServiceState state, ReadOnlyMemory<byte> bytes)
     {
-        state.CountRecord(bytes.Length);
+        state.AddRecordCost(CostOf(bytes.Length));
         return Decode<T>(bytes);
     }
 
@@ -35,11 +35,14 @@ internal static class StoredRecords
     public static void Put<T>(this ServiceState state, string key, T record)
     {
         var bytes = Encode(record);
-        state.CountRecord(bytes.Length);
+        state.AddRecordCost(CostOf(bytes.Length));
         state.PutBytes(key, bytes);
     }
 
     /// <inheritdoc cref="ServiceState.RangeBytes"/>
     public static IEnumerable<(string Key, T Value)> Range<T>(this ServiceState state, string prefix) =>
         state.RangeBytes(prefix).Select(entry => (entry.Key, state.Decode<T>(entry.Bytes)));
+
+    private static long CostOf(long bytes) =>
+        GrainPrices.RowBytesPerRecord + (GrainPrices.RowBytesPerRecordByte * bytes);
 }

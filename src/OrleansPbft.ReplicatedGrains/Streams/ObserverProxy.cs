@@ -100,7 +100,7 @@ internal sealed class ObserverCodec<T> : ScalarCodec<T>
     {
         if (text.Split('/', 2) is not [var owner, { Length: > 0 and <= MaxIdChars } id])
             throw Mismatch();
-        GrainMeter.Charge(GrainTransaction.StepsPerEntry);
+        GrainMeter.Charge(GrainPrices.StepsPerLookup);
         if (reader.Signer is { } signer)
             return owner.Length == 0 || owner == $"{signer}"
                 ? (T)ObserverProxy.Create(Type, signer, id)

@@ -50,7 +50,7 @@ internal sealed class Subscriptions(ServiceState state)
 
     public Subscription? Find(StreamPath stream, GrainPath grain)
     {
-        GrainMeter.Charge(GrainTransaction.StepsPerEntry);
+        GrainMeter.Charge(GrainPrices.StepsPerLookup);
         return state.Get<Subscription>(KeyOf(stream, grain));
     }
 
@@ -110,7 +110,7 @@ internal sealed class Subscriptions(ServiceState state)
     {
         while (state.Keys(ByGrain + grain.Prefix).FirstOrDefault() is { } stream)
         {
-            GrainMeter.Charge(GrainTransaction.StepsPerEntry + stream.Length);
+            GrainMeter.Charge(GrainPrices.StepsPerLookup + stream.Length);
             Remove(StreamPath.Parse(stream), grain);
         }
     }
@@ -135,7 +135,7 @@ internal sealed class Subscriptions(ServiceState state)
             .Keys(PrefixOf(stream))
             .Select(static key =>
             {
-                GrainMeter.Charge(GrainTransaction.StepsPerEntry + key.Length);
+                GrainMeter.Charge(GrainPrices.StepsPerLookup + key.Length);
                 return GrainPath.Parse(key)!.Value;
             });
 

@@ -62,7 +62,7 @@ internal sealed class MemoryBudget(ProtocolOptions protocol, HttpOptions http, l
             ),
             new(
                 "the program, its decoded states of grains, and the call that it runs",
-                BaseHeapBytes + GrainMeter.MaxBytes + ReplicatedGrains.DecodedStateCache.MaxBytes,
+                BaseHeapBytes + ReplicatedGrains.GrainPrices.MaxBytes + ReplicatedGrains.DecodedStateCache.MaxBytes,
                 RuntimeBytes + ReplicatedGrains.GrainStack.ThreadBytes
             ),
         ];

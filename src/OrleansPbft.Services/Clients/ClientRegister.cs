@@ -46,12 +46,6 @@ internal sealed class ClientRegister : IStateMachine, IClientList, ICountedServi
 
     private const int PageSize = 300;
 
-    /// <summary>
-    /// The cost of reading or writing one entry, in the units (<see cref="Work"/>) with which replicas limit the work
-    /// that a client may cause. The size limit of results bounds how many entries a request can list.
-    /// </summary>
-    private const int StepsOfEntry = 128;
-
     private readonly OrderedStore _store = new();
 
     // For each permanent client, how many other clients it has added to the list.
@@ -219,13 +213,13 @@ internal sealed class ClientRegister : IStateMachine, IClientList, ICountedServi
 
     private ClientCommand Decode(ReadOnlySpan<byte> operation)
     {
-        Steps += (2 * StepsOfEntry) + operation.Length; // charged as one look-up and one write
+        Steps += (2 * Work.OfClientEntry) + operation.Length; // charged as one look-up and one write
         return ServiceJson.DecodeOperation<ClientCommand>(operation);
     }
 
     private ListedEntry Read(Row entry)
     {
-        Steps += StepsOfEntry;
+        Steps += Work.OfClientEntry;
         return ServiceJson.Decode<ListedEntry>(entry.Value.Span);
     }
 

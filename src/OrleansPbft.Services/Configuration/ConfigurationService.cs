@@ -24,17 +24,6 @@ internal sealed class ConfigurationService(ClusterConfiguration current, IClient
         IConfigurationService,
         ICountedService
 {
-    /// <summary>
-    /// The limit on the work of one request or read, in steps, which are units of cost that all replicas count alike
-    /// (<see cref="Work"/>). Operations that start beyond the limit are refused.
-    /// </summary>
-    private const int MaxSteps = 1 << 20;
-
-    private const int StepsOfJsonByte = 4;
-    private const int StepsOfSignature = 64 << 10; // includes the import of the public key
-    private const int StepsOfSettingByte = 16;
-    private const int StepsOfKey = 16 << 10;
-
     public string Name => IConfigurationService.TableName;
 
     public StateTable State { get; private set; } = new();
@@ -130,9 +119,9 @@ internal sealed class ConfigurationService(ClusterConfiguration current, IClient
 
     private ConfigurationCommand Read(ReadOnlySpan<byte> operation)
     {
-        if (Steps >= MaxSteps)
+        if (Steps >= Work.OfCommandsInRequest)
             throw new ResultTooLargeException(); // the client retries the operation in another request
-        Steps += StepsOfJsonByte * operation.Length;
+        Steps += Work.OfConfigurationCommandByte * operation.Length;
         try
         {
             var command = JsonSerializer.Deserialize(operation, EpochJson.Default.ConfigurationCommand);
@@ -378,7 +367,7 @@ internal sealed class ConfigurationService(ClusterConfiguration current, IClient
 
     private bool IsSigned(SigningInput statement, PublicKey key, byte[]? signature)
     {
-        Steps += StepsOfSignature;
+        Steps += Work.OfMemberSignature;
         return statement.IsSignedBy(key, signature);
     }
 
@@ -394,8 +383,8 @@ internal sealed class ConfigurationService(ClusterConfiguration current, IClient
     /// </summary>
     private void ChargeConfiguration(ConfigurationChanges changes) =>
         Steps +=
-            (StepsOfSettingByte * (current.Length + changes.Length))
-            + (StepsOfKey * (current.Members.Length + changes.Values.Values.Count(IsKey)));
+            (Work.OfSettingByte * (current.Length + changes.Length))
+            + (Work.OfPublicKey * (current.Members.Length + changes.Values.Values.Count(IsKey)));
 
     private static bool IsKey(string? value) => value?.Length == 2 * PublicKey.Bytes;
 
@@ -410,7 +399,7 @@ internal sealed class ConfigurationService(ClusterConfiguration current, IClient
     private MemberRecord Load(string member)
     {
         var record = RecordOf(member);
-        Steps += StepsOfSettingByte * (record.Open?.Changes.Length ?? 0);
+        Steps += Work.OfSettingByte * (record.Open?.Changes.Length ?? 0);
         return record;
     }
 

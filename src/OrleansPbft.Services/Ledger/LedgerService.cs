@@ -28,12 +28,6 @@ internal sealed class LedgerService(
 ) : IStateMachine, ILedger, ICountedService
 {
     /// <summary>
-    /// The <see cref="Work"/> limit of one request or read. Each byte that is read from the ledger's storage is one
-    /// unit.
-    /// </summary>
-    private const int MaxSteps = 1 << 20;
-
-    /// <summary>
     /// How many bytes at the end of an encoded request seed the salts. That always includes the client's signature,
     /// even if the MACs for the largest cluster follow the signature.
     /// </summary>
@@ -46,10 +40,6 @@ internal sealed class LedgerService(
     private const int MaxUnprivilegedBytes = 1024;
 
     private const int MaxAbridgedReasonBytes = 256;
-    private const int StepsOfSignature = 16 << 10;
-    private const int StepsOfNode = 256;
-    private const int StepsOfCommand = 256;
-    private const int StepsOfEntry = 64;
 
     private readonly byte[][] _names = [.. names.Select(Encoding.UTF8.GetBytes)];
     private readonly bool _hasGrains = application.Any(static service =>
@@ -137,7 +127,7 @@ internal sealed class LedgerService(
         bool isPrivileged
     )
     {
-        _ownSteps += StepsOfEntry + ((operation.Length + result.Data.Length) / Work.RowBytesPerUnit);
+        _ownSteps += Work.OfLedgerEntry + ((operation.Length + result.Data.Length) / Work.RowBytesPerUnit);
         var place = ServiceAddress.Find(operation, names.Count);
         var service = place is null ? [] : _names[place.Value];
         operation = place is null ? operation : operation[1..];
@@ -276,9 +266,9 @@ internal sealed class LedgerService(
 
     private LedgerCommand Decode(ReadOnlySpan<byte> operation)
     {
-        if (Steps >= MaxSteps)
+        if (Steps >= Work.OfCommandsInRequest)
             throw new ResultTooLargeException();
-        _ownSteps += StepsOfCommand + operation.Length;
+        _ownSteps += Work.OfLedgerCommand + operation.Length;
         return LedgerCommand.Decode(operation);
     }
 
@@ -364,7 +354,7 @@ internal sealed class LedgerService(
                 $"Only grains and key-value stores have a history, and this cluster has none with the name {history.Service}."
             );
         var name = Encoding.UTF8.GetBytes(source.ResolveForHistory(history.Name, reader));
-        return _store.FindChanges(place, name, history, MaxSteps);
+        return _store.FindChanges(place, name, history, Work.OfCommandsInRequest);
     }
 
     /// <remarks>
@@ -377,7 +367,7 @@ internal sealed class LedgerService(
         var computed = _store.NodesComputed;
         var path = _store.GetInclusionProof(index, size: index + 1);
         var root = MerkleLog.ComputeRoot(MerkleLog.HashLeaf(_store.ReadLeaf(index)), index, index + 1, path)!.Value;
-        _ownSteps += StepsOfSignature + (StepsOfNode * (_store.NodesComputed - computed + path.Length));
+        _ownSteps += Work.OfLedgerSignature + (Work.OfMerkleNode * (_store.NodesComputed - computed + path.Length));
         var writer = new WireWriter(result.GetSpan(EnvelopeEncoding.SignatureBytes + (path.Length * Digest.Bytes)));
         writer.WriteBytes(new LedgerCheckpoint(LedgerCheckpoint.OriginOf(cluster), index + 1, root).Sign(key));
         foreach (var hash in path)

@@ -9,8 +9,6 @@ namespace OrleansPbft.Weaver;
 /// </summary>
 internal sealed class CallRewriter(MethodBody body, CallPlan plan, RuntimeLibrary runtime)
 {
-    private const long BytesPerChar = 4; // must equal the runtime's price of a character, in Costs
-
     private readonly ModuleDefinition _module = body.Method.Module;
     private readonly List<Instruction> _code = [];
     private readonly Dictionary<Argument, VariableDefinition> _variables = plan.Arguments.ToDictionary(
@@ -84,7 +82,10 @@ internal sealed class CallRewriter(MethodBody body, CallPlan plan, RuntimeLibrar
 
     private void LoadElementBytes(IReadOnlyList<TypeReference> types)
     {
-        _code.Add(Instruction.Create(OpCodes.Ldc_I8, types.Count == 0 ? BytesPerChar : 0));
+        if (types.Count == 0)
+            Call(runtime.Method("CharBytes"), []);
+        else
+            _code.Add(Instruction.Create(OpCodes.Ldc_I8, 0L));
         foreach (var type in types)
         {
             Call(runtime.Method("ElementBytes"), [type]);
