@@ -1,7 +1,6 @@
 using System.Buffers.Binary;
 using OrleansPbft.Core;
 using OrleansPbft.Storage;
-using OrleansPbft.Tests;
 
 namespace OrleansPbft.EndToEnd;
 
@@ -119,10 +118,7 @@ public sealed class NextReleaseTests(ITestOutputHelper output) : IDisposable
     public void Dispose() => _source.Delete(recursive: true);
 
     [Fact]
-    public void The_changes_of_the_next_release_still_apply() =>
-        Assert.All(Changes, static change =>
-            Assert.Equal(2, File.ReadAllText(PathOf(Repository.Root, change.File)).Split(change.Old).Length)
-        );
+    public void The_changes_of_the_next_release_still_apply() => PatchedSource.AssertApplies(Changes);
 
     [Fact]
     [Trait("Category", "Nightly")]
@@ -251,30 +247,9 @@ public sealed class NextReleaseTests(ITestOutputHelper output) : IDisposable
             ];
     }
 
-    private static string PathOf(string root, string file) => Path.Combine(root, "src", $"OrleansPbft.{file}");
-
     private async Task<string> BuildAsync()
     {
-        var files = ((string[])["src", "silo", "eng"])
-            .SelectMany(static one =>
-                Directory.EnumerateFiles(Path.Combine(Repository.Root, one), "*", SearchOption.AllDirectories)
-            )
-            .Concat(Directory.EnumerateFiles(Repository.Root));
-        foreach (var file in files.Select(static one => Path.GetRelativePath(Repository.Root, one)))
-        {
-            if (file.Split(Path.DirectorySeparatorChar).Intersect(["bin", "obj", ".git"]).Any())
-                continue;
-            Directory.CreateDirectory(Path.GetDirectoryName(Path.Combine(_source.FullName, file))!);
-            File.Copy(Path.Combine(Repository.Root, file), Path.Combine(_source.FullName, file));
-        }
-
-        foreach (
-            var (path, old, changed) in Changes.Select(one => (PathOf(_source.FullName, one.File), one.Old, one.New))
-        )
-            await File.WriteAllTextAsync(
-                path,
-                (await File.ReadAllTextAsync(path)).Replace(old, changed, StringComparison.Ordinal)
-            );
+        PatchedSource.Write(_source.FullName, Changes);
         var built = Path.Combine(_source.FullName, "out");
         await using var build = ProgramProcess.StartCommand(
             "dotnet",

@@ -7,8 +7,19 @@ namespace OrleansPbft.EndToEnd;
 internal static class SiloBuild
 {
     /// <summary>Builds the assembly Purses in a new folder, and returns its path.</summary>
-    public static async Task<string> BuildAsync(DirectoryInfo parent, string name, string source, string version)
+    /// <param name="patched">The root of a <see cref="PatchedSource"/>, to build and use its libraries instead.</param>
+    public static async Task<string> BuildAsync(
+        DirectoryInfo parent,
+        string name,
+        string source,
+        string version,
+        string? patched = null
+    )
     {
+        var root = patched ?? Repository.Root;
+        string[] options = patched is null
+            ? ["--no-dependencies"]
+            : ["-p:RunAnalyzers=false", "-p:TreatWarningsAsErrors=false"];
         var folder = parent.CreateSubdirectory(name).FullName;
         var configuration = typeof(SiloBuild)
             .Assembly.GetCustomAttribute<AssemblyConfigurationAttribute>()!
@@ -29,17 +40,17 @@ internal static class SiloBuild
                   <ItemGroup>
                     <PackageReference Include="Microsoft.Orleans.Server" Version="{OrleansVersion()}" />
                     <ProjectReference Include="{Path.Combine(
-                    Repository.Root,
+                    root,
                     "src/OrleansPbft.Server/OrleansPbft.Server.csproj"
                 )}" />
                   </ItemGroup>
-                  <Import Project="{Path.Combine(Repository.Root, "eng/Grains.targets")}" />
+                  <Import Project="{Path.Combine(root, "eng/Grains.targets")}" />
                 </Project>
                 """
         );
         await using var build = ProgramProcess.StartCommand(
             "dotnet",
-            ["build", folder, "-c", configuration, "--no-dependencies", "-nodeReuse:false"]
+            ["build", folder, "-c", configuration, "-nodeReuse:false", .. options]
         );
         Assert.True(await build.ExitAsync(limit: TimeSpan.FromMinutes(10)) == 0, build.Output);
         return Path.Combine(folder, "bin", configuration, "net10.0", "Purses.dll");
