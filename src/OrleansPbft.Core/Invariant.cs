@@ -5,7 +5,7 @@ namespace OrleansPbft.Core;
 
 /// <summary>
 /// Asserts what this code itself guarantees. A violation is a bug: it throws an <see cref="UnreachableException"/>,
-/// and the host halts the replica.
+/// and the host halts the replica. A <see cref="ServiceJob"/> changes no state, so there only the job is abandoned.
 /// </summary>
 /// <remarks>
 /// An invariant follows from checks that this replica has made itself, never from the honesty of others or the health
@@ -14,6 +14,10 @@ namespace OrleansPbft.Core;
 /// </remarks>
 internal static class Invariant
 {
+    /// <summary>Is told of each violation on this thread, before any code can catch the exception.</summary>
+    [field: ThreadStatic]
+    public static Action<string>? OnViolated { get; set; }
+
     public static void Require([DoesNotReturnIf(false)] bool holds, string invariant)
     {
         if (!holds)
@@ -53,5 +57,10 @@ internal static class Invariant
         Fail($"{invariant} (expected {relation}{expected}, found {actual})");
 
     [DoesNotReturn]
-    private static void Fail(string invariant) => throw new UnreachableException($"Invariant violated: {invariant}.");
+    private static void Fail(string invariant)
+    {
+        var message = $"Invariant violated: {invariant}.";
+        OnViolated?.Invoke(message);
+        throw new UnreachableException(message);
+    }
 }

@@ -310,7 +310,10 @@ public sealed class HangingCallTests : IDisposable
     private void ScheduleDoze() =>
         _state.RunAlone(
             ExecutedGrains.CallOf<Sleeper>(nameof(ISleeper.DozeLater)).Encode(),
-            default,
+            default(OperationContext) with
+            {
+                Sequence = new(_service.Values.Revision),
+            }, // each call has its own position
             isRead: false,
             out _
         );

@@ -23,11 +23,12 @@ internal abstract class ServiceJob(ServiceSandbox sandbox)
 
     /// <summary>
     /// Runs the job, once and on any thread. A failure of this machine, such as a lack of memory, becomes
-    /// the <see cref="Problem"/>.
+    /// the <see cref="Problem"/>. So does a violated <see cref="Invariant"/>, even if a grain catches its exception.
     /// </summary>
     public void Run(ICallMonitor? monitor)
     {
         using var culture = CommonCulture.Enter();
+        Invariant.OnViolated = Abandon;
         try
         {
             RunOperations(monitor);
@@ -41,6 +42,10 @@ internal abstract class ServiceJob(ServiceSandbox sandbox)
                 || type == typeof(OutOfMemoryException)
                 || type == typeof(UnreachableException);
             Abandon(hasSafeMessage ? $"{type.Name}: {failure.Message}" : $"{type.Name} was thrown.");
+        }
+        finally
+        {
+            Invariant.OnViolated = null;
         }
     }
 

@@ -73,7 +73,5 @@ internal sealed class DurableDictionary<TKey, TValue>(GrainActivation activation
     public void CopyTo(KeyValuePair<TKey, TValue>[] array, int arrayIndex) => this.CopyInto(array, arrayIndex);
 
     private DurableRange<KeyValuePair<TKey, TValue>> Between(string from, string? to) =>
-        new(isDescending =>
-            KeysIn(from, to, isDescending).Select(key => (KeyValuePair<TKey, TValue>)Find(key)!.Value!)
-        );
+        new(isDescending => KeysIn(from, to, isDescending).Select(GetExisting<KeyValuePair<TKey, TValue>>));
 }

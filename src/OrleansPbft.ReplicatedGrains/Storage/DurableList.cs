@@ -12,7 +12,7 @@ internal sealed class DurableList<T>(GrainActivation activation, GrainFacet face
 
     public T this[int index]
     {
-        get => (T)Find(KeyOf(index, Count))!.Value!;
+        get => GetExisting<T>(KeyOf(index, Count));
         set => Put(KeyOf(index, Count), value);
     }
 
@@ -32,7 +32,7 @@ internal sealed class DurableList<T>(GrainActivation activation, GrainFacet face
         KeyOf(index, Count); // throws if it is out of range
         for (; index < Count - 1; index++)
             this[index] = this[index + 1];
-        RemoveEntry(OrderedKey.Encode(index));
+        RequireConsistent(RemoveEntry(OrderedKey.Encode(index)), "a list has no gaps");
     }
 
     public int IndexOf(T item) =>

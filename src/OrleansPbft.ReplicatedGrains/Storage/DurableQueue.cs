@@ -29,13 +29,14 @@ internal sealed class DurableQueue<T>(GrainActivation activation, GrainFacet fac
     public bool TryPeek([MaybeNullWhen(false)] out T item)
     {
         var entry = Find(OrderedKey.Encode(Header.Head));
+        RequireConsistent(entry is not null || Count == 0, "a queue begins at its head");
         item = entry is null ? default : (T)entry.Value!;
         return entry is not null;
     }
 
     public IEnumerable<T> Enumerate(bool isDescending) =>
-        (isDescending ? Unchanged(KeysIn("", null, isDescending)) : KeysIn("", null, isDescending)).Select(key =>
-            (T)Find(key)!.Value!
+        (isDescending ? Unchanged(KeysIn("", null, isDescending)) : KeysIn("", null, isDescending)).Select(
+            GetExisting<T>
         );
 
     private Exception Empty() => CreateException(static name => new InvalidOperationException($"{name} is empty."));

@@ -1,3 +1,4 @@
+using OrleansPbft.Core;
 using OrleansPbft.ReplicatedGrains.CompilerServices;
 using OrleansPbft.Services;
 
@@ -91,6 +92,19 @@ internal abstract class EntryTable(GrainActivation activation, GrainFacet facet)
     /// <summary>Makes an exception whose message reaches the caller, as if the grain had thrown it.</summary>
     protected Exception CreateException(Func<string, Exception> create) =>
         GrainMeter.Throw(create($"The collection '{facet.Name}' of {activation.Path}"))!;
+
+    /// <summary>Asserts that the header and the entries fit each other.</summary>
+    /// <remarks>The entries of a doomed grain were rolled back without its header, and its call fails anyway.</remarks>
+    protected void RequireConsistent(bool holds, string invariant) =>
+        Invariant.Require(holds || activation.IsDoomed, invariant);
+
+    /// <summary>Gets the value of an entry that the header counts, or that a scan has just found.</summary>
+    protected T GetExisting<T>(string key)
+    {
+        var entry = Find(key);
+        RequireConsistent(entry is not null, "a collection has each entry that it counts");
+        return (T)entry!.Value!;
+    }
 
     protected bool Has(string key) => Locate(key) is { } location && State.Contains(location);
 

@@ -1,6 +1,7 @@
 using System.Globalization;
 using System.Text;
 using System.Text.Json;
+using OrleansPbft.Core;
 using OrleansPbft.Services;
 
 namespace OrleansPbft.ReplicatedGrains;
@@ -129,6 +130,7 @@ internal sealed class EventLog(ServiceState state, string log, int capacity = Ev
                 $"The event {published.Name} takes {size} bytes, and the limit is {MaxEventBytes}. Publish what has changed, and let subscribers read the rest."
             );
         var (header, position) = (Load(), published.Position.ToSortable());
+        Invariant.RequireAbove(published.Position, header.Latest, "the positions in a log of events grow");
         var bytes = header.Bytes + stored.Length + OverheadBytes;
         var dropped = header.Dropped;
         var total = header.Total;
@@ -146,7 +148,8 @@ internal sealed class EventLog(ServiceState state, string log, int capacity = Ev
             var (at, key) = Split(entry[_prefix.Length..]);
             dropped = at > dropped ? at : dropped;
             state.Delete(entry);
-            state.Delete(IndexOf(key) + at.ToSortable());
+            var wasIndexed = state.Delete(IndexOf(key) + at.ToSortable());
+            Invariant.Require(wasIndexed || log == Changes, "each event is indexed by its key");
             bytes -= oldest.Length + OverheadBytes;
             if (log != Changes)
                 total += PutMarker(MarkersOf(header.Total / capacity) + key, at);
@@ -223,7 +226,7 @@ internal sealed class EventLog(ServiceState state, string log, int capacity = Ev
             if (bytes > MaxPageBytes || events.Count == limit)
                 return new(events, events[^1].Position, HasMore: true, IsExpired: false);
             GrainMeter.Charge(GrainPrices.StepsPerLookup);
-            events.Add(state.Get<StoredEvent>(_prefix + entry)!.ToDocument());
+            events.Add(state.GetExisting<StoredEvent>(_prefix + entry, "an indexed event is kept").ToDocument());
             bytes += ServiceJson.Encode(events[^1]).Length;
         }
 

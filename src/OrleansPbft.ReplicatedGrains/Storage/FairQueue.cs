@@ -1,4 +1,5 @@
 using System.Globalization;
+using OrleansPbft.Core;
 using OrleansPbft.Services;
 
 namespace OrleansPbft.ReplicatedGrains;
@@ -76,7 +77,7 @@ internal sealed class FairQueue(ServiceState state)
 
     public void Remove(Lane lane, string id)
     {
-        state.Delete($"{Items}{lane}/{id}");
+        state.DeleteExisting($"{Items}{lane}/{id}", "an item leaves its lane once");
         Update(lane);
     }
 
@@ -100,6 +101,7 @@ internal sealed class FairQueue(ServiceState state)
     /// <summary>Makes a regular lane suspect.</summary>
     public void SetProbation(Lane lane, Probation probation)
     {
+        Invariant.Require(!lane.IsPostponed, "only a regular lane is on probation");
         state.Put(Probations + lane, probation);
         Update(lane);
     }
@@ -121,7 +123,7 @@ internal sealed class FairQueue(ServiceState state)
             return;
         }
 
-        state.Delete(TurnOf(place));
+        state.DeleteExisting(TurnOf(place), "a lane with a place has a turn");
         state.Delete(Places + lane);
 
         // A probation outlasts its empty lane, because differing items may arrive one by one. The probation ends with
@@ -136,13 +138,19 @@ internal sealed class FairQueue(ServiceState state)
         if (from == to)
             return;
         if (from is not null)
-            state.Delete(TurnOf(from));
+            state.DeleteExisting(TurnOf(from), "a lane with a place has a turn");
         state.Put(TurnOf(to), $"{lane}");
         state.Put(Places + lane, to);
     }
 
-    private LaneHead? FindNext(string turns) =>
-        state.Range<string>(turns).FirstOrDefault().Value is { } lane ? FindHead(lane) : null;
+    private LaneHead? FindNext(string turns)
+    {
+        if (state.Range<string>(turns).FirstOrDefault().Value is not { } lane)
+            return null;
+        var head = FindHead(lane);
+        Invariant.Require(head is not null, "a lane with a turn has an item");
+        return head;
+    }
 
     private LaneHead? FindHead(string lane)
     {

@@ -2,6 +2,7 @@ using System.Text;
 using System.Text.Json;
 using System.Text.Json.Serialization;
 using OrleansPbft.Client;
+using OrleansPbft.Core;
 using OrleansPbft.Services;
 
 namespace OrleansPbft.ReplicatedGrains;
@@ -93,8 +94,9 @@ internal sealed class IdempotencyStore(ServiceState state, OperationContext cont
             if (old.At > before)
                 return;
             state.Delete(at);
-            state.Delete(old.Key);
+            state.DeleteExisting(old.Key, "the result of a call id is kept until it expires");
             var left = state.Get<long>(old.UsageKey) - old.Bytes;
+            Invariant.RequireAtLeast(left, 0, "each stored result counts towards its client's room");
             if (left > 0)
                 state.Put(old.UsageKey, left);
             else

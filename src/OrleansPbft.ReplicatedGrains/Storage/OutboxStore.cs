@@ -147,7 +147,10 @@ internal sealed class OutboxStore(ServiceState state)
     public IEnumerable<OutboxRequest> For(string member, EventPosition after) =>
         state
             .Keys($"{ByMember}{member}/", after.ToSortable() + '\0')
-            .Select(key => Find(state.Get<Guid>($"{ByMember}{member}/{key}"))!);
+            .Select(key => state.Get<Guid>($"{ByMember}{member}/{key}"))
+            .Select(id =>
+                state.GetExisting<OutboxRequest>($"{ById}{id}", "a request that waits for a member is stored")
+            );
 
     /// <summary>A request that waits for somebody who is no longer a member; null if there is none.</summary>
     public (OutboxRequest Request, string Member)? FindOrphan(MemberKeys members) =>
@@ -216,6 +219,7 @@ internal sealed class OutboxStore(ServiceState state)
         [
             .. request.Answers.GroupBy(VoteOf).MaxBy(static same => same.Count()) ?? Enumerable.Empty<StoredAnswer>(),
         ];
+        Invariant.Require(request.Answers.Count(answer => answer.Member == member) <= 1, "a member answers once");
         if (most.Length < request.Needed && most.Length + request.Waiting.Length >= request.Needed)
         {
             state.Put($"{ById}{request.Id}", request);
@@ -235,7 +239,7 @@ internal sealed class OutboxStore(ServiceState state)
 
     public void Remove(OutboxRequest request)
     {
-        state.Delete($"{ById}{request.Id}");
+        state.DeleteExisting($"{ById}{request.Id}", "a request of the outbox ends once");
         foreach (var member in request.Waiting)
             RemoveIndex(member, request);
     }
@@ -299,10 +303,10 @@ internal sealed class OutboxStore(ServiceState state)
 
     private void RemoveIndex(string member, OutboxRequest request)
     {
-        state.Delete(IndexOf(member, request));
+        state.DeleteExisting(IndexOf(member, request), "a request stops waiting for a member once");
         if (state.Get<int>(CountOf(member, request)) - 1 is > 0 and var count)
             state.Put(CountOf(member, request), count);
         else
-            state.Delete(CountOf(member, request));
+            state.DeleteExisting(CountOf(member, request), "each waiting request is counted");
     }
 }

@@ -330,6 +330,9 @@ internal sealed class Reminders(ServiceState state)
     /// <param name="now">The agreed time. It is needed only if the work is overdue, so that it jumps no queue.</param>
     public void Add(ScheduledWork work, Instant now = default)
     {
+        // Encoding can fail, and the grain may catch that and go on. So it comes before the first write.
+        var stored = StoredRecords.Encode(work);
+        state.CountRecord(stored.Length);
         if (work is Reminder)
         {
             Cancel(work.Path, work.Name);
@@ -338,6 +341,7 @@ internal sealed class Reminders(ServiceState state)
 
         var (prefix, id) = (PrefixOf(work), IdOf(work));
         var first = prefix == ByTime ? null : state.Keys(prefix).FirstOrDefault();
+        Invariant.Require(id != first, "an item enters its channel once");
         if (first is null || string.CompareOrdinal(id, first) <= 0)
         {
             List(work, prefix, now);
@@ -346,16 +350,21 @@ internal sealed class Reminders(ServiceState state)
                 Unlist(displaced);
         }
 
-        state.Put(prefix + id, work);
+        state.PutBytes(prefix + id, stored);
     }
 
     /// <summary>Removes work that has its turn, and lists the next item of its channel.</summary>
     public void Take(ScheduledWork work, Instant now)
     {
+        Invariant.RequireAtMost(work.Due, now.Microseconds, "work runs only when it is due");
         var prefix = PrefixOf(work);
         Delete(prefix, work);
         if (FindFirst(prefix) is { } next)
+        {
+            Invariant.RequireAtLeast(next.Due, work.Due, "the items of a channel run in order");
             List(next, prefix, now);
+        }
+
         Lanes.CountTowardsProbation(Lane.Of(work));
         Unlist(work);
     }
@@ -380,7 +389,12 @@ internal sealed class Reminders(ServiceState state)
     {
         var id = IdOf(grain, name);
         if (state.Contains(id))
-            Cancel(state.Get<ScheduledWork>(ByTime + FairQueue.IdOf(state.Get<long>(id), id))!);
+            Cancel(
+                state.GetExisting<ScheduledWork>(
+                    ByTime + FairQueue.IdOf(state.Get<long>(id), id),
+                    "a reminder is stored under its due time"
+                )
+            );
     }
 
     public bool Has(GrainPath grain, string name) => state.Contains(IdOf(grain, name));
@@ -420,13 +434,15 @@ internal sealed class Reminders(ServiceState state)
         prefix == ByTime ? null : state.Range<ScheduledWork>(prefix).FirstOrDefault().Value;
 
     private ScheduledWork? LoadIfDue(LaneHead? head, Instant now) =>
-        head?.Due <= now.Microseconds ? state.Get<ScheduledWork>(head.Key) : null;
+        head?.Due <= now.Microseconds
+            ? state.GetExisting<ScheduledWork>(head.Key, "the work in a lane is stored")
+            : null;
 
     private void Delete(string prefix, ScheduledWork work)
     {
-        state.Delete(prefix + IdOf(work));
+        state.DeleteExisting(prefix + IdOf(work), "work leaves its queue once");
         if (work is Reminder)
-            state.Delete(IdOf(work.Path, work.Name));
+            state.DeleteExisting(IdOf(work.Path, work.Name), "a reminder is indexed by its name");
     }
 
     private void List(ScheduledWork work, string prefix, Instant now)
@@ -440,6 +456,6 @@ internal sealed class Reminders(ServiceState state)
     {
         GrainMeter.Charge(GrainPrices.StepsPerListing);
         Lanes.Remove(Lane.Of(work), IdOf(work));
-        state.Delete(AgeKeyOf(work));
+        state.DeleteExisting(AgeKeyOf(work), "the work in a lane is indexed by its age");
     }
 }

@@ -1,3 +1,4 @@
+using OrleansPbft.Core;
 using OrleansPbft.Services;
 
 namespace OrleansPbft.ReplicatedGrains;
@@ -30,6 +31,18 @@ internal static class StoredRecords
     /// <summary>The record at <paramref name="key"/>; the default if there is none.</summary>
     public static T? Get<T>(this ServiceState state, string key) =>
         state.FindBytes(key) is { } bytes ? state.Decode<T>(bytes) : default;
+
+    /// <summary>Gets a record that must exist, because another row refers to it.</summary>
+    public static T GetExisting<T>(this ServiceState state, string key, string invariant)
+    {
+        var bytes = state.FindBytes(key);
+        Invariant.Require(bytes is not null, invariant);
+        return state.Decode<T>(bytes.Value);
+    }
+
+    /// <summary>Deletes a row that must exist.</summary>
+    public static void DeleteExisting(this ServiceState state, string key, string invariant) =>
+        Invariant.Require(state.Delete(key), invariant);
 
     /// <inheritdoc cref="Encode"/>
     public static void Put<T>(this ServiceState state, string key, T record)

@@ -1,5 +1,6 @@
 using System.Security.Cryptography;
 using System.Text;
+using OrleansPbft.Core;
 using OrleansPbft.Services;
 
 namespace OrleansPbft.ReplicatedGrains;
@@ -72,6 +73,7 @@ internal sealed class Subscriptions(ServiceState state)
     {
         if (item.SubscribersAsOf is not { } revision)
             return null;
+        Invariant.Require(item is { Error: null, Postponements: 0 }, "an item is passed to the next subscriber once");
         var prefix = PrefixOf(StreamPath.Parse(item.Name));
         var next = state
             .Keys(prefix, from: $"{item.Path}\0")
@@ -102,8 +104,12 @@ internal sealed class Subscriptions(ServiceState state)
 
     public void Remove(StreamPath stream, GrainPath grain)
     {
-        state.Delete(KeyOf(stream, grain));
-        state.Delete(PrefixOf(stream) + grain);
+        var existed = state.Delete(KeyOf(stream, grain));
+        Invariant.RequireEqual(
+            state.Delete(PrefixOf(stream) + grain),
+            existed,
+            "a stream lists exactly its subscribers"
+        );
     }
 
     public void RemoveAll(GrainPath grain)

@@ -1,0 +1,95 @@
+using System.Diagnostics;
+using Microsoft.Extensions.DependencyInjection;
+using Orleans.Concurrency;
+
+namespace OrleansPbft.ReplicatedGrains.Tests;
+
+public interface IInvariantGrain : IReplicatedGrain, IGrainWithStringKey
+{
+    Task PeekAtLostEntry(bool catches);
+
+    Task ThrowUnreachable();
+
+    /// <summary>Sends two texts of this length in a one-way call. Returns false if that is refused.</summary>
+    Task<bool> TrySend(int length);
+
+    [OneWay]
+    Task Receive(string first, string second);
+
+    Task<int> CountQueued();
+}
+
+[Trusted]
+public sealed class InvariantGrain([FromKeyedServices("queue")] IDurableQueue<int> queue)
+    : ReplicatedGrain,
+        IInvariantGrain
+{
+    public Task PeekAtLostEntry(bool catches)
+    {
+        var state = GrainTransaction.Current!.State;
+        state.Delete(CollectionHeader.Entries + state.Keys(CollectionHeader.Entries).Single());
+        try
+        {
+            queue.Peek();
+        }
+        catch (Exception) when (catches)
+        {
+            // An application may ignore any exception.
+        }
+
+        return Task.CompletedTask;
+    }
+
+    public Task ThrowUnreachable() => throw new UnreachableException();
+
+    public Task<bool> TrySend(int length)
+    {
+        var text = new string('x', length);
+        return Task.FromResult(GrainFactory.GetGrain<IInvariantGrain>(Key).Receive(text, text).IsCompletedSuccessfully);
+    }
+
+    public Task Receive(string first, string second)
+    {
+        queue.Enqueue(first.Length);
+        return Task.CompletedTask;
+    }
+
+    public Task<int> CountQueued() => Task.FromResult(queue.Count);
+}
+
+public sealed class RuntimeInvariantTests
+{
+    private readonly ExecutedGrains _grains = new(replicas: 3, new ServiceCollection(), typeof(InvariantGrain));
+
+    [Theory]
+    [InlineData(false)]
+    [InlineData(true)]
+    public void No_replica_endorses_a_call_in_which_an_invariant_is_violated(bool grainCatches)
+    {
+        Call(nameof(IInvariantGrain.Receive), "", "");
+
+        var result = Call(nameof(IInvariantGrain.PeekAtLostEntry), grainCatches);
+
+        Assert.Equal(OperationStatus.NotAgreed, result.Status);
+        Assert.Single(_grains.Service.Values.Keys(CollectionHeader.Entries));
+        Assert.Equal("1", $"{Call(nameof(IInvariantGrain.CountQueued))}");
+    }
+
+    [Fact]
+    public void An_UnreachableException_of_a_grain_is_an_ordinary_failure() =>
+        Assert.Equal(OperationStatus.Rejected, Call(nameof(IInvariantGrain.ThrowUnreachable)).Status);
+
+    [Fact]
+    public void A_one_way_call_that_is_too_large_to_store_holds_up_no_other_work()
+    {
+        Assert.Equal("false", $"{Call(nameof(IInvariantGrain.TrySend), Services.ServiceState.MaxBytes / 2)}");
+        Assert.Equal("true", $"{Call(nameof(IInvariantGrain.TrySend), 1)}");
+
+        _grains.RunScheduled();
+
+        Assert.Equal("1", $"{Call(nameof(IInvariantGrain.CountQueued))}");
+    }
+
+    private OperationResult Call(string method, params object[] arguments) =>
+        _grains.Submit(ExecutedGrains.Authority, ExecutedGrains.CallOf<InvariantGrain>(method, arguments).Encode())[0];
+}
