@@ -1,6 +1,5 @@
 using OrleansPbft.Client;
 using OrleansPbft.Core;
-using OrleansPbft.Server;
 
 namespace OrleansPbft.ReplicatedGrains.Tests;
 

@@ -53,7 +53,7 @@ internal sealed class Trial(
     public ImmutableList<TriedRequest> Finished => _finished;
 
     /// <summary>Gives the seed of the operation at a position. By default it follows from the draft's digest.</summary>
-    public Func<int, ulong> SeedAt { get; init; } = position => OperationRunner.SeedOf(draft.Digest, position);
+    public Func<int, ulong> SeedAt { get; set; } = position => OperationRunner.SeedOf(draft.Digest, position);
 
     protected override void RunOperations(ICallMonitor? monitor)
     {

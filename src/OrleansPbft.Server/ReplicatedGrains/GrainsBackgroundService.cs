@@ -30,8 +30,8 @@ internal sealed class GrainsBackgroundService(
             var replicas = cluster.Options.Cluster.Replicas;
             if (nodes.All is not [var running, ..])
                 return replicas;
-            var primary = running.Monitor.Primary.Index % replicas; // the replica may still be of a larger cluster
-            return cluster.Hosted.Select(id => (id.Index + replicas - primary) % replicas).Append(replicas).Min();
+            var primary = running.Monitor.Primary;
+            return cluster.Hosted.Select(id => PollSchedule.RankOf(id, primary, replicas)).Append(replicas).Min();
         }
     }
 

@@ -12,6 +12,7 @@ internal static class SimulatorProgram
         var root = new RootCommand("Runs whole clusters in one process, on virtual time.")
         {
             SimulateCommand.Create(io),
+            GrainsCommand.Create(io),
             CostCommand.Create(io),
             GeneralsCommand.Create(io),
         };

@@ -1,6 +1,6 @@
 namespace OrleansPbft.Simulator.Endorsements;
 
-/// <summary>The cases that runs with a <see cref="ScriptedService"/> count, to show what they have covered.</summary>
+/// <summary>The cases that runs with grains count, to show what they have covered.</summary>
 internal enum EndorsementWitness
 {
     CallsAccepted,

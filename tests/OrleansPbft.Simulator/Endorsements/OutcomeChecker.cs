@@ -1,73 +1,91 @@
+using OrleansPbft.Core;
 using OrleansPbft.Simulator.Epochs;
+using OrleansPbft.Simulator.Grains;
 
 namespace OrleansPbft.Simulator.Endorsements;
 
-/// <summary>Checks the safety promises of ADR 0063 for the calls of a <see cref="ScriptedService"/>.</summary>
-/// <remarks>It compares what replicas execute with what correct replicas have computed.</remarks>
+/// <summary>
+/// Checks the safety promises of ADR 0063: it compares what replicas execute with what correct replicas have computed.
+/// </summary>
+/// <remarks>A transaction is disputed in a slot if correct replicas differed on it there, or one abandoned it.</remarks>
 internal sealed class OutcomeChecker(EpochChecker epochs, EpochReport report)
 {
-    // The hashes that correct replicas have computed. Null stands for a replica that could not finish the call.
-    private readonly Dictionary<(ScriptedCall Call, SequenceNumber Sequence, long Before), HashSet<long?>> _tried = [];
-    private readonly Dictionary<ScriptedCall, (SequenceNumber Sequence, long? Hash)> _settled = [];
+    private readonly Dictionary<string, List<Computed>> _byName = [];
+    private readonly HashSet<SequenceNumber> _disputedPolls = [];
 
-    /// <summary>The service's state after all calls that any replica has executed.</summary>
-    public long Hash { get; private set; }
-
-    /// <summary>Notes that a correct replica has tried a call.</summary>
-    /// <param name="after">The resulting state; null if the call was abandoned.</param>
-    public void Tried(ScriptedCall call, SequenceNumber sequence, long before, long? after)
+    /// <summary>Notes that a correct replica has tried a transaction.</summary>
+    /// <param name="noise">Null if the replica could not finish.</param>
+    public void Tried(Attempt attempt, SequenceNumber sequence, int? noise)
     {
-        _tried.TryAdd((call, sequence, before), []);
-        _tried[(call, sequence, before)].Add(after);
+        _byName.TryAdd(attempt.Name, []);
+        var earlier = _byName[attempt.Name];
+        var disputes =
+            noise is null
+            || earlier.Exists(other => (other.Attempt, other.Sequence) == (attempt, sequence) && other.Noise != noise);
+        earlier.Add(new(attempt, sequence, noise, disputes));
+        if (disputes && attempt.Trigger != Trigger.Client)
+            _disputedPolls.Add(sequence);
     }
 
-    /// <summary>Checks a call that a replica has executed. A hash of null means not agreed.</summary>
-    public void Settled(ScriptedCall call, SequenceNumber sequence, long? hash)
+    public IEnumerable<SequenceNumber> DisputesOf(string name) =>
+        TrialsOf(name).Where(static trial => trial.Disputes).Select(static trial => trial.Sequence).Distinct();
+
+    public bool WasTriedBefore(string name, DateTimeOffset time) =>
+        TrialsOf(name).Exists(trial => trial.Attempt.Time < time);
+
+    /// <summary>Checks a transaction that has changed the state.</summary>
+    public void Committed(TransactionRecord record, SequenceNumber sequence)
     {
-        if (!_settled.TryAdd(call, (sequence, hash)))
-        {
-            epochs.Require(
-                _settled[call] == (sequence, hash),
-                $"One state: {call} was {_settled[call]}, and is now {(sequence, hash)}."
-            );
-            return;
-        }
-
-        var computed = _tried.GetValueOrDefault((call, sequence, Hash), []);
-        if (hash is null)
-        {
-            var wasAbandoned = computed.Contains(null);
-            epochs.Require(
-                wasAbandoned || computed.Count > 1,
-                $"Needless failure: {call} failed at {sequence}, although correct replicas did not differ."
-            );
-            report.Count(
-                wasAbandoned ? EndorsementWitness.AbandonedCallsFailed : EndorsementWitness.DisputedCallsFailed
-            );
-            return;
-        }
-
+        var attempt = record.Attempt;
         epochs.Require(
-            computed.Contains(hash),
-            $"Forgery: no correct replica has computed the outcome of {call} at {sequence} from the agreed state."
+            TrialsIn(sequence, attempt.Name).Any(trial => trial.Attempt == attempt && trial.Noise == record.Noise),
+            $"Forgery: no correct replica has computed the outcome of {attempt.Name} at {sequence} from the agreed state."
         );
-        Hash = hash.Value;
         report.Count(
-            computed.Count > 1 ? EndorsementWitness.DisputedCallsAccepted
-            : call.Kind == CallKind.Slow ? EndorsementWitness.SlowCallsAccepted
+            DisputesOf(attempt.Name).Contains(sequence) ? EndorsementWitness.DisputedCallsAccepted
+            : attempt.Kind == CallKind.Slow ? EndorsementWitness.SlowCallsAccepted
             : EndorsementWitness.CallsAccepted
         );
     }
 
-    /// <summary>Checks the result that a client has accepted.</summary>
-    public void Acknowledged(ScriptedCall call, OperationResult result) =>
+    /// <summary>Checks the exception that a client got from its script.</summary>
+    public void Threw(string name, SequenceNumber sequence, string message) =>
         epochs.Require(
-            _settled.TryGetValue(call, out var settled)
-                && (
-                    settled.Hash is { } hash
-                        ? result.Status == OperationStatus.Done && result.Data.Span.SequenceEqual(Counter.Add(hash))
-                        : result.Status == OperationStatus.NotAgreed
-                ),
-            $"Results: {call} returned a result ({result.Status}) that no replica has executed."
+            TrialsIn(sequence, name).Any(trial => trial.Noise is { } noise && message == Account.ErrorOf(name, noise)),
+            $"Forgery: no correct replica has computed this error of {name} at {sequence}: {message}"
         );
+
+    /// <summary>Checks the calls of one request that have failed for lack of endorsements.</summary>
+    public void Failed(IReadOnlyList<string> names, SequenceNumber sequence)
+    {
+        var disputes = names
+            .SelectMany(name => TrialsIn(sequence, name))
+            .Where(static trial => trial.Disputes)
+            .ToList();
+        epochs.Require(
+            disputes.Count > 0,
+            $"Needless failure: {string.Join(", ", names)} failed at {sequence}, although correct replicas did not differ."
+        );
+        report.Count(
+            disputes.Exists(static trial => trial.Noise is null)
+                ? EndorsementWitness.AbandonedCallsFailed
+                : EndorsementWitness.DisputedCallsFailed
+        );
+    }
+
+    public void PollFailed(SequenceNumber sequence)
+    {
+        epochs.Require(
+            _disputedPolls.Contains(sequence),
+            $"Needless failure: a poll failed at {sequence}, although correct replicas did not differ."
+        );
+        report.Count(GrainWitness.PollsFailed);
+    }
+
+    private List<Computed> TrialsOf(string name) => _byName.GetValueOrDefault(name, []);
+
+    private IEnumerable<Computed> TrialsIn(SequenceNumber sequence, string name) =>
+        TrialsOf(name).Where(trial => trial.Sequence == sequence);
+
+    private sealed record Computed(Attempt Attempt, SequenceNumber Sequence, int? Noise, bool Disputes);
 }

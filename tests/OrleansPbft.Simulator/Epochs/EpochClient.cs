@@ -27,8 +27,8 @@ internal sealed class EpochClient : IEnvelopeSink
     private EpochRoute _route = null!;
     private ClientSigner _signer = null!;
     private EnvelopeVerifier _verifier = null!;
-    private (ReadOnlyMemory<byte>[] Operations, Action<OperationResult> Done)? _call;
-    private (Read Message, QuorumRead Machine, long SeenBefore)? _read;
+    private (ReadOnlyMemory<byte>[] Operations, Answered Done)? _call;
+    private (Read Message, QuorumRead Machine, Action<OperationResult> Done)? _read;
     private SessionKeys? _sessions;
     private ReceiptPoll? _poll;
     private long _reads;
@@ -39,6 +39,9 @@ internal sealed class EpochClient : IEnvelopeSink
         (_run, _name, _key) = (run, name, run.Keys.Create());
         _address = run.Attach(Receive, _key.ClientId);
     }
+
+    /// <param name="sequence">The batch that has executed the request.</param>
+    public delegate void Answered(ImmutableArray<OperationResult> results, SequenceNumber sequence);
 
     public ClientId Id => _key.ClientId;
 
@@ -125,9 +128,9 @@ internal sealed class EpochClient : IEnvelopeSink
             result => _run.Checker.Acknowledged(Configuration.Epoch, amount, ValueOf(result))
         );
 
-    /// <summary>Sends one operation in a request of its own.</summary>
-    public void Call(string service, byte[] operation, Action<OperationResult> done) =>
-        Begin([Address(service, operation)], done);
+    /// <summary>Sends operations of one service in one request.</summary>
+    public void Call(string service, IEnumerable<byte[]> operations, Answered done) =>
+        Begin([.. operations.Select(operation => Address(service, operation))], done);
 
     /// <summary>
     /// Asks each replica once for the receipt of a ledger entry, independently of any pending call. Abandons the
@@ -140,10 +143,17 @@ internal sealed class EpochClient : IEnvelopeSink
         _run.Thief?.ForgeEntry(Configuration, _poll.Message, index);
     }
 
+    /// <summary>Reads the counter.</summary>
     public void Read()
     {
-        var message = _signer.SignRead(++_reads, [Address(nameof(Counter), Counter.Add(0))]);
-        _read = (message, new(_route.Cluster.Cluster, _key.ClientId, _reads, Now, Timeout), _run.Checker.Seen);
+        var seenBefore = _run.Checker.Seen;
+        Read(nameof(Counter), Counter.Add(0), result => _run.Checker.Read(seenBefore, ValueOf(result)));
+    }
+
+    public void Read(string service, byte[] operation, Action<OperationResult> done)
+    {
+        var message = _signer.SignRead(++_reads, [Address(service, operation)]);
+        _read = (message, new(_route.Cluster.Cluster, _key.ClientId, _reads, Now, Timeout), done);
         if (_run.Checker.History.Current.Epoch >= Configuration.Epoch + 2)
             _run.Report.Count(EpochWitness.ReadsTwoEpochsBehind);
         Advance(ReadStep.Resend);
@@ -191,7 +201,10 @@ internal sealed class EpochClient : IEnvelopeSink
             Advance(ReadStep.Order);
     }
 
-    private void Begin(ReadOnlyMemory<byte>[] operations, Action<OperationResult> done)
+    private void Begin(ReadOnlyMemory<byte>[] operations, Action<OperationResult> done) =>
+        Begin(operations, (results, _) => done(results[0]));
+
+    private void Begin(ReadOnlyMemory<byte>[] operations, Answered done)
     {
         _call = (operations, done);
         _session.Begin(Now, _effects);
@@ -243,7 +256,7 @@ internal sealed class EpochClient : IEnvelopeSink
                     var results = ResultsIn(effect.Accepted!.Reply.Results);
                     foreach (var (operation, result) in call.Operations.Zip(results))
                         _run.Ledger?.Acknowledged(Id, operation, result);
-                    call.Done(results[0]);
+                    call.Done(results, effect.Accepted.Reply.Sequence);
                     break;
             }
         }
@@ -263,18 +276,18 @@ internal sealed class EpochClient : IEnvelopeSink
 
     private void Advance(ReadStep step)
     {
-        var (message, machine, seenBefore) = _read!.Value;
+        var (message, machine, done) = _read!.Value;
         if (step is ReadStep.Accept or ReadStep.Order)
         {
             _read = null;
             if (machine.Accepted is { } accepted)
             {
-                _run.Checker.Read(seenBefore, ValueOf(ResultsIn(accepted.Results)[0]));
+                done(ResultsIn(accepted.Results)[0]);
                 _run.Report.Count(EpochWitness.ReadsAccepted);
             }
             else if (!StaysBehind)
             {
-                Begin([.. message.Operations], result => _run.Checker.Read(seenBefore, ValueOf(result)));
+                Begin([.. message.Operations], done);
             }
 
             return;

@@ -87,10 +87,10 @@ internal sealed record EpochPlan(ulong Seed, IReadOnlyList<EpochChange> Changes)
     public bool HasSlips { get; init; }
 
     /// <summary>
-    /// True if the cluster also has a <see cref="Endorsements.ScriptedService"/>, whose calls need endorsements.
+    /// True if the cluster also runs replicated grains, whose calls need endorsements.
     /// Members then also crash in the middle of an epoch.
     /// </summary>
-    public bool HasEndorsedCalls { get; init; }
+    public bool HasGrains { get; init; }
 
     /// <inheritdoc cref="ProtocolOptions.PrimaryTerm"/>
     public TimeSpan PrimaryTerm { get; init; } = TimeSpan.FromSeconds(5);
@@ -159,8 +159,8 @@ internal sealed record EpochPlan(ulong Seed, IReadOnlyList<EpochChange> Changes)
         };
     }
 
-    /// <summary>Draws a plan with endorsed calls and liars. Consecutive seeds have 4, 5, 6 and 7 founders.</summary>
-    public static EpochPlan DrawEndorsed(ulong seed)
+    /// <summary>Draws a plan with grains and liars. Consecutive seeds have 4, 5, 6 and 7 founders.</summary>
+    public static EpochPlan DrawGrains(ulong seed)
     {
         var random = new Prng(seed + 1);
         var founders = MinMembers + (int)(seed % (MaxMembers - MinMembers + 1));
@@ -173,7 +173,7 @@ internal sealed record EpochPlan(ulong Seed, IReadOnlyList<EpochChange> Changes)
                 random.Pick(EpochChange.RaiseOption, EpochChange.RenewKey, EpochChange.LoseDisk),
                 random.Pick(EpochChange.ReplaceMember, resize),
             ],
-            HasEndorsedCalls = true,
+            HasGrains = true,
             HasLedger = seed % 5 == 1,
             PrimaryTerm = TimeSpan.FromMilliseconds(random.Pick(200, 400, 1500)), // mostly shorter than a slow call
             HasThief = false,
@@ -184,6 +184,6 @@ internal sealed record EpochPlan(ulong Seed, IReadOnlyList<EpochChange> Changes)
     public override string ToString() =>
         $"seed {Seed}: {Founders} founders; {string.Join(", ", Changes)}; {Network}{(HasThief ? "; stolen keys" : "")}{(HasLedger ? "; a ledger" : "")}"
         + (Byzantine.Count > 0 ? "; Byzantine members" : "")
-        + (HasEndorsedCalls ? $"; endorsed calls, with terms of {PrimaryTerm.TotalMilliseconds} ms" : "")
+        + (HasGrains ? $"; grains, with terms of {PrimaryTerm.TotalMilliseconds} ms" : "")
         + (HasSlips ? $"; slips, with {CrashOfAllPerMille}‰ crashes of all" : "");
 }

@@ -1,4 +1,5 @@
 using OrleansPbft.Simulator.Endorsements;
+using OrleansPbft.Simulator.Grains;
 
 namespace OrleansPbft.Simulator.Epochs;
 
@@ -99,7 +100,7 @@ internal sealed class EpochReport
 {
     private readonly long[] _counts = new long[Enum.GetValues<EpochWitness>().Length];
 
-    /// <summary>A hash of all deliveries. Equal runs have equal hashes.</summary>
+    /// <summary>A hash of all deliveries, and of the grains' transactions. Equal runs have equal hashes.</summary>
     public ulong TraceHash { get; set; }
 
     public IReadOnlyList<EpochWitness> Missing => [.. Enum.GetValues<EpochWitness>().Where(one => this[one] == 0)];
@@ -119,8 +120,16 @@ internal sealed class EpochReport
     public void Count(EndorsementWitness witness, long times = 1) =>
         Endorsements[witness] = Endorsements.GetValueOrDefault(witness) + times;
 
+    /// <summary>How often each feature of grains was used. Cases that have not occurred are absent.</summary>
+    public SortedDictionary<GrainWitness, long> Grains { get; } = [];
+
+    public void Count(GrainWitness witness, long times = 1) =>
+        Grains[witness] = Grains.GetValueOrDefault(witness) + times;
+
     public void Add(EpochReport run)
     {
+        foreach (var (witness, times) in run.Grains)
+            Count(witness, times);
         foreach (var (slip, times) in run.Slips)
             Count(slip, times);
         foreach (var (witness, times) in run.Endorsements)
@@ -133,5 +142,9 @@ internal sealed class EpochReport
     public override string ToString() =>
         $"trace {TraceHash:x16}\n"
         + string.Join('\n', Enum.GetValues<EpochWitness>().Select(one => $"  {one, -27} {this[one], 8}"))
-        + string.Concat(Endorsements.Select(static count => $"\n  {count.Key, -27} {count.Value, 8}"));
+        + Format(Endorsements)
+        + Format(Grains);
+
+    private static string Format<TWitness>(IEnumerable<KeyValuePair<TWitness, long>> counts) =>
+        string.Concat(counts.Select(static count => $"\n  {count.Key, -27} {count.Value, 8}"));
 }

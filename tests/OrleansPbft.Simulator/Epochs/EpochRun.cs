@@ -1,9 +1,10 @@
+using OrleansPbft.Client;
 using OrleansPbft.Core;
 using OrleansPbft.Node;
 using OrleansPbft.Security;
 using OrleansPbft.Services;
 using OrleansPbft.Simulator.Cluster;
-using OrleansPbft.Simulator.Endorsements;
+using OrleansPbft.Simulator.Grains;
 using OrleansPbft.Simulator.Network;
 using OrleansPbft.Storage;
 
@@ -57,7 +58,7 @@ internal sealed class EpochRun : Observer, IDisposable
         (_reader, _admin) = (new(this, "the reader") { UsesMacs = true }, new(this, "the administrators"));
         (Administrators, Faulty) = (new(this, _admin), new(this, censored: _writers[1].Id));
         Careless = plan.HasSlips ? new(this) : null;
-        Callers = plan.HasEndorsedCalls ? new(this) : null;
+        Grains = plan.HasGrains ? new(this) : null;
     }
 
     /// <summary>Gets certificates, from the given epoch on.</summary>
@@ -87,8 +88,8 @@ internal sealed class EpochRun : Observer, IDisposable
     /// <summary>The administrator who makes mistakes; null if the plan has none.</summary>
     public CarelessAdministrator? Careless { get; }
 
-    /// <summary>The clients whose calls need endorsements; null if the plan has none.</summary>
-    public ScriptedCallers? Callers { get; }
+    /// <summary>Null if the plan has no grains.</summary>
+    public GrainWorkload? Grains { get; }
 
     public FaultyMembers Faulty { get; }
 
@@ -117,7 +118,7 @@ internal sealed class EpochRun : Observer, IDisposable
     private long Epoch => Checker.History.Current.Epoch;
 
     private IEnumerable<EpochClient> Clients =>
-        [.. _writers, _reader, _admin, .. Careless is null ? [] : new[] { Careless.Client }, .. Callers?.Clients ?? []];
+        [.. _writers, _reader, _admin, .. Careless is null ? [] : new[] { Careless.Client }, .. Grains?.Clients ?? []];
 
     /// <exception cref="SimulationFailedException">A property is broken.</exception>
     public static EpochReport Execute(EpochPlan plan)
@@ -126,7 +127,7 @@ internal sealed class EpochRun : Observer, IDisposable
         try
         {
             run.Run();
-            run.Report.TraceHash = run._network.TraceHash;
+            run.Report.TraceHash = run._network.TraceHash ^ (ulong)(run.Grains?.History.Hash ?? 0);
             return run.Report;
         }
         catch (Exception failure) when (failure is not OutOfMemoryException)
@@ -279,9 +280,9 @@ internal sealed class EpochRun : Observer, IDisposable
     public void CrashAll() => _members.ForEach(static one => one.Crash());
 
     /// <summary>Runs events until a condition holds. Returns false if that takes too long.</summary>
-    public bool RunUntil(Func<bool> isDone)
+    public bool RunUntil(Func<bool> isDone, TimeSpan? limit = null)
     {
-        for (var end = Time.Now.Plus(Limit); Time.Now < end && !isDone(); )
+        for (var end = Time.Now.Plus(limit ?? Limit); Time.Now < end && !isDone(); )
         {
             var next = Time.Now.Plus(TimeSpan.FromMilliseconds(10));
             while (Time.RunNext(next))
@@ -317,7 +318,7 @@ internal sealed class EpochRun : Observer, IDisposable
         Member[] founders = [.. Enumerable.Range(0, Plan.Founders).Select(_ => AddMember().Entry)];
         var founding = ClusterConfiguration.Found(
             founders,
-            Plan.HasEndorsedCalls ? $"{nameof(Counter)},{ScriptedService.ServiceName}" : nameof(Counter),
+            Plan.HasGrains ? $"{nameof(Counter)},{GrainCall.Service}" : nameof(Counter),
             Options,
             clients: [],
             ClusterConfiguration.BuiltInProgram
@@ -353,8 +354,8 @@ internal sealed class EpochRun : Observer, IDisposable
         if (Careless is not null)
             Every(TimeSpan.FromMilliseconds(20), Careless.Poll);
         Every(TimeSpan.FromMilliseconds(500), () => _members.ForEach(Faulty.Redraw));
-        if (Callers is not null)
-            Every(TimeSpan.FromMilliseconds(60), () => CallAndCrash(Callers));
+        if (Grains is not null)
+            Every(TimeSpan.FromMilliseconds(60), () => CallAndCrash(Grains));
         _reader.StaysBehind = true;
         RunUntil(() => Administrators.IsDone);
         // The last handover has faults, too. It ends with the deletion of the old journal.
@@ -370,10 +371,12 @@ internal sealed class EpochRun : Observer, IDisposable
             "Liveness: a call or a change does not end."
         );
         RequireProgress();
+        Grains?.RequireDrained();
         Checker.Require(RunUntil(HasSettled), $"Liveness: not all members reach the value {Checker.Value}.");
+        Grains?.RequireFinalState();
         _members.ForEach(one => Faulty.Set(one, isFaulty: true)); // the last call must succeed despite the faults
         RequireProgress();
-        Callers?.RequireProgress();
+        Grains?.RequireProgress();
     }
 
     private void RequireProgress()
@@ -382,11 +385,11 @@ internal sealed class EpochRun : Observer, IDisposable
         Checker.Require(RunUntil(() => !_writers[1].IsBusy), "Liveness: the last epoch executes nothing.");
     }
 
-    private void CallAndCrash(ScriptedCallers callers)
+    private void CallAndCrash(GrainWorkload grains)
     {
         if (IsHealed)
             return;
-        callers.CallAtRandom();
+        grains.CallAtRandom();
         if (Random.Chance(40))
             Random.Pick([.. _members]).Crash();
     }
@@ -400,7 +403,7 @@ internal sealed class EpochRun : Observer, IDisposable
                 : one.Replica is { } replica
                     && replica.Epoch == Epoch
                     && replica.Value == Checker.Value
-                    && replica.Trials?.Service.HashInHeader == Callers?.Checker.Hash
+                    && replica.Grains?.IsUpToDate != false
         );
 
     private void Write(EpochClient writer)

@@ -61,7 +61,7 @@ internal sealed class FaultyMembers(EpochRun run, ClientId censored)
     {
         if (member.Replica is not { } replica || run.Plan.Byzantine.Count == 0 || !Contains(replica.Epoch, member))
             return;
-        if (isFaulty && run.Plan.HasEndorsedCalls && run.Random.Chance(750))
+        if (isFaulty && run.Plan.HasGrains && run.Random.Chance(750))
             replica.LieAboutOutcomes();
         else
             replica.Fault = isFaulty ? Draw() : null;

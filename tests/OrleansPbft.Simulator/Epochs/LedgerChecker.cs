@@ -1,5 +1,6 @@
 using System.Security.Cryptography;
 using System.Text.Json;
+using OrleansPbft.Client;
 using OrleansPbft.Core;
 using OrleansPbft.Services;
 
@@ -86,8 +87,11 @@ internal sealed class LedgerChecker(EpochChecker epochs, EpochReport report)
     {
         var entry = _log[(int)index].Entry;
         var isErasure = entry.Call is { Service: ILedger.ServiceName, Result.Status: OperationStatus.Done };
+        var isPoll =
+            entry.Call is { Service: GrainCall.Service } call
+            && call.Operation.Span.SequenceEqual(GrainCall.Remind.Encode());
         epochs.Require(
-            answer.Part.IsEmpty || entry.Client == client || isErasure,
+            answer.Part.IsEmpty || entry.Client == client || isErasure || isPoll,
             $"Access: {member.Name} has sent the body of entry {index} to another client."
         );
     }
@@ -127,6 +131,7 @@ internal sealed class LedgerChecker(EpochChecker epochs, EpochReport report)
 
     private static bool IsUnprivileged(string service, ReadOnlySpan<byte> operation, OperationResult result) =>
         result.Status != OperationStatus.Done
+        || service == GrainCall.Service // a GrainCaller knows which of its calls must have an entry
         || (
             service == IConfigurationService.ServiceName
             && JsonSerializer.Deserialize(operation, EpochJson.Default.ConfigurationCommand) is ReadMember

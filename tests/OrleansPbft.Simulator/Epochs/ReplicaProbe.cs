@@ -1,9 +1,11 @@
 using OrleansPbft.Core;
 using OrleansPbft.Node;
+using OrleansPbft.ReplicatedGrains;
 using OrleansPbft.Security;
 using OrleansPbft.Services;
 using OrleansPbft.Simulator.Cluster;
 using OrleansPbft.Simulator.Endorsements;
+using OrleansPbft.Simulator.Grains;
 using OrleansPbft.Simulator.Storage;
 using OrleansPbft.Storage;
 
@@ -20,15 +22,15 @@ internal sealed class ReplicaProbe : IEnvelopeSink, ILoopObserver
     private long? _oldJournal; // the epoch of a journal that must stay until this replica has saved a state
     private long _countedActs;
 
-    public ReplicaProbe(EpochRun run, SimulatedSilo silo, EpochContext cluster)
+    public ReplicaProbe(EpochRun run, SimulatedSilo silo, EpochContext cluster, ReminderClock reminders)
     {
         (_run, _silo, _cluster) = (run, silo, cluster);
         var service = new ObservedService(_counter, (in OperationContext context, ReadOnlySpan<byte> operation) =>
             run.Checker.Applied(Epoch, context, operation)
         );
         Configuration = new(cluster.Configuration!, clients: null);
-        Trials = run.Callers is { } callers ? new(run, silo, this, callers.Checker) : null;
-        IStateMachine[] services = Trials is null ? [service] : [service, Trials.Service];
+        Grains = run.Plan.HasGrains ? new(run, silo, this, reminders) : null;
+        IStateMachine[] services = Grains is null ? [service] : [service, Grains.Service];
         _ledger = run.CreateLedger(cluster.Configuration!, services);
         Services = _ledger is null ? [.. services, Configuration] : [.. services, _ledger, Configuration];
         Key = cluster.KeyOf(Id).PublicKey;
@@ -47,8 +49,8 @@ internal sealed class ReplicaProbe : IEnvelopeSink, ILoopObserver
 
     public ConfigurationService Configuration { get; }
 
-    /// <summary>Runs the calls that need endorsements; null if the plan has none.</summary>
-    public ScriptedHost? Trials { get; }
+    /// <summary>Null if the plan has no grains.</summary>
+    public GrainHost? Grains { get; }
 
     public ReplicaHost Host { get; set; } = null!; // Host and Machine are set when the replica is created
 
@@ -65,9 +67,13 @@ internal sealed class ReplicaProbe : IEnvelopeSink, ILoopObserver
         {
             (field, _countedActs) = (value, 0);
             Host.SetFault(value);
-            Trials?.Forges = false;
+            IsFaulty = value is not null;
+            Grains?.Forges = false;
         }
     }
+
+    /// <summary>True while the replica has a <see cref="Fault"/>, or lies about outcomes.</summary>
+    public bool IsFaulty { get; private set; }
 
     /// <summary>True in a later epoch than the first, while its stable checkpoint is the unsigned start.</summary>
     private bool IsAtStart => Epoch > 0 && Machine.StableCheckpoint == File.Start.Sequence;
@@ -111,7 +117,8 @@ internal sealed class ReplicaProbe : IEnvelopeSink, ILoopObserver
     public void LieAboutOutcomes()
     {
         Fault = null;
-        Trials!.Forges = _run.Random.Chance(400);
+        IsFaulty = true;
+        Grains!.Forges = _run.Random.Chance(400);
         var context = new BehaviourContext(Id, _cluster.Membership.Cluster, SignerOf(Id), _run.Random.Fork());
         Host.Wire.Faults!.Set(new EndorsementLiar(context, _cluster.Verifier.Limits, SignerOf, _run.Report));
 
@@ -181,7 +188,7 @@ internal sealed class ReplicaProbe : IEnvelopeSink, ILoopObserver
     void ILoopObserver.OnStepped(Instant now, in Arrival arrival, ReadOnlySpan<Effect> effects)
     {
         _run.Ledger?.Stepped(Epoch, _ledger!);
-        Trials?.OnStepped(arrival.Input, effects);
+        Grains?.OnStepped(arrival.Input, effects);
         _run.Plan.Observer?.OnStepped(this, arrival.Input, effects);
         NoteState();
         foreach (ref readonly var effect in effects)

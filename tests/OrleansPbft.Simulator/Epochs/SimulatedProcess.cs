@@ -1,5 +1,6 @@
 using Microsoft.Extensions.Logging;
 using OrleansPbft.Node;
+using OrleansPbft.ReplicatedGrains;
 using OrleansPbft.Services;
 using OrleansPbft.Simulator.Cluster;
 using OrleansPbft.Simulator.Storage;
@@ -40,6 +41,8 @@ internal sealed class SimulatedProcess : INodeEnvironment, ILogger
     }
 
     public PbftNode Node { get; }
+
+    public ReminderClock Reminders { get; } = new();
 
     /// <summary>Null while the member runs no replica.</summary>
     public ReplicaProbe? Replica { get; private set; }
@@ -84,7 +87,7 @@ internal sealed class SimulatedProcess : INodeEnvironment, ILogger
 
     public ReplicaHost CreateReplica(EpochContext cluster, RecoveredJournal? journal)
     {
-        var probe = _created = new(_run, _silo, cluster);
+        var probe = _created = new(_run, _silo, cluster, Reminders);
         var resources = new ReplicaResources
         {
             Clock = _clock,
@@ -93,7 +96,7 @@ internal sealed class SimulatedProcess : INodeEnvironment, ILogger
             RunInBackground = _driver.RunInBackground,
             Observe = machine => probe.Observe(machine, journal),
             AllowsFaults = true,
-            ServiceThread = probe.Trials,
+            ServiceThread = probe.Grains,
         };
         return probe.Host = new(cluster, probe.Id, probe.Services, ReplicaStorage.Of(journal), resources);
     }

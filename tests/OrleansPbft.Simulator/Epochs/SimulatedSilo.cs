@@ -94,6 +94,7 @@ internal sealed class SimulatedSilo : IMemberFolder
     {
         File = known;
         Client.Connect(known.Current);
+        _run.Grains?.StartWorkers(this);
         Boot();
     }
 

@@ -1,4 +1,4 @@
-using OrleansPbft.Simulator.Endorsements;
+using OrleansPbft.Simulator;
 
 namespace OrleansPbft.Core.Tests;
 
@@ -7,12 +7,12 @@ public abstract class DraftTestBase
 {
     /// <param name="noise">Replicas with different numbers compute different outcomes.</param>
     private protected static ReplicaUnderTest NewReplica(int self = 1, long noise = 0, SlowTrials? trials = null) =>
-        new(self, secondService: new ScriptedService { OnRun = (_, _, _) => noise }, scheduler: trials);
+        new(self, secondService: new ScriptedService(noise), scheduler: trials);
 
     private protected static Request Call(long number = 1, int client = 1) =>
         new(
             Make.Id(number, client: client),
-            [ServiceAddress.Add(new ScriptedCall(number, CallKind.Deterministic).Encode(), 1, 2)],
+            [ServiceAddress.Add(Counter.Add(number), 1, 2)],
             Make.Bytes($"call {number} of {client}")
         );
 

@@ -1,6 +1,6 @@
-using OrleansPbft.ReplicatedGrains;
+using OrleansPbft.Core;
 
-namespace OrleansPbft.Server;
+namespace OrleansPbft.ReplicatedGrains;
 
 /// <summary>
 /// Decides when a silo polls, which means that it asks the cluster to run the due reminders and other scheduled work.
@@ -27,7 +27,12 @@ internal sealed class PollSchedule(ReminderClock clock)
     private Task? _changed;
     private DateTimeOffset _notBefore; // when the scheduled work last changed, or when its throttling ends
 
-    /// <param name="rank">After how many changes of the primary this silo's replica is the primary.</param>
+    /// <summary>Returns after how many changes of the primary a replica is the primary.</summary>
+    /// <param name="primary">It may still be of an earlier epoch, with more replicas.</param>
+    public static int RankOf(ReplicaId replica, ReplicaId primary, int replicas) =>
+        (replica.Index + replicas - (primary.Index % replicas)) % replicas;
+
+    /// <param name="rank">The <see cref="RankOf"/> of this silo's replica.</param>
     /// <param name="throttled">
     /// How long scheduled work must pause, because it has exceeded its share of the replicas' time. The replicas would
     /// charge an earlier poll to the silo's client key, and so throttle the silo's other calls.
