@@ -1,4 +1,3 @@
-using OrleansPbft.Core;
 using OrleansPbft.Simulator.Epochs;
 using OrleansPbft.Simulator.Grains;
 

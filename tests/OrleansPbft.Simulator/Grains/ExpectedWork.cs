@@ -1,4 +1,3 @@
-using OrleansPbft.Core;
 using OrleansPbft.Simulator.Endorsements;
 using OrleansPbft.Simulator.Epochs;
 

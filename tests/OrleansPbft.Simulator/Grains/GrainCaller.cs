@@ -1,5 +1,4 @@
 using OrleansPbft.Client;
-using OrleansPbft.Core;
 using OrleansPbft.Simulator.Epochs;
 
 namespace OrleansPbft.Simulator.Grains;

@@ -1,7 +1,4 @@
 using System.Text.Json;
-using OrleansPbft.Client;
-using OrleansPbft.Core;
-using OrleansPbft.Security;
 using OrleansPbft.Services;
 using OrleansPbft.Simulator.Epochs;
 

@@ -1,4 +1,3 @@
-using OrleansPbft.Core;
 using OrleansPbft.Node;
 
 namespace OrleansPbft.Simulator.Grains;
