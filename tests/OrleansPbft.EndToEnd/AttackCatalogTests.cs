@@ -3,6 +3,7 @@ using System.Text.Json.Serialization;
 using OrleansPbft.Client;
 using OrleansPbft.Core;
 using OrleansPbft.Services;
+using OrleansPbft.Tests;
 
 namespace OrleansPbft.EndToEnd;
 

@@ -1,6 +1,7 @@
 using System.Text.Json;
 using OrleansPbft.Core;
 using OrleansPbft.Storage;
+using OrleansPbft.Tests;
 
 namespace OrleansPbft.EndToEnd;
 

@@ -1,3 +1,5 @@
+using OrleansPbft.Tests;
+
 namespace OrleansPbft.EndToEnd;
 
 /// <summary>Runs the guided demos as a user would, with a console process and a silo process.</summary>

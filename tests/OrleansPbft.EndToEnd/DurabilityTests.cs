@@ -1,3 +1,5 @@
+using OrleansPbft.Tests;
+
 namespace OrleansPbft.EndToEnd;
 
 /// <summary>

@@ -1,3 +1,5 @@
+using OrleansPbft.Tests;
+
 namespace OrleansPbft.EndToEnd;
 
 /// <summary>A primary that is absent is replaced without waiting for a request's time-out.</summary>

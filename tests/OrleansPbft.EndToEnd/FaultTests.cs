@@ -1,4 +1,5 @@
 using System.Text.Json;
+using OrleansPbft.Tests;
 
 namespace OrleansPbft.EndToEnd;
 

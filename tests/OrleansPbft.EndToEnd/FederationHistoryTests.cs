@@ -1,6 +1,7 @@
 using System.Net.Http.Json;
 using System.Text.Json;
 using OrleansPbft.Admin;
+using OrleansPbft.Tests;
 
 namespace OrleansPbft.EndToEnd;
 

@@ -1,5 +1,6 @@
 using System.Text.Json;
 using OrleansPbft.Security;
+using OrleansPbft.Tests;
 
 namespace OrleansPbft.EndToEnd;
 

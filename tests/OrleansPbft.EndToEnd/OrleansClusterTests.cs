@@ -4,6 +4,7 @@ using System.Net.Sockets;
 using System.Text.Json;
 using OrleansPbft.Admin;
 using OrleansPbft.Security;
+using OrleansPbft.Tests;
 
 namespace OrleansPbft.EndToEnd;
 

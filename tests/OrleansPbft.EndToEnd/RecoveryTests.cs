@@ -1,6 +1,7 @@
 using System.Security.Cryptography;
 using OrleansPbft.Security;
 using OrleansPbft.Services;
+using OrleansPbft.Tests;
 
 namespace OrleansPbft.EndToEnd;
 

@@ -1,6 +1,7 @@
 using System.Net.Http.Json;
 using System.Net.ServerSentEvents;
 using System.Text.Json;
+using OrleansPbft.Tests;
 
 namespace OrleansPbft.EndToEnd;
 

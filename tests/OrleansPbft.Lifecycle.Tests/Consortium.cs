@@ -1,6 +1,5 @@
 using System.Collections.Concurrent;
 using OrleansPbft.ClientConsole.Tests.Support;
-using OrleansPbft.EndToEnd;
 using OrleansPbft.Security;
 using OrleansPbft.Services;
 using OrleansPbft.Tests;

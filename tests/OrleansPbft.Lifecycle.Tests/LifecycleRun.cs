@@ -1,4 +1,4 @@
-using OrleansPbft.EndToEnd;
+using OrleansPbft.Tests;
 using Shops;
 
 namespace OrleansPbft.Lifecycle.Tests;

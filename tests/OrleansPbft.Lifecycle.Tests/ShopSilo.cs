@@ -5,7 +5,6 @@ using Microsoft.Extensions.Logging;
 using Microsoft.Extensions.Options;
 using Orleans.Serialization.Configuration;
 using Orleans.Serialization.TypeSystem;
-using OrleansPbft.EndToEnd;
 using OrleansPbft.Server;
 using OrleansPbft.Tests;
 using Shops;
@@ -43,18 +42,16 @@ internal sealed class ShopSilo(IHost host) : IAsyncDisposable
     /// <param name="folder">The folder of a federation's member; null for a local cluster.</param>
     public static async Task<ShopSilo> StartAsync(string? folder, int version, Bank bank, Action<string> log)
     {
-        var builder = CreateBuilder($"{Path.GetFileName(folder)}", log);
-        builder.UseOrleans(silo =>
+        var started = await TestHost.StartSiloAsync(silo =>
         {
+            silo.ConfigureLogging(logging => AddLog(logging, $"{Path.GetFileName(folder)}", log));
             silo.UseOneProcess();
             if (folder is null)
                 silo.AddPbftLocalCluster();
             else
                 silo.AddPbftFederationMember(folder);
+            UseOnly(Versions[version - 1], silo.Services, bank.PayAsync);
         });
-        UseOnly(Versions[version - 1], builder.Services, bank.PayAsync);
-        var started = builder.Build();
-        await started.StartAsync();
         return new(started);
     }
 
@@ -62,16 +59,18 @@ internal sealed class ShopSilo(IHost host) : IAsyncDisposable
     public static HostApplicationBuilder CreateBuilder(string name, Action<string> log)
     {
         var builder = Host.CreateEmptyApplicationBuilder(new());
-        builder
-            .Logging.SetMinimumLevel(LogLevel.Warning)
+        AddLog(builder.Logging, name, log);
+        return builder;
+    }
+
+    private static void AddLog(ILoggingBuilder logging, string name, Action<string> log) =>
+        logging.SetMinimumLevel(LogLevel.Warning)
             .AddFilter("OrleansPbft", LogLevel.Information)
             .AddFakeLogging(options =>
             {
                 options.OutputFormatter = record => $"{name} {record.Level}: {record.Message} {record.Exception}";
                 options.OutputSink = log;
             });
-        return builder;
-    }
 
     /// <summary>
     /// Stops asking the cluster to run reminders, deliveries to subscribing grains, and callbacks of the outbox. If no
@@ -90,11 +89,7 @@ internal sealed class ShopSilo(IHost host) : IAsyncDisposable
         _isPaused = false;
     }
 
-    public async ValueTask DisposeAsync()
-    {
-        await host.StopAsync().InTime();
-        await ((IAsyncDisposable)host).DisposeAsync();
-    }
+    public async ValueTask DisposeAsync() => await host.StopAndDisposeAsync();
 
     /// <summary>Orleans has registered the types of all loaded assemblies. This keeps those of one version.</summary>
     private static void UseOnly(

@@ -1,5 +1,5 @@
 using OrleansPbft.Client;
-using OrleansPbft.EndToEnd;
+using OrleansPbft.Tests;
 using Shops;
 
 namespace OrleansPbft.Lifecycle.Tests;

@@ -223,27 +223,21 @@ public sealed class HostTests
         }
     }
 
-    internal static async Task<IHost> StartAsync(
+    internal static Task<IHost> StartAsync(
         Type grain,
         Action<PbftOptions>? configure = null,
         Action<CancellationToken>? hold = null,
         Action<ISiloBuilder>? add = null
     )
     {
-        var builder = Host.CreateApplicationBuilder(
-            new HostApplicationBuilderSettings { ContentRootPath = AppContext.BaseDirectory }
-        );
-        builder.Logging.SetMinimumLevel(LogLevel.Warning);
-        if (hold is not null)
-            builder.Services.AddSingleton(hold);
-        builder.UseOrleans(silo =>
+        return TestHost.StartSiloAsync(silo =>
         {
+            silo.ConfigureLogging(static logging => logging.SetMinimumLevel(LogLevel.Warning).AddConsole());
+            if (hold is not null)
+                silo.Services.AddSingleton(hold);
             AddGrain(silo.UseOneProcess().AddPbftLocalCluster(Configure), grain);
             add?.Invoke(silo);
         });
-        var host = builder.Build();
-        await host.StartAsync(TestContext.Current.CancellationToken);
-        return host;
 
         void Configure(PbftOptions options)
         {

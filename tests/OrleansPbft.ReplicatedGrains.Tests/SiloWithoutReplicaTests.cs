@@ -2,6 +2,7 @@ using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Hosting;
 using OrleansPbft.Frozen;
 using OrleansPbft.Server;
+using OrleansPbft.Tests;
 
 namespace OrleansPbft.ReplicatedGrains.Tests;
 
@@ -63,11 +64,9 @@ public sealed class SiloWithoutReplicaTests
     }
 
     private static IHost Build(Action<ISiloBuilder> configure) =>
-        Host.CreateEmptyApplicationBuilder(new())
-            .UseOrleans(silo =>
+        TestHost.BuildSilo(silo =>
             {
                 HostTests.AddGrain(silo.UseOneProcess(), typeof(Archive));
                 configure(silo);
-            })
-            .Build();
+            });
 }

@@ -1,3 +1,4 @@
+using OrleansPbft.Tests;
 using static Microsoft.Playwright.Assertions;
 
 namespace OrleansPbft.EndToEnd.Dashboard;

@@ -1,4 +1,5 @@
 using Microsoft.Playwright;
+using OrleansPbft.Tests;
 using static Microsoft.Playwright.Assertions;
 using static OrleansPbft.EndToEnd.AccessTests;
 

@@ -2,6 +2,7 @@ using System.Collections.Concurrent;
 using System.Text.Json;
 using System.Text.RegularExpressions;
 using OrleansPbft.Security;
+using OrleansPbft.Tests;
 
 namespace OrleansPbft.EndToEnd.Jepsen;
 

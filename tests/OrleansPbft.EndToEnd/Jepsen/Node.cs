@@ -1,4 +1,5 @@
 using System.Text;
+using OrleansPbft.Tests;
 
 namespace OrleansPbft.EndToEnd.Jepsen;
 

@@ -1,6 +1,4 @@
-using Microsoft.Extensions.Configuration;
 using Microsoft.Extensions.DependencyInjection;
-using Microsoft.Extensions.Hosting;
 using Microsoft.Extensions.Options;
 using OrleansPbft.Server.Tests.Support;
 using OrleansPbft.Tests;
@@ -275,7 +273,7 @@ public sealed class OptionsTests
         static string Refusal(Action<ISiloBuilder> configure) =>
             Assert
                 .Throws<InvalidOperationException>(() =>
-                    Host.CreateEmptyApplicationBuilder(new()).UseOrleans(configure)
+                    TestHost.BuildSilo(configure)
                 )
                 .Message;
     }
@@ -293,13 +291,7 @@ public sealed class OptionsTests
 
     private static PbftOptions Bind(Dictionary<string, string?> settings, string environment = "Production")
     {
-        var builder = Host.CreateEmptyApplicationBuilder(new() { EnvironmentName = environment });
-        builder.Configuration.AddInMemoryCollection(settings);
-        builder.UseOrleans(static silo =>
-        {
-            silo.AddPbftLocalCluster();
-        });
-        using var host = builder.Build();
+        using var host = TestHost.BuildSilo(static silo => silo.AddPbftLocalCluster(), [$"--environment={environment}", .. settings.Select(static setting => $"--{setting.Key}={setting.Value}")]);
         return host.Services.GetRequiredService<IOptions<PbftOptions>>().Value;
     }
 }

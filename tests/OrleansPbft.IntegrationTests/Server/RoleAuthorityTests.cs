@@ -1,10 +1,10 @@
 using Microsoft.Extensions.DependencyInjection;
-using Microsoft.Extensions.Hosting;
 using Microsoft.Extensions.Options;
 using OrleansPbft.ClientConsole.Tests.Support;
 using OrleansPbft.Node;
 using OrleansPbft.Server.Tests.Support;
 using OrleansPbft.Services;
+using OrleansPbft.Tests;
 
 namespace OrleansPbft.Server.Tests;
 
@@ -107,9 +107,7 @@ public sealed class RoleAuthorityTests : IDisposable
     /// <summary>Builds a host without starting it.</summary>
     private static EpochContext ClusterOf(Action<ISiloBuilder> configure, params string[] arguments)
     {
-        var builder = Host.CreateEmptyApplicationBuilder(new() { Args = arguments });
-        builder.UseOrleans(silo => configure(silo.UseOneProcess()));
-        using var host = builder.Build();
+        using var host = TestHost.BuildSilo(silo => configure(silo.UseOneProcess()), arguments);
         return host.Services.GetRequiredService<CurrentEpoch>().Cluster;
     }
 }

@@ -2,7 +2,6 @@ using System.Reflection;
 using System.Runtime.InteropServices;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Hosting;
-using OrleansPbft.EndToEnd;
 using OrleansPbft.Server;
 using OrleansPbft.Tests;
 

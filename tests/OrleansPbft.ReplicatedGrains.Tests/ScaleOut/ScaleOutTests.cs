@@ -126,17 +126,15 @@ public sealed class ScaleOutTests : IDisposable
     {
         var folder = Theatre.MakeClientFolder(_folders, TestMembers.Found(service: "Grains"), Theatre.Key);
         var options = new PbftClientOptions { RequestTimeout = TimeSpan.FromMilliseconds(200) };
-        var builder = Host.CreateEmptyApplicationBuilder(new());
-        builder.UseOrleans(silo =>
+        using var host = await TestHost.StartSiloAsync(silo =>
+{
             HostTests.AddGrain(
                 silo.UseMembershipFile(Path.Combine(folder, "silos.json"), "alone", TestPorts.Reserve(), gatewayPort: 0)
                     .AddPbftOrleansClient(folder, options),
                 typeof(Kettle)
-            )
-        );
-        builder.Services.AddHealthChecks().AddPbft();
-        using var host = builder.Build();
-        await host.StartAsync(Cancelled);
+            );
+silo.Services.AddHealthChecks().AddPbft();
+});
 
         await HostTests.EventuallyAsync(async () =>
             await HealthOfAsync(host) is { Status: HealthStatus.Unhealthy, Description: { } problem }
@@ -167,7 +165,7 @@ public sealed class ScaleOutTests : IDisposable
             Assert.Contains(
                 advice,
                 Assert
-                    .ThrowsAny<SystemException>(() => Host.CreateEmptyApplicationBuilder(new()).UseOrleans(configure))
+                    .ThrowsAny<SystemException>(() => TestHost.BuildSilo(configure))
                     .Message,
                 StringComparison.Ordinal
             );

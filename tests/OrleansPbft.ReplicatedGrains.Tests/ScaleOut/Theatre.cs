@@ -26,10 +26,11 @@ internal sealed record TheatreSilo(int RedisPort, int Port, string Client, strin
     /// <summary>Runs the silo until this process's standard input is closed.</summary>
     public async Task RunAsync()
     {
-        var builder = Host.CreateEmptyApplicationBuilder(new());
-        builder.Logging.SetMinimumLevel(LogLevel.Error).AddSimpleConsole(static console => console.SingleLine = true);
-        using var silo = builder.UseOrleans(Configure).Build();
-        await silo.StartAsync();
+        using var silo = await TestHost.StartSiloAsync(builder =>
+{
+builder.ConfigureLogging(static logging => logging.SetMinimumLevel(LogLevel.Error).AddSimpleConsole(static console => console.SingleLine = true));
+Configure(builder);
+});
         await Console.OpenStandardInput().CopyToAsync(Stream.Null);
         await silo.StopAsync();
     }

@@ -54,10 +54,9 @@ internal sealed class ClusteredSilos(Action<ISiloBuilder> clustering) : IAsyncDi
     /// <summary>Starts a silo, by default at a new address.</summary>
     public async Task<IHost> StartAsync(string folder, Action<ISiloBuilder>? configure = null)
     {
-        var builder = Host.CreateApplicationBuilder(new HostApplicationBuilderSettings { DisableDefaults = true });
-        builder.Logging.ClearProviders().SetMinimumLevel(LogLevel.Warning).AddFakeLogging();
-        builder.UseOrleans(silo =>
+        var host = await TestHost.StartSiloAsync(silo =>
         {
+            silo.ConfigureLogging(static logging => logging.SetMinimumLevel(LogLevel.Warning).AddFakeLogging());
             silo.Configure<ClusterOptions>(static cluster => cluster.ClusterId = cluster.ServiceId = ClusterName)
                 .Configure<ClusterMembershipOptions>(static table =>
                     table.TableRefreshTimeout = TimeSpan.FromMilliseconds(250)
@@ -67,17 +66,6 @@ internal sealed class ClusteredSilos(Action<ISiloBuilder> clustering) : IAsyncDi
             configure?.Invoke(silo);
             silo.AddPbftReplica(folder).Services.AddSingleton<IFatalErrorHandler>(this);
         });
-        var host = builder.Build();
-        try
-        {
-            await host.StartAsync(TestContext.Current.CancellationToken);
-        }
-        catch (CannotJoinException)
-        {
-            await ((IAsyncDisposable)host).DisposeAsync();
-            throw;
-        }
-
         _hosts[host] = true;
         return host;
     }
@@ -87,8 +75,7 @@ internal sealed class ClusteredSilos(Action<ISiloBuilder> clustering) : IAsyncDi
         foreach (var host in hosts)
         {
             _hosts.TryRemove(host, out _);
-            await host.StopAsync(TestContext.Current.CancellationToken);
-            await ((IAsyncDisposable)host).DisposeAsync();
+            await host.StopAndDisposeAsync();
         }
     }
 

@@ -90,22 +90,8 @@ internal sealed class TestSilo : IAsyncDisposable
 
     /// <summary>Starts a silo that has only what <paramref name="configure"/> adds.</summary>
     /// <param name="args">Settings, as on a command line.</param>
-    public static async Task<TestSilo> StartWithAsync(Action<ISiloBuilder> configure, params string[] args)
-    {
-        var builder = Host.CreateEmptyApplicationBuilder(new() { Args = args });
-        builder.UseOrleans(silo => configure(silo.UseOneProcess()));
-        var host = builder.Build();
-        try
-        {
-            await host.StartAsync(TestContext.Current.CancellationToken);
-            return new(host);
-        }
-        catch
-        {
-            await ((IAsyncDisposable)host).DisposeAsync(); // the next start needs the files that this host had open
-            throw;
-        }
-    }
+    public static async Task<TestSilo> StartWithAsync(Action<ISiloBuilder> configure, params string[] args) =>
+        new(await TestHost.StartSiloAsync(silo => configure(silo.UseOneProcess()), args));
 
     /// <summary>Keeps the view, however long a test or the machine holds up the primary.</summary>
     public static void BePatient(PbftOptions options)
@@ -171,7 +157,6 @@ internal sealed class TestSilo : IAsyncDisposable
     {
         foreach (var client in _clients)
             client.Dispose();
-        await _host.StopAsync(CancellationToken.None);
-        await ((IAsyncDisposable)_host).DisposeAsync();
+        await _host.StopAndDisposeAsync();
     }
 }

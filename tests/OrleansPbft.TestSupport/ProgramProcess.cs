@@ -2,9 +2,8 @@ using System.Diagnostics;
 using System.Reflection;
 using System.Runtime.InteropServices;
 using System.Text;
-using OrleansPbft.Tests;
 
-namespace OrleansPbft.EndToEnd;
+namespace OrleansPbft.Tests;
 
 /// <summary>
 /// One of this repository's programs as its own process. It is killed at the latest when its test ends.
@@ -81,7 +80,7 @@ internal sealed partial class ProgramProcess : IAsyncDisposable
         }
     }
 
-    /// <summary>Starts a program, by its name in the project file or the path of its assembly.</summary>
+    /// <summary>Starts a program, by its name in the test project's file or the path of its assembly.</summary>
     public static ProgramProcess Start(
         string program,
         IEnumerable<string> arguments,
@@ -109,10 +108,11 @@ internal sealed partial class ProgramProcess : IAsyncDisposable
         return new(Process.Start(start)!);
     }
 
-    /// <summary>Gets the assembly of a program, by its name in the project file.</summary>
+    /// <summary>Gets the assembly of a program, by its name in the test project's file.</summary>
     public static string PathOf(string program) =>
-        typeof(ProgramProcess)
-            .Assembly.GetCustomAttributes<AssemblyMetadataAttribute>()
+        Assembly
+            .GetEntryAssembly()!
+            .GetCustomAttributes<AssemblyMetadataAttribute>()
             .Single(metadata => metadata.Key == program)
             .Value!;
 

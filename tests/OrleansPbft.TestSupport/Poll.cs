@@ -1,6 +1,4 @@
-using OrleansPbft.Tests;
-
-namespace OrleansPbft.EndToEnd;
+namespace OrleansPbft.Tests;
 
 /// <summary>Waits until other processes reach a state by themselves.</summary>
 internal static class Poll

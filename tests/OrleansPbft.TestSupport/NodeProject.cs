@@ -1,6 +1,4 @@
-using OrleansPbft.Tests;
-
-namespace OrleansPbft.EndToEnd;
+namespace OrleansPbft.Tests;
 
 /// <summary>A folder beside the tests with a package.json. Its tests are skipped without Node.js, except in CI.</summary>
 /// <param name="name">The folder's path below <c>tests</c>.</param>
