@@ -14,6 +14,7 @@ public sealed class AccessTests(SharedSilos silos)
 {
     internal const string Token = "a-token-for-tests-0123456789";
     internal const string Elsewhere = "--Urls=http://0.0.0.0:0";
+    private const string KnownHost = "--Pbft:Http:Hosts=silo.example";
 
     [Fact]
     public async Task On_loopback_programs_need_no_token_and_pages_of_other_sites_are_refused()
@@ -80,6 +81,7 @@ public sealed class AccessTests(SharedSilos silos)
     }
 
     [Fact]
+    [Trait("Category", "Nightly")]
     public async Task The_console_needs_the_token_only_for_what_it_does_not_sign_itself()
     {
         await using var silo = await SiloProcess.StartAsync(
@@ -119,7 +121,7 @@ public sealed class AccessTests(SharedSilos silos)
     [Fact]
     public async Task Without_a_token_other_machines_are_refused_and_the_silo_says_so_at_its_start()
     {
-        await using var silo = await SiloProcess.StartAsync(Elsewhere);
+        var silo = await silos.GetAsync(Elsewhere, KnownHost);
 
         Assert.Equal((403, "no-token"), await WriteAsync(silo, silo.AddressFromElsewhere));
         Assert.Equal((403, "no-token"), await WriteAsync(silo, silo.AddressFromElsewhere, ("Host", "localhost")));
@@ -138,7 +140,7 @@ public sealed class AccessTests(SharedSilos silos)
     [Fact]
     public async Task A_request_with_an_unknown_host_name_is_refused()
     {
-        await using var silo = await SiloProcess.StartAsync(Elsewhere, "--Pbft:Http:Hosts=silo.example");
+        var silo = await silos.GetAsync(Elsewhere, KnownHost);
         (string, string)[] rebound = [("Host", "rebound.example"), ("Origin", "http://rebound.example")];
 
         Assert.Equal((421, "wrong-host"), await AskAsync(silo, silo.AddressFromElsewhere, "/v1/status", rebound));
@@ -162,6 +164,7 @@ public sealed class AccessTests(SharedSilos silos)
     /// whatever ASP.NET makes of them.
     /// </summary>
     [Fact]
+    [Trait("Category", "Nightly")]
     public async Task Headers_of_a_proxy_grant_no_rights()
     {
         (string, string)[] trusting = [("ASPNETCORE_FORWARDEDHEADERS_ENABLED", "true")];
@@ -210,6 +213,7 @@ public sealed class AccessTests(SharedSilos silos)
     }
 
     [Fact]
+    [Trait("Category", "Nightly")]
     public async Task A_configured_token_is_required_on_loopback_and_under_other_host_names_too()
     {
         await using var silo = await SiloProcess.StartAsync(
@@ -228,12 +232,21 @@ public sealed class AccessTests(SharedSilos silos)
 
     [Theory]
     [InlineData("--Pbft:Http:Token=short", "Http:Token must be 16 to 256 visible ASCII characters")]
-    [InlineData("--Pbft:Http:Token=with a space in its midst", "Http:Token must be 16 to 256 visible ASCII characters")]
+    [InlineData(
+        "--Pbft:Http:Token=with a space in its midst",
+        "Http:Token must be 16 to 256 visible ASCII characters",
+        Traits = ["Category", "Nightly"]
+    )]
     [InlineData(
         "--Pbft:Http:Hosts=http://dashboard.example",
-        "Http:Hosts ('http://dashboard.example') must be host names"
+        "Http:Hosts ('http://dashboard.example') must be host names",
+        Traits = ["Category", "Nightly"]
     )]
-    [InlineData("--Urls=http://loopback:9104", "Urls ('http://loopback:9104') must have an IP address or localhost")]
+    [InlineData(
+        "--Urls=http://loopback:9104",
+        "Urls ('http://loopback:9104') must have an IP address or localhost",
+        Traits = ["Category", "Nightly"]
+    )]
     public async Task Settings_that_make_no_sense_are_refused_and_the_token_is_not_shown(string setting, string problem)
     {
         await using var silo = ProgramProcess.Start("Silo", ["--Urls=http://127.0.0.1:0", setting]);

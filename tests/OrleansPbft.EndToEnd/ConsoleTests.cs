@@ -22,7 +22,7 @@ public sealed class ConsoleTests(SiloFixture fixture) : IClassFixture<SiloFixtur
     }
 
     [Fact]
-    [Trait("Category", "Long")]
+    [Trait("Category", "Nightly")]
     public async Task Every_command_returns_the_exit_code_of_its_outcome()
     {
         Assert.Equal(3, (await RunAsync("get", "console/commands")).ExitCode);
@@ -45,7 +45,7 @@ public sealed class ConsoleTests(SiloFixture fixture) : IClassFixture<SiloFixtur
     }
 
     [Fact]
-    [Trait("Category", "Long")]
+    [Trait("Category", "Nightly")]
     public async Task Json_answers_are_those_of_the_http_api()
     {
         var put = Parse(await RunAsync("put", "console/json", "v", "--json"));

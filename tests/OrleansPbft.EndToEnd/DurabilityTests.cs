@@ -17,7 +17,7 @@ public sealed class DurabilityTests : IDisposable
     public void Dispose() => _directory.Delete(recursive: true);
 
     [Fact]
-    [Trait("Category", "Long")]
+    [Trait("Category", "Nightly")]
     public async Task Acknowledged_writes_survive_when_a_silo_is_killed()
     {
         var acknowledged = 0L;

@@ -1,3 +1,4 @@
+using OrleansPbft.Security;
 using OrleansPbft.Tests;
 
 namespace OrleansPbft.EndToEnd;
@@ -17,7 +18,7 @@ public sealed class FailoverTests
     [Theory]
     [InlineData(false, ProgramProcess.Terminate, "PrimaryResigned", Traits = ["Category", "Nightly"])]
     [InlineData(true, ProgramProcess.Terminate, "PrimaryResigned", Traits = ["Category", "Nightly"])]
-    [InlineData(false, ProgramProcess.Kill, "PrimaryGone")]
+    [InlineData(false, ProgramProcess.Kill, "PrimaryGone", Traits = ["Category", "Nightly"])]
     [InlineData(true, ProgramProcess.Kill, "PrimaryGone", Traits = ["Category", "Nightly"])]
     [InlineData(false, ProgramProcess.Stop, "PrimarySilent", Traits = ["Category", "Nightly"])]
     [InlineData(true, ProgramProcess.Stop, "PrimarySilent", Traits = ["Category", "Nightly"])]
@@ -29,6 +30,29 @@ public sealed class FailoverTests
             isOneOrleansCluster: isOneOrleansCluster
         );
         await silos.StartAllAsync();
+
+        await FailOverAsync(silos, signal, cause);
+    }
+
+    /// <summary>The console and members 1 and 2 use the sockets and TLS settings of Windows and macOS.</summary>
+    [Fact]
+    public async Task Members_with_different_sockets_replace_a_killed_primary()
+    {
+        await using var silos = await Federation.CreateAsync(
+            settings: [.. Patient, $"--Pbft:SilenceTimeout={Never}"],
+            environment: [(PortableNetwork.Variable, "1")]
+        );
+        silos.EnvironmentOf = static member => [(PortableNetwork.Variable, member is 1 or 2 ? "1" : "0")];
+        await silos.StartAllAsync();
+        await silos[2].SaidAsync("The link to replica 0", "is open (Tls12, portable sockets)");
+        if (OperatingSystem.IsLinux())
+            await silos[0].SaidAsync("The link to replica 3", "is open (Tls13, epoll sockets)");
+
+        await FailOverAsync(silos, ProgramProcess.Kill, "PrimaryGone");
+    }
+
+    private static async Task FailOverAsync(Federation silos, int signal, string cause)
+    {
         await using var load = silos.BeginLoad();
         await load.GoesOnAsync(100);
         var view = (await silos.StatusAsync()).Replicas.Max(static replica => replica.View);

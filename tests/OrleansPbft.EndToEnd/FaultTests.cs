@@ -142,7 +142,7 @@ public sealed class FaultTests(FaultySiloFixture fixture, SharedSilos silos) : I
     }
 
     [Fact]
-    [Trait("Category", "Long")]
+    [Trait("Category", "Nightly")]
     public async Task In_development_faults_are_enabled()
     {
         await using var silo = await SiloProcess.StartAsync("--Environment=Development");
@@ -151,7 +151,7 @@ public sealed class FaultTests(FaultySiloFixture fixture, SharedSilos silos) : I
     }
 
     [Fact]
-    [Trait("Category", "Long")]
+    [Trait("Category", "Nightly")]
     public async Task The_console_sets_lists_and_heals_faults()
     {
         var set = await RunAsync(Silo, "fault", "2", "wrong");

@@ -103,7 +103,7 @@ public sealed class HistoryApiTests(FaultySiloFixture fixture) : IClassFixture<F
     }
 
     [Fact]
-    [Trait("Category", "Long")]
+    [Trait("Category", "Nightly")]
     public async Task Streams_are_bounded_and_end_when_the_silo_stops()
     {
         await using var silo = await SiloProcess.StartAsync("--Pbft:Http:MaxEventStreams=2");
@@ -127,7 +127,7 @@ public sealed class HistoryApiTests(FaultySiloFixture fixture) : IClassFixture<F
     }
 
     [Fact]
-    [Trait("Category", "Long")]
+    [Trait("Category", "Nightly")]
     public async Task A_silo_without_a_recorder_names_the_setting_that_enables_it()
     {
         await using var silo = await SiloProcess.StartAsync("--Pbft:Telemetry:Recorder=false");

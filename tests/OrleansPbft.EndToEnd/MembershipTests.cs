@@ -19,7 +19,7 @@ public sealed class MembershipTests(ITestOutputHelper output) : IDisposable
     public void Dispose() => _builds.Delete(recursive: true);
 
     [Fact]
-    [Trait("Category", "Long")]
+    [Trait("Category", "Nightly")]
     public async Task A_member_is_replaced_under_load_and_one_that_was_down_follows_by_itself()
     {
         // The console and members 1, 2 and 4 use the sockets and TLS settings of Windows and macOS. While members 0 and

@@ -17,7 +17,7 @@ public sealed class OrleansClusterTests
     private static CancellationToken Cancelled => TestContext.Current.CancellationToken;
 
     [Fact]
-    [Trait("Category", "Long")]
+    [Trait("Category", "Nightly")]
     public async Task Nothing_is_lost_or_doubled_when_all_silos_crash_under_load()
     {
         await using var silos = await Federation.CreateAsync(Federation.SmallWindow, isOneOrleansCluster: true);

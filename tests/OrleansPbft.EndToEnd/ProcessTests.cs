@@ -11,7 +11,7 @@ public sealed class ProcessTests(SharedSilos silos)
     private static CancellationToken Cancelled => TestContext.Current.CancellationToken;
 
     [Theory]
-    [InlineData(ProgramProcess.Terminate)]
+    [InlineData(ProgramProcess.Terminate, Traits = ["Category", "Nightly"])]
     [InlineData(ProgramProcess.Interrupt)]
     public async Task A_silo_says_what_it_serves_and_stops_when_it_is_asked_to(int signal)
     {
@@ -48,7 +48,7 @@ public sealed class ProcessTests(SharedSilos silos)
     {
         Requires.Linux("/proc");
         var silo = await silos.GetAsync();
-        await using var another = await SiloProcess.StartAsync(); // on the same machine
+        await silos.GetAsync(AccessTests.Elsewhere, $"--Pbft:Http:Token={AccessTests.Token}"); // on the same machine
         var listening = await ListeningAsync(silo.Process.Id);
 
         Assert.All(listening, static address => Assert.Equal(IPAddress.Loopback, address.Address));
@@ -62,7 +62,7 @@ public sealed class ProcessTests(SharedSilos silos)
     }
 
     [Fact]
-    [Trait("Category", "Long")]
+    [Trait("Category", "Nightly")]
     public async Task A_silo_with_clients_connected_stops_too()
     {
         await using var silo = await SiloProcess.StartAsync();
@@ -117,7 +117,7 @@ public sealed class ProcessTests(SharedSilos silos)
     }
 
     [Fact]
-    [Trait("Category", "Long")]
+    [Trait("Category", "Nightly")]
     public async Task A_port_in_use_is_reported_in_one_line()
     {
         var first = await silos.GetAsync();
@@ -130,7 +130,7 @@ public sealed class ProcessTests(SharedSilos silos)
     }
 
     [Fact]
-    [Trait("Category", "Long")]
+    [Trait("Category", "Nightly")]
     public async Task The_log_shows_text_from_strangers_in_one_line_and_escapes_it()
     {
         await using var silo = await SiloProcess.StartAsync(
@@ -162,7 +162,7 @@ public sealed class ProcessTests(SharedSilos silos)
     }
 
     [Theory]
-    [Trait("Category", "Long")]
+    [Trait("Category", "Nightly")]
     [InlineData(1, 0, 1)]
     [InlineData(5, 1, 4)]
     [InlineData(7, 2, 5)]
@@ -186,7 +186,7 @@ public sealed class ProcessTests(SharedSilos silos)
     }
 
     [Fact]
-    [Trait("Category", "Long")]
+    [Trait("Category", "Nightly")]
     public async Task A_request_without_a_quorum_in_time_gets_503()
     {
         // No answer can come within 100 ns. The request may still be executed, and the answer says so.
@@ -223,7 +223,7 @@ public sealed class ProcessTests(SharedSilos silos)
     }
 
     [Fact]
-    [Trait("Category", "Long")]
+    [Trait("Category", "Nightly")]
     public async Task Idle_connections_are_limited_in_number_and_closed_after_a_while()
     {
         await using var silo = await SiloProcess.StartAsync(
@@ -246,12 +246,12 @@ public sealed class ProcessTests(SharedSilos silos)
     [Trait("Category", "Long")]
     public async Task Garbage_on_the_client_port_ends_its_own_connection_and_nothing_else()
     {
-        await using var silo = await SiloProcess.StartAsync();
+        var silo = await silos.GetAsync();
         using var key = KeyPair.Create();
         await using var connection = await ClusterConnection.ConnectAsync(silo.Address, cancellationToken: Cancelled);
         await using var client = connection.CreateClient(key);
         var store = new KeyValueClient(client);
-        await store.IncrementAsync("n", 1, Cancelled);
+        await store.IncrementAsync("beside garbage", 1, Cancelled);
 
         using var hostile = new ClientWebSocket();
         hostile.Options.AddSubProtocol("orleans-pbft.client.v2");
@@ -262,13 +262,13 @@ public sealed class ProcessTests(SharedSilos silos)
         var end = await hostile.ReceiveAsync(new byte[256], Cancelled).InTime();
 
         Assert.Equal(WebSocketMessageType.Close, end.MessageType);
-        var answer = await store.IncrementAsync("n", 1, Cancelled);
+        var answer = await store.IncrementAsync("beside garbage", 1, Cancelled);
         Assert.Equal("2"u8.ToArray(), answer.Result.Value.ToArray());
         Assert.Equal(200, (await silo.SendAsync(HttpMethod.Get, "/health/ready")).Status);
     }
 
     [Fact]
-    [Trait("Category", "Long")]
+    [Trait("Category", "Nightly")]
     public async Task Spans_are_printed_in_development()
     {
         await using var silo = ProgramProcess.Start(

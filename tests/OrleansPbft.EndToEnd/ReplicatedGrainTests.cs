@@ -125,7 +125,7 @@ public sealed class ReplicatedGrainTests
     /// A call id is scoped to the client's key, and a federation's console uses the same key in every run.
     /// </summary>
     [Fact]
-    [Trait("Category", "Long")]
+    [Trait("Category", "Nightly")]
     public async Task A_repeated_call_returns_the_first_result()
     {
         await using var register = await Federation.CreateAsync(["--service", "Grains"], program: "Register");

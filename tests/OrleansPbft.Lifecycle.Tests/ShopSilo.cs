@@ -64,7 +64,8 @@ internal sealed class ShopSilo(IHost host) : IAsyncDisposable
     }
 
     private static void AddLog(ILoggingBuilder logging, string name, Action<string> log) =>
-        logging.SetMinimumLevel(LogLevel.Warning)
+        logging
+            .SetMinimumLevel(LogLevel.Warning)
             .AddFilter("OrleansPbft", LogLevel.Information)
             .AddFakeLogging(options =>
             {

@@ -114,7 +114,7 @@ public sealed class CollectionTests
     }
 
     [Fact]
-    [Trait("Category", "Long")]
+    [Trait("Category", "Nightly")]
     public void To_change_one_of_many_entries_takes_as_many_steps_and_about_as_much_memory_as_one_of_few()
     {
         var (few, many) = (Measure(100), Measure(100_000));

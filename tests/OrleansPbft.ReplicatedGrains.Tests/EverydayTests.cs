@@ -111,8 +111,8 @@ public sealed class EverydayTests : IClassFixture<EverydayTests.TwoProcesses>
 
     [Theory]
     [InlineData("assert", "", "An assertion has failed. The text is empty.")]
-    [InlineData("squares", "", "so it was stopped")]
-    [InlineData("shared lists", "", "so it was stopped")]
+    [InlineData("squares", "", "so it was stopped", Traits = ["Category", "Nightly"])]
+    [InlineData("shared lists", "", "so it was stopped", Traits = ["Category", "Nightly"])]
     [InlineData("sorted json", "{}", "another order on other machines")]
     public async Task What_cannot_be_made_safe_fails_with_the_reason(string what, string text, string reason) =>
         Assert.Contains(

@@ -13,6 +13,7 @@ public sealed class FairnessTests : LogbookRig
     private static readonly ClientId Other = new(8);
 
     [Fact]
+    [Trait("Category", "Nightly")]
     public void Thousands_of_differing_items_delay_other_clients_and_methods_by_three_polls_for_each_lane()
     {
         Submit(Flooder, 5000, static i => Later($"fickle {i}", i % 2 == 0 ? "call" : "reminder"));

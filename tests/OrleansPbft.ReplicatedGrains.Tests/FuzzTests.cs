@@ -49,8 +49,8 @@ public sealed class FuzzTests
 
     [Theory]
     [InlineData(1)]
-    [InlineData(2)]
-    [InlineData(3)]
+    [InlineData(2, Traits = ["Category", "Nightly"])]
+    [InlineData(3, Traits = ["Category", "Nightly"])]
     public void Any_bytes_get_an_answer(int seed)
     {
         var random = new Random(seed);

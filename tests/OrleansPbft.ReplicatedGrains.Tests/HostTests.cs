@@ -210,7 +210,9 @@ public sealed class HostTests
 
     /// <summary>Begins a cluster whose client can carry <see cref="Reading"/>, which has no serializer.</summary>
     internal static InProcessTestClusterBuilder Builder(short silos) =>
-        new InProcessTestClusterBuilder(silos).ConfigureHost(static host => host.Services.AddPbftSerializer());
+        new InProcessTestClusterBuilder(silos)
+            .ConfigureHost(static host => host.Services.AddPbftSerializer())
+            .ConfigureSilo(static (_, silo) => silo.UseSmallDirectoryCache());
 
     internal static Task EventuallyAsync(Func<Task<bool>> condition)
     {

@@ -60,7 +60,7 @@ public sealed class LedgerTests(LedgerTests.Office office) : IClassFixture<Ledge
     }
 
     [Fact]
-    [Trait("Category", "Long")]
+    [Trait("Category", "Nightly")]
     public async Task A_caller_is_told_when_the_ledger_has_no_room_for_its_read_and_a_name_helps()
     {
         await using var flooded = new Office();

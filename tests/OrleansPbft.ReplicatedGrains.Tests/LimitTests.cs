@@ -75,7 +75,7 @@ public sealed class LimitTests
     }
 
     [Fact]
-    [Trait("Category", "Long")]
+    [Trait("Category", "Nightly")]
     public async Task Two_large_states_cannot_change_in_one_transaction()
     {
         await GrowToFiveMillionAsync(_grains.GetGrain<IWild>("a"));

@@ -108,7 +108,7 @@ public sealed class OutboxTests
     }
 
     [Fact]
-    [Trait("Category", "Long")]
+    [Trait("Category", "Nightly")]
     public async Task The_requests_of_one_class_for_one_member_are_limited_and_the_others_go_on()
     {
         for (var sent = 0; sent < OutboxStore.MaxWaiting; sent += 500)

@@ -82,6 +82,7 @@ public sealed class ProjectionTests : IAsyncDisposable
     }
 
     [Theory]
+    [Trait("Category", "Nightly")]
     [MemberData(nameof(Providers))]
     public async Task Two_processes_share_the_tables(string provider)
     {
@@ -423,6 +424,7 @@ public sealed class ProjectionTests : IAsyncDisposable
     }
 
     [Fact]
+    [Trait("Category", "Nightly")]
     public async Task With_the_address_of_a_federation_member_it_says_what_to_use_and_connects_again()
     {
         await _rig.UseAsync("SQLite");

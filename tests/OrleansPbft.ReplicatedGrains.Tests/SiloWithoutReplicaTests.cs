@@ -65,8 +65,8 @@ public sealed class SiloWithoutReplicaTests
 
     private static IHost Build(Action<ISiloBuilder> configure) =>
         TestHost.BuildSilo(silo =>
-            {
-                HostTests.AddGrain(silo.UseOneProcess(), typeof(Archive));
-                configure(silo);
-            });
+        {
+            HostTests.AddGrain(silo.UseOneProcess(), typeof(Archive));
+            configure(silo);
+        });
 }

@@ -13,6 +13,7 @@ public sealed class SilosTests : IDisposable
     private readonly DirectoryInfo _folders = Directory.CreateTempSubdirectory("orleanspbft-members-");
 
     [Fact]
+    [Trait("Category", "Nightly")]
     public async Task When_the_silo_that_polls_is_gone_another_silo_polls_without_delay()
     {
         await using var cluster = await StartAsync();

@@ -138,7 +138,7 @@ public sealed class StorageTests : IDisposable
     }
 
     [Fact]
-    [Trait("Category", "Long")]
+    [Trait("Category", "Nightly")]
     public async Task A_local_cluster_gets_a_larger_quota_by_a_restart()
     {
         await RunAsync(quota: 1, static async pantry =>

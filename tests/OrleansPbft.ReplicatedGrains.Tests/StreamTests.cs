@@ -188,7 +188,7 @@ public sealed class StreamTests
     }
 
     [Fact]
-    [Trait("Category", "Long")]
+    [Trait("Category", "Nightly")]
     public async Task Subscribers_cannot_make_the_largest_item_too_expensive()
     {
         for (var i = 0; i < Subscriptions.MaxSubscribers; i++)

@@ -47,6 +47,7 @@ public sealed class TestClusterTests
 
     /// <summary>Both silos find the membership table empty before either adds itself.</summary>
     [Fact]
+    [Trait("Category", "Nightly")]
     public async Task Two_silos_that_start_at_once_do_not_both_run()
     {
         var meeting = new Meeting();

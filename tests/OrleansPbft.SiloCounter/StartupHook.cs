@@ -27,8 +27,7 @@ internal static class StartupHook
         if (payload.GetType().GetField("Stage")!.GetValue(payload) is not RuntimeInitialize)
             return;
 
-        var folder =
-            Environment.GetEnvironmentVariable("PBFT_SILO_STARTS")
+        var folder = Environment.GetEnvironmentVariable("PBFT_SILO_STARTS")
             ?? throw new InvalidOperationException("Set PBFT_SILO_STARTS to the folder that records the starts.");
         File.WriteAllText(
             Path.Combine(folder, $"{Guid.NewGuid():N}"),

@@ -1,4 +1,5 @@
 using Microsoft.Extensions.Hosting;
+using Orleans.Configuration;
 
 namespace OrleansPbft.Tests;
 
@@ -9,7 +10,9 @@ internal static class TestHost
     /// <summary>Builds a silo without starting it.</summary>
     /// <param name="settings">Settings, as on a command line.</param>
     public static IHost BuildSilo(Action<ISiloBuilder> configure, params string[] settings) =>
-        Host.CreateEmptyApplicationBuilder(new() { Args = settings }).UseOrleans(configure).Build();
+        Host.CreateEmptyApplicationBuilder(new() { Args = settings })
+            .UseOrleans(silo => configure(silo.UseSmallDirectoryCache()))
+            .Build();
 
     /// <param name="settings">Settings, as on a command line.</param>
     public static async Task<IHost> StartSiloAsync(Action<ISiloBuilder> configure, params string[] settings)
@@ -26,6 +29,13 @@ internal static class TestHost
             throw;
         }
     }
+
+    /// <summary>
+    /// By default each silo allocates a table for a million grains. Each start of a silo forces full garbage collections,
+    /// which scan the tables of all silos in the process.
+    /// </summary>
+    public static ISiloBuilder UseSmallDirectoryCache(this ISiloBuilder silo) =>
+        silo.Configure<GrainDirectoryOptions>(static directory => directory.CacheSize = 10_000);
 
     public static async Task StopAndDisposeAsync(this IHost host)
     {

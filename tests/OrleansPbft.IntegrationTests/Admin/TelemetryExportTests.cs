@@ -84,9 +84,9 @@ public sealed class TelemetryExportTests : IDisposable
     [Theory]
     [Trait("Category", "Long")]
     [InlineData("grpc", true)]
-    [InlineData("http/protobuf", true)]
-    [InlineData("grpc", false)]
-    [InlineData("http/protobuf", false)]
+    [InlineData("http/protobuf", true, Traits = ["Category", "Nightly"])]
+    [InlineData("grpc", false, Traits = ["Category", "Nightly"])]
+    [InlineData("http/protobuf", false, Traits = ["Category", "Nightly"])]
     public async Task An_unavailable_collector_neither_blocks_the_process_nor_fills_its_memory(
         string protocol,
         bool accepts

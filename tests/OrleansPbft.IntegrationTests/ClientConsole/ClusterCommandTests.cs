@@ -318,7 +318,8 @@ public sealed class ClusterCommandTests : IAsyncDisposable
         "--orleans false --option LedgerMiB=64 --role-authority 0123456789abcdef0123456789abcdef",
         false,
         64,
-        false
+        false,
+        Traits = ["Category", "Nightly"]
     )]
     public async Task A_project_gives_the_defaults_of_a_new_cluster(
         string line,

@@ -104,7 +104,7 @@ public sealed class DemoTests(ScriptedSilo cluster) : IClassFixture<ScriptedSilo
     }
 
     [Fact]
-    [Trait("Category", "Long")]
+    [Trait("Category", "Nightly")]
     public async Task A_request_blocked_by_f_plus_1_silent_replicas_completes_once_after_healing()
     {
         var story = await PlayAsync("too-many");

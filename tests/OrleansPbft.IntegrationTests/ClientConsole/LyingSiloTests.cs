@@ -73,9 +73,9 @@ public sealed partial class LyingSiloTests : IClassFixture<LyingSiloTests.Silo>
     [Theory]
     [Trait("Category", "Long")]
     [InlineData("status --watch --interval 0.1")]
-    [InlineData("status --watch --interval 0.1 --json")]
-    [InlineData("status phases --interval 0.1 --json")]
-    [InlineData("status events --follow")]
+    [InlineData("status --watch --interval 0.1 --json", Traits = ["Category", "Nightly"])]
+    [InlineData("status phases --interval 0.1 --json", Traits = ["Category", "Nightly"])]
+    [InlineData("status events --follow", Traits = ["Category", "Nightly"])]
     [InlineData("status events --follow --json")]
     public async Task Watched_output_of_a_lying_silo_cannot_control_the_terminal(string command)
     {

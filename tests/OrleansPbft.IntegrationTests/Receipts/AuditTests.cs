@@ -146,7 +146,7 @@ public sealed class AuditTests(LedgerSilo silo) : IClassFixture<LedgerSilo>
     }
 
     [Fact]
-    [Trait("Category", "Long")]
+    [Trait("Category", "Nightly")]
     public async Task Damage_anywhere_in_the_folder_is_found_and_not_blamed_on_a_receipt()
     {
         var index = await silo.PutAsync("deed", "alice");
@@ -193,7 +193,7 @@ public sealed class AuditTests(LedgerSilo silo) : IClassFixture<LedgerSilo>
     }
 
     [Fact]
-    [Trait("Category", "Long")]
+    [Trait("Category", "Nightly")]
     public async Task An_archive_outlasts_the_retention_and_an_audit_that_fell_behind_says_so()
     {
         await using var small = await LedgerSilo.StartAsync(ledgerMiB: 1);

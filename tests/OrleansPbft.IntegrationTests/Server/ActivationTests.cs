@@ -138,7 +138,7 @@ public sealed class ActivationTests
     }
 
     [Fact]
-    [Trait("Category", "Long")]
+    [Trait("Category", "Nightly")]
     public async Task A_request_is_served_although_one_call_of_the_leader_hangs_and_all_others_are_slow()
     {
         var calls = new GrainCalls();

@@ -42,7 +42,7 @@ public sealed class BackupTests : IAsyncDisposable
     }
 
     [Fact]
-    [Trait("Category", "Long")]
+    [Trait("Category", "Nightly")]
     public async Task A_backup_that_meets_damage_is_aborted_and_the_next_one_follows_the_repair()
     {
         for (var member = 0; member < 3; member++)

@@ -252,7 +252,7 @@ public sealed class DiagramTests
     }
 
     [Fact]
-    [Trait("Category", "Long")]
+    [Trait("Category", "Nightly")]
     public async Task Readers_see_whole_records_while_they_are_written()
     {
         await using var silo = await StartAsync(4);

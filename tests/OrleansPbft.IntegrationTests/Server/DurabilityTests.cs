@@ -58,7 +58,7 @@ public sealed class DurabilityTests : IDisposable
     }
 
     [Fact]
-    [Trait("Category", "Long")]
+    [Trait("Category", "Nightly")]
     public async Task Journals_without_their_keys_are_refused_until_the_keys_are_back()
     {
         var (keys, away) = (Path.Combine(_directory.FullName, "keys"), Path.Combine(_directory.FullName, "away"));
@@ -88,7 +88,7 @@ public sealed class DurabilityTests : IDisposable
     }
 
     [Fact]
-    [Trait("Category", "Long")]
+    [Trait("Category", "Nightly")]
     public async Task The_bootstrap_markers_are_gone_once_the_journals_exist()
     {
         await (await StartAsync()).DisposeAsync();
@@ -100,7 +100,7 @@ public sealed class DurabilityTests : IDisposable
     [Theory]
     [Trait("Category", "Long")]
     [InlineData(0)]
-    [InlineData(2)]
+    [InlineData(2, Traits = ["Category", "Nightly"])]
     public async Task A_replica_that_lost_its_journal_starts_with_an_empty_one_and_catches_up(int replica)
     {
         await using (var silo = await StartAsync())
@@ -173,7 +173,7 @@ public sealed class DurabilityTests : IDisposable
     /// and nothing is lost.
     /// </summary>
     [Fact]
-    [Trait("Category", "Long")]
+    [Trait("Category", "Nightly")]
     public async Task A_replica_with_a_full_disk_is_silent_until_there_is_room()
     {
         var disks = Enumerable

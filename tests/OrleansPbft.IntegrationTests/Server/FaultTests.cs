@@ -1,5 +1,6 @@
 using OrleansPbft.Core;
 using OrleansPbft.Server.Tests.Support;
+using OrleansPbft.Tests;
 
 namespace OrleansPbft.Server.Tests;
 
@@ -8,8 +9,9 @@ public sealed class FaultTests
 {
     private const int Faulty = 2;
 
-    public static TheoryData<string> Modes =>
-        [
+    public static IEnumerable<TheoryDataRow<string>> Modes =>
+        new TheoryData<string>
+        {
             "silent",
             "stuck",
             "wrong",
@@ -22,7 +24,7 @@ public sealed class FaultTests
             "drop:0.5",
             "crash",
             "censor:000000000000000000000000000000ff",
-        ];
+        }.Select(static row => row.NightlyUnless(row.Data is "silent" or "lie" or "forge" or "crash"));
 
     [Theory]
     [Trait("Category", "Long")]

@@ -13,6 +13,7 @@ public sealed class HealthTests
 
     /// <summary>The replicas have nothing to do, and their own timers would wake them only after an hour.</summary>
     [Fact]
+    [Trait("Category", "Nightly")]
     public async Task An_idle_replica_that_is_not_heard_is_not_ready_until_it_is_heard_again()
     {
         await using var silo = await TestSilo.StartAsync(configure: static options =>

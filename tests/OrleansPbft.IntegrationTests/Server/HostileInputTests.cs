@@ -77,7 +77,7 @@ public sealed class HostileInputTests
     }
 
     [Fact]
-    [Trait("Category", "Long")]
+    [Trait("Category", "Nightly")]
     public async Task Requests_beyond_the_limit_are_refused_as_busy_and_executed_later()
     {
         await using var silo = await TestSilo.StartAsync(configure: static options =>

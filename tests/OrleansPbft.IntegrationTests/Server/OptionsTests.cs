@@ -271,11 +271,7 @@ public sealed class OptionsTests
         );
 
         static string Refusal(Action<ISiloBuilder> configure) =>
-            Assert
-                .Throws<InvalidOperationException>(() =>
-                    TestHost.BuildSilo(configure)
-                )
-                .Message;
+            Assert.Throws<InvalidOperationException>(() => TestHost.BuildSilo(configure)).Message;
     }
 
     /// <summary>The names in the first column of the tables under a heading of the reference.</summary>
@@ -291,7 +287,10 @@ public sealed class OptionsTests
 
     private static PbftOptions Bind(Dictionary<string, string?> settings, string environment = "Production")
     {
-        using var host = TestHost.BuildSilo(static silo => silo.AddPbftLocalCluster(), [$"--environment={environment}", .. settings.Select(static setting => $"--{setting.Key}={setting.Value}")]);
+        using var host = TestHost.BuildSilo(
+            static silo => silo.AddPbftLocalCluster(),
+            [$"--environment={environment}", .. settings.Select(static setting => $"--{setting.Key}={setting.Value}")]
+        );
         return host.Services.GetRequiredService<IOptions<PbftOptions>>().Value;
     }
 }

@@ -1,13 +1,14 @@
 using System.Collections.Concurrent;
 using OrleansPbft.Core;
 using OrleansPbft.Server.Tests.Support;
+using OrleansPbft.Tests;
 
 namespace OrleansPbft.Server.Tests;
 
 /// <summary>The way of one request through the grains, also with silent replicas (PBFT 4.2).</summary>
 public sealed class OrderingTests
 {
-    public static TheoryData<int, int[]> SilentBackups()
+    public static IEnumerable<TheoryDataRow<int, int[]>> SilentBackups()
     {
         var cases = new TheoryData<int, int[]>
         {
@@ -24,7 +25,7 @@ public sealed class OrderingTests
                 cases.Add(7, [a, b]);
         }
 
-        return cases;
+        return cases.Select(static row => row.NightlyUnless(row.Data is (4, [1]) or (7, [2, 5])));
     }
 
     [Theory]

@@ -30,6 +30,7 @@ public sealed class OrleansHostingTests : IAsyncDisposable
     private MembershipFile Table => new(TablePath, ClusterName);
 
     [Fact]
+    [Trait("Category", "Nightly")]
     public async Task A_silo_keeps_its_name_and_starts_although_a_stranger_listens_at_its_old_address()
     {
         await AddStaleRowAsync("shop-0");

@@ -94,7 +94,7 @@ public sealed class OwnHostTests : IAsyncDisposable
 
     /// <summary>Otherwise a large proposal on a slow link would exceed the link's time-out at every attempt.</summary>
     [Fact]
-    [Trait("Category", "Long")]
+    [Trait("Category", "Nightly")]
     public async Task A_longer_request_timeout_gives_the_links_more_time()
     {
         var patience = TimeSpan.FromSeconds(40);
@@ -190,7 +190,7 @@ public sealed class OwnHostTests : IAsyncDisposable
     }
 
     [Fact]
-    [Trait("Category", "Long")]
+    [Trait("Category", "Nightly")]
     public async Task In_an_orleans_cluster_the_silo_of_a_client_names_the_operation_that_is_not_deterministic()
     {
         var apps = await StartFourAsync(
@@ -267,7 +267,7 @@ public sealed class OwnHostTests : IAsyncDisposable
             new MemoryConfigurationSource { InitialData = [new("Urls", "http://127.0.0.1:0")] }
         );
         builder.Logging.ClearProviders();
-        builder.UseOrleans(configure);
+        builder.UseOrleans(silo => configure(silo.UseSmallDirectoryCache()));
         var app = builder.Build();
         _apps.Add(app);
         app.MapPost("/echo", static (Entry entry) => entry);

@@ -12,6 +12,7 @@ namespace OrleansPbft.Server.Tests;
 public sealed class RedisTests
 {
     [Fact]
+    [Trait("Category", "Nightly")]
     public async Task Four_silos_serve_clients_also_without_their_table_and_one_may_end()
     {
         using var redis = RedisServer.Start();

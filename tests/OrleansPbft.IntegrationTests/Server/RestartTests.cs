@@ -47,6 +47,7 @@ public sealed class RestartTests : IAsyncDisposable
     }
 
     [Fact]
+    [Trait("Category", "Nightly")]
     public async Task New_limits_apply_only_to_new_batches()
     {
         await StartWithLimitAsync(mebibytes: 1);
@@ -69,6 +70,7 @@ public sealed class RestartTests : IAsyncDisposable
     }
 
     [Fact]
+    [Trait("Category", "Nightly")]
     public async Task A_split_outlasts_a_restart_and_ends_as_the_doctor_advises()
     {
         // A bug of a built-in service makes two replicas draw 0 and two draw 1. It does not show again.

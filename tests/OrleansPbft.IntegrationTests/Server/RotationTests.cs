@@ -13,6 +13,7 @@ public sealed class RotationTests
 
     [Trait("Category", "Long")]
     [Fact]
+    [Trait("Category", "Nightly")]
     public async Task A_busy_cluster_rotates_without_a_failed_call_or_a_repeated_execution()
     {
         const int Rotations = 3;

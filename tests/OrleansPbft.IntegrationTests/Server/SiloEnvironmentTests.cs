@@ -86,7 +86,7 @@ public sealed class SiloEnvironmentTests : IAsyncLifetime
     /// <summary>The strangers even connect from the same IP address as the legitimate caller.</summary>
     [Theory]
     [InlineData("b/identity")]
-    [InlineData("b/client")]
+    [InlineData("b/client", Traits = ["Category", "Nightly"])]
     public async Task Strangers_and_a_faulty_member_do_not_keep_the_certificates_from_others(string asker)
     {
         var next = Next;

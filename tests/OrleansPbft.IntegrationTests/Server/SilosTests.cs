@@ -99,6 +99,7 @@ public sealed class SilosTests : IAsyncLifetime
     /// A replica's grain is activated only on the silo that owns the replica, even if that silo has just stopped.
     /// </summary>
     [Fact]
+    [Trait("Category", "Nightly")]
     public async Task A_replica_whose_silo_is_gone_is_not_made_elsewhere()
     {
         var gone = _orleans.Silos.Single(static silo =>

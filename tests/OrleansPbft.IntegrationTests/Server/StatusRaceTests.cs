@@ -10,6 +10,7 @@ public sealed class StatusRaceTests
     private const int Questions = 10_000; // a race here shows about once in a thousand status requests
 
     [Fact]
+    [Trait("Category", "Nightly")]
     public async Task A_replica_reports_its_status_while_it_accuses_a_Byzantine_replica()
     {
         await using var silo = await TestSilo.StartAsync();

@@ -270,11 +270,11 @@ public sealed class RocksEngineTests : IDisposable
 
     [Theory]
     [Trait("Category", "Long")]
-    [InlineData(1, 10)]
-    [InlineData(1, 1250)]
-    [InlineData(1, 2490)]
+    [InlineData(1, 10, Traits = ["Category", "Nightly"])]
+    [InlineData(1, 1250, Traits = ["Category", "Nightly"])]
+    [InlineData(1, 2490, Traits = ["Category", "Nightly"])]
     [InlineData(1, 1210, 1220, 1350, 2410)]
-    [InlineData(4096, 1250)]
+    [InlineData(4096, 1250, Traits = ["Category", "Nightly"])]
     public void The_write_after_a_failed_read_salvages_all_but_the_rest_of_each_bad_range(
         int bytes,
         params int[] damaged

@@ -77,6 +77,7 @@ public sealed class GeneratedClientTests : IAsyncLifetime
     }
 
     [Fact]
+    [Trait("Category", "Nightly")]
     public Task An_NSwag_client_with_the_documented_options_keeps_types_and_digits() =>
         RunNSwagClientAsync(
             "SYSTEM_TEXT_JSON",

@@ -23,7 +23,7 @@ public sealed class ScaleOutLoadTests
 
     private static CancellationToken Cancelled => TestContext.Current.CancellationToken;
 
-    [Fact, Trait("Category", "Long")]
+    [Fact, Trait("Category", "Nightly")]
     public Task Nothing_is_lost_or_done_twice_while_silos_come_and_go() =>
         RunAsync(usesFederation: false, usesProcesses: false, rounds: 1);
 

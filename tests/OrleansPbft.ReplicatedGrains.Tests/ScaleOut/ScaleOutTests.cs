@@ -57,6 +57,7 @@ public sealed class ScaleOutTests : IDisposable
     }
 
     [Fact]
+    [Trait("Category", "Nightly")]
     public async Task Silos_and_more_web_servers_than_a_replica_has_listeners_are_one_client_of_a_federation()
     {
         await using var theatre = new Theatre(usesFederation: true);
@@ -127,14 +128,14 @@ public sealed class ScaleOutTests : IDisposable
         var folder = Theatre.MakeClientFolder(_folders, TestMembers.Found(service: "Grains"), Theatre.Key);
         var options = new PbftClientOptions { RequestTimeout = TimeSpan.FromMilliseconds(200) };
         using var host = await TestHost.StartSiloAsync(silo =>
-{
+        {
             HostTests.AddGrain(
                 silo.UseMembershipFile(Path.Combine(folder, "silos.json"), "alone", TestPorts.Reserve(), gatewayPort: 0)
                     .AddPbftOrleansClient(folder, options),
                 typeof(Kettle)
             );
-silo.Services.AddHealthChecks().AddPbft();
-});
+            silo.Services.AddHealthChecks().AddPbft();
+        });
 
         await HostTests.EventuallyAsync(async () =>
             await HealthOfAsync(host) is { Status: HealthStatus.Unhealthy, Description: { } problem }
@@ -164,9 +165,7 @@ silo.Services.AddHealthChecks().AddPbft();
         static void Refuses(string advice, Action<ISiloBuilder> configure) =>
             Assert.Contains(
                 advice,
-                Assert
-                    .ThrowsAny<SystemException>(() => TestHost.BuildSilo(configure))
-                    .Message,
+                Assert.ThrowsAny<SystemException>(() => TestHost.BuildSilo(configure)).Message,
                 StringComparison.Ordinal
             );
     }

@@ -27,10 +27,12 @@ internal sealed record TheatreSilo(int RedisPort, int Port, string Client, strin
     public async Task RunAsync()
     {
         using var silo = await TestHost.StartSiloAsync(builder =>
-{
-builder.ConfigureLogging(static logging => logging.SetMinimumLevel(LogLevel.Error).AddSimpleConsole(static console => console.SingleLine = true));
-Configure(builder);
-});
+        {
+            builder.ConfigureLogging(static logging =>
+                logging.SetMinimumLevel(LogLevel.Error).AddSimpleConsole(static console => console.SingleLine = true)
+            );
+            Configure(builder);
+        });
         await Console.OpenStandardInput().CopyToAsync(Stream.Null);
         await silo.StopAsync();
     }
@@ -45,6 +47,7 @@ Configure(builder);
     public void Configure(ISiloBuilder silo)
     {
         silo.UseRedisClustering($"127.0.0.1:{RedisPort}")
+            .UseSmallDirectoryCache()
             .Configure<ClusterOptions>(static cluster => cluster.ClusterId = cluster.ServiceId = "theatre")
             .ConfigureEndpoints(IPAddress.Loopback, Port, gatewayPort: 0);
         if (Member is not null)

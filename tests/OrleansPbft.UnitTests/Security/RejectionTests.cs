@@ -240,7 +240,8 @@ public sealed class RejectionTests : IDisposable
     }
 
     [Theory, MemberData(nameof(Samples))]
-    [Trait("Category", "Long")]
+    [Trait("Category", "Nightly")]
+    [Trait("Category", "Sweep")]
     public void A_message_with_any_changed_bit_is_refused(Sample sample)
     {
         var envelope = Make(sample);

@@ -148,7 +148,8 @@ public sealed class PlanTests
     /// More Byzantine replicas than f are detected, and the smaller plan that is printed fails like the large one.
     /// </summary>
     [Fact]
-    [Trait("Category", "Long")]
+    [Trait("Category", "Nightly")]
+    [Trait("Category", "Sweep")]
     public void Two_Byzantine_replicas_among_four_replicas_are_detected_by_the_checkers()
     {
         var sweep = SimulationSweep.Run(1, 20, new() { Replicas = 4, Byzantine = 2 }, jobs: 2, static _ => { }, Stop);

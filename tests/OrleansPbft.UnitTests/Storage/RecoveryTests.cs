@@ -15,8 +15,8 @@ public sealed class RecoveryTests
     /// </summary>
     [Theory]
     [InlineData(0)] // a snapshot at every checkpoint
-    [InlineData(9_000)]
-    [InlineData(long.MaxValue)] // only the snapshots that a state transfer needs
+    [InlineData(9_000, Traits = ["Category", "Nightly", "Category", "Sweep"])]
+    [InlineData(long.MaxValue, Traits = ["Category", "Nightly", "Category", "Sweep"])] // only the snapshots that a state transfer needs
     public void A_replica_recovers_the_same_from_its_journal_as_from_all_its_records(long snapshotLogBytes)
     {
         var options = Disk.Options(snapshotLogBytes: snapshotLogBytes);

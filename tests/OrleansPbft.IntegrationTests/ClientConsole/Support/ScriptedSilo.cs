@@ -7,6 +7,7 @@ using Microsoft.Extensions.Logging;
 using OrleansPbft.Admin;
 using OrleansPbft.Server;
 using OrleansPbft.Server.Tests.Support;
+using OrleansPbft.Tests;
 
 namespace OrleansPbft.ClientConsole.Tests.Support;
 
@@ -44,7 +45,7 @@ public class ScriptedSilo : IAsyncLifetime
         builder.WebHost.UseUrls(Address);
         builder.UseOrleans(silo =>
         {
-            silo.UseOneProcess();
+            silo.UseOneProcess().UseSmallDirectoryCache();
             silo.AddPbftLocalCluster(options =>
             {
                 options.FaultInjection.Enabled = true;

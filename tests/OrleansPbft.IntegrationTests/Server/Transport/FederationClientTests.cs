@@ -120,7 +120,7 @@ public sealed class FederationClientTests : IAsyncDisposable
     /// another.
     /// </summary>
     [Fact]
-    [Trait("Category", "Long")]
+    [Trait("Category", "Nightly")]
     public async Task A_refusal_no_longer_counts_once_its_replica_has_served_the_client()
     {
         for (var i = 0; i < 3; i++)

@@ -15,12 +15,17 @@ public sealed class HostilePeerTests : IDisposable
     [Theory]
     [Trait("Category", "Long")]
     [InlineData("garbage", "FrameTooLarge", "a frame of 1819043176 bytes")]
-    [InlineData("too large an envelope", "FrameTooLarge", "bytes, but the limit is")]
-    [InlineData("too large a notice", "FrameTooLarge", "a frame of 65 bytes, but the limit is 64")]
+    [InlineData("too large an envelope", "FrameTooLarge", "bytes, but the limit is", Traits = ["Category", "Nightly"])]
+    [InlineData(
+        "too large a notice",
+        "FrameTooLarge",
+        "a frame of 65 bytes, but the limit is 64",
+        Traits = ["Category", "Nightly"]
+    )]
     [InlineData("for another", "BadFrame", "a frame for replica 2 to replica 0")]
-    [InlineData("empty notice", "BadFrame", "the unknown notice ''")]
-    [InlineData("notice cut short", "BadFrame", "the unknown notice '0401'")]
-    [InlineData("the same epoch", "BadFrame", "epoch 0 after epoch 0")]
+    [InlineData("empty notice", "BadFrame", "the unknown notice ''", Traits = ["Category", "Nightly"])]
+    [InlineData("notice cut short", "BadFrame", "the unknown notice '0401'", Traits = ["Category", "Nightly"])]
+    [InlineData("the same epoch", "BadFrame", "epoch 0 after epoch 0", Traits = ["Category", "Nightly"])]
     public async Task An_invalid_frame_ends_the_link_and_the_peer_is_refused_for_a_while(
         string what,
         string reason,

@@ -109,7 +109,7 @@ public sealed class LinkDialTests : IDisposable
     }
 
     [Fact]
-    [Trait("Category", "Long")]
+    [Trait("Category", "Nightly")]
     public async Task A_greeting_that_is_not_answered_times_out()
     {
         await using var zero = await LinkedSilo.StartAsync(_cluster.IdentityOf(0));

@@ -14,8 +14,8 @@ public sealed class VoteOfTransferringTests
     /// <param name="away">How many more seconds replica 2 stays disconnected after that.</param>
     [Theory]
     [InlineData(10, 0)]
-    [InlineData(20, 0)]
-    [InlineData(20, 60)]
+    [InlineData(20, 0, Traits = ["Category", "Nightly", "Category", "Sweep"])]
+    [InlineData(20, 60, Traits = ["Category", "Nightly", "Category", "Sweep"])]
     public void Requests_are_executed_while_a_replica_fetches_the_state(int ahead, int away)
     {
         const int Stable = 128;

@@ -40,7 +40,8 @@ public sealed class AdaptiveBatchingTests
     /// the other clients.
     /// </summary>
     [Fact]
-    [Trait("Category", "Long")]
+    [Trait("Category", "Nightly")]
+    [Trait("Category", "Sweep")]
     public void A_trickle_of_one_client_costs_the_others_about_half()
     {
         Assert.InRange(Answers(isAttacked: true) / (double)Answers(isAttacked: false), 0.45, 1);

@@ -1,3 +1,5 @@
+using OrleansPbft.Tests;
+
 namespace OrleansPbft.Core.Tests;
 
 /// <summary>
@@ -43,7 +45,7 @@ public sealed class ThroughputFloorTests
             .SelectMany(static attack =>
                 new TheoryDataRow<int, Attack>[]
                 {
-                    new(4, attack),
+                    new TheoryDataRow<int, Attack>(4, attack).NightlyUnless(attack is Attack.Slow or Attack.Censoring),
                     new(7, attack) { Traits = { ["Category"] = ["Nightly"] } },
                 }
             );

@@ -20,7 +20,7 @@ public sealed class TimedTransferCensorTests
     [Theory]
     [Trait("Category", "Long")]
     [InlineData(false)]
-    [InlineData(true)]
+    [InlineData(true, Traits = ["Category", "Nightly", "Category", "Sweep"])]
     public void A_primary_cannot_shut_out_a_client_by_making_backups_fetch_when_timers_expire(bool leavesOut)
     {
         var cluster = new ClusterUnderTest(configure: static o =>

@@ -103,8 +103,8 @@ public sealed class LargeRequestsTests
     [Theory]
     [Trait("Category", "Long")]
     [InlineData(1024, 5000, 10, 10, 5)]
-    [InlineData(1, 250_000, 1000, 20, 5)]
-    [InlineData(1, 250_000, 1000, 20, 100)]
+    [InlineData(1, 250_000, 1000, 20, 5, Traits = ["Category", "Nightly", "Category", "Sweep"])]
+    [InlineData(1, 250_000, 1000, 20, 100, Traits = ["Category", "Nightly", "Category", "Sweep"])]
     public void A_client_gains_nothing_by_raising_the_limit_first(
         int operations,
         int bytes,

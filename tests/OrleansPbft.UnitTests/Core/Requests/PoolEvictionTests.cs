@@ -16,7 +16,7 @@ public sealed class PoolEvictionTests
     /// </param>
     [Theory]
     [InlineData(7)] // control: there is room
-    [InlineData(9)]
+    [InlineData(9, Traits = ["Category", "Nightly", "Category", "Sweep"])]
     public void A_censored_request_executes_under_the_next_primary_even_if_faulty_clients_fill_the_backups(int friends)
     {
         var step = TimeSpan.FromMilliseconds(5);

@@ -161,9 +161,9 @@ public sealed class DonorOrderTests
     [Theory]
     [Trait("Category", "Long")]
     [InlineData(2, 700, 0)]
-    [InlineData(2, 80, 100)]
-    [InlineData(3, 700, 0)]
-    [InlineData(3, 80, 100)]
+    [InlineData(2, 80, 100, Traits = ["Category", "Nightly", "Category", "Sweep"])]
+    [InlineData(3, 700, 0, Traits = ["Category", "Nightly", "Category", "Sweep"])]
+    [InlineData(3, 80, 100, Traits = ["Category", "Nightly", "Category", "Sweep"])]
     public void A_cluster_continues_even_if_its_last_primary_left_replicas_far_behind(
         int firstBehind,
         int every,

@@ -19,7 +19,7 @@ public sealed class RefusedDonorTests
     /// </param>
     [Theory]
     [InlineData(false)]
-    [InlineData(true)]
+    [InlineData(true, Traits = ["Category", "Nightly", "Category", "Sweep"])]
     public void A_replica_gets_the_state_while_clients_flood_it(bool isFlooded)
     {
         var cluster = DonorOrderTests.WithReplicasBehind(firstBehind: 3);

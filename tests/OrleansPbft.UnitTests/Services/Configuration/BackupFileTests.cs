@@ -79,7 +79,8 @@ public sealed class BackupFileTests : IDisposable
     }
 
     [Fact]
-    [Trait("Category", "Long")]
+    [Trait("Category", "Nightly")]
+    [Trait("Category", "Sweep")]
     public void No_flipped_bit_gives_another_state()
     {
         var bytes = Encode(Found(["a"]), State);

@@ -21,7 +21,7 @@ public sealed partial class OutsideVerifierTests : IDisposable
     public void Dispose() => _folder.Delete(recursive: true);
 
     [Fact]
-    [Trait("Category", "Long")]
+    [Trait("Category", "Nightly")]
     public async Task The_documented_recipe_for_openssl_accepts_receipts_and_refuses_changed_ones()
     {
         Requires.Unix("a shell script");

@@ -222,7 +222,8 @@ public sealed class ReceiptTests
     }
 
     [Fact]
-    [Trait("Category", "Long")]
+    [Trait("Category", "Nightly")]
+    [Trait("Category", "Sweep")]
     public void With_any_byte_of_its_leaf_body_or_certificates_changed_it_is_refused_or_proves_the_same()
     {
         var lines = _ledger.ReceiptOf(Founded.After(1), 5).ToString().Split('\n');

@@ -63,7 +63,8 @@ public sealed class CostCommandTests : IDisposable
     }
 
     [Fact]
-    [Trait("Category", "Long")]
+    [Trait("Category", "Nightly")]
+    [Trait("Category", "Sweep")]
     public async Task The_plot_is_svg_with_a_dot_for_each_number_and_names_for_its_axes()
     {
         var path = Path.Combine(_directory.FullName, "cost.svg");

@@ -74,7 +74,8 @@ public sealed class SimulateCommandTests
     }
 
     [Fact]
-    [Trait("Category", "Long")]
+    [Trait("Category", "Nightly")]
+    [Trait("Category", "Sweep")]
     public async Task The_number_of_jobs_does_not_change_the_result()
     {
         var one = await SimulatorRun.OfAsync(

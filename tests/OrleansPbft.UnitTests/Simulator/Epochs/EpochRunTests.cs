@@ -11,6 +11,7 @@ namespace OrleansPbft.Simulator.Tests;
 public sealed class EpochRunTests(ITestOutputHelper output)
 {
     [Fact]
+    [Trait("Category", "Long")]
     public void Four_members_grow_to_seven_and_shrink_to_four()
     {
         EpochChange[] changes =
@@ -44,6 +45,7 @@ public sealed class EpochRunTests(ITestOutputHelper output)
         );
 
     [Fact]
+    [Trait("Category", "Long")]
     public void A_member_keeps_a_last_state_that_it_has_not_saved() =>
         Run(EpochPlan.Draw(1), EpochWitness.UnsavedStatesHandedOver);
 
@@ -111,9 +113,19 @@ public sealed class EpochRunTests(ITestOutputHelper output)
 
     [Theory]
     [Trait("Category", "Long")]
-    [InlineData(FaultMode.Lie, EpochWitness.ActedLie, EpochWitness.FaultsAtEnd)]
+    [InlineData(
+        FaultMode.Lie,
+        EpochWitness.ActedLie,
+        EpochWitness.FaultsAtEnd,
+        Traits = ["Category", "Nightly", "Category", "Sweep"]
+    )]
     [InlineData(FaultMode.Equivocate, EpochWitness.ActedEquivocate, EpochWitness.ViewChangesAtStart)]
-    [InlineData(FaultMode.Forge, EpochWitness.ActedForge, EpochWitness.FaultsAtEnd)]
+    [InlineData(
+        FaultMode.Forge,
+        EpochWitness.ActedForge,
+        EpochWitness.FaultsAtEnd,
+        Traits = ["Category", "Nightly", "Category", "Sweep"]
+    )]
     internal void Byzantine_members_do_no_harm_on_either_side_of_a_boundary(
         FaultMode mode,
         EpochWitness acted,
@@ -151,7 +163,8 @@ public sealed class EpochRunTests(ITestOutputHelper output)
     }
 
     [Fact]
-    [Trait("Category", "Long")]
+    [Trait("Category", "Nightly")]
+    [Trait("Category", "Sweep")]
     public void The_same_seed_is_the_same_run()
     {
         var plan = EpochPlan.Draw(5) with { Changes = [EpochChange.ReplaceMember], Byzantine = EpochPlan.AllModes };
