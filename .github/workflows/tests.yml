@@ -19,10 +19,11 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        part: [lint, quick, long]
+        part: [lint, tests]
     runs-on: ubuntu-24.04
     timeout-minutes: 60
     env:
+      Lint: ${{ matrix.part == 'lint' }} # this job has the time to analyze tests and benchmarks too
       PBFT_CHROMIUM: /usr/bin/google-chrome # Ubuntu has Chromium only as a snap
     steps:
       - uses: actions/checkout@v5

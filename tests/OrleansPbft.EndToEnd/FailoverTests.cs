@@ -47,6 +47,7 @@ public sealed class FailoverTests
         await silos[2].SaidAsync("The link to replica 0", "is open (Tls12, portable sockets)");
         if (OperatingSystem.IsLinux())
             await silos[0].SaidAsync("The link to replica 3", "is open (Tls13, epoll sockets)");
+        await silos.AdministerAsync(1, "list");
 
         await FailOverAsync(silos, ProgramProcess.Kill, "PrimaryGone");
     }
