@@ -22,7 +22,7 @@ internal static class StartupHook
 
     private static void OnLifecycleEvent(KeyValuePair<string, object?> lifecycleEvent)
     {
-        if (lifecycleEvent is not ("StageStarting", { } payload))
+        if (lifecycleEvent is not ("StageCompleted", { } payload))
             return;
         if (payload.GetType().GetField("Stage")!.GetValue(payload) is not RuntimeInitialize)
             return;
