@@ -18,7 +18,7 @@ public sealed class ChargeTests
     private IBusy Busy => _grains.GetGrain<IBusy>("a");
 
     [Fact]
-    [Trait("Category", "Long")]
+    [Trait("Category", "Nightly")]
     public async Task A_call_can_replace_a_thousand_reminders_but_not_many_more()
     {
         await Busy.Set(1_000);

@@ -260,7 +260,7 @@ public sealed class OutboxTests
     }
 
     [Fact]
-    [Trait("Category", "Long")]
+    [Trait("Category", "Nightly")]
     public Task Hanging_requests_hold_up_no_other_handler_and_the_operator_lists_and_ends_them() =>
         PayBesideHangingRequestsAsync(backlog: 100);
 

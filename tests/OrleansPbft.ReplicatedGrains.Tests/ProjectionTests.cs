@@ -212,6 +212,7 @@ public sealed class ProjectionTests : IAsyncDisposable
     }
 
     [Theory]
+    [Trait("Category", "Nightly")]
     [InlineData(false)]
     [InlineData(true)]
     public async Task A_refill_keeps_the_rows_and_ends_although_it_cannot_keep_up_with_the_feed(bool expiresFeed)

@@ -45,6 +45,7 @@ public sealed class ReplayTests : IDisposable
     }
 
     [Fact]
+    [Trait("Category", "Nightly")]
     public async Task A_replica_without_grain_classes_reaches_the_certified_states()
     {
         EpochContext cluster;

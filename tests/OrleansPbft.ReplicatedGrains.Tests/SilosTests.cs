@@ -41,6 +41,7 @@ public sealed class SilosTests : IDisposable
     }
 
     [Fact]
+    [Trait("Category", "Nightly")]
     public async Task A_call_id_is_refused_where_a_repeated_call_may_reach_another_silo()
     {
         await using var cluster = await StartAsync();

@@ -202,7 +202,7 @@ public sealed class StreamTests
     }
 
     [Fact]
-    [Trait("Category", "Long")]
+    [Trait("Category", "Nightly")]
     public async Task A_slow_client_gets_an_error_for_its_gap_and_a_quiet_stream_resumes()
     {
         var quiet = new Inbox();

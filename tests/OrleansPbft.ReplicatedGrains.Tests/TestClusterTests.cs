@@ -72,6 +72,7 @@ public sealed class TestClusterTests
     }
 
     [Fact]
+    [Trait("Category", "Nightly")]
     public async Task It_stops_when_a_silo_without_replicas_joins()
     {
         await using var cluster = await StartAsync(static silo => silo == 1);

@@ -43,7 +43,7 @@ public sealed class StaticConstructorTests : IDisposable
     }
 
     [Fact]
-    [Trait("Category", "Long")]
+    [Trait("Category", "Nightly")]
     public void The_limits_hold_in_the_host_too()
     {
         Assert.Throws<TypeInitializationException>(_project.Load("Sum"));

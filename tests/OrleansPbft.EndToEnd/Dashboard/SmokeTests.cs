@@ -53,6 +53,7 @@ public sealed class SmokeTests(SharedSilos silos, BrowserFixture browser)
     }
 
     [Fact]
+    [Trait("Category", "Nightly")]
     public async Task The_page_asks_for_the_token_and_keeps_it_in_its_tab_only()
     {
         var silo = await silos.GetAsync(Elsewhere, $"--Pbft:Http:Token={Token}");

@@ -283,7 +283,7 @@ public sealed class AuditTests(LedgerSilo silo) : IClassFixture<LedgerSilo>
     }
 
     [Fact]
-    [Trait("Category", "Long")]
+    [Trait("Category", "Nightly")]
     public async Task A_rewrite_fails_the_audit_also_if_the_liars_do_not_sign_the_pinned_size_again()
     {
         await using var audited = await LedgerSilo.StartAsync(keys: "rewritten");

@@ -57,7 +57,7 @@ public sealed class DiagramTests
     [Theory]
     [Trait("Category", "Long")]
     [InlineData("silent")]
-    [InlineData("crash")]
+    [InlineData("crash", Traits = ["Category", "Nightly"])]
     public async Task Messages_of_a_silent_backup_are_drawn_as_missing(string fault)
     {
         await using var silo = await StartAsync(4);
@@ -302,23 +302,15 @@ public sealed class DiagramTests
         Assert.Contains(live.Phases, static phase => phase is { Replica: 3, Phase: "commit", Count: > 0 });
     }
 
-    [Theory]
-    [InlineData("n0")]
-    [InlineData("n-1")]
-    [InlineData("n99999999999999999999")]
-    [InlineData("n3")]
-    [InlineData("v1")]
-    [InlineData("c128")]
-    [InlineData("x1")]
-    [InlineData("")]
-    [InlineData("n")]
-    public async Task An_unknown_trace_id_finds_nothing(string id)
+    [Fact]
+    public async Task An_unknown_trace_id_finds_nothing()
     {
+        string[] unknown = ["n0", "n-1", "n99999999999999999999", "n3", "v1", "c128", "x1", "", "n"];
         await using var silo = await StartAsync(1);
         await SubmitAsync(silo);
         await SubmitAsync(silo);
 
-        Assert.Null(silo.History.Find(id));
+        Assert.All(unknown, id => Assert.Null(silo.History.Find(id)));
         Assert.Equal("n2", silo.History.Find("last")?.Id);
         Assert.Equal(["n2", "n1"], silo.History.List(10).Items.Select(static item => item.Id));
     }

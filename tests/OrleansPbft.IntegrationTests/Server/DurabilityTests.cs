@@ -119,7 +119,7 @@ public sealed class DurabilityTests : IDisposable
 
     /// <summary>If more than f journals are lost, acknowledged operations may be lost with them.</summary>
     [Fact]
-    [Trait("Category", "Long")]
+    [Trait("Category", "Nightly")]
     public async Task A_silo_refuses_to_start_after_more_than_f_journals_were_lost()
     {
         await using (var silo = await StartAsync())

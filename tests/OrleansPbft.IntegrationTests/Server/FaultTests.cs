@@ -54,10 +54,10 @@ public sealed class FaultTests
     [Trait("Category", "Long")]
     [InlineData("silent")]
     [InlineData("stuck")]
-    [InlineData("wrong")]
-    [InlineData("lie")]
-    [InlineData("forge")]
-    [InlineData("drop:1")]
+    [InlineData("wrong", Traits = ["Category", "Nightly"])]
+    [InlineData("lie", Traits = ["Category", "Nightly"])]
+    [InlineData("forge", Traits = ["Category", "Nightly"])]
+    [InlineData("drop:1", Traits = ["Category", "Nightly"])]
     public async Task A_faulty_replica_counts_how_often_its_fault_acted(string mode)
     {
         await using var silo = await StartAsync(replicas: 4);

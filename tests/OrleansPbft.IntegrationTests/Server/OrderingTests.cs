@@ -31,10 +31,10 @@ public sealed class OrderingTests
     [Theory]
     [InlineData(1)]
     [InlineData(4)]
-    [InlineData(5)]
-    [InlineData(6)]
+    [InlineData(5, Traits = ["Category", "Nightly"])]
+    [InlineData(6, Traits = ["Category", "Nightly"])]
     [InlineData(7)]
-    [InlineData(10)]
+    [InlineData(10, Traits = ["Category", "Nightly"])]
     public async Task A_request_is_ordered_executed_and_accepted_at_f_plus_1_equal_replies(int replicas)
     {
         await using var silo = await TestSilo.StartAsync(replicas);

@@ -114,8 +114,8 @@ public sealed class OwnHostTests : IAsyncDisposable
     [Theory]
     [Trait("Category", "Long")]
     [InlineData(false, Token, "token-required")]
-    [InlineData(false, "", "no-token")]
-    [InlineData(true, Token, "token-required")]
+    [InlineData(false, "", "no-token", Traits = ["Category", "Nightly"])]
+    [InlineData(true, Token, "token-required", Traits = ["Category", "Nightly"])]
     public async Task Others_than_the_operator_get_only_what_clients_probes_and_browsers_need(
         bool isFederation,
         string token,
@@ -211,7 +211,7 @@ public sealed class OwnHostTests : IAsyncDisposable
     }
 
     [Fact]
-    [Trait("Category", "Long")]
+    [Trait("Category", "Nightly")]
     public async Task In_a_federation_the_silo_that_asked_names_the_operation_that_is_not_deterministic()
     {
         var apps = await StartFourAsync(

@@ -38,6 +38,7 @@ public sealed class RedisTests
     }
 
     [Fact]
+    [Trait("Category", "Nightly")]
     public async Task A_store_that_cannot_be_reached_is_reported()
     {
         await using var silos = new ClusteredSilos(static silo =>

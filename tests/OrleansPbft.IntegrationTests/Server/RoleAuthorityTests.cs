@@ -47,7 +47,7 @@ public sealed class RoleAuthorityTests : IDisposable
     }
 
     [Fact]
-    [Trait("Category", "Long")]
+    [Trait("Category", "Nightly")]
     public async Task A_durable_cluster_refuses_another_authority_and_keeps_its_data()
     {
         await using (var silo = await StartAsync(Alice))

@@ -58,6 +58,7 @@ public sealed class SiloEnvironmentTests : IAsyncLifetime
     /// The halted replica's journal may be the only remaining source of the state with which the next epoch starts.
     /// </summary>
     [Fact]
+    [Trait("Category", "Nightly")]
     public async Task A_halted_replica_stays_with_its_journal_while_nobody_else_has_the_state()
     {
         Member.Replica!.Loop.Halt(new IOException("The disk has failed."));

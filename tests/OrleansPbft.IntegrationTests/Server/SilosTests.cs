@@ -5,6 +5,7 @@ using Orleans.Runtime.Placement;
 using Orleans.TestingHost;
 using OrleansPbft.Admin;
 using OrleansPbft.Server.Tests.Support;
+using OrleansPbft.Tests;
 
 namespace OrleansPbft.Server.Tests;
 
@@ -24,6 +25,7 @@ public sealed class SilosTests : IAsyncLifetime
     public async ValueTask InitializeAsync()
     {
         var builder = new InProcessTestClusterBuilder(Replicas);
+        builder.ConfigureSilo(static (_, silo) => silo.UseSmallDirectoryCache());
         var started = -1; // the test cluster configures its silos in parallel
         builder.ConfigureSiloHost((_, host) => host.Logging.SetMinimumLevel(LogLevel.Critical));
         builder.ConfigureSilo(
@@ -123,6 +125,7 @@ public sealed class SilosTests : IAsyncLifetime
     /// placement is wrong, the second activation has no state machine, so it cannot vote.
     /// </summary>
     [Fact]
+    [Trait("Category", "Nightly")]
     public async Task A_second_activation_of_a_replica_cannot_vote()
     {
         var others = _orleans

@@ -98,10 +98,10 @@ public sealed class RocksEngineTests : IDisposable
     /// </summary>
     [Theory]
     [InlineData(40_000, false, false)]
-    [InlineData(40_000, true, false)]
-    [InlineData(2000, false, false)]
-    [InlineData(40_000, true, true)]
-    [InlineData(100, false, true)]
+    [InlineData(40_000, true, false, Traits = ["Category", "Nightly"])]
+    [InlineData(2000, false, false, Traits = ["Category", "Nightly"])]
+    [InlineData(40_000, true, true, Traits = ["Category", "Nightly"])]
+    [InlineData(100, false, true, Traits = ["Category", "Nightly"])]
     public void Scans_do_not_step_over_long_runs_of_deleted_rows(int period, bool isDescending, bool restarts)
     {
         var numbers = Enumerable.Range(0, 40_001).ToLookup(number => number % period == 0);
@@ -390,12 +390,12 @@ public sealed class RocksEngineTests : IDisposable
     [Theory]
     [Trait("Category", "Long")]
     [InlineData("*.sst", "deleted")]
-    [InlineData("*.sst", "cut")]
-    [InlineData("MANIFEST-*", "flipped")]
-    [InlineData("MANIFEST-*", "zeroed")]
-    [InlineData("MANIFEST-*", "deleted")]
-    [InlineData("CURRENT", "flipped")]
-    [InlineData("CURRENT", "zeroed")]
+    [InlineData("*.sst", "cut", Traits = ["Category", "Nightly"])]
+    [InlineData("MANIFEST-*", "flipped", Traits = ["Category", "Nightly"])]
+    [InlineData("MANIFEST-*", "zeroed", Traits = ["Category", "Nightly"])]
+    [InlineData("MANIFEST-*", "deleted", Traits = ["Category", "Nightly"])]
+    [InlineData("CURRENT", "flipped", Traits = ["Category", "Nightly"])]
+    [InlineData("CURRENT", "zeroed", Traits = ["Category", "Nightly"])]
     [InlineData("CURRENT", "deleted")]
     public void A_database_that_cannot_be_opened_is_salvaged_and_marked_and_its_files_are_kept(string name, string how)
     {

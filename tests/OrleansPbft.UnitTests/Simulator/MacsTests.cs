@@ -82,7 +82,7 @@ public sealed class MacsTests(ITestOutputHelper output)
 
     /// <summary>The big MAC attack alone: with correct replicas on a good network, no view changes.</summary>
     [Fact]
-    [Trait("Category", "Long")]
+    [Trait("Category", "Nightly")]
     public void Spoiled_macs_alone_cause_no_view_change()
     {
         var total = new SimulationReport();

@@ -169,7 +169,8 @@ public sealed class PlanTests
     }
 
     [Fact]
-    [Trait("Category", "Long")]
+    [Trait("Category", "Nightly")]
+    [Trait("Category", "Sweep")]
     public void A_sweep_finds_the_same_failures_with_any_number_of_jobs()
     {
         var one = SimulationSweep.Run(1, 12, new() { Replicas = 4, Byzantine = 2 }, jobs: 1, static _ => { }, Stop);

@@ -263,7 +263,8 @@ public sealed class ClusterFileTests : IDisposable
     }
 
     [Fact]
-    [Trait("Category", "Long")]
+    [Trait("Category", "Nightly")]
+    [Trait("Category", "Sweep")]
     public void No_flipped_bit_gives_another_history()
     {
         var json = Found(["a"]).Then(Wider).ToJson();

@@ -77,7 +77,8 @@ public sealed class ReceiptCollectorTests
     }
 
     [Fact]
-    [Trait("Category", "Long")]
+    [Trait("Category", "Nightly")]
+    [Trait("Category", "Sweep")]
     public async Task No_changed_byte_of_an_answer_gets_into_the_receipt()
     {
         await using var cluster = new ReceiptCluster(Founded, _time);

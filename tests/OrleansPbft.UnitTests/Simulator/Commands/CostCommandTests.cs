@@ -15,7 +15,8 @@ public sealed class CostCommandTests : IDisposable
     private readonly DirectoryInfo _directory = Directory.CreateTempSubdirectory("orleanspbft-cost-");
 
     [Fact]
-    [Trait("Category", "Long")]
+    [Trait("Category", "Nightly")]
+    [Trait("Category", "Sweep")]
     public async Task The_json_output_has_the_measurements_and_the_formula_and_is_reproducible()
     {
         string[] arguments = ["cost", "--from", "4", "--to", "7", "--batch", "1,3", "--requests", "6", "--json"];

@@ -148,7 +148,8 @@ public sealed class EpochRunTests(ITestOutputHelper output)
     /// write.
     /// </summary>
     [Fact]
-    [Trait("Category", "Long")]
+    [Trait("Category", "Nightly")]
+    [Trait("Category", "Sweep")]
     public void A_handover_survives_a_crash_at_each_write()
     {
         var outcomes = Enum.GetValues<CrashOutcome>();
