@@ -73,7 +73,7 @@ public sealed class SweepTests(ITestOutputHelper output)
 
     /// <summary>Real signatures differ from run to run, but no event depends on them.</summary>
     [Fact]
-    [Trait("Category", "Long")]
+    [Trait("Category", "Nightly")]
     public void The_same_seed_is_the_same_run_with_real_signatures_too()
     {
         var seed = Enumerable

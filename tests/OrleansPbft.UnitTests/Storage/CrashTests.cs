@@ -22,7 +22,8 @@ public sealed class CrashTests
     ];
 
     [Fact]
-    [Trait("Category", "Long")]
+    [Trait("Category", "Nightly")]
+    [Trait("Category", "Sweep")]
     public void A_crash_at_any_point_loses_no_confirmed_record()
     {
         var whole = new SimulatedStorage();

@@ -17,7 +17,7 @@ public sealed class LedgerStateTests
     [Theory]
     [Trait("Category", "Long")]
     [InlineData(1)]
-    [InlineData(2)]
+    [InlineData(2, Traits = ["Category", "Nightly", "Category", "Sweep"])]
     public void Random_batches_give_the_ledger_of_the_model_wherever_a_replica_is_restored(int seed)
     {
         var options = Small with { CheckpointInterval = 1 };

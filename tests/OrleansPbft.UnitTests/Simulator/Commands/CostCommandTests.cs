@@ -127,7 +127,8 @@ public sealed class CostCommandTests : IDisposable
     /// again.
     /// </summary>
     [Fact]
-    [Trait("Category", "Long")]
+    [Trait("Category", "Nightly")]
+    [Trait("Category", "Sweep")]
     public async Task The_cost_page_matches_the_measurements()
     {
         var run = await SimulatorRun.OfAsync("cost", "--from", "4", "--to", "7");
