@@ -1,13 +1,12 @@
 using System.CommandLine;
 using OrleansPbft.Client;
+using OrleansPbft.Core;
 
 namespace OrleansPbft.ClientConsole.Commands;
 
 /// <summary>The options that every command has.</summary>
 internal sealed class GlobalOptions
 {
-    private const int DefaultTimeoutSeconds = 10;
-
     private readonly Option<bool> _json = Create<bool>("--json", null, "Answer in JSON, errors included.");
     private readonly Option<string?> _endpoint = Create<string?>(
         "--endpoint",
@@ -27,7 +26,7 @@ internal sealed class GlobalOptions
     private readonly Option<double?> _timeout = Create<double?>(
         "--timeout",
         "seconds",
-        $"How long to wait for f + 1 equal answers. By default {DefaultTimeoutSeconds}."
+        $"How long to wait for f + 1 equal answers. By default {TimeLimits.Client.TotalSeconds}."
     );
 
     /// <summary>
@@ -81,7 +80,7 @@ internal sealed class GlobalOptions
     /// <exception cref="UsageException">The time is out of range.</exception>
     public TimeSpan TimeoutOf(ParseResult parse)
     {
-        var seconds = ValueOf(parse, _timeout) ?? DefaultTimeoutSeconds;
+        var seconds = ValueOf(parse, _timeout) ?? TimeLimits.Client.TotalSeconds;
         return seconds is > 0 and <= 3600
             ? TimeSpan.FromSeconds(seconds)
             : throw new UsageException($"--timeout must be above 0 and at most 3600 seconds, but is {seconds}.");

@@ -1,4 +1,5 @@
 using OrleansPbft.Client;
+using OrleansPbft.Core;
 
 namespace OrleansPbft;
 
@@ -21,10 +22,10 @@ public sealed record PbftClientOptions
     /// The time limit for a whole call, including the wait in the client's queue and all retransmissions.
     /// </summary>
     /// <value>
-    /// 10 s by default. The value must be above 0 and at most 1 h, or <see cref="Timeout.InfiniteTimeSpan"/> for no
-    /// limit. A call can pass its own time-out instead.
+    /// 20 s by default. The value must be above 0 and at most 1 h, or <see cref="Timeout.InfiniteTimeSpan"/> for no
+    /// limit. A call can pass its own time-out instead. The default outlasts a grain call that hangs.
     /// </value>
-    public TimeSpan RequestTimeout { get; init; } = TimeSpan.FromSeconds(10);
+    public TimeSpan RequestTimeout { get; init; } = TimeLimits.Client;
 
     /// <summary>
     /// How long the client initially waits for f + 1 matching replies before it retransmits a request to all replicas.

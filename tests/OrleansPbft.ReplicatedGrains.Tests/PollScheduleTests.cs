@@ -19,8 +19,8 @@ public sealed class PollScheduleTests : LogbookRig
     public void The_other_silos_join_in_turn_and_stand_by_again_after_a_poll()
     {
         Assert.Equal([0], PollersAfter(TimeSpan.Zero));
-        Assert.Equal([0, 1], PollersAfter(PollSchedule.Stagger));
-        Assert.Equal([0, 1, 2], PollersAfter(PollSchedule.Stagger));
+        Assert.Equal([0, 1], PollersAfter(TimeLimits.PollStagger));
+        Assert.Equal([0, 1, 2], PollersAfter(TimeLimits.PollStagger));
 
         Grains.Clock.OnPolled(microseconds: 1, hasRun: true);
         Assert.Equal([0], PollersAfter(TimeSpan.Zero));
@@ -34,7 +34,7 @@ public sealed class PollScheduleTests : LogbookRig
     {
         Assert.Equal([0], PollersAfter(TimeSpan.Zero));
         List<int[]> duringTrials = [];
-        Grains.Monitor = new CallbackMonitor(() => duringTrials.Add(PollersAfter(PollSchedule.Patience / 2)));
+        Grains.Monitor = new CallbackMonitor(() => duringTrials.Add(PollersAfter(TimeLimits.PollPatience / 2)));
 
         Grains.Call(GrainCall.Remind); // three replicas try the poll, one after the other
 

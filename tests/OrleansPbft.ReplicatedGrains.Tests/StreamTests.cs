@@ -291,7 +291,7 @@ public sealed class StreamTests
         Assert.InRange(
             counted.Reads.Value,
             1,
-            2 + (TimeProvider.System.GetElapsedTime(began) / Core.LongPolls.Timeout)
+            2 + (TimeProvider.System.GetElapsedTime(began) / Core.TimeLimits.LongPoll)
         );
         await PlayAsync().InTime(); // would time out if each item waited for a long poll to expire
         await subscription.UnsubscribeAsync();

@@ -110,7 +110,7 @@ public sealed record FaultAnswer
     /// replica (404) or mode (400).
     /// </exception>
     /// <exception cref="PbftConnectionException">
-    /// The silo cannot be reached within 10 s, or its response is not the expected JSON document.
+    /// The silo cannot be reached within 25 s, or its response is not the expected JSON document.
     /// </exception>
     public static async Task<FaultAnswer> SetAsync(
         Uri endpoint,

@@ -2,6 +2,7 @@ using System.Net.Sockets;
 using System.Text.Json;
 using System.Text.Json.Serialization;
 using System.Text.Json.Serialization.Metadata;
+using OrleansPbft.Core;
 using OrleansPbft.Security;
 
 namespace OrleansPbft.Client;
@@ -11,7 +12,7 @@ internal static class SiloHttp
 {
     private const int MaxDocumentBytes = 4 << 20; // four times the size of a trace document for 64 replicas
 
-    private static readonly TimeSpan Timeout = TimeSpan.FromSeconds(10);
+    private static readonly TimeSpan GetTimeout = TimeSpan.FromSeconds(10);
 
     /// <summary>
     /// The bearer token for requests that only the operator may send, or null. The token must equal the silo's setting
@@ -87,8 +88,9 @@ internal static class SiloHttp
         CancellationToken cancellationToken
     )
     {
+        var timeout = request.Method == HttpMethod.Get ? GetTimeout : TimeLimits.CallThroughSilo;
         using var handler = TlsPolicy.CreateApiHandler(useProxy: !endpoint.IsLoopback);
-        using var http = new HttpClient(handler) { Timeout = Timeout, MaxResponseContentBufferSize = MaxDocumentBytes };
+        using var http = new HttpClient(handler) { Timeout = timeout, MaxResponseContentBufferSize = MaxDocumentBytes };
         try
         {
             // This also reads the content, up to MaxDocumentBytes.
@@ -100,7 +102,7 @@ internal static class SiloHttp
         }
         catch (OperationCanceledException e) when (!cancellationToken.IsCancellationRequested)
         {
-            throw Failure($"{endpoint} did not answer within {Timeout.TotalSeconds:0} s. Is it the silo's address?", e);
+            throw Failure($"{endpoint} did not answer within {timeout.TotalSeconds:0} s. Is it the silo's address?", e);
         }
     }
 

@@ -34,7 +34,7 @@ internal sealed class LongPollDispatcher : IReplyHandler, IDisposable
         var poll = _polls[number] = new(context.SignerOf(operations).SignRead(number, operations));
         context.Transport.Send(context.Cluster.All, poll.Read.Envelope, traceParent: null);
         await poll
-            .Task.WaitAsync(LongPolls.Timeout, context.Time, cancellationToken)
+            .Task.WaitAsync(TimeLimits.LongPoll, context.Time, cancellationToken)
             .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         _polls.TryRemove(number, out _);
         cancellationToken.ThrowIfCancellationRequested();

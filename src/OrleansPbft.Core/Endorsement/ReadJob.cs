@@ -13,9 +13,6 @@ internal sealed class ReadJob(ServiceSandbox sandbox, IReadOnlyList<Read> reads)
 {
     public const int MaxReads = 16;
 
-    /// <summary>The host lets the job begin no read after this time, because batches wait for the job's end.</summary>
-    public static readonly TimeSpan TimeSlice = TimeSpan.FromMilliseconds(1);
-
     private volatile ImmutableList<ReadAnswer> _finished = [];
 
     /// <summary>

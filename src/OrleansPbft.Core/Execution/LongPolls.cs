@@ -6,9 +6,6 @@ namespace OrleansPbft.Core;
 /// </summary>
 internal sealed class LongPolls(int capacity)
 {
-    /// <summary>How long a client waits before it asks again. A replica keeps the read twice as long.</summary>
-    public static readonly TimeSpan Timeout = TimeSpan.FromSeconds(10);
-
     private readonly LinkedList<LongPoll> _oldestFirst = [];
     private readonly Dictionary<(ClientId, long), LinkedListNode<LongPoll>> _byRead = [];
     private readonly Dictionary<string, HashSet<LongPoll>> _byTopic = new(StringComparer.Ordinal);
@@ -28,7 +25,7 @@ internal sealed class LongPolls(int capacity)
         if (_oldestFirst.Count >= capacity || 2 * count >= capacity)
             return false;
         var head = new Read(read.Client, read.Number, [], default) { KeyGeneration = read.KeyGeneration };
-        var poll = new LongPoll(head, topics, results, now.Plus(2 * Timeout));
+        var poll = new LongPoll(head, topics, results, now.Plus(2 * TimeLimits.LongPoll));
         _byRead.Add((read.Client, read.Number), _oldestFirst.AddLast(poll));
         _counts[read.Client] = count + 1;
         foreach (var topic in topics)

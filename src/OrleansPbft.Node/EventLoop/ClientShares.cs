@@ -27,20 +27,11 @@ internal sealed class ClientShares(HostClock clock)
     private const int MaxActive = 4;
     private const int MinPruned = 4096;
 
-    private static readonly TimeSpan Burst = TimeSpan.FromMilliseconds(100);
-    private static readonly TimeSpan MaxWait = TimeSpan.FromSeconds(5);
-
     /// <summary>
     /// Each charge extends the period in which a client counts as active by this much. Time spent on other clients does
     /// not use up that period.
     /// </summary>
     private static readonly TimeSpan ActivityPerCharge = TimeSpan.FromMilliseconds(50);
-
-    /// <summary>
-    /// The longest time for which a silent client still counts as active. A busy client that falls silent may only be
-    /// waiting for other replicas that an attacker keeps busy.
-    /// </summary>
-    private static readonly TimeSpan MaxActivity = TimeSpan.FromSeconds(3);
 
     private readonly Lock _gate = new();
     private readonly Dictionary<ClientId, TimeShare> _shares = [];
@@ -111,7 +102,7 @@ internal sealed class ClientShares(HostClock clock)
     private void MarkActive(ClientId client, Instant now, TimeSpan cost)
     {
         var ownUntil = now;
-        var latest = now.Plus(MaxActivity);
+        var latest = now.Plus(TimeLimits.ClientActivity);
         for (var i = _active.Count - 1; i >= 0; i--)
         {
             var (other, until) = _active[i];
@@ -147,7 +138,7 @@ internal sealed class ClientShares(HostClock clock)
         if (_shares.Count >= _pruneAt)
         {
             // Forget the clients that are not throttled. Few clients remain, because a client is throttled only after
-            // it has used at least Burst of the replica's time.
+            // it has used at least TimeLimits.RequestBurst of the replica's time.
             foreach (var (known, used) in _shares)
             {
                 if (used.ThrottledUntil <= now)
@@ -157,6 +148,6 @@ internal sealed class ClientShares(HostClock clock)
             _pruneAt = _shares.Count + MinPruned;
         }
 
-        return _shares[client] = new(Burst, MaxWait);
+        return _shares[client] = new(TimeLimits.RequestBurst, TimeLimits.ClientThrottle);
     }
 }

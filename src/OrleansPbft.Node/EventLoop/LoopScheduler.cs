@@ -41,7 +41,7 @@ internal sealed class LoopScheduler(LoopContext context, Inbox inbox, TimeShares
     private static readonly TimeSpan MaxIteration = TimeSpan.FromMilliseconds(20);
 
     /// <summary>Scheduled work is free once no caller was served for this long, not counting that work itself.</summary>
-    private static readonly TimeSpan IdleAfter = TimeSpan.FromSeconds(3);
+    private static readonly TimeSpan IdleAfter = TimeLimits.ClientActivity;
 
     private readonly TimeProvider _time = context.Clock.Time;
     private readonly ConcurrentQueue<(Job Job, TimeSpan Took, ExceptionDispatchInfo? Failure)> _ended = new();
@@ -188,7 +188,7 @@ internal sealed class LoopScheduler(LoopContext context, Inbox inbox, TimeShares
 
     public void Start(ServiceJob job)
     {
-        var stopwatch = new JobStopwatch(_time, job is ReadJob ? ReadJob.TimeSlice : null);
+        var stopwatch = new JobStopwatch(_time, job is ReadJob ? TimeLimits.ReadSlice : null);
         if (context.ServiceThread is { } host)
         {
             host.Start(job, stopwatch, OnEnded);

@@ -17,18 +17,6 @@ namespace OrleansPbft.Node;
 /// </param>
 internal sealed class TimeShare(TimeSpan burst, TimeSpan maxWait)
 {
-    /// <summary>
-    /// The waits for several charges add up to at most this multiple of the longest single wait. They must add up, or a
-    /// party could submit many costly requests before the first is charged, and wait only once for all of them.
-    /// </summary>
-    private const int MaxWaits = 4;
-
-    /// <summary>
-    /// Up to this duration, the wait may always be as long as the work, so that the party gets at most half of the
-    /// time. The watchdog ends a grain call sooner, so a longer measurement probably includes a pause.
-    /// </summary>
-    private static readonly TimeSpan LongestWork = TimeSpan.FromSeconds(12);
-
     /// <summary>The party is not served before this time. It is in the past while the party has credit.</summary>
     public Instant ThrottledUntil { get; private set; } = new(long.MinValue / 2);
 
@@ -38,8 +26,13 @@ internal sealed class TimeShare(TimeSpan burst, TimeSpan maxWait)
     public void Charge(Instant now, TimeSpan cost, double fraction, TimeSpan surcharge = default)
     {
         var paidUntil = Instant.Max(ThrottledUntil, now.Plus(-cost - (burst / fraction)));
-        var wait = cost <= LongestWork ? TimeSpans.Max(maxWait, cost) : maxWait;
-        var latest = Instant.Min(Instant.Max(ThrottledUntil, now).Plus(wait), now.Plus(MaxWaits * maxWait));
+        // The wait may be as long as the work, so that the party gets at most half of the time. A measurement that is
+        // longer than any job probably includes a pause.
+        var wait = cost <= TimeLimits.LongestJob ? TimeSpans.Max(maxWait, cost) : maxWait;
+        var latest = Instant.Min(
+            Instant.Max(ThrottledUntil, now).Plus(wait),
+            now.Plus(TimeLimits.MaxThrottles * maxWait)
+        );
         ThrottledUntil = Instant.Min(paidUntil.Plus((cost + surcharge) / fraction), latest);
     }
 }

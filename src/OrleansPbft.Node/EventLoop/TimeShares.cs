@@ -66,13 +66,9 @@ internal sealed class TimeShares(ClusterSize cluster, HostClock clock)
     /// </summary>
     private static readonly TimeSpan LongWork = TimeSpan.FromMilliseconds(2);
 
-    private static readonly TimeSpan MessageBurst = TimeSpan.FromMilliseconds(500);
-    private static readonly TimeSpan RequestBurst = TimeSpan.FromMilliseconds(100);
-    private static readonly TimeSpan MaxWait = TimeSpan.FromSeconds(10);
-
-    private readonly TimeShare[] _messages = ForEachPeer(cluster, MessageBurst);
-    private readonly TimeShare[] _requests = ForEachPeer(cluster, RequestBurst);
-    private readonly TimeShare[] _dropped = ForEachPeer(cluster, RequestBurst); // guarded by the inbox's lock
+    private readonly TimeShare[] _messages = ForEachPeer(cluster, TimeLimits.MessageBurst);
+    private readonly TimeShare[] _requests = ForEachPeer(cluster, TimeLimits.RequestBurst);
+    private readonly TimeShare[] _dropped = ForEachPeer(cluster, TimeLimits.RequestBurst); // guarded by the inbox's lock
     private readonly int _faulty = Math.Max(1, cluster.MaxFaulty);
 
     /// <summary>The clients' shares. Any thread may use them, and the client port charges them too.</summary>
@@ -116,7 +112,7 @@ internal sealed class TimeShares(ClusterSize cluster, HostClock clock)
             case AccountKind.PeerMessages:
                 // No protocol message takes longer than this cap. A longer time means that the process was paused, and
                 // a correct peer must not be throttled for that.
-                cost = TimeSpans.Min(cost, MessageBurst / 2);
+                cost = TimeSpans.Min(cost, TimeLimits.MessageBurst / 2);
                 _messages[account.Peer.Index].Charge(clock.Now, cost, MessageFraction / _faulty);
                 break;
             case AccountKind.PeerRequests:
@@ -132,5 +128,5 @@ internal sealed class TimeShares(ClusterSize cluster, HostClock clock)
     }
 
     private static TimeShare[] ForEachPeer(ClusterSize cluster, TimeSpan burst) =>
-        [.. cluster.All.ToIndexes().Select(_ => new TimeShare(burst, MaxWait))];
+        [.. cluster.All.ToIndexes().Select(_ => new TimeShare(burst, TimeLimits.PeerThrottle))];
 }

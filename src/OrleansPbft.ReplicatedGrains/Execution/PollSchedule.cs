@@ -1,3 +1,5 @@
+using OrleansPbft.Core;
+
 namespace OrleansPbft.ReplicatedGrains;
 
 /// <summary>
@@ -9,15 +11,6 @@ namespace OrleansPbft.ReplicatedGrains;
 /// </remarks>
 internal sealed class PollSchedule(ReminderClock clock)
 {
-    /// <summary>How much longer each silo stands by than the silo before it.</summary>
-    public static readonly TimeSpan Stagger = TimeSpan.FromMilliseconds(500);
-
-    /// <summary>
-    /// The extra wait for a poll that is under way. It is limited, because a faulty primary may never order that poll.
-    /// The whole wait is below the default term of a primary, because a cluster that is idle so long keeps its primary.
-    /// </summary>
-    public static readonly TimeSpan Patience = TimeSpan.FromSeconds(3);
-
     private static readonly TimeSpan Recheck = TimeSpan.FromMilliseconds(100); // whether the primary has changed
     private static readonly TimeSpan MinWait = TimeSpan.FromMilliseconds(1); // timers have no finer resolution
     private static readonly TimeSpan MaxWait = TimeSpan.FromDays(1); // timers have a limit
@@ -54,7 +47,9 @@ internal sealed class PollSchedule(ReminderClock clock)
         var wait = (dueAt > _notBefore ? dueAt : _notBefore) - now;
         if (wait > TimeSpan.Zero)
             return (wait < MaxWait ? wait : MaxWait, changed);
-        var standBy = (Stagger * rank) + (rank > 0 && clock.IsPollUnderWay ? Patience : TimeSpan.Zero);
+        var standBy =
+            (TimeLimits.PollStagger * rank)
+            + (rank > 0 && clock.IsPollUnderWay ? TimeLimits.PollPatience : TimeSpan.Zero);
         return (-wait < standBy ? Recheck : TimeSpan.Zero, changed);
     }
 }

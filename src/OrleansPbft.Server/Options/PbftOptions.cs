@@ -1,4 +1,5 @@
 using Microsoft.Extensions.Options;
+using OrleansPbft.Core;
 using OrleansPbft.Server;
 
 namespace OrleansPbft;
@@ -62,8 +63,8 @@ public sealed class PbftOptions
     /// <summary>
     /// How long the PBFT clients inside this silo, which the HTTP API also uses, wait for f + 1 equal replies.
     /// </summary>
-    /// <value>10 s by default; above 0, at most 1 h.</value>
-    public TimeSpan ClientTimeout { get; set; } = TimeSpan.FromSeconds(10);
+    /// <value>20 s by default; above 0, at most 1 h.</value>
+    public TimeSpan ClientTimeout { get; set; } = TimeLimits.Client;
 
     /// <summary>
     /// The directory for the replicas' journals (write-ahead logs) and stored state, which let any or all replicas

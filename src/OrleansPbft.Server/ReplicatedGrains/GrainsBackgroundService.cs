@@ -1,4 +1,5 @@
 using OrleansPbft.Client;
+using OrleansPbft.Core;
 using OrleansPbft.ReplicatedGrains;
 
 namespace OrleansPbft.Server;
@@ -63,12 +64,12 @@ internal sealed class GrainsBackgroundService(
                 await client.RemindAsync(stop); // the replicas log a reminder that fails
                 // Pause before the next poll. The reminder may still appear due, because this silo's replica may not
                 // have executed the poll yet, or the batches' timestamps may lag behind this silo's clock.
-                await Task.WhenAny(changed, Task.Delay(PollSchedule.Stagger, time, stop));
+                await Task.WhenAny(changed, Task.Delay(TimeLimits.PollStagger, time, stop));
             }
             catch (PbftOperationException)
             {
                 // The replicas have logged the cause, and the next polls isolate and postpone the work to blame.
-                await Task.WhenAny(changed, Task.Delay(PollSchedule.Stagger, time, stop));
+                await Task.WhenAny(changed, Task.Delay(TimeLimits.PollStagger, time, stop));
             }
             catch (PbftException failure)
             {

@@ -204,12 +204,13 @@ public sealed class ClientPortTests
         using KeyPair key = KeyPair.Create(),
             otherKey = KeyPair.Create();
         var thrower = new Thrower();
-        await using var client = connection.CreateClient(key, new() { Observer = thrower });
+        var timeout = TimeSpan.FromSeconds(10);
+        await using var client = connection.CreateClient(key, new() { Observer = thrower, RequestTimeout = timeout });
         await using var other = connection.CreateClient(otherKey);
 
         var call = client.SubmitAsync("op"u8.ToArray(), TestContext.Current.CancellationToken);
         await thrower.HasThrown.Task.InTime();
-        time.Advance(TimeSpan.FromSeconds(10));
+        time.Advance(timeout);
 
         var failure = await Assert.ThrowsAsync<PbftTimeoutException>(() => call.InTime());
         Assert.IsType<NotSupportedException>(failure.InnerException); // the caller learns the reason

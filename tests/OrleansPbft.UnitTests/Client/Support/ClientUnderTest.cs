@@ -13,7 +13,10 @@ internal sealed class ClientUnderTest : IAsyncDisposable
     public ClientUnderTest(PbftClientOptions? options = null, int window = 4, bool sharesRequests = false)
     {
         // Most tests are about the window, and need a request for each call.
-        options = (options ?? new()) with { SharesRequests = sharesRequests };
+        options = (options ?? new() { RequestTimeout = TimeSpan.FromSeconds(10) }) with
+        {
+            SharesRequests = sharesRequests,
+        };
         Replicas = new(window: window);
         Transport = new(new WireLimits(Replicas.Options));
         Replicas.DigestOf = Transport.DigestOf;

@@ -23,7 +23,7 @@ public sealed class LongPollTests
         Assert.Equal([true, true, false], [Add(1, 1, ["a"]), Add(1, 2, ["a"]), Add(1, 3, ["a"])]);
         Assert.Equal([true, true, false], [Add(2, 4, ["a"]), Add(3, 5, ["a"]), Add(4, 6, ["a"])]);
 
-        Assert.True(Add(1, 7, ["a"], after: 2 * LongPolls.Timeout));
+        Assert.True(Add(1, 7, ["a"], after: 2 * TimeLimits.LongPoll));
         Assert.Equal([7], Take(["a"]));
     }
 
