@@ -269,6 +269,31 @@ public sealed class ProcessTests(SharedSilos silos)
 
     [Fact]
     [Trait("Category", "Nightly")]
+    public async Task A_silo_whose_log_and_spans_nobody_reads_serves_and_stops()
+    {
+        await using var silo = await SiloProcess.StartAsync(
+            [
+                .. SiloProcess.Patient,
+                "--Pbft:Telemetry:Console=true",
+                "--Pbft:Telemetry:SampleRatio=1",
+                "--Logging:LogLevel:Microsoft.AspNetCore=Information",
+                "--Logging:Console:MaxQueueLength=16",
+            ],
+            [("DOTNET_ENVIRONMENT", "Development")]
+        );
+        silo.Process.StopReading();
+
+        const int Writes = 500;
+        for (var i = 0; i < Writes; i++)
+            Assert.InRange((await silo.SendAsync(HttpMethod.Put, "/v1/kv/a", """{"value":"b"}""")).Status, 200, 201);
+        silo.Process.Signal(ProgramProcess.Terminate);
+
+        Assert.Equal(0, await silo.Process.ExitAsync());
+        Assert.InRange(silo.Process.Output.AsSpan().Count("Request starting"), 1, Writes / 2);
+    }
+
+    [Fact]
+    [Trait("Category", "Nightly")]
     public async Task Spans_are_printed_in_development()
     {
         await using var silo = ProgramProcess.Start(

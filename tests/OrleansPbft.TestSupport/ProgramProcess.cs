@@ -34,6 +34,7 @@ internal sealed partial class ProgramProcess : IAsyncDisposable
     private const nint Ignored = 1;
 
     private int _isDisposed;
+    private volatile bool _isUnread;
     private readonly Process _process;
     private readonly Task _reading;
     private readonly Lock _gate = new();
@@ -152,6 +153,9 @@ internal sealed partial class ProgramProcess : IAsyncDisposable
         }
     }
 
+    /// <summary>Reads no more of its output until it has ended, so that the pipes fill up.</summary>
+    public void StopReading() => _isUnread = true;
+
     /// <summary>Writes all of its standard input, and closes it.</summary>
     public async Task TypeAsync(ReadOnlyMemory<byte> input)
     {
@@ -235,6 +239,8 @@ internal sealed partial class ProgramProcess : IAsyncDisposable
     {
         while (await reader.ReadLineAsync() is { } line)
         {
+            if (_isUnread)
+                await _process.WaitForExitAsync();
             lock (_gate)
             {
                 text.Append(line).Append('\n');

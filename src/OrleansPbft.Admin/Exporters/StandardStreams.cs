@@ -2,9 +2,11 @@ using System.Text;
 
 namespace OrleansPbft.Admin;
 
-/// <summary>Chooses the encoding of this process's standard streams.</summary>
+/// <summary>Sets up this process's standard streams, and writes to them.</summary>
 internal static class StandardStreams
 {
+    private static readonly TimeSpan WriteTimeout = TimeSpan.FromSeconds(1);
+
     /// <summary>
     /// Makes redirected streams use UTF-8 and line feeds, and lets a Windows terminal show all characters. By default
     /// .NET uses the code page or the locale's character set, and silently replaces the characters that are missing.
@@ -22,6 +24,21 @@ internal static class StandardStreams
             Console.SetOut(CreateWriter(Console.OpenStandardOutput()));
         if (Console.IsErrorRedirected)
             Console.SetError(CreateWriter(Console.OpenStandardError()));
+    }
+
+    /// <summary>Writes to a stream that nobody may be reading. A write that stalls goes on in the background.</summary>
+    public static void WriteWithoutBlocking(TextWriter stream, string text)
+    {
+        // The thread is not from the pool, whose threads may all be blocked.
+        var writer = new Thread(Write) { IsBackground = true };
+        writer.Start();
+        writer.Join(WriteTimeout);
+
+        void Write()
+        {
+            stream.Write(text);
+            stream.Flush();
+        }
     }
 
     private static StreamWriter CreateWriter(Stream stream) =>

@@ -2,6 +2,7 @@ using System.Net;
 using System.Security.Cryptography.X509Certificates;
 using Microsoft.AspNetCore.Connections;
 using Microsoft.Extensions.DependencyInjection.Extensions;
+using Microsoft.Extensions.Logging.Console;
 using Microsoft.Extensions.Options;
 using Orleans.Configuration;
 using Orleans.Connections.Security;
@@ -403,6 +404,17 @@ public static class PbftSiloBuilderExtensions
         services.AddSingleton<ReplicaFactory>();
         services.AddSingleton<StatusCollector>().AddSingleton<OtherSilos>().AddSingleton<ReplicaFaults>();
         services.AddSingleton<SiloServices>().AddSingleton<WebServerFactory>();
+
+        // By default the console's logger waits when its queue is full, so an output that nobody reads would stop the
+        // replica. This setting comes first, so that the application's own setting overrides it.
+        services.Insert(
+            0,
+            ServiceDescriptor.Singleton<IConfigureOptions<ConsoleLoggerOptions>>(
+                new ConfigureOptions<ConsoleLoggerOptions>(static console =>
+                    console.QueueFullMode = ConsoleLoggerQueueFullMode.DropWrite
+                )
+            )
+        );
 
         // The host creates all hosted services before it validates options. The first of them validates the options
         // earlier, so that the user gets all problems in one message, and no exception of some constructor.

@@ -1,4 +1,5 @@
 using Microsoft.Extensions.Options;
+using OrleansPbft.Admin;
 using OrleansPbft.Client;
 
 namespace OrleansPbft.Server;
@@ -28,8 +29,9 @@ internal sealed class ShutdownWatchdog : IDisposable
         {
             if (_ended.Task.Wait(timeout))
                 return;
-            errors.WriteLine(
-                $"The silo did not stop within {timeout.TotalSeconds:0} s, and ends now. Its journal has all that it has sent. Check the disk. To allow more time, set ShutdownTimeoutSeconds."
+            StandardStreams.WriteWithoutBlocking(
+                errors,
+                $"The silo did not stop within {timeout.TotalSeconds:0} s, and ends now. Its journal has all that it has sent. Check the disk. To allow more time, set ShutdownTimeoutSeconds.\n"
             );
             Environment.Exit(Environment.ExitCode == SiloExitCode.Done ? SiloExitCode.Failure : Environment.ExitCode);
         }

@@ -43,10 +43,8 @@ internal static class SiloRunner
                 app.Lifetime.StopApplication();
             };
             await health.WaitForLocalClusterAsync();
-            await output.WriteAsync(
-                ActivatorUtilities.CreateInstance<StartupBanner>(app.Services).Describe([.. app.Urls])
-            );
-            await output.FlushAsync();
+            var banner = ActivatorUtilities.CreateInstance<StartupBanner>(app.Services).Describe([.. app.Urls]);
+            StandardStreams.WriteWithoutBlocking(output, banner);
             await app.WaitForShutdownAsync();
             return Environment.ExitCode == SiloExitCode.Upgrade ? SiloExitCode.Upgrade
                 : hasHalted || Environment.ExitCode == SiloExitCode.Failure ? SiloExitCode.Failure

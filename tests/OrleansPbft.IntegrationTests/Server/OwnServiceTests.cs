@@ -152,12 +152,6 @@ public sealed class OwnServiceTests : IAsyncLifetime
 
         public Task<string> Text => _text.Task;
 
-        public override Task WriteAsync(string? value)
-        {
-            _text.TrySetResult(value!);
-            return Task.CompletedTask;
-        }
-
-        public override Task WriteLineAsync(string? value) => WriteAsync(value);
+        public override void Write(string? value) => _text.TrySetResult(value!);
     }
 }
