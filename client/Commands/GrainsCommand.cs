@@ -17,6 +17,7 @@ internal static class GrainsCommand
             CreateWatch(context),
             RolesCommand.Create(context),
             OutboxCommand.Create(context),
+            QuarantineCommand.Create(context),
         };
 
     private static Command CreateKeys(CommandContext context)

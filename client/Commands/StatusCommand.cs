@@ -1,5 +1,6 @@
 using System.CommandLine;
 using OrleansPbft.Admin;
+using OrleansPbft.Security;
 
 namespace OrleansPbft.ClientConsole.Commands;
 
@@ -20,10 +21,15 @@ internal static class StatusCommand
         {
             var every = parse.GetInterval(interval);
             var target = context.Options.TargetOf(parse);
+            // The status needs no key, but only a member's key gets the names of methods.
+            var hasKey =
+                target.Folder is { } folder
+                && File.Exists(target.KeyPath ?? Path.Combine(folder, ConfigFolder.ClientKey));
+            using var keys = hasKey ? target.CreateKeys() : null;
             if (parse.GetValue(watch))
             {
                 var watching = new PollingView<StatusDocument>(
-                    target.FetchStatusAsync,
+                    stop => target.FetchStatusAsync(keys, stop),
                     status => StatusView.Describe(status, context.Io),
                     status => StatusView.Parts(status, context.Io),
                     context.Io,
@@ -33,7 +39,7 @@ internal static class StatusCommand
                 return await watching.RunAsync(cancelled);
             }
 
-            var now = await target.FetchStatusAsync(cancelled);
+            var now = await target.FetchStatusAsync(keys, cancelled);
             context.Seen.Replicas = now.N;
             return StatusView.Describe(now, context.Io);
         });

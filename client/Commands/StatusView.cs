@@ -38,6 +38,8 @@ internal static class StatusView
             yield return Screen.Cell(line);
         foreach (var waiting in BacklogFindings.Of(status, minSeconds: 0))
             yield return Screen.Cell(waiting.Cause);
+        foreach (var quarantine in QuarantineFindings.Of(status))
+            yield return Screen.Cell(quarantine.Cause, Screen.Warning);
         foreach (var note in status.Replicas.SelectMany(NotesOf))
             yield return Screen.Cell(note, Screen.Warning);
         if (status.FindContradiction() is { } contradiction)

@@ -7,6 +7,9 @@ namespace OrleansPbft.Admin;
 /// </summary>
 internal static class CallFindings
 {
+    private const string AbandonedRemedy =
+        "The call may be sound. If it was in quarantine, an earlier call is the cause. Otherwise check the disks and the memory of the machines that could not finish it, and then whether the method does too much or waits for something.";
+
     /// <summary>Makes one finding for each call and kind of problem, however many replicas report it.</summary>
     public static IEnumerable<Finding> Of(StatusDocument status) =>
         from replica in status.Replicas
@@ -19,9 +22,18 @@ internal static class CallFindings
                     or CallProblemDocument.Abandoned
         orderby problem.Cause is null
         group (Replica: replica.Id, Problem: problem) by (problem.Kind, problem.Call) into reports
-        select Describe([.. reports]);
+        select Describe([.. reports], reports.Any(report => WasAbandoned(status, report.Problem)));
 
-    private static Finding Describe((int Replica, CallProblemDocument Problem)[] reports)
+    /// <summary>Returns true if some replica could not finish a call, which then need not have differed.</summary>
+    private static bool WasAbandoned(StatusDocument status, CallProblemDocument problem) =>
+        status
+            .Replicas.SelectMany(static replica => replica.Health?.CallProblems ?? [])
+            .Any(other =>
+                other?.Kind == CallProblemDocument.Abandoned
+                && (other.Sequence == problem.Sequence || other.Call == problem.Call)
+            );
+
+    private static Finding Describe((int Replica, CallProblemDocument Problem)[] reports, bool wasAbandoned)
     {
         var (witness, problem) = reports[0];
         var ids = string.Join(", ", reports.Select(static report => report.Replica).Order());
@@ -30,16 +42,15 @@ internal static class CallFindings
         {
             CallProblemDocument.NotAgreed => (
                 $"The replicas did not agree on {problem.Call}, so it failed without effect",
-                "Other calls go on. Make that code deterministic (docs/guides/determinism.md), and install the new build (docs/guides/upgrades.md)."
+                wasAbandoned
+                    ? AbandonedRemedy
+                    : "Other calls go on. Make that code deterministic (docs/guides/determinism.md), and install the new build (docs/guides/upgrades.md)."
             ),
             CallProblemDocument.Outvoted => (
                 $"{replicas} computed another outcome for {problem.Call}, and applied the agreed one",
                 "If it is always the same replica, check that machine. Otherwise make that code deterministic (docs/guides/determinism.md)."
             ),
-            _ => (
-                $"{replicas} could not finish {problem.Call}",
-                "If it is always the same replica, check that machine. Otherwise repair that code, and install the new build (docs/guides/upgrades.md)."
-            ),
+            _ => ($"{replicas} could not finish {problem.Call}", AbandonedRemedy),
         };
         var trace = problem.Sequence > 0 ? $", trace n{problem.Sequence}" : "";
         var cause = problem.Cause is { } known

@@ -113,6 +113,9 @@ internal interface IReplicaState
     /// <summary>True if the state is sound, no job is running, and the executor has nothing to do first.</summary>
     bool MayStartJob { get; }
 
+    /// <summary>True if a committed batch or a draft has not been executed yet.</summary>
+    bool HasWaitingBatch { get; }
+
     /// <summary>
     /// This replica's last finished run of grain calls before their ordering; null if there was none.
     /// </summary>

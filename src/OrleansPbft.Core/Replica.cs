@@ -158,6 +158,8 @@ internal sealed class Replica : IReplicaState
 
     bool IReplicaState.MayStartJob => _jobs.Job is null && !_checkpointer.NeedsState && _executor.IsIdle;
 
+    bool IReplicaState.HasWaitingBatch => !_executor.IsIdle || _endorser.HasOpenWork;
+
     EndorsedTrial? IReplicaState.LastTrial => _endorser.LastTrial;
 
     bool IReplicaState.HasOpenWork => Array.Exists(_components, static component => component.HasOpenWork);

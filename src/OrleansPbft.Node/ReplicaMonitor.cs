@@ -125,6 +125,7 @@ internal sealed class ReplicaMonitor : ILoopObserver
             OldestWork = DescribeWaiting(_backlog?.OldestWork),
             OldestRequest = DescribeWaiting(_backlog?.OldestRequest),
             CallProblems = Array.ConvertAll(CallProblems, static problem => problem with { Cause = null }),
+            Quarantines = _resources.ListQuarantines(),
         };
 
     /// <summary>

@@ -1,5 +1,6 @@
 using Microsoft.Extensions.Logging;
 using Microsoft.Extensions.Logging.Abstractions;
+using OrleansPbft.Admin;
 using OrleansPbft.Core;
 using OrleansPbft.Security;
 
@@ -21,6 +22,9 @@ internal sealed record ReplicaResources
 
     /// <summary>Runs trials and reads of grains; null to run them like other jobs, with no time limit.</summary>
     public IServiceThread? ServiceThread { get; init; }
+
+    /// <summary>Lists the calls that the <see cref="ServiceThread"/> refuses. Any thread may call it.</summary>
+    public Func<QuarantineDocument[]> ListQuarantines { get; init; } = static () => [];
 
     /// <summary>Makes the observer, once the replica has recovered.</summary>
     public required Func<Replica, ILoopObserver> Observe { get; init; }

@@ -17,14 +17,15 @@ internal static partial class Log
     [LoggerMessage(
         1410,
         LogLevel.Warning,
-        "Attempt {Attempt} of the request {Request} {Id} of the outbox has failed. It is retried while it waits."
+        "Attempt {Attempt} of the request {Request} {Id} of the outbox has failed. It is retried while it waits. {Suppressed} earlier failures of this handler were not logged."
     )]
     public static partial void OutboxAttemptFailed(
         this ILogger log,
         Exception reason,
         string request,
         Guid id,
-        int attempt
+        int attempt,
+        long suppressed
     );
 
     [LoggerMessage(
@@ -173,30 +174,16 @@ internal static partial class Log
     [LoggerMessage(
         1460,
         LogLevel.Error,
-        "A call of {Method} hangs, and was abandoned. That is incident {Incidents} of this method. "
-            + "This silo refuses {Calls} until that call returns, and for at least {Minutes} min. See docs/guides/hangs.md"
+        "A call of {Method} hangs, and was abandoned. This silo refuses {Calls} at least until that call returns. 'pbft doctor' shows each quarantine"
     )]
-    public static partial void CallHung(
-        this ILogger log,
-        string method,
-        int incidents,
-        CallPattern calls,
-        double minutes
-    );
+    public static partial void CallHung(this ILogger log, string method, CallPattern calls);
 
     [LoggerMessage(
         1461,
         LogLevel.Warning,
-        "The last process ended during a call of {Method}. That is incident {Incidents} of this method. "
-            + "This silo refuses {Calls} for {Minutes} min. See docs/guides/hangs.md"
+        "The last process ended during a call of {Call}. That counts against the method, unless the call proves harmless. 'pbft doctor' shows each quarantine"
     )]
-    public static partial void EndedDuringCall(
-        this ILogger log,
-        string method,
-        int incidents,
-        CallPattern calls,
-        double minutes
-    );
+    public static partial void EndedDuringCall(this ILogger log, CallPattern call);
 
     [LoggerMessage(
         1462,
@@ -204,6 +191,23 @@ internal static partial class Log
         "This silo cannot read or write its record of the calls that hang or end the process, so such a call may run again after a restart. {Reason}"
     )]
     public static partial void QuarantineNotKept(this ILogger log, string reason);
+
+    [LoggerMessage(
+        1463,
+        LogLevel.Information,
+        "The last process ended while it ran grain calls. This silo now notes each call, so that it can name the call if that happens again"
+    )]
+    public static partial void EndedDuringJob(this ILogger log);
+
+    [LoggerMessage(
+        1464,
+        LogLevel.Information,
+        "The grain call during which a process ended has proved harmless, and is not blamed. That is pardon {Pardons} of at most {MaxPardons} in an hour"
+    )]
+    public static partial void CrashPardoned(this ILogger log, int pardons, int maxPardons);
+
+    [LoggerMessage(1465, LogLevel.Information, "The operator has ended the quarantine of {Method}")]
+    public static partial void QuarantineEnded(this ILogger log, string method);
 
     [LoggerMessage(
         1022,

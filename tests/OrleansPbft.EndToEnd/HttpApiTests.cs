@@ -382,6 +382,7 @@ public sealed class HttpApiTests(SiloFixture fixture) : IClassFixture<SiloFixtur
                 "/v1/members/voting-key",
                 "/v1/outbox",
                 "/v1/outbox/end",
+                "/v1/quarantines",
                 "/v1/receipts/{index}",
                 "/v1/replicas/{id}",
                 "/v1/replicas/{id}/fault",

@@ -19,6 +19,7 @@ public sealed class QuarantineTests(ITestOutputHelper output) : IDisposable
         {
             Task<int> Add();
             Task Hang();
+            Task<int> AddAndKill(int process);
             [Orleans.Concurrency.ReadOnly] Task Crash();
         }
 
@@ -27,6 +28,15 @@ public sealed class QuarantineTests(ITestOutputHelper output) : IDisposable
             private int _coins;
 
             public Task<int> Add() => Task.FromResult(++_coins);
+
+            [Trusted]
+            public Task<int> AddAndKill(int process)
+            {
+                if (process == Environment.ProcessId)
+                    System.Diagnostics.Process.GetCurrentProcess().Kill();
+                Thread.Sleep(200); // so that the victim begins its trial before the others have finished
+                return Add();
+            }
 
             [Trusted]
             public Task Hang()
@@ -77,12 +87,14 @@ public sealed class QuarantineTests(ITestOutputHelper output) : IDisposable
         Assert.Equal(1, await AddAsync());
         await AuditAsync();
 
-        // An ordered call ends each silo twice. A read of another grain ends each once more.
-        await CrashAsync("a", isRead: false, incidents: 2);
-        await CrashAsync("b", isRead: true, incidents: 3);
+        // An ordered call ends each silo twice. A call of another grain ends each once more. Reads are refused too.
+        await CrashAsync("a", "one grain");
+        await CrashAsync("b", "any grain");
+        Assert.False(await SucceedsAsync("c", "Crash", isRead: true));
         Assert.False(await SucceedsAsync("a", "Hang"));
         await Task.WhenAll(Members.Select(member => cluster[member].SaidAsync("A call of Purse.Hang hangs")));
         Assert.Equal(2, await AddAsync());
+        await AssertOperatorSeesAndEndsAsync(cluster, "Purse.Hang");
 
         var attack = CallUntilRepairedAsync();
         foreach (var member in Members)
@@ -117,15 +129,18 @@ public sealed class QuarantineTests(ITestOutputHelper output) : IDisposable
         }
 
         // Three silos suffice to fail a call, so the call is repeated until the fourth has tried it too.
-        Task CrashAsync(string key, bool isRead, int incidents) =>
+        Task CrashAsync(string key, string grains) =>
             SuperviseAsync(
                 cluster,
                 Poll.UntilNoneAsync(
                     async () =>
                     {
-                        Assert.False(await SucceedsAsync(key, "Crash", isRead));
-                        var line = $"Purse.Crash. That is incident {incidents}";
-                        return Members.All(member => cluster[member].Output.Contains(line, StringComparison.Ordinal))
+                        Assert.False(await SucceedsAsync(key, "Crash"));
+                        var doctor = await Federation.RunAsync("doctor", "--config", cluster.PathOf("replica-0"));
+                        return doctor.Output.Contains(
+                            $"0, 1, 2, 3 have Purse.Crash of {grains}",
+                            StringComparison.Ordinal
+                        )
                             ? null
                             : cluster.Logs();
                     },
@@ -158,6 +173,53 @@ public sealed class QuarantineTests(ITestOutputHelper output) : IDisposable
             var (exitCode, text) = await cluster.AskAsync("ledger", "audit", cluster.PathOf("audit"));
             Assert.True(exitCode == 0, text);
         }
+    }
+
+    [Fact]
+    public async Task Kills_of_one_silo_at_a_time_put_no_method_in_quarantine()
+    {
+        var program = await SiloBuild.BuildAsync(_builds, "sound", Source, "1.0.0");
+        await using var cluster = await Federation.CreateAsync(["--service", "Grains"], program: program);
+        await cluster.StartAllAsync();
+        await cluster[0].SaidAsync("of epoch 1");
+        var coins = 0;
+
+        foreach (var isPrimary in (bool[])[false, false, true, true, false, true])
+        {
+            var victim = ((await cluster.StatusAsync()).Primary + (isPrimary ? 0 : 1)) % Members.Length;
+            while (!cluster[victim].HasExited)
+            {
+                var call = await cluster.AskAsync("call", "Purse", "a", "AddAndKill", $"{cluster[victim].Id}");
+                Assert.StartsWith($"{++coins}\n", call.Output, StringComparison.Ordinal);
+            }
+
+            await cluster.KillAsync(victim);
+            await cluster.StartAsync(victim);
+            await cluster[victim].SaidAsync("has proved harmless");
+            await cluster.SettledAsync();
+        }
+
+        Assert.All((await cluster.StatusAsync()).Replicas, static replica => Assert.Empty(replica.Health!.Quarantines));
+    }
+
+    private static async Task AssertOperatorSeesAndEndsAsync(Federation cluster, string method)
+    {
+        var forStranger = (await cluster.StatusAsync()).Replicas[3].Health!.Quarantines;
+        Assert.NotEmpty(forStranger);
+        Assert.DoesNotContain("Purse", string.Concat(forStranger), StringComparison.Ordinal);
+        string[] asMember = ["--config", cluster.PathOf("replica-3")];
+        foreach (var command in (string[])["status", "doctor"])
+            Assert.Matches(
+                $"Replicas 0, 1, 2, 3 have {method}",
+                (await Federation.RunAsync([command, .. asMember])).Output
+            );
+
+        using var api = await cluster.ApiOfAsync(3);
+        string[] end = ["grains", "quarantine", "end", method, "--endpoint", $"{api.BaseAddress}"];
+        Assert.Equal(0, (await Federation.RunAsync(end)).ExitCode);
+
+        Assert.Equal(3, (await Federation.RunAsync(end)).ExitCode);
+        Assert.Matches($"Replicas 0, 1, 2 have {method}", (await Federation.RunAsync(["doctor", .. asMember])).Output);
     }
 
     /// <summary>Restarts each silo that ends, until some work is done.</summary>

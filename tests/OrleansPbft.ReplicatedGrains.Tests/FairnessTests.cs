@@ -153,12 +153,19 @@ public sealed class FairnessTests : LogbookRig
     [InlineData("call")]
     [InlineData("item")]
     [InlineData("callback")]
-    public void The_quarantine_sees_the_client_that_has_caused_work_through_other_work(string kind)
+    public void The_quarantine_sees_the_client_and_user_that_have_caused_work_through_other_work(string kind)
     {
+        AllowUsers(Flooder);
         foreach (var client in new[] { Flooder, Other })
         {
             Call($"{client}", nameof(ILogbook.Follow), $"{client}");
-            Grains.Call(Later($"{client}", "reminder", $"then {kind}"), client);
+            Grains.Call(
+                Later($"{client}", "reminder", $"then {kind}") with
+                {
+                    User = client == Flooder ? new("e/ve@bank", []) : null,
+                },
+                client
+            );
         }
 
         var monitor = new RecordingMonitor();
@@ -167,7 +174,34 @@ public sealed class FairnessTests : LogbookRig
         RunScheduledAfter(seconds: 2);
 
         Assert.Equal(2 * 2 * 3, monitor.Calls.Count); // clients, items and replicas
-        Assert.All(monitor.Calls, static call => Assert.Equal(call.Key, $"{call.Caller}"));
+        Assert.All(monitor.Calls, static call => Assert.Equal(call.Key, $"{call.Client}"));
+        Assert.All(monitor.Calls, static call => Assert.Equal(call.Client == Flooder ? "e/ve@bank" : null, call.User));
+    }
+
+    [Fact]
+    public void The_users_of_a_client_share_its_lane_but_each_users_work_is_tried_before_it_is_postponed()
+    {
+        AllowUsers(Flooder);
+        string[] users = ["ada@bank", "bob@bank", "cy@bank", "di@bank"];
+        Submit(Flooder, users.Length, i => Later("fickle", "call") with { User = new(users[i], []) });
+        Assert.Single(Scheduled.Select(Lane.Of).Distinct());
+        var postponed = 0;
+
+        for (var polls = 0; polls < PollsPerLane * users.Length; polls++)
+        {
+            var before = postponed;
+            Poll(1);
+            postponed = Scheduled.Count(static work => work.Postponements > 0);
+            Assert.InRange(postponed - before, 0, 1);
+        }
+
+        Assert.Equal(users.Length, postponed);
+    }
+
+    private void AllowUsers(ClientId client)
+    {
+        Grains.Call(GrainCall.SetRoles($"{client}", "web", []));
+        Grains.Call(GrainCall.AllowUsers($"{client}", new("bank", [])));
     }
 
     private static GrainCall Later(string key, string kind, string line = "x") =>

@@ -4,6 +4,7 @@ using Microsoft.Extensions.Logging.Testing;
 using Orleans.Concurrency;
 using OrleansPbft.Client;
 using OrleansPbft.Core;
+using OrleansPbft.Core.Tests;
 using OrleansPbft.Node;
 using OrleansPbft.Server;
 using OrleansPbft.Tests;
@@ -14,6 +15,9 @@ public interface ISleeper : IReplicatedGrain, IGrainWithStringKey
 {
     [ReadOnly]
     Task Sleep(bool hangs);
+
+    [ReadOnly]
+    Task SleepAndWake(string other);
 
     [OneWay]
     Task Doze();
@@ -26,6 +30,12 @@ public sealed class Sleeper : ReplicatedGrain, ISleeper
     private int _dozes;
 
     public Task Sleep(bool hangs) => hangs ? HangingCallTests.Hang() : Task.CompletedTask;
+
+    public async Task SleepAndWake(string other)
+    {
+        await HangingCallTests.Hang();
+        await GrainFactory.GetGrain<ISleeper>(other).Sleep(hangs: false);
+    }
 
     public Task Doze() => HangingCallTests.Hang();
 
@@ -43,6 +53,8 @@ public sealed class HangingCallTests : IDisposable
     private const string Refused = "is in quarantine";
 
     private static readonly TimeSpan Second = TimeSpan.FromSeconds(1);
+    private static readonly TimeSpan Tick = TimeLimits.WatchdogTick;
+    private static readonly ClientId Authority = new(1);
     private static volatile Trap _trap = new();
 
     private readonly DirectoryInfo _root = Directory.CreateTempSubdirectory("orleanspbft-quarantine-");
@@ -51,7 +63,11 @@ public sealed class HangingCallTests : IDisposable
     private readonly List<Trap> _traps = [];
     private readonly ReplicatedGrainService _service = new(
         new([typeof(Sleeper)], new ServiceCollection().BuildServiceProvider())
-    );
+    )
+    {
+        RoleAuthority = [Authority],
+    };
+    private readonly TestStorage _disk = new();
     private readonly ReplicatedState _state;
     private DirectoryInfo _directory;
     private CallQuarantine _quarantine;
@@ -59,7 +75,7 @@ public sealed class HangingCallTests : IDisposable
 
     public HangingCallTests()
     {
-        _state = new(new() { Cluster = new(4) }, default, _service);
+        _state = new(new() { Cluster = new(4) }, default, _disk, cacheBytes: 0, _service);
         _directory = _root;
         _quarantine = new(_time, _log);
         _quarantine.Open(_directory.FullName, static () => "faulty");
@@ -71,6 +87,17 @@ public sealed class HangingCallTests : IDisposable
         Call,
         Read,
         Poll,
+    }
+
+    /// <summary>What becomes of the slot in whose trial the process has ended.</summary>
+    public enum SlotFate
+    {
+        CallFinished,
+        CallFailed,
+        StateFetched,
+        OtherDraftWhileDown,
+        OtherDraftAfterRestart,
+        OtherDraftFailed,
     }
 
     public void Dispose()
@@ -87,9 +114,9 @@ public sealed class HangingCallTests : IDisposable
     public async Task A_call_that_hangs_is_abandoned_and_refused_until_it_returns(Way way)
     {
         var hanging = await HangAsync(JobOf(way));
-        _time.Advance(ServiceThread.MaxSeconds * Second);
+        _time.Advance(TimeLimits.Call + TimeLimits.HangGrace);
         Assert.False(hanging.Ended.IsCompleted);
-        _time.Advance(Second);
+        _time.Advance(Tick);
         Assert.Contains("still running", await hanging.Ended.InTime(), StringComparison.Ordinal);
 
         _time.Advance(TimeSpan.FromHours(1));
@@ -103,23 +130,126 @@ public sealed class HangingCallTests : IDisposable
     }
 
     [Fact]
-    public async Task One_method_leaves_at_most_three_threads_behind_and_one_client_cannot_lock_out_another()
+    public async Task One_user_cannot_lock_out_another_user_the_client_or_another_client()
     {
-        await TimeOutAsync("a", client: 1);
-        await TimeOutAsync("b", client: 1);
-        Assert.Contains(Refused, await RunAsync(TrialOf(Sleep("c"), client: 1)), StringComparison.Ordinal);
-        Assert.Null(await RunAsync(TrialOf(Sleep("a", hangs: false), client: 2)));
+        var context = default(OperationContext) with { Client = Authority };
+        _state.RunAlone(GrainCall.SetRoles($"{Authority}", "web", []).Encode(), context, isRead: false, out _);
+        _state.RunAlone(GrainCall.AllowUsers($"{Authority}", new("bank", [])).Encode(), context, isRead: false, out _);
+        var (eve, sound) = (new GrainUser("eve@bank", []), Sleep("a", hangs: false));
 
-        await TimeOutAsync("a", client: 2);
-        Assert.Contains(Refused, await RunAsync(TrialOf(Sleep("d"), client: 3)), StringComparison.Ordinal);
-        Assert.Null(await RunAsync(TrialOf(new(nameof(Sleeper), "a", nameof(ISleeper.DozeLater), []))));
+        await TimeOutAsync(TrialOf(Sleep("a") with { User = eve }));
+        await TimeOutAsync(TrialOf(Sleep("b") with { User = eve }));
 
-        async Task TimeOutAsync(string key, uint client)
+        Assert.Contains(Refused, await RunAsync(TrialOf(Sleep("c") with { User = eve })), StringComparison.Ordinal);
+        Assert.Null(await RunAsync(TrialOf(sound with { User = new("ada@bank", []) })));
+        Assert.Null(await RunAsync(TrialOf(sound)));
+        Assert.Null(await RunAsync(TrialOf(sound, client: 2)));
+        Assert.Equal(
+            $"Sleeper.Sleep of any grain for the user eve@bank of the client {Authority}",
+            Assert.Single(_quarantine.Describe()).Calls
+        );
+    }
+
+    [Fact]
+    public void Hanging_calls_are_bounded_in_any_order_and_only_several_callers_lock_out_others()
+    {
+        CallName[] calls =
+        [
+            .. from key in "abcd"
+            from client in (uint[])[1, 2, 3]
+            from user in "uvwx"
+            select new CallName("A.Hang", $"{key}", new(client), $"{user}"),
+        ];
+        var most = 0;
+        for (var seed = 0; seed < 200; seed++)
         {
-            var hanging = await HangAsync(TrialOf(Sleep(key), client));
-            _time.Advance((ServiceThread.MaxSeconds + 1) * Second);
-            await hanging.Ended.InTime();
+            using var quarantine = new CallQuarantine(_time, _log);
+            List<CallName> hanging = [];
+            new Random(seed).Shuffle(calls);
+            // The sorted order is the worst case.
+            foreach (var call in calls.OrderBy(call => seed % 2 == 0 ? (call.Client, call.User) : default))
+            {
+                if (quarantine.FindRefusal(call, isRead: false) is null)
+                {
+                    quarantine.OnHung(call);
+                    hanging.Add(call);
+                    continue;
+                }
+
+                var callers = hanging.Select(static hung => (hung.Client, hung.User)).ToHashSet();
+                var clients = hanging.Select(static hung => hung.Client).ToHashSet();
+                Assert.True(callers.Contains((call.Client, call.User)) || callers.Count >= 3, $"seed {seed}");
+                Assert.True(clients.Contains(call.Client) || clients.Count >= 2, $"seed {seed}");
+            }
+
+            Assert.Null(quarantine.FindRefusal(hanging[0] with { Method = "A.Other" }, isRead: false));
+            most = Math.Max(most, hanging.Count);
         }
+
+        Assert.Equal(Quarantine.MaxHangingCalls, most);
+    }
+
+    [Fact]
+    public async Task The_operator_ends_the_quarantine_of_one_method_for_good()
+    {
+        await CrashAsync(Way.Call);
+        await CrashAsync(Way.Call);
+        await TimeOutAsync(TrialOf(Sleep("b")));
+        await TimeOutAsync(JobOf(Way.Poll));
+
+        Assert.True(_quarantine.End("Sleeper.Sleep"));
+
+        Assert.False(_quarantine.End("Sleeper.Sleep"));
+        Assert.Equal("Sleeper.Doze", Assert.Single(_quarantine.Describe()).Method);
+        Assert.Null(await RunAsync(TrialOf(Sleep("b", hangs: false))));
+        Restart();
+        Assert.Empty(_quarantine.Describe());
+    }
+
+    [Theory]
+    [InlineData(Way.Call)]
+    [InlineData(Way.Read)]
+    public async Task A_call_that_waits_for_the_disk_fails_without_an_incident(Way way)
+    {
+        var stored = _state.TakeSnapshot();
+        Assert.True(_state.Store.Save(stored) && _state.Restore(stored));
+        var call = ExecutedGrains.CallOf<Sleeper>(nameof(ISleeper.SleepAndWake), "0");
+        ServiceJob job = way == Way.Read ? ReadOf(call) : TrialOf(call);
+        var running = await HangAsync(job);
+        var disk = SetTrap();
+        _disk.OnRead = static () => Hang();
+        running.Released.SetResult();
+        await disk.Entered.Task.InTime();
+
+        // The tick that abandons the job waits for the disk too.
+        var abandoning = Task.Run(() => _time.Advance(TimeLimits.Call + Tick), TestContext.Current.CancellationToken);
+        Assert.True(SpinWait.SpinUntil(() => job.Problem is not null, SafetyNet.Limit));
+        _time.Advance(TimeSpan.FromMinutes(1));
+        disk.Released.SetResult();
+        await abandoning.InTime();
+
+        Assert.Contains("still running", await running.Ended.InTime(), StringComparison.Ordinal);
+        Assert.Equal(0, _log.Collector.Count);
+    }
+
+    [Theory]
+    [InlineData(false)]
+    [InlineData(true)]
+    public async Task A_slow_read_yields_only_to_a_waiting_batch_and_is_not_blamed(bool delaysBatch)
+    {
+        var read = ReadOf(Sleep("a"));
+        var slow = await HangAsync(read);
+        read.DelaysBatch = delaysBatch;
+
+        _time.Advance(TimeLimits.BatchBehindRead);
+        Assert.Null(read.Problem);
+        _time.Advance(Tick);
+        Assert.Equal(delaysBatch, read.Problem is not null);
+        _time.Advance(2 * TimeLimits.HangGrace);
+        slow.Released.SetResult();
+
+        await slow.Ended.InTime();
+        Assert.Equal(0, _log.Collector.Count);
     }
 
     [Theory]
@@ -138,19 +268,18 @@ public sealed class HangingCallTests : IDisposable
     }
 
     [Fact]
-    public async Task Calls_that_are_too_slow_only_together_cause_no_incident()
+    public async Task Calls_of_a_read_that_are_too_slow_only_together_cause_no_incident()
     {
-        var first = await HangAsync(TrialOfAll(RequestOf(1, Sleep("a"), Sleep("b"), Sleep("c"))));
-        var second = _trap = new();
-        _traps.Add(second);
+        var first = await HangAsync(ReadOf(Sleep("a"), Sleep("b"), Sleep("c")));
+        var second = SetTrap();
 
-        _time.Advance(ServiceThread.MaxRequestSeconds * Second);
+        _time.Advance(TimeLimits.Call);
         first.Released.SetResult();
         await second.Entered.Task.InTime();
-        _time.Advance(ServiceThread.MaxSeconds * Second);
+        _time.Advance(TimeLimits.Call);
         second.Released.SetResult();
 
-        Assert.Contains("together", await first.Ended.InTime(), StringComparison.Ordinal);
+        Assert.Contains("still running", await first.Ended.InTime(), StringComparison.Ordinal);
         Assert.Equal(0, _log.Collector.Count);
     }
 
@@ -169,7 +298,7 @@ public sealed class HangingCallTests : IDisposable
     }
 
     [Fact]
-    public async Task A_pause_of_the_process_counts_as_one_second_even_if_the_timer_makes_up_for_it()
+    public async Task A_pause_of_the_process_counts_as_one_tick_even_if_the_timer_makes_up_for_it()
     {
         var timers = new ManualTime();
         _thread = new(default, _quarantine, new LateTimers(_time, timers)) { IsDebugged = static () => false };
@@ -189,6 +318,8 @@ public sealed class HangingCallTests : IDisposable
     public async Task A_call_that_keeps_ending_the_process_is_refused_ever_longer_until_the_program_changes(Way way)
     {
         await CrashAsync(way);
+        if (way == Way.Read)
+            await CrashAsync(way);
         foreach (var minutes in (int[])[1, 8, 64, 512, 1440, 1440])
         {
             _time.SetWallClock(Second);
@@ -227,43 +358,105 @@ public sealed class HangingCallTests : IDisposable
     [Fact]
     public void The_replicas_of_one_process_have_one_incident_together()
     {
-        var (crashing, hanging) = (new CallName("A.Crash", "a", new(1)), new CallName("A.Hang", "a", new(1)));
-        _quarantine.SetRunning(new(0), crashing);
-        _quarantine.SetRunning(new(1), crashing);
+        var (crashing, hanging) = (
+            new CallName("A.Crash", "a", new(1), "ada@bank"),
+            new CallName("A.Hang", "a", new(1))
+        );
+        _quarantine.Mark(new(0), JobOf(Way.Call), (0, crashing));
+        _quarantine.Mark(new(1), JobOf(Way.Call), (0, crashing));
         _quarantine.OnHung(hanging);
         _quarantine.OnHung(hanging);
         Restart();
 
-        Assert.Null(_quarantine.FindRefusal(crashing));
-        Assert.Null(_quarantine.FindRefusal(hanging));
+        Assert.NotNull(_quarantine.FindRefusal(crashing, isRead: false));
+        Assert.Equal(_time.GetUtcNow().AddMinutes(1), Assert.Single(_quarantine.Describe()).Until);
     }
 
     [Fact]
-    public void A_series_of_calls_is_marked_without_keys_and_yet_only_the_crashing_grain_is_refused()
+    public async Task Calls_are_marked_only_after_a_crash_and_then_only_the_crashing_grain_is_refused()
     {
-        CallName[] calls = [.. "abcd".Select(static key => new CallName("A.Crash", $"{key}", new(1)))];
+        await CrashAsync(SecondCallHangs());
+        Assert.DoesNotContain(nameof(Sleeper), _log.LatestRecord.Message, StringComparison.Ordinal);
+        await CrashAsync(SecondCallHangs());
 
-        Assert.Equal(2, CountMarksUntilCrash());
-        Assert.Equal(calls.Length, CountMarksUntilCrash());
-
-        Assert.Equal([calls[^1]], calls.Where(call => _quarantine.FindRefusal(call) is not null));
+        Assert.Null(await RunAsync(TrialOf(Sleep("a"))));
+        Assert.Contains(Refused, await RunAsync(TrialOf(Sleep("b"), client: 2)), StringComparison.Ordinal);
+        Assert.Null(await RunAsync(TrialOf(Sleep("c"), client: 2)));
         _time.SetWallClock(TimeSpan.FromHours(1));
-        Assert.Equal(2, CountMarksUntilCrash());
+        Assert.False(_quarantine.MarksCalls);
+    }
 
-        int CountMarksUntilCrash()
+    [Theory]
+    [InlineData(SlotFate.CallFinished, true)]
+    [InlineData(SlotFate.StateFetched, true)]
+    [InlineData(SlotFate.OtherDraftWhileDown, true)]
+    [InlineData(SlotFate.CallFailed, false)]
+    [InlineData(SlotFate.OtherDraftAfterRestart, false)]
+    [InlineData(SlotFate.OtherDraftFailed, false)]
+    public async Task A_crash_is_pardoned_only_if_the_peers_have_survived_its_trial(SlotFate fate, bool isPardoned)
+    {
+        await KillAsync(fate);
+        await KillAsync(fate);
+        Restart();
+        _quarantine.OnExecuted(new(100), batch: null); // later slots change nothing
+
+        Assert.Equal(isPardoned, await RunAsync(JobOf(Way.Call)) is null);
+        Assert.Equal(isPardoned, !_quarantine.MarksCalls);
+    }
+
+    [Theory]
+    [InlineData(new[] { true, true }, true)]
+    [InlineData(new[] { true, false }, false)]
+    [InlineData(new[] { true }, false)]
+    public async Task A_marked_call_is_pardoned_only_if_the_peers_have_finished_that_call(
+        bool[] finished,
+        bool isPardoned
+    )
+    {
+        await CrashAsync(Way.Read);
+        var trial = SecondCallHangs();
+        await CrashAsync(trial);
+        Restart();
+        _quarantine.OnExecuted(trial.Sequence.Plus(-1), batch: null);
+        Assert.Single(_quarantine.Describe());
+
+        _quarantine.OnExecuted(trial.Sequence, Decide(trial.Draft, finished, failsNext: false));
+
+        Assert.Equal(isPardoned, _quarantine.Describe() is []);
+    }
+
+    [Fact]
+    public async Task A_call_that_ends_only_this_process_uses_up_the_pardons_and_is_then_refused()
+    {
+        for (var period = 0; period < 2; period++)
         {
-            HashSet<string> marks = [];
-            var copy = Path.Combine(_root.FullName, "marker-copy");
-            foreach (var call in calls)
-            {
-                _quarantine.SetRunning(new(0), call);
-                File.Copy(Path.Combine(_directory.FullName, CallQuarantine.MarkerName), copy, overwrite: true);
-                marks.Add(File.ReadAllText(copy, System.Text.Encoding.Latin1));
-            }
+            for (var crashes = 0; crashes < CallQuarantine.MaxPardons + 2; crashes++)
+                await KillAsync(SlotFate.CallFinished);
 
-            Restart();
-            return marks.Count;
+            Assert.Contains(Refused, await RunAsync(JobOf(Way.Call)), StringComparison.Ordinal);
+            _time.SetWallClock(CallQuarantine.PardonPeriod);
         }
+    }
+
+    [Fact]
+    public async Task Kills_during_reads_that_otherwise_succeed_refuse_nothing()
+    {
+        for (var kills = 0; kills < CallQuarantine.MaxPardons; kills++)
+        {
+            await CrashAsync(Way.Read);
+            Assert.Empty(_quarantine.Describe());
+            Assert.Null(await RunAsync(ReadOf(Sleep($"{kills}"))));
+        }
+    }
+
+    [Fact]
+    public async Task Crashes_during_reads_never_refuse_an_ordered_call()
+    {
+        for (var crashes = 0; crashes < 3; crashes++)
+            await CrashAsync(Way.Read);
+
+        Assert.True(Assert.Single(_quarantine.Describe()).IsOnlyForReads);
+        Assert.Null(await RunAsync(JobOf(Way.Call)));
     }
 
     [Fact]
@@ -322,10 +515,11 @@ public sealed class HangingCallTests : IDisposable
     {
         if (way == Way.Poll && new Reminders(_service.Values).FirstDue is null)
             ScheduleDoze();
-        return way == Way.Read
-            ? new ReadJob(_state.OpenSandbox(), [new(new(1), 1, [Sleep("a").Encode()], default)])
-            : TrialOf(way == Way.Poll ? GrainCall.Remind : Sleep("a"));
+        return way == Way.Read ? ReadOf(Sleep("a")) : TrialOf(way == Way.Poll ? GrainCall.Remind : Sleep("a"));
     }
+
+    private ReadJob ReadOf(params GrainCall[] calls) =>
+        new(_state.OpenSandbox(), [new(new(1), 1, [.. calls.Select(static call => call.Encode())], default)]);
 
     private static Core.Request RequestOf(uint client, params GrainCall[] calls)
     {
@@ -334,6 +528,8 @@ public sealed class HangingCallTests : IDisposable
     }
 
     private Trial TrialOf(GrainCall call, uint client = 1) => TrialOfAll(RequestOf(client, call));
+
+    private Trial SecondCallHangs() => TrialOfAll(RequestOf(1, Sleep("a", hangs: false)), RequestOf(2, Sleep("b")));
 
     private Trial TrialOfAll(params Core.Request[] requests) =>
         _state.TryCreateTrial(BatchEncoding.Encode(new(1), [.. requests]))!;
@@ -348,19 +544,56 @@ public sealed class HangingCallTests : IDisposable
         return ended.Task;
     }
 
-    /// <summary>Starts a job, and waits until its call hangs.</summary>
-    private async Task<Trap> HangAsync(ServiceJob job)
+    private Trap SetTrap()
     {
         var trap = _trap = new();
         _traps.Add(trap);
+        return trap;
+    }
+
+    /// <summary>Starts a job, and waits until its call hangs.</summary>
+    private async Task<Trap> HangAsync(ServiceJob job)
+    {
+        var trap = SetTrap();
         trap.Ended = Start(job);
         Assert.Same(trap.Entered.Task, await Task.WhenAny(trap.Entered.Task, trap.Ended).InTime());
         return trap;
     }
 
-    private async Task CrashAsync(Way way)
+    private async Task TimeOutAsync(ServiceJob job)
     {
-        var running = await HangAsync(JobOf(way));
+        var hanging = await HangAsync(job);
+        _time.Advance(TimeLimits.LongestJob);
+        await hanging.Ended.InTime();
+    }
+
+    /// <summary>Ends the process during the trial of a sound call, and then decides the trial's slot.</summary>
+    private async Task KillAsync(SlotFate fate)
+    {
+        var trial = TrialOf(Sleep("a"));
+        await CrashAsync(trial);
+        var timestamp = Instant.Of(_time.GetUtcNow()).Plus(fate == SlotFate.OtherDraftAfterRestart ? Second : -Second);
+        var draft = fate is SlotFate.CallFinished or SlotFate.CallFailed
+            ? trial.Draft
+            : BatchEncoding.Encode(timestamp, trial.Draft.Requests);
+        var batch = fate is SlotFate.CallFailed or SlotFate.OtherDraftFailed
+            ? Decide(draft, [], failsNext: true)
+            : Decide(draft, [true], failsNext: false);
+        _quarantine.OnExecuted(trial.Sequence, fate == SlotFate.StateFetched ? null : batch);
+    }
+
+    /// <param name="finished">For each accepted call, false if it was skipped.</param>
+    private static Batch Decide(Batch draft, bool[] finished, bool failsNext) =>
+        BatchEncoding.Encode(
+            draft,
+            new(default, [.. finished.Select(static isFinished => new byte[isFinished ? 1 : 0])], failsNext, [])
+        );
+
+    private Task CrashAsync(Way way) => CrashAsync(JobOf(way));
+
+    private async Task CrashAsync(ServiceJob job)
+    {
+        var running = await HangAsync(job);
         Restart();
         running.Released.SetResult();
         await running.Ended.InTime();

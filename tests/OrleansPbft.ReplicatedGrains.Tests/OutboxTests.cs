@@ -269,6 +269,24 @@ public sealed class OutboxTests
     public Task A_full_backlog_of_hanging_requests_holds_up_no_other_handler() =>
         PayBesideHangingRequestsAsync(OutboxStore.MaxWaiting);
 
+    [Fact]
+    [Trait("Category", "Nightly")]
+    public async Task The_log_counts_the_failures_of_a_handler_that_it_leaves_out()
+    {
+        using var log = new CapturedLog();
+        using var silo = await HostTests.StartAsync(typeof(Buyer), add: builder =>
+            builder.ConfigureLogging(logging => logging.AddProvider(log))
+        );
+        var ada = silo.Services.GetRequiredService<IGrainFactory>().GetGrain<IBuyer>("ada");
+
+        await ada.AskMany(First, 100); // the silo has no handler
+
+        await HostTests.EventuallyAsync(() =>
+            Task.FromResult(log.CountOf("earlier failures") > log.CountOf(" 0 earlier failures"))
+        );
+        await silo.StopAsync(Cancelled);
+    }
+
     private static async Task PayBesideHangingRequestsAsync(int backlog)
     {
         var hanging = new ConcurrentDictionary<Guid, Task>();

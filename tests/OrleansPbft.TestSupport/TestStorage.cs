@@ -22,6 +22,9 @@ internal sealed class TestStorage : IStateStorage
     /// <summary>How many rows of tables were looked for or scanned.</summary>
     public int Reads { get; set; }
 
+    /// <summary>Is called during each read of a row, which it can delay.</summary>
+    public Action? OnRead { get; set; }
+
     public List<WriteBatch> Written { get; } = [];
 
     public void ReportDamage() => Damage++;
@@ -69,6 +72,7 @@ internal sealed class TestStorage : IStateStorage
 
         private Row? Check(byte space, Row? row)
         {
+            storage.OnRead?.Invoke();
             storage.Reads += space < StateHeader.MaxTables ? 1 : 0;
             if (row?.Version != Unreadable)
                 return row;

@@ -90,6 +90,13 @@ public sealed record ReplicaHealthDocument
         get => field ?? [];
         init;
     }
+
+    /// <summary>The grain calls that the replica's silo refuses now.</summary>
+    public IReadOnlyList<QuarantineDocument> Quarantines
+    {
+        get => field ?? [];
+        init;
+    }
 }
 
 /// <summary>Work of the replicated grains that has not been done yet (docs/guides/health.md).</summary>

@@ -14,6 +14,14 @@ internal sealed class ReadJob(ServiceSandbox sandbox, IReadOnlyList<Read> reads)
     public const int MaxReads = 16;
 
     private volatile ImmutableList<ReadAnswer> _finished = [];
+    private volatile bool _delaysBatch;
+
+    /// <summary>True while a batch or a draft waits for this job, which the host then abandons sooner. Thread-safe.</summary>
+    public bool DelaysBatch
+    {
+        get => _delaysBatch;
+        set => _delaysBatch = value;
+    }
 
     /// <summary>
     /// The reads that were finished, and then the read that was abandoned, if any. Later reads need another job. Ask

@@ -71,6 +71,7 @@ internal sealed class ServiceSandbox
         ICallMonitor? monitor
     )
     {
+        monitor?.OnOperation(context.Position);
         service.OnRunning(context.Client, monitor);
         Runner.Run(operation.Span, context, isRead, service);
         return Problem is null;

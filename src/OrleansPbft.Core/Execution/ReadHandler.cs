@@ -100,6 +100,9 @@ internal sealed class ReadHandler(ReplicaContext context, ReplicatedState state,
             else
                 jobs.Start(new ReadJob(state.OpenSandbox(), next));
         }
+
+        if (Replica.RunningJob is ReadJob running)
+            running.DelaysBatch = Replica.HasWaitingBatch;
     }
 
     /// <summary>

@@ -12,7 +12,7 @@ internal sealed class JobStopwatch(TimeProvider time, TimeSpan? limit = null) : 
     private long _began;
     private long? _firstBegan; // only for the job's own thread
 
-    public bool IsOverdue => _firstBegan is { } began && time.GetElapsedTime(began) >= limit;
+    public bool IsOverdue => limit is not null && _firstBegan is { } began && time.GetElapsedTime(began) >= limit;
 
     public void OnRequest(RequestId request)
     {

@@ -62,10 +62,14 @@ internal sealed class GrainTransaction : GrainFactoryBase, IDisposable
     public ClientId? Caller { get; private set; }
 
     /// <summary>
-    /// The id of the client that has caused the work, directly or through other scheduled work; null if an import names
-    /// none. The origin counts for taking turns and for the quarantine. It gives no rights.
+    /// The client and the user that have caused the work, directly or through other scheduled work, as a
+    /// <see cref="WorkOrigin"/>; null if an import names none. The client counts for taking turns, and both count for
+    /// the quarantine. The origin gives no rights.
     /// </summary>
-    public string? Origin => _work is null ? Caller?.ToString() : _work.Origin;
+    public string? Origin =>
+        _work is not null ? _work.Origin
+        : Caller is { } client ? new WorkOrigin(client, User?.Name).ToString()
+        : null;
 
     /// <summary>
     /// The user on whose behalf the client calls, with only the roles that the client may grant; null if the client
@@ -178,14 +182,11 @@ internal sealed class GrainTransaction : GrainFactoryBase, IDisposable
         User = user is null ? null : new ClientDirectory(State).Admit(Caller!.Value, user);
 
     /// <inheritdoc cref="ICallMonitor.OnCall"/>
-    public void Announce(GrainPath grain, string method) =>
-        Monitor?.OnCall(
-            new(
-                $"{grain.Name}.{method}",
-                grain.Key,
-                ClientId.TryParse(_work?.Origin, out var origin) ? origin : Caller ?? default
-            )
-        );
+    public void Announce(GrainPath grain, string method)
+    {
+        var (client, user) = WorkOrigin.Parse(_work?.Origin) ?? new(Caller ?? default, User?.Name);
+        Monitor?.OnCall(new($"{grain.Name}.{method}", grain.Key, client, user));
+    }
 
     /// <summary>Runs the top-level call of the transaction, and returns its result as JSON.</summary>
     /// <exception cref="Exception">

@@ -705,6 +705,7 @@ internal sealed class ReplicatedGrainService(GrainClasses classes, ReminderClock
             && bytes < MaxPostponedBytes
             && scheduled.FindFirstInChannelOf(failed) is OneWayCall next
             && Lane.Of(next) == lane
+            && next.Origin == failed.Origin
         )
         {
             scheduled.Add(Dequeue(next, now).Postponed(now));

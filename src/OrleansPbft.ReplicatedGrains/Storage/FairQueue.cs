@@ -10,7 +10,10 @@ namespace OrleansPbft.ReplicatedGrains;
 internal readonly record struct Lane(string Name, bool IsPostponed)
 {
     public static Lane Of(ScheduledWork work) =>
-        new($"{work.Origin}/{work.Grain}/{Uri.EscapeDataString(work.Method)}", work.Postponements > 0);
+        new(
+            $"{WorkOrigin.Parse(work.Origin)?.Client}/{work.Grain}/{Uri.EscapeDataString(work.Method)}",
+            work.Postponements > 0
+        );
 
     public override string ToString() => $"{Name}/{(IsPostponed ? "postponed" : "regular")}";
 }

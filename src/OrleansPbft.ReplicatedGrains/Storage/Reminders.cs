@@ -92,7 +92,7 @@ internal sealed record Reminder(
         Name.Length is > 0 and <= MaxNameChars
         && Failures >= 0
         && Postponements >= 0
-        && (Origin is null || ClientId.TryParse(Origin, out _))
+        && (Origin is null || WorkOrigin.Parse(Origin) is not null)
         && First >= 0
         && Due >= First
         && (WaitingSince is null || (WaitingSince >= First && WaitingSince <= Due))

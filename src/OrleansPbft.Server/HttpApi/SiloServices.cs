@@ -27,6 +27,7 @@ internal sealed record SiloServices(
     GrainClasses GrainClasses,
     GrainMonitor GrainMonitor,
     OutboxWorker Outbox,
+    CallQuarantine Quarantine,
     IOptions<PbftOptions> Options,
     SiloEnvironment? Member = null,
     BackupSource? Backups = null,

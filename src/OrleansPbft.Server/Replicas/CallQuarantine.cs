@@ -1,20 +1,18 @@
 using System.Collections.Immutable;
 using System.Text.Json;
-using System.Text.Json.Serialization;
+using OrleansPbft.Admin;
 using OrleansPbft.Core;
 using OrleansPbft.Security;
 
 namespace OrleansPbft.Server;
 
 /// <summary>
-/// A circuit breaker for grain calls that hang or end the process (ADR 0064). All replicas of the process share it, and
-/// do not run the calls that it refuses. Thread-safe.
+/// A circuit breaker for grain calls that hang or end the process (ADR 0064). It records each <see cref="Incident"/>,
+/// and refuses the calls that are in <see cref="Quarantine"/>. All replicas of the process share it. Thread-safe.
 /// </summary>
 /// <remarks>
-/// <para>Each hang or crash is an incident of the method that was running. A method's quarantine covers the narrowest
-/// <see cref="CallPattern"/> that fits all its incidents, so one client cannot get the calls of other clients refused.
-/// Scheduled work counts for the client that has caused it.
-/// A pattern can widen only twice, so a replica leaves at most three hanging threads behind for each method.</para>
+/// <para>A process cannot tell whether a call or an operator has killed it. So every crash is an incident at first, and
+/// is <em>pardoned</em>, which removes the incident, when the call proves harmless.</para>
 /// <para>The quarantine cannot change a result. A replica that refuses a call still applies the outcome on which the
 /// other replicas agree.</para>
 /// </remarks>
@@ -23,20 +21,27 @@ internal sealed class CallQuarantine(TimeProvider time, ILogger<CallQuarantine> 
     public const string FileName = "quarantine.json";
     public const string MarkerName = "running-calls";
 
-    private const int BackOffFactor = 8;
+    /// <summary>The most pardons in a period, because a call may end only the smallest machine's process.</summary>
+    public const int MaxPardons = 8;
 
-    private static readonly TimeSpan MaxDuration = TimeSpan.FromDays(1);
-    private static readonly TimeSpan MinRetention = TimeSpan.FromMinutes(10);
+    public static readonly TimeSpan PardonPeriod = TimeSpan.FromHours(1);
 
-    private readonly Lock _gate = new(); // guards the files and all changes
-    private volatile ImmutableDictionary<string, Entry> _byMethod = ImmutableDictionary<string, Entry>.Empty;
+    private readonly Lock _gate = new(); // guards the files and all changes, and may be held while the disk stalls
+    private volatile Snapshot _current = new([], []);
+    private ImmutableList<DateTimeOffset> _pardons = [];
     private (string Path, Lazy<string> Program)? _file;
     private CrashMarker? _marker;
     private bool _hasWarned;
 
+    /// <summary>True while a crash counts. Marking a call takes a system call, so only jobs are marked otherwise.</summary>
+    public bool MarksCalls => _current.CrashesExpireAt is { } expiry && time.GetUtcNow() < expiry;
+
+    /// <summary>True while a crash waits for <see cref="OnExecuted"/>.</summary>
+    public bool HasOpenTrials => _current.FirstOpenSlot is not null;
+
     /// <summary>
-    /// Keeps the quarantine in a directory from now on, and counts the calls during which the last process has ended.
-    /// Only the first call has an effect.
+    /// Keeps the incidents in a directory from now on, and adds the jobs during which the last process has ended. Only
+    /// the first call has an effect.
     /// </summary>
     /// <param name="identifyProgram">
     /// Identifies the application's code. The incidents of other code are dropped.
@@ -48,55 +53,126 @@ internal sealed class CallQuarantine(TimeProvider time, ILogger<CallQuarantine> 
             if (_file is not null)
                 return;
             _file = (Path.Combine(directory, FileName), new(identifyProgram));
+            UseFiles(() => _marker = new(Path.Combine(directory, MarkerName)));
             UseFiles(Load);
-            UseFiles(() =>
-            {
-                _marker = new(Path.Combine(directory, MarkerName));
-                // The replicas of a local cluster run the same call at the same time, and that is one incident.
-                foreach (var call in _marker.TakeAll().DistinctBy(static call => call.Method))
-                {
-                    var entry = AddIncident(call, hangingThreads: 0);
-                    log.EndedDuringCall(call.Method, entry.Incidents, entry.Calls, entry.Duration.TotalMinutes);
-                }
-            });
+            UseFiles(AddCrashes);
+            UseFiles(() => _marker?.ClearAll());
         }
     }
 
     /// <summary>Returns why a call must not run; null if it may.</summary>
-    public string? FindRefusal(in CallName call) =>
-        _byMethod.TryGetValue(call.Method, out var entry) && entry.Refuses(CallPattern.Of(call), time.GetUtcNow())
-            ? $"{entry.Calls} is in quarantine, because such a call has hung or ended this silo's process. Repair the method, and upgrade."
-            : null;
-
-    /// <summary>Notes the call that a replica is about to run, or null for none, in case the process ends.</summary>
-    public void SetRunning(ReplicaId replica, CallName? call)
+    public string? FindRefusal(in CallName call, bool isRead)
     {
-        lock (_gate)
+        foreach (var (quarantine, isHanging) in _current.Quarantines)
         {
-            var marked = _marker?.Find(replica);
-            CallPattern? next = call is { } running ? PatternToMark(running, marked) : null;
-            if (next != marked)
-                Mark(replica, next);
+            if (quarantine.Covers(call, isRead) && (isHanging || quarantine.IsInForce(time.GetUtcNow())))
+                return $"{quarantine.Calls} is in quarantine, because such a call has hung, or this silo's process has ended during one.";
         }
+
+        return null;
     }
 
-    /// <summary>Counts an incident, and refuses such calls at least until <see cref="OnReturned"/>.</summary>
-    public void OnHung(CallName call)
+    /// <summary>Lists the quarantines that are in force. It never waits for the disk.</summary>
+    public QuarantineDocument[] Describe() =>
+        [
+            .. _current
+                .Quarantines.Where(entry => entry.IsHanging || entry.Quarantine.IsInForce(time.GetUtcNow()))
+                .DistinctBy(static entry => (entry.Quarantine.Calls, entry.Quarantine.IsOnlyForReads))
+                .Select(static entry => new QuarantineDocument
+                {
+                    Method = entry.Quarantine.Calls.Method,
+                    Calls = entry.Quarantine.Calls.ToString(),
+                    HasHung = entry.Quarantine.Incidents[^1].Kind == IncidentKind.Hang,
+                    IsOnlyForReads = entry.Quarantine.IsOnlyForReads,
+                    Until = entry.IsHanging ? null : entry.Quarantine.Until,
+                }),
+        ];
+
+    /// <summary>Ends the quarantines of a method for the operator, and forgets its incidents.</summary>
+    /// <returns>False if the method was not in quarantine.</returns>
+    public bool End(string method)
     {
         lock (_gate)
         {
-            var entry = AddIncident(CallPattern.Of(call), hangingThreads: 1);
-            log.CallHung(call.Method, entry.Incidents, entry.Calls, entry.Duration.TotalMinutes);
+            if (!Array.Exists(Describe(), quarantine => quarantine.Method == method))
+                return false;
+            Update(_current.Incidents.RemoveAll(IsOfMethod), _current.Hanging.RemoveAll(IsOfMethod));
+            log.QuarantineEnded(method);
+            return true;
+        }
+
+        bool IsOfMethod(Incident incident) => incident.Call?.Method == method;
+    }
+
+    /// <summary>Notes what a replica is about to run, in case the process ends.</summary>
+    /// <inheritdoc cref="CrashMarker.Write"/>
+    public void Mark(ReplicaId replica, ServiceJob job, (int Position, CallName Name)? running = null)
+    {
+        lock (_gate)
+            UseFiles(() => _marker?.Write(replica, job, running));
+    }
+
+    public void Unmark(ReplicaId replica)
+    {
+        lock (_gate)
+            UseFiles(() => _marker?.Clear(replica));
+    }
+
+    /// <summary>Adds an incident, and refuses such calls at least until <see cref="OnReturned"/> gets it.</summary>
+    public Incident OnHung(CallName name)
+    {
+        lock (_gate)
+        {
+            var call = CallPattern.Of(name);
+            var hang = new Incident(IncidentKind.Hang, call, time.GetUtcNow(), OpenTrial: null);
+            // The replicas of a local cluster run the same call at the same time, and that is one incident.
+            var isKnown = _current.Hanging.Exists(other => other.Call == call);
+            Update(isKnown ? _current.Incidents : _current.CountingAt(hang.At).Add(hang), _current.Hanging.Add(hang));
+            log.CallHung(call.Method, call);
+            return hang;
         }
     }
 
     /// <summary>Notes that the thread of a hung call has ended after all.</summary>
-    public void OnReturned(CallName call)
+    public void OnReturned(Incident hang)
     {
         lock (_gate)
+            _current = new(_current.Incidents, _current.Hanging.Remove(hang));
+    }
+
+    /// <summary>Pardons or confirms the crashes in the trials up to a slot.</summary>
+    /// <param name="batch">
+    /// The slot's batch; null if the replica has fetched a later state instead. Its peers have then gone on without
+    /// it, so they have survived the trial.
+    /// </param>
+    public void OnExecuted(SequenceNumber sequence, Batch? batch)
+    {
+        if (!(_current.FirstOpenSlot <= sequence.Value))
+            return;
+        lock (_gate)
         {
-            var entry = _byMethod[call.Method];
-            _byMethod = _byMethod.SetItem(call.Method, entry with { HangingThreads = entry.HangingThreads - 1 });
+            foreach (var crash in _current.Incidents)
+            {
+                if (crash.OpenTrial is not { } trial || trial.Sequence > sequence.Value)
+                    continue;
+                var isRefuted = batch is null || trial.Sequence < sequence.Value || crash.IsRefutedBy(batch);
+                if (!isRefuted || !TryPardon(crash))
+                    Update(_current.Incidents.Replace(crash, crash with { OpenTrial = null }), _current.Hanging);
+            }
+        }
+    }
+
+    /// <summary>Pardons the crashes during reads of a method that this silo has now finished for the same caller.</summary>
+    public void OnReadFinished(in CallName name)
+    {
+        var calls = CallPattern.Of(name).ForAllGrains();
+        lock (_gate)
+        {
+            foreach (var crash in _current.Incidents)
+            {
+                if (crash.Kind == IncidentKind.CrashInRead && crash.Call?.ForAllGrains() == calls && !TryPardon(crash))
+                    return;
+            }
         }
     }
 
@@ -105,41 +181,42 @@ internal sealed class CallQuarantine(TimeProvider time, ILogger<CallQuarantine> 
     {
         lock (_gate)
         {
-            UseFiles(() => _marker?.Clear());
+            UseFiles(() => _marker?.ClearAll());
             _marker?.Dispose();
             (_marker, _file) = (null, null);
         }
     }
 
-    /// <summary>
-    /// Leaves out the grain's key if the replica's previous call had the same method and caller. So a series of such
-    /// calls takes two system calls in all. A method's first incident refuses nothing, and therefore needs no key.
-    /// </summary>
-    private CallPattern PatternToMark(in CallName call, CallPattern? previous)
+    private void AddCrashes()
     {
-        var hasIncident = _byMethod.TryGetValue(call.Method, out var entry) && !entry.IsOutdated(time.GetUtcNow());
-        return !hasIncident && previous?.Method == call.Method && previous?.Caller == call.Caller.Value
-            ? new(call.Method, CallPattern.UnknownKey, call.Caller.Value)
-            : CallPattern.Of(call);
+        // As with hangs, the replicas of a local cluster have one incident together.
+        var now = time.GetUtcNow();
+        foreach (var crash in _marker?.Read(now).DistinctBy(static crash => (crash.Kind, crash.Call?.Method)) ?? [])
+        {
+            Update(_current.CountingAt(now).Add(crash), _current.Hanging);
+            if (crash.Call is { } call)
+                log.EndedDuringCall(call);
+            else
+                log.EndedDuringJob();
+        }
     }
 
-    private void Mark(ReplicaId replica, CallPattern? call) => UseFiles(() => _marker?.Write(replica, call));
-
-    private Entry AddIncident(CallPattern call, int hangingThreads)
+    private bool TryPardon(Incident crash)
     {
         var now = time.GetUtcNow();
-        if (!_byMethod.TryGetValue(call.Method, out var earlier) || earlier.IsOutdated(now))
-            earlier = new(call, Incidents: 0, now);
+        _pardons = _pardons.RemoveAll(pardonedAt => (now - pardonedAt).Duration() >= PardonPeriod);
+        if (_pardons.Count >= MaxPardons)
+            return false;
+        _pardons = _pardons.Add(now);
+        Update(_current.Incidents.Remove(crash), _current.Hanging);
+        log.CrashPardoned(_pardons.Count, MaxPardons);
+        return true;
+    }
 
-        // If the call is refused by now, another replica of this process has just reported the same incident.
-        var incidents = earlier.Incidents + (earlier.Refuses(call, now) ? 0 : 1);
-        var entry = new Entry(earlier.Calls.Widen(call), incidents, now)
-        {
-            HangingThreads = earlier.HangingThreads + hangingThreads,
-        };
-        _byMethod = _byMethod.SetItem(call.Method, entry);
+    private void Update(ImmutableList<Incident> incidents, ImmutableList<Incident> hanging)
+    {
+        _current = new(incidents, hanging);
         UseFiles(Save);
-        return entry;
     }
 
     private void Load()
@@ -148,15 +225,22 @@ internal sealed class CallQuarantine(TimeProvider time, ILogger<CallQuarantine> 
             return;
         var saved = JsonSerializer.Deserialize<Saved>(File.ReadAllBytes(path), JsonSerializerOptions.Strict);
         if (saved?.Program == program.Value)
-            _byMethod = saved.Entries;
-        else
-            File.Delete(path);
+        {
+            _current = new(saved.Incidents, _current.Hanging);
+            _pardons = saved.Pardons;
+            return;
+        }
+
+        _marker?.ClearAll();
+        File.Delete(path);
     }
 
     private void Save()
     {
         if (_file is var (path, program))
-            FileSync.Replace(path, file => JsonSerializer.Serialize(file, new Saved(program.Value, _byMethod)));
+            FileSync.Replace(path, file =>
+                JsonSerializer.Serialize(file, new Saved(program.Value, _current.Incidents, _pardons))
+            );
     }
 
     /// <summary>Uses the files, and logs the first failure. The replicas work without these files.</summary>
@@ -166,7 +250,8 @@ internal sealed class CallQuarantine(TimeProvider time, ILogger<CallQuarantine> 
         {
             use();
         }
-        catch (Exception failure) when (failure is IOException or UnauthorizedAccessException or JsonException)
+        catch (Exception failure)
+            when (failure is IOException or UnauthorizedAccessException or JsonException or FormatException)
         {
             if (!_hasWarned)
                 log.QuarantineNotKept(failure.Message);
@@ -174,29 +259,49 @@ internal sealed class CallQuarantine(TimeProvider time, ILogger<CallQuarantine> 
         }
     }
 
-    private sealed record Saved(string Program, ImmutableDictionary<string, Entry> Entries);
+    private sealed record Saved(
+        string Program,
+        ImmutableList<Incident> Incidents,
+        ImmutableList<DateTimeOffset> Pardons
+    );
 
-    /// <summary>The incidents of one method.</summary>
-    /// <param name="Since">The time of the last incident. For a crash, this is the time of the next start.</param>
-    private sealed record Entry(CallPattern Calls, int Incidents, DateTimeOffset Since)
+    /// <summary>The incidents and what follows from them. It is immutable, so that calls need no lock.</summary>
+    private sealed class Snapshot
     {
-        [JsonIgnore]
-        public int HangingThreads { get; init; }
-
-        /// <summary>
-        /// How long the calls are refused. A single incident proves nothing, because an operator's kill or a stalled
-        /// disk hits whichever call is running. The second incident costs a minute.
-        /// </summary>
-        [JsonIgnore]
-        public TimeSpan Duration =>
-            TimeSpan.FromMinutes(
-                Incidents < 2 ? 0 : Math.Min(Math.Pow(BackOffFactor, Incidents - 2), MaxDuration.TotalMinutes)
+        public Snapshot(ImmutableList<Incident> incidents, ImmutableList<Incident> hanging)
+        {
+            Incidents = incidents;
+            Hanging = hanging;
+            Quarantines =
+            [
+                .. Quarantine.Of(hanging).Select(static quarantine => (quarantine, true)),
+                .. Quarantine.Of(incidents).Select(static quarantine => (quarantine, false)),
+            ];
+            FirstOpenSlot = incidents.Min(static incident => incident.OpenTrial?.Sequence);
+            CrashesExpireAt = incidents.Max(incident =>
+                incident.Kind == IncidentKind.Hang ? (DateTimeOffset?)null : ExpiryOf(incident)
             );
+        }
 
-        public bool Refuses(CallPattern call, DateTimeOffset now) =>
-            Calls.Covers(call) && (HangingThreads > 0 || (now - Since).Duration() < Duration);
+        public ImmutableList<Incident> Incidents { get; }
 
-        public bool IsOutdated(DateTimeOffset now) =>
-            HangingThreads == 0 && now - Since > MinRetention + (BackOffFactor * Duration);
+        /// <summary>One entry for each thread that still hangs. Their quarantines have no time limit.</summary>
+        public ImmutableList<Incident> Hanging { get; }
+
+        public (Quarantine Quarantine, bool IsHanging)[] Quarantines { get; }
+
+        public long? FirstOpenSlot { get; }
+
+        public DateTimeOffset? CrashesExpireAt { get; }
+
+        public ImmutableList<Incident> CountingAt(DateTimeOffset now) =>
+            Incidents.RemoveAll(incident => ExpiryOf(incident) <= now);
+
+        private DateTimeOffset ExpiryOf(Incident incident) =>
+            Quarantines
+                .Where(entry => !entry.IsHanging && entry.Quarantine.Incidents.Contains(incident))
+                .Select(static entry => entry.Quarantine.ExpiresAt)
+                .Append(incident.At + Quarantine.MinRetention)
+                .Max();
     }
 }

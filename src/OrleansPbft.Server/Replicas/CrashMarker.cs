@@ -1,69 +1,86 @@
-using System.Buffers.Binary;
-using System.Text;
 using Microsoft.Win32.SafeHandles;
+using OrleansPbft.Core;
 
 namespace OrleansPbft.Server;
 
 /// <summary>
-/// A file that names the grain call which each replica of this process is running. After a crash, the next start finds
-/// those calls in the file.
+/// A file that says which job each replica of this process is running, and perhaps which call. After a crash, the next
+/// start finds those marks in the file. Not thread-safe.
 /// </summary>
 /// <remarks>
 /// <para>The file is never flushed, because the operating system keeps the writes of a process that ends. It is not
 /// mapped into memory, because an error of the disk would then end the process.</para>
-/// <para>Each replica has a slot: the caller (u128) ‖ the checksum of the key (u32) ‖ the method in UTF-8, padded with
-/// zeros. A slot without a method is empty.</para>
+/// <para>Each replica has a region, which begins with an <see cref="IncidentKind"/>, or with zero if it is empty.</para>
 /// </remarks>
 internal sealed class CrashMarker(string path) : IDisposable
 {
-    private const int SlotBytes = 1024;
-    private const int KeyOffset = 16;
-    private const int MethodOffset = KeyOffset + sizeof(uint);
+    private const int RegionBytes = 4096; // the names of a class, a method and a user take up to 1 KiB each
 
     private readonly SafeFileHandle _file = File.OpenHandle(path, FileMode.OpenOrCreate, FileAccess.ReadWrite);
-    private readonly CallPattern?[] _written = new CallPattern?[ClusterSize.MaxReplicas];
+    private readonly BinaryWriter _writer = new(new MemoryStream());
 
-    /// <summary>Returns the calls in the file, and empties it.</summary>
-    public List<CallPattern> TakeAll()
+    /// <summary>Returns an incident for each mark in the file.</summary>
+    /// <exception cref="IOException">The file is damaged, or cannot be read.</exception>
+    /// <exception cref="FormatException">The file is damaged.</exception>
+    public IEnumerable<Incident> Read(DateTimeOffset now)
     {
-        List<CallPattern> calls = [];
-        Span<byte> slot = stackalloc byte[SlotBytes];
-        for (var i = 0; i < ClusterSize.MaxReplicas && RandomAccess.Read(_file, slot, i * SlotBytes) == SlotBytes; i++)
+        var region = new byte[RegionBytes];
+        for (var replica = 0; replica < ClusterSize.MaxReplicas; replica++)
         {
-            var method = Encoding.UTF8.GetString(slot[MethodOffset..].TrimEnd((byte)0));
-            var keyHash = BinaryPrimitives.ReadUInt32LittleEndian(slot[KeyOffset..]);
-            if (method.Length > 0)
-                calls.Add(new(method, keyHash, BinaryPrimitives.ReadUInt128LittleEndian(slot)));
+            var length = RandomAccess.Read(_file, region, replica * RegionBytes);
+            using var reader = new BinaryReader(new MemoryStream(region, 0, length));
+            var kind = length == 0 ? default : (IncidentKind)reader.ReadByte();
+            if (kind is not (IncidentKind.CrashInTrial or IncidentKind.CrashInRead))
+                continue;
+            int? position = reader.ReadBoolean() ? reader.ReadInt32() : null;
+            CallPattern? call = position is null
+                ? null
+                : new(
+                    reader.ReadString(),
+                    reader.ReadUInt32(),
+                    new UInt128(reader.ReadUInt64(), reader.ReadUInt64()),
+                    reader.ReadString()
+                );
+            TrialPosition? trial =
+                kind == IncidentKind.CrashInTrial ? new(reader.ReadInt64(), reader.ReadString(), position) : null;
+            yield return new(kind, call, now, trial);
+        }
+    }
+
+    /// <param name="running">The call that the job is about to run; null to mark only the job.</param>
+    public void Write(ReplicaId replica, ServiceJob job, (int Position, CallName Name)? running)
+    {
+        var bytes = (MemoryStream)_writer.BaseStream;
+        bytes.SetLength(0);
+        _writer.Write((byte)(job is Trial ? IncidentKind.CrashInTrial : IncidentKind.CrashInRead));
+        _writer.Write(running is not null);
+        if (running is var (position, name))
+        {
+            var call = CallPattern.Of(name);
+            _writer.Write(position);
+            _writer.Write(call.Method);
+            _writer.Write(call.KeyHash!.Value);
+            _writer.Write((ulong)(name.Client.Value >> 64));
+            _writer.Write((ulong)(name.Client.Value & ulong.MaxValue));
+            _writer.Write(call.User!);
         }
 
-        Clear();
-        return calls;
-    }
-
-    /// <summary>Returns the call in a replica's slot; null if the slot is empty.</summary>
-    public CallPattern? Find(ReplicaId replica) => _written[replica.Index];
-
-    /// <param name="call">A call with its key's checksum and its caller, or null to empty the replica's slot.</param>
-    public void Write(ReplicaId replica, CallPattern? call)
-    {
-        Span<byte> slot = stackalloc byte[SlotBytes];
-        slot.Clear();
-        if (call is { } running)
+        if (job is Trial trial)
         {
-            BinaryPrimitives.WriteUInt128LittleEndian(slot, running.Caller!.Value);
-            BinaryPrimitives.WriteUInt32LittleEndian(slot[KeyOffset..], running.KeyHash!.Value);
-            _ = Encoding.UTF8.TryGetBytes(running.Method, slot[MethodOffset..], out _);
+            _writer.Write(trial.Sequence.Value);
+            _writer.Write(trial.Draft.Digest.ToHex());
         }
 
-        RandomAccess.Write(_file, slot, replica.Index * SlotBytes);
-        _written[replica.Index] = call;
+        RandomAccess.Write(_file, bytes.GetBuffer().AsSpan(0, (int)bytes.Length), replica.Index * RegionBytes);
     }
 
-    public void Clear()
+    public void Clear(ReplicaId replica) => RandomAccess.Write(_file, "\0"u8, replica.Index * RegionBytes);
+
+    public void ClearAll() => RandomAccess.SetLength(_file, 0);
+
+    public void Dispose()
     {
-        RandomAccess.SetLength(_file, 0);
-        Array.Clear(_written);
+        _file.Dispose();
+        _writer.Dispose();
     }
-
-    public void Dispose() => _file.Dispose();
 }

@@ -45,6 +45,7 @@ internal sealed class ReplicaFactory(
             RunInBackground = static job =>
                 new Thread(job.Invoke) { IsBackground = true, Name = "pbft job" }.UnsafeStart(),
             ServiceThread = new ServiceThread(id, quarantine, clock.Time),
+            ListQuarantines = quarantine.Describe,
             Observe = Observe,
             Log = log,
             SessionKeys = new() { Lifetime = _options.SessionKeyLifetime },
@@ -55,7 +56,10 @@ internal sealed class ReplicaFactory(
             OnRejected = (peer, reason) => peers.OnRejected(id, peer, reason),
             OnOperationFailed = failures.Report,
         };
-        return new(cluster, id, services, ReplicaStorage.Of(journal), resources);
+        var host = new ReplicaHost(cluster, id, services, ReplicaStorage.Of(journal), resources);
+        if (quarantine.HasOpenTrials)
+            host.Observers.Add(host.Inspect(replica => new PardonObserver(quarantine, replica)));
+        return host;
 
         ReplicaObserver Observe(Replica replica)
         {

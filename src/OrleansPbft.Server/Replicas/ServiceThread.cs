@@ -8,21 +8,12 @@ namespace OrleansPbft.Server;
 /// <summary>The thread on which one replica runs the application's code, and its watchdog (ADR 0064).</summary>
 /// <remarks>
 /// The thread starts with a job, and ends when no further job has come for a while. Its stack has the same size on
-/// every platform. .NET cannot stop a thread that hangs, so the watchdog abandons the job and leaves the thread behind.
-/// The next job gets a new thread, and the <see cref="CallQuarantine"/> keeps such threads from piling up.
+/// every platform. The watchdog abandons a job that takes too long. If the disk was to blame, the job then ends at its
+/// next row. Only a call that goes on even so hangs. .NET cannot stop its thread, so the next job gets a new thread,
+/// and the <see cref="CallQuarantine"/> keeps such threads from piling up.
 /// </remarks>
 internal sealed class ServiceThread(ReplicaId replica, CallQuarantine quarantine, TimeProvider time) : IServiceThread
 {
-    /// <summary>A call that takes more seconds than this is taken to hang.</summary>
-    public const int MaxSeconds = 10;
-
-    /// <summary>
-    /// After this many seconds, a request begins no further call, and is abandoned. Its calls then come again in smaller
-    /// requests.
-    /// </summary>
-    public const int MaxRequestSeconds = 3;
-
-    private static readonly TimeSpan Second = TimeSpan.FromSeconds(1);
     private static readonly TimeSpan IdleTime = TimeSpan.FromSeconds(30);
 
     private readonly ReplicaId _replica = replica;
@@ -51,7 +42,12 @@ internal sealed class ServiceThread(ReplicaId replica, CallQuarantine quarantine
     private void Run()
     {
         WatchedJob? running = null;
-        using var watchdog = time.CreateTimer(_ => Volatile.Read(ref running)?.OnTick(), null, Second, Second);
+        using var watchdog = time.CreateTimer(
+            _ => Volatile.Read(ref running)?.OnTick(),
+            null,
+            TimeLimits.WatchdogTick,
+            TimeLimits.WatchdogTick
+        );
         do Volatile.Write(ref running, Take());
         while (running?.Run() == true);
     }
@@ -84,86 +80,125 @@ internal sealed class ServiceThread(ReplicaId replica, CallQuarantine quarantine
     ) : ICallMonitor
     {
         private readonly long _beganAt = time.GetTimestamp();
+        private readonly bool _marksCalls = owner._quarantine.MarksCalls && !owner.IsDebugged();
         private readonly Lock _gate = new(); // guards all further fields
-        private CallName? _call; // the last call that has begun; null once the job has ended in time
-        private int _callTicks;
-        private int _requestTicks;
+        private int _position;
+        private CallName? _call; // null until the operation reaches the application's code
+        private Incident? _hang;
+        private bool _hasEnded;
         private long _tickedAt;
-        private bool _hasTimedOut;
 
-        public bool IsOverdue => monitor.IsOverdue || (time.GetElapsedTime(_beganAt) >= Second && !owner.IsDebugged());
+        // These are sums of ticks.
+        private TimeSpan _jobTime;
+        private TimeSpan _callTime;
+        private TimeSpan _batchDelay;
+
+        public bool IsOverdue =>
+            monitor.IsOverdue || (time.GetElapsedTime(_beganAt) >= TimeLimits.TrialSlice && !owner.IsDebugged());
 
         /// <summary>Runs the job. Returns false if the watchdog has left this thread behind.</summary>
         public bool Run()
         {
+            lock (_gate)
+            {
+                if (!owner.IsDebugged())
+                    owner._quarantine.Mark(owner._replica, job);
+            }
+
             job.Run(this);
             lock (_gate)
             {
-                if (_hasTimedOut)
-                {
-                    owner._quarantine.OnReturned(_call!.Value);
+                if (_hang is not null)
+                    owner._quarantine.OnReturned(_hang);
+                if (_hasEnded)
                     return false;
-                }
-
-                if (_call is not null)
-                    owner._quarantine.SetRunning(owner._replica, null);
-                _call = null;
+                _hasEnded = true;
+                EndCall();
+                owner._quarantine.Unmark(owner._replica);
             }
 
             onEnded();
             return true;
         }
 
-        public void OnRequest(RequestId request)
+        public void OnRequest(RequestId request) => monitor.OnRequest(request);
+
+        public void OnOperation(int position)
         {
             lock (_gate)
-                _requestTicks = _callTicks = 0;
-            monitor.OnRequest(request);
+            {
+                EndCall();
+                _position = position;
+            }
         }
 
         public void OnCall(in CallName call)
         {
-            if (owner._quarantine.FindRefusal(call) is { } refusal)
-                job.Abandon(refusal);
             lock (_gate)
             {
-                if (_requestTicks > MaxRequestSeconds)
-                    job.Abandon($"The calls of one request took more than {MaxRequestSeconds} s together.");
+                if (owner._quarantine.FindRefusal(call, isRead: job is ReadJob) is { } refusal)
+                    job.Abandon(refusal);
                 if (job.Problem is not null)
                     throw new CallAbandonedException();
-                if (call != _call && !owner.IsDebugged())
-                    owner._quarantine.SetRunning(owner._replica, call);
-                (_call, _callTicks) = (call, 0);
+                if (_marksCalls)
+                    owner._quarantine.Mark(owner._replica, job, (_position, call));
+                _call = call;
+                _callTime = TimeSpan.Zero;
             }
         }
 
         /// <remarks>
         /// The watchdog counts its timer's ticks, and not the time that has passed. So a pause of the whole process
-        /// counts as one second, however long it lasts. So do ticks that have queued up in a starved thread pool.
+        /// counts as one tick, however long it lasts. So do ticks that have queued up in a starved thread pool. No tick
+        /// counts while the gate is held, because its holder may be waiting for the disk.
         /// </remarks>
         public void OnTick()
         {
-            lock (_gate)
+            if (!_gate.TryEnter())
+                return;
+            try
             {
-                if (
-                    _hasTimedOut
-                    || _call is not { } call
-                    || owner.IsDebugged()
-                    || time.GetElapsedTime(_tickedAt) < Second / 2
-                )
+                if (_hasEnded || owner.IsDebugged() || time.GetElapsedTime(_tickedAt) < TimeLimits.WatchdogTick / 2)
                     return;
+                CountTick();
                 _tickedAt = time.GetTimestamp();
-                _requestTicks++;
-                if (++_callTicks <= MaxSeconds)
+                if (_callTime <= TimeLimits.Call + TimeLimits.HangGrace)
                     return;
-                _hasTimedOut = true;
-                job.Abandon($"{call.Method} was still running after {MaxSeconds} s.");
-                owner._quarantine.OnHung(call);
-                owner._quarantine.SetRunning(owner._replica, null);
+                Invariant.Require(job.Problem is not null, "a thread that is left behind reads no row");
+                _hasEnded = true;
+                _hang = _call is { } call ? owner._quarantine.OnHung(call) : null;
+                owner._quarantine.Unmark(owner._replica);
+            }
+            finally
+            {
+                _gate.Exit();
             }
 
             owner.LeaveThreadBehind();
             onEnded();
+        }
+
+        /// <summary>Abandons the job if its time is up. That waits for the row which the job is reading.</summary>
+        private void CountTick()
+        {
+            _jobTime += TimeLimits.WatchdogTick;
+            _callTime += TimeLimits.WatchdogTick;
+            if (job is ReadJob { DelaysBatch: true })
+                _batchDelay += TimeLimits.WatchdogTick;
+
+            // A read is answered as a whole, so its calls share one limit.
+            if ((job is ReadJob ? _jobTime : _callTime) > TimeLimits.Call)
+                job.Abandon($"{_call?.Method ?? "The call"} was still running after {TimeLimits.Call.TotalSeconds} s.");
+            else if (_batchDelay > TimeLimits.BatchBehindRead)
+                job.Abandon($"A batch has waited for this read for {TimeLimits.BatchBehindRead.TotalSeconds} s.");
+        }
+
+        private void EndCall()
+        {
+            if (_marksCalls && job is ReadJob { Problem: null } && _call is { } finished)
+                owner._quarantine.OnReadFinished(finished);
+            _call = null;
+            _callTime = TimeSpan.Zero;
         }
     }
 }

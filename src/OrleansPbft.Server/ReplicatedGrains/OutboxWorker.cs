@@ -47,6 +47,7 @@ internal sealed class OutboxWorker(
 
     // Each handler has its own slots for attempts, so that an external system that hangs does not hold up the others.
     private readonly ConcurrentDictionary<(string Member, string Handler), SemaphoreSlim> _slots = [];
+    private readonly ConcurrentDictionary<string, LogLimiter> _logLimiters = []; // by handler
 
     private GrainClient Client => clients.Grains;
 
@@ -329,7 +330,9 @@ internal sealed class OutboxWorker(
     private void Report(Job job, Exception failure)
     {
         job.LastError = GrainFailure.Shorten(failure.Message, MaxErrorChars);
-        log.OutboxAttemptFailed(failure, job.Name, job.Id, job.Attempts);
+        var limiter = _logLimiters.GetOrAdd(job.Name, _ => new(time.TimestampFrequency));
+        if (limiter.TryAdmit(time.GetTimestamp(), out var suppressed))
+            log.OutboxAttemptFailed(failure, job.Name, job.Id, job.Attempts, suppressed);
     }
 
     /// <summary>

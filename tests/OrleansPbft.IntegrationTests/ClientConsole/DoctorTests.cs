@@ -357,6 +357,57 @@ public sealed class DoctorTests
         }
     }
 
+    [Theory]
+    [InlineData(true, "for as long as such a call still hangs", "trusted code")]
+    [InlineData(false, "until 1970-01-01 00:00:03Z, because the process has ended", "memory limit")]
+    public void A_quarantine_is_named_once_by_status_and_doctor(bool hangs, string duration, string advice)
+    {
+        var status = Status(Healthy(0), Healthy(1), Refusing(2), Refusing(3));
+        var cause = $"Replicas 2, 3 have A.Pay in quarantine {duration}";
+
+        var result = DoctorCommand.Describe(status);
+        AssertWarning(result, "quarantine", cause);
+        Assert.Matches($"{advice}.*pbft grains quarantine end", result.Text);
+        var shown = StatusView.Describe(status, new(TextReader.Null, TextWriter.Null, TextWriter.Null)).Text;
+        Assert.Contains(cause, shown, StringComparison.Ordinal);
+
+        ReplicaStatusDocument Refusing(int id)
+        {
+            var quarantine = new QuarantineDocument
+            {
+                Calls = "A.Pay",
+                HasHung = hangs,
+                IsOnlyForReads = false,
+                Until = hangs ? null : DateTimeOffset.UnixEpoch.AddSeconds(id),
+            };
+            return Healthy(id) with { Health = Healthy(id).Health! with { Quarantines = [quarantine, null!] } };
+        }
+    }
+
+    [Theory]
+    [InlineData(false)]
+    [InlineData(true)]
+    public void Determinism_is_advised_only_for_a_call_that_the_replicas_have_finished(bool isFinished)
+    {
+        var failed = new CallProblemDocument
+        {
+            Kind = CallProblemDocument.NotAgreed,
+            Call = "A/a.Pay",
+            Sequence = 5,
+            At = default,
+        };
+        var abandoned = failed with { Kind = CallProblemDocument.Abandoned };
+
+        var result = ExamineHealth(health =>
+            health with
+            {
+                CallProblems = isFinished ? [failed] : [failed, abandoned],
+            }
+        );
+
+        Assert.Equal(isFinished, result.Text.Contains("deterministic", StringComparison.Ordinal));
+    }
+
     private static ReplicaStatusDocument Healthy(int id) =>
         Replica(id, 5, "aa") with
         {

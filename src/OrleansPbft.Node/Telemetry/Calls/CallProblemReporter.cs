@@ -1,7 +1,6 @@
 using Microsoft.Extensions.Logging;
 using OrleansPbft.Admin;
 using OrleansPbft.Core;
-using OrleansPbft.Security;
 
 namespace OrleansPbft.Node;
 
@@ -16,10 +15,7 @@ namespace OrleansPbft.Node;
 /// <param name="events">Null if no history is kept.</param>
 internal sealed class CallProblemReporter(ReplicaId replica, ReplicaMetrics metrics, ReplicaEvents? events, ILogger log)
 {
-    private const int Burst = 3;
-    private const double ReportsPerSecond = 0.1;
-
-    private readonly Dictionary<(ProtocolEventKind Kind, bool IsShared), Limit> _limits = [];
+    private readonly Dictionary<(ProtocolEventKind Kind, bool IsShared), LogLimiter> _limits = [];
 
     public void Report(in ProtocolEvent what, CallProblemDocument problem, Instant now)
     {
@@ -29,22 +25,11 @@ internal sealed class CallProblemReporter(ReplicaId replica, ReplicaMetrics metr
 
         var key = (what.Kind, what.Call?.Calls > 1);
         if (!_limits.TryGetValue(key, out var limit))
-            _limits[key] = limit = new();
-        if (!limit.Tokens.TryTake(now.Microseconds))
-        {
-            limit.Suppressed++;
+            _limits[key] = limit = new(TimeSpan.MicrosecondsPerSecond);
+        if (!limit.TryAdmit(now.Microseconds, out var suppressed))
             return;
-        }
 
-        log.Write(replica, what, problem, limit.Suppressed);
-        events?.AddCallProblem((EventKind)what.Kind, now, what.View.Number, problem, limit.Suppressed);
-        limit.Suppressed = 0;
-    }
-
-    private sealed class Limit
-    {
-        public TokenBucket Tokens { get; } = new(Burst, ReportsPerSecond, TimeSpan.MicrosecondsPerSecond);
-
-        public long Suppressed { get; set; }
+        log.Write(replica, what, problem, suppressed);
+        events?.AddCallProblem((EventKind)what.Kind, now, what.View.Number, problem, suppressed);
     }
 }

@@ -137,6 +137,24 @@ public sealed class ServiceJobTests : IDisposable
         Assert.NotNull(answer.Results);
     }
 
+    [Theory]
+    [InlineData(false)]
+    [InlineData(true)]
+    public void A_read_learns_that_a_draft_or_a_committed_batch_waits_for_it(bool isCommitted)
+    {
+        Deliver(Make.Read(1, client: 1, "0"));
+        var read = Assert.IsType<ReadJob>(Replica.RunningJob);
+        Assert.False(read.DelaysBatch);
+
+        var batch = Make.Batch(Make.Noon, Make.Request(1, client: 2, operations: "0"));
+        if (isCommitted)
+            Commit(Make.PrePrepare(1, batch));
+        else
+            Deliver(new Draft(View.Initial, new(1), batch, new(0)));
+
+        Assert.True(read.DelaysBatch);
+    }
+
     [Fact]
     public void The_job_of_a_stopped_replica_gets_no_row()
     {
@@ -163,11 +181,16 @@ public sealed class ServiceJobTests : IDisposable
         var trial = Replica.LastTrial!;
         var outcome = new BatchOutcome(trial.Endorsement.Base, trial.Outcomes[..accepted], failsNext, []);
         var proposal = Make.PrePrepare(Replica.LastExecuted.Next.Value, BatchEncoding.Encode(trial.Draft, outcome));
+        Commit(proposal);
+        Assert.Equal(proposal.Sequence, Replica.LastExecuted);
+    }
+
+    private void Commit(PrePrepare proposal)
+    {
         Deliver(proposal);
         foreach (var peer in (int[])[0, 1, 3])
             _host.Loop.Post(Input.Of(Make.Commit(proposal, peer)));
         Step();
-        Assert.Equal(proposal.Sequence, Replica.LastExecuted);
     }
 
     private void Deliver(IMessage message)

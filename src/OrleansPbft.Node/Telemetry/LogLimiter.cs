@@ -1,0 +1,23 @@
+using OrleansPbft.Security;
+
+namespace OrleansPbft.Node;
+
+/// <summary>Limits one kind of log entry that others can cause at will. Thread-safe.</summary>
+/// <param name="ticksPerSecond">The frequency of the caller's monotonic clock.</param>
+internal sealed class LogLimiter(long ticksPerSecond)
+{
+    private const int Burst = 3;
+    private const double EntriesPerSecond = 0.1;
+
+    private readonly TokenBucket _tokens = new(Burst, EntriesPerSecond, ticksPerSecond);
+    private long _suppressed;
+
+    /// <summary>Returns true if an entry may be written now.</summary>
+    /// <param name="suppressed">How many entries were left out since the last entry that was written.</param>
+    public bool TryAdmit(long now, out long suppressed)
+    {
+        var isAdmitted = _tokens.TryTake(now);
+        suppressed = isAdmitted ? Interlocked.Exchange(ref _suppressed, 0) : Interlocked.Increment(ref _suppressed);
+        return isAdmitted;
+    }
+}
