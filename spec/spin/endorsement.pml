@@ -1,7 +1,7 @@
 /*
- * The endorsement of one draft with two requests, by N replicas of which F are Byzantine (ADR 0063).
+ * The endorsement of one draft with two calls, by N replicas of which F are Byzantine (ADR 0063).
  *
- * A correct replica computes one of three outcomes for each request, or cannot finish the request. A Byzantine replica
+ * A correct replica computes one of three outcomes for each call, or cannot finish the call. A Byzantine replica
  * signs any digests. The primary has any subset of the endorsements, and a Byzantine primary proposes whatever that
  * subset lets it prove. The rules only count endorsements, so the state has counts and no identities.
  */
@@ -12,12 +12,12 @@
 #define TO_FAIL         (2 * F + 1)
 #define TO_DECIDE       (F + F + 1)
 
-/* An outcome is 1 to 3, and 0 stands for none. The digest after the second request also covers the first. */
+/* An outcome is 1 to 3, and 0 stands for none. The digest after the second call also covers the first. */
 #define chain(a, b)     (4 * (a) + (b))
 
 byte replicas;          /* how many have had their turn */
 byte received;          /* how many endorsements the primary has */
-byte first[4];          /* how many of those have each digest after the first request */
+byte first[4];          /* how many of those have each digest after the first call */
 byte second[16];        /* and after the second */
 byte linked[16];        /* the same, if both digests fit together. Those of a Byzantine replica need not */
 int computed;           /* the set of chains in the received endorsements of correct replicas */
@@ -48,18 +48,18 @@ inline check() {
         }
         if
         :: first[a] >= TO_FAIL && !agreed_after ->
-            invariant("a request fails only if correct replicas differ or cannot finish it", computed_first(a) && !is_uniform(computed_first(a)));
-            witness("the second request fails beside an accepted first one", true)
+            invariant("a call fails only if correct replicas differ or cannot finish it", computed_first(a) && !is_uniform(computed_first(a)));
+            witness("the second call fails beside an accepted first one", true)
         :: else
         fi
     }
     if
     :: received >= TO_FAIL && !agreed ->
-        invariant("a request fails only if correct replicas differ or cannot finish it", !only_first(1) && !only_first(2) && !only_first(3));
-        witness("the first request fails", true)
+        invariant("a call fails only if correct replicas differ or cannot finish it", !only_first(1) && !only_first(2) && !only_first(3));
+        witness("the first call fails", true)
     :: else
     fi;
-    invariant("the correct replicas' endorsements settle a request", received < N - F || (received >= TO_DECIDE && (agreed || received >= TO_FAIL)));
+    invariant("the correct replicas' endorsements settle a call", received < N - F || (received >= TO_DECIDE && (agreed || received >= TO_FAIL)));
     invariant("a deterministic draft is accepted whole", computed != bit(chain(1, 1)) || received < TO_DECIDE || is_complete);
     witness("a correct replica is outvoted", second[chain(1, 1)] >= TO_ACCEPT && !only_first(1))
 }

@@ -78,11 +78,44 @@ mistake "a retired key survives a crash" "$remembers" \
   'retired -> erase_keys()' 'retired'
 
 model=(endorsement -DN=4)
-innocent="a request fails only if correct replicas differ or cannot finish it"
+innocent="a call fails only if correct replicas differ or cannot finish it"
 mistake "f endorsements prove an outcome" "a correct replica has computed each outcome" '(F + 1)' '(F)'
 mistake "an outcome needs f + 2 endorsements" "$innocent" '(F + 1)' '(F + 2)'
 mistake "2f endorsements prove a failure" "$innocent" '(2 * F + 1)' '(2 * F)'
-mistake "replicas with another first outcome count for the failure of the second request" "$innocent" \
+mistake "replicas with another first outcome count for the failure of the second call" "$innocent" \
   'first[a] >= TO_FAIL' 'first[a] >= TO_ACCEPT && received >= TO_FAIL'
-mistake "a failure needs all endorsements" "the correct replicas' endorsements settle a request" '(2 * F + 1)' '(N)'
+mistake "a failure needs all endorsements" "the correct replicas' endorsements settle a call" '(2 * F + 1)' '(N)'
 mistake "the primary decides with 2f endorsements" "a deterministic draft is accepted whole" '(F + F + 1)' '(F + F)'
+
+model=(skipped-calls -DN=4)
+only_bad="only a bad call fails"
+settled="an undecided call is settled by the next draft"
+mistake "a skip counts as a disagreement" "$only_bad" '(is_head || votes[SKIPPED] == 0)' 'true'
+mistake "a replica that is out of time ends its chain" "$only_bad" 'votes[SKIPPED] = stopped' 'votes[NONE] = stopped'
+mistake "a replica can be out of time before the first call" "$only_bad" 'has_run && running > 0' 'running > 0'
+mistake "a replica can be out of time after a call that is not admitted" "the first admitted call is not skipped" \
+  'has_run && running > 0' '!is_head && running > 0'
+mistake "a skip also saves the first call" "$settled" 'is_head || votes' 'votes'
+mistake "an undecided call keeps its place" "$settled" 'is_head = true; /* DraftOrder */' 'skip;'
+
+model=(held-batch)
+soon="a batch is executed soon or never"
+mistake "an endorsed batch is never too old" "$soon" 'is_endorsed && age <= MAX_AGE' 'is_endorsed'
+mistake "only an endorsement causes a null request" "$soon" '(endorsed | accepted | asked)' '(endorsed | asked)'
+mistake "peers do not join a null request" "$soon" '(endorsed | accepted | asked)' '(endorsed | accepted)'
+mistake "a null request starts no time-out" "$soon" 'suspecting >= WEAK_QUORUM' 'false'
+mistake "only a proposal causes a null request" "an endorsed slot is decided soon" \
+  '(endorsed | accepted | asked)' '(accepted | asked)'
+mistake "a backup does not pass on a null request" "a correct primary is not suspected" \
+  'asked = ALL' 'asked = (has(endorsed | accepted, r) -> ALL : asked)'
+mistake "every replica sends null requests" "an idle cluster is quiet" '(endorsed | accepted | asked)' 'ALL'
+
+model=(view-timers)
+bounded="a primary gains time only in proportion to a trial"
+patient="a slow call does not end the view"
+mistake "a trial restarts the time-out" "$bounded" 'is_trying = false;' 'is_trying = false; waited = 0;'
+mistake "a trial extends the term by a time-out" "$bounded" '-> 2 * trial :' '-> trial + TIMEOUT :'
+mistake "each trial moves the end of the term" "$bounded" 'term + has_progress' 'term + (has_progress && !is_trying)'
+mistake "a slot can have several drafts" "$bounded" '!has_draft ->' '!is_trying ->'
+mistake "the time-out runs during a trial" "$patient" 'waited + !is_trying' 'waited + 1'
+mistake "a trial does not extend the term" "$patient" '-> 2 * trial :' '-> 0 :'

@@ -26,6 +26,12 @@ internal interface IReplicaState
     /// </summary>
     SequenceNumber HighestPrepared { get; }
 
+    /// <summary>
+    /// The highest sequence number at which this replica has accepted a batch with requests, in any view. A number
+    /// above the stable checkpoint survives restarts.
+    /// </summary>
+    SequenceNumber HighestAccepted { get; }
+
     /// <summary>The re-proposed batches that a view needs and this replica lacks, by sequence number.</summary>
     IReadOnlyCollection<MissingBatch> MissingBatches { get; }
 
@@ -121,9 +127,13 @@ internal interface IReplicaState
     /// </summary>
     EndorsedTrial? LastTrial { get; }
 
-    // RequestPool
+    // RequestPool and NullRequester
 
+    /// <summary>True while a client's request, or this replica's null request, waits for the primary.</summary>
     bool HasPendingRequests { get; }
+
+    /// <summary>The slot up to which the primary must propose even without requests; zero for none.</summary>
+    SequenceNumber NullRequested { get; }
 
     // All components together
 

@@ -90,6 +90,8 @@ internal enum InputKind : byte
     FetchOutcomes,
 
     Outcomes,
+
+    NullRequest,
 }
 
 /// <summary>
@@ -178,6 +180,8 @@ internal readonly struct Input
 
     public FetchedOutcomes Outcomes => (FetchedOutcomes)_subject!;
 
+    public NullRequest NullRequest => (NullRequest)_subject!;
+
     public Reply Reply => (Reply)_subject!;
 
     public Read Read => (Read)_subject!;
@@ -233,6 +237,8 @@ internal readonly struct Input
     public static Input Of(FetchOutcomes message) => new(InputKind.FetchOutcomes, message);
 
     public static Input Of(FetchedOutcomes message) => new(InputKind.Outcomes, message);
+
+    public static Input Of(NullRequest message) => new(InputKind.NullRequest, message);
 
     public static Input Of(Reply reply) => new(InputKind.Reply, reply);
 

@@ -19,6 +19,7 @@ internal sealed class Replica : IReplicaState
     private readonly Executor _executor;
     private readonly ReadHandler _reads;
     private readonly RequestPool _requests;
+    private readonly NullRequester _nullRequests;
     private readonly LeaderUpdater _leader;
     private readonly Synchronizer _synchronizer;
     private readonly BatchFetcher _batchFetcher;
@@ -60,6 +61,7 @@ internal sealed class Replica : IReplicaState
             _checkpointer = new(_context, state.Store),
             _stateTransfer = new(_context, state),
             _collector = new(_context, state.Endorsed),
+            _nullRequests = new(_context),
             _leader = new(_context, state),
             _requests = new(_context),
             _pacemaker = new(_context),
@@ -136,6 +138,8 @@ internal sealed class Replica : IReplicaState
 
     SequenceNumber IReplicaState.HighestOpen => _agreement.Log.HighestOpen;
 
+    SequenceNumber IReplicaState.HighestAccepted => _agreement.HighestAccepted;
+
     IReadOnlyCollection<MissingBatch> IReplicaState.MissingBatches => _viewChanger.MissingBatches;
 
     View IReplicaState.WantedView => _pacemaker.WantedView;
@@ -152,7 +156,9 @@ internal sealed class Replica : IReplicaState
 
     IEnumerable<StateSnapshot> IReplicaState.KeptStates => _checkpointer.KeptStates;
 
-    bool IReplicaState.HasPendingRequests => Pending > 0;
+    bool IReplicaState.HasPendingRequests => Pending > 0 || _nullRequests.HasOpenWork;
+
+    SequenceNumber IReplicaState.NullRequested => _nullRequests.Requested;
 
     ServiceJob? IReplicaState.RunningJob => _jobs.Job;
 
@@ -314,6 +320,9 @@ internal sealed class Replica : IReplicaState
             case InputKind.Request:
                 _requests.OnRequest(input.Request, input.ForwardedBy);
                 break;
+            case InputKind.NullRequest:
+                _nullRequests.OnNullRequest(input.NullRequest);
+                break;
             case InputKind.Read:
                 _reads.OnRead(input.Read);
                 break;
@@ -410,13 +419,16 @@ internal sealed class Replica : IReplicaState
         {
             case ReplicaEvent.BatchExecuted executed:
                 _requests.OnExecuted(executed);
+                _nullRequests.OnExecuted();
                 _leader.OnExecuted(executed);
                 _pacemaker.OnExecuted(executed);
                 _endorser.OnExecuted(executed);
                 _synchronizer.OnExecuted();
                 break;
-            case ReplicaEvent.ServiceJobEnded { Job: Trial trial, IsValid: true }:
-                _endorser.OnTried(trial);
+            case ReplicaEvent.ServiceJobEnded { Job: Trial trial, IsValid: var mayEndorse }:
+                _pacemaker.OnTrialEnded();
+                if (mayEndorse)
+                    _endorser.OnTried(trial);
                 break;
             case ReplicaEvent.ServiceJobEnded { Job: ReadJob reads, IsValid: var isValid }:
                 _reads.OnJobEnded(reads, isValid);

@@ -31,6 +31,12 @@ internal static class TimeLimits
     /// <summary>The longest time for which a job occupies a replica, unless the process or its disk stalls.</summary>
     public static readonly TimeSpan LongestJob = TrialSlice + Call + HangGrace + WatchdogTick;
 
+    /// <summary>
+    /// How much older than the allowed clock skew a proposal with outcomes may be. A replica may have to finish an
+    /// earlier job before its trial.
+    /// </summary>
+    public static readonly TimeSpan Endorsement = TimeSpan.FromSeconds(30);
+
     // Shares of a replica's time.
 
     /// <summary>How much of a replica's time an idle client or peer may use at once for its requests.</summary>
@@ -93,6 +99,7 @@ internal static class TimeLimits
             ClientThrottle + BatchBehindRead + WatchdogTick + LongestJob,
             "a throttled caller behind a slow read still gets the watchdog's answer"
         );
+        Invariant.RequireAbove(Endorsement, 2 * LongestJob, "the slowest trial ends before its batch is too old");
         Invariant.RequireAbove(Client, LongPoll, "a long poll ends before its call");
     }
 }

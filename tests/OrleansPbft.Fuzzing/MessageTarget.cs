@@ -271,6 +271,7 @@ internal sealed class MessageTarget : ITarget
             new Draft(new(1), new(5), batch, R1),
             PeerMessages.Endorsement(batch, "ab", sender: 1),
             new FetchOutcomes(new(5), batch.Digest, R1),
+            new NullRequest(new(5), R1),
             new FetchedOutcomes(new(5), [PeerMessages.RealOutcome, default], R1),
             new Checkpoint(new(128), digest, R1),
             MacCluster.StatusOf(1),

@@ -57,6 +57,9 @@ internal static class PeerAttacks
                 )
             )
         ),
+        new("Message/NullRequest", "asks for a whole window of empty batches", static peer =>
+            () => peer.Send(new NullRequest(peer.LastExecuted.Plus(peer.Cluster.Options.LogWindow), peer.Id), FullPack)
+        ),
         new("Message/Prepare", "contradicting votes for the whole window", static peer =>
             () => SendVotes(peer, VotePhase.Prepare)
         ),

@@ -52,6 +52,9 @@ internal sealed class Agreement(ReplicaContext context) : ReplicaComponent(conte
     public SequenceNumber HighestPrepared =>
         SequenceNumber.Max(_highestPrepared, SequenceNumber.Max(Replica.LastExecuted, LowWatermark));
 
+    /// <inheritdoc cref="IReplicaState.HighestAccepted"/>
+    public SequenceNumber HighestAccepted { get; private set; }
+
     public override bool HasOpenWork => Log.HighestOpen > Replica.LastExecuted;
 
     /// <summary>
@@ -260,6 +263,7 @@ internal sealed class Agreement(ReplicaContext context) : ReplicaComponent(conte
             case (JournalRecordKind.PrePrepared, PrePrepare proposal) when isOfActiveView:
                 Log.MarkOpen(slot.Sequence);
                 slot.Accept(proposal, LastNewView);
+                NoteAccepted(proposal);
                 if (!IsPrimary)
                     slot.Prepares.Count(Self, proposal.Digest);
                 break;
@@ -345,8 +349,7 @@ internal sealed class Agreement(ReplicaContext context) : ReplicaComponent(conte
 
     /// <summary>
     /// Returns true if the proposal's timestamp is near our wall clock. The check is skipped for our own proposals, and
-    /// for re-proposed or committed batches, which a correct replica has checked before. A batch with endorsed outcomes
-    /// may be old, because its calls can take long: a correct replica checked the timestamp before it tried them.
+    /// for re-proposed or committed batches, which a correct replica has checked before.
     /// </summary>
     /// <remarks>
     /// A view change treats a batch as valid if one correct replica has accepted it. So the timestamp is compared only
@@ -356,8 +359,19 @@ internal sealed class Agreement(ReplicaContext context) : ReplicaComponent(conte
         IsPrimary
         || slot.Reproposed is not null
         || slot.Committed?.Digest == proposal.Digest
-        || (proposal.Batch.Outcome is not null && proposal.Batch.Timestamp <= Context.Clock.WallTime)
-        || proposal.Batch.Timestamp.Since(Context.Clock.WallTime).Duration() <= Options.MaxTimestampSkew;
+        || SkewOf(proposal.Batch) <= Options.MaxTimestampSkew;
+
+    /// <summary>
+    /// Returns how far a batch's timestamp is from our clock, less the time that its endorsement may have taken.
+    /// </summary>
+    /// <remarks>Without a limit on that time, a faulty primary could keep an endorsed batch for later.</remarks>
+    private TimeSpan SkewOf(Batch batch)
+    {
+        var age = Context.Clock.WallTime.Since(batch.Timestamp);
+        if (batch.Outcome is null || age < TimeSpan.Zero)
+            return age.Duration();
+        return Context.Scheduler.IsDebugged ? TimeSpan.Zero : age - TimeLimits.Endorsement;
+    }
 
     private void AcceptOrAdvance(Slot slot)
     {
@@ -386,6 +400,7 @@ internal sealed class Agreement(ReplicaContext context) : ReplicaComponent(conte
         Invariant.Require(proposal.Sender == Primary, "only the primary's proposal is accepted");
         Invariant.RequireAtMost(slot.Sequence, Log.HighWatermark, "a proposal is accepted within the window");
         slot.Accept(proposal, LastNewView);
+        NoteAccepted(proposal);
         Report(
             ProtocolEventKind.PrePrepared,
             slot.Sequence,
@@ -550,6 +565,13 @@ internal sealed class Agreement(ReplicaContext context) : ReplicaComponent(conte
         if (Log.Admits(proposal.Sequence) != IgnoreReason.None)
             return;
         Log.At(proposal.Sequence).AddToQ(proposal, _lastOwnNewView?.View == proposal.View ? _lastOwnNewView : null);
+        NoteAccepted(proposal);
+    }
+
+    private void NoteAccepted(PrePrepare proposal)
+    {
+        if (!proposal.Batch.Requests.IsEmpty)
+            HighestAccepted = SequenceNumber.Max(HighestAccepted, proposal.Sequence);
     }
 
     private void NotePrepared(SequenceNumber sequence) =>

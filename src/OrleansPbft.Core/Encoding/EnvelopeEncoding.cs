@@ -176,6 +176,7 @@ internal static class EnvelopeEncoding
                 or MessageKind.Commit
                 or MessageKind.Status
                 or MessageKind.Health
+                or MessageKind.NullRequest
                 or MessageKind.Reply
                 or MessageKind.ReadReply
                 or MessageKind.FetchBatch

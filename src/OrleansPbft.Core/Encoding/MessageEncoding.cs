@@ -67,7 +67,7 @@ internal static class MessageEncoding
             MessageKind.PrePrepare or MessageKind.Prepare or MessageKind.Commit or MessageKind.Draft =>
                 ProposalBodyBytes,
             MessageKind.Endorsement => Endorsement.BodyBytesOf(limits.MaxBatchRequests),
-            MessageKind.Outcomes => sizeof(long),
+            MessageKind.Outcomes or MessageKind.NullRequest => sizeof(long),
             MessageKind.Checkpoint => CheckpointBodyBytes,
             MessageKind.Reply => MinReplyBodyBytes + limits.MaxResultsBytes + Digest.Bytes,
             MessageKind.Status => StatusBodyBytes,
@@ -157,6 +157,8 @@ internal static class MessageEncoding
                 );
             case MessageKind.Outcomes:
                 return AsInput(FetchedOutcomes.TryRead(frame, limits), out input);
+            case MessageKind.NullRequest:
+                return AsInput(NullRequest.TryRead(frame), out input);
             case MessageKind.FetchChunks:
                 reason = ChunkEncoding.TryRead(frame, limits, out FetchChunks? fetch);
                 if (reason == RejectReason.None)

@@ -80,4 +80,7 @@ internal enum MessageKind : byte
 
     /// <summary>⟨OUTCOMES, n, o*, i⟩: what replica i has computed for a draft.</summary>
     Outcomes = 24,
+
+    /// <summary>⟨NULL-REQUEST, n, i⟩: replica i asks that all slots up to n be decided.</summary>
+    NullRequest = 25,
 }

@@ -9,26 +9,26 @@ namespace OrleansPbft.Core;
 /// <remarks>All requests after such a request are deferred, because each replica tried them on another state.</remarks>
 internal sealed class DraftOrder
 {
-    private const int MaxClients = 1024;
+    private const int MaxEntries = 1024;
 
     /// <summary>A smaller outcome is unlikely to be the reason why a batch has no more room.</summary>
     private const int LargeOutcomeBytes = 4096;
 
     private readonly Dictionary<ClientId, long> _lastDeferral = []; // the value of _deferrals at that time
+    private readonly Dictionary<RequestId, long> _undecided = []; // the value of _deferrals when first undecided
     private long _deferrals;
-    private RequestId? _undecided;
 
     /// <summary>
     /// Puts the requests that need endorsements first. The more recently a client has caused a deferral, the later
-    /// its requests come, so a client that always does so cannot starve a client that did so once. A request that was
-    /// neither accepted nor failed leads the draft, where any 2f + 1 endorsements settle it.
+    /// its requests come, so a client that always does so cannot starve a client that did so once. Requests that were
+    /// neither accepted nor failed lead the draft, the oldest first. Any 2f + 1 endorsements settle the first call.
     /// </summary>
     public ImmutableArray<Request> Sort(ImmutableArray<Request> requests, EndorsedServices services) =>
         [
             .. requests.OrderBy(request =>
                 (
                     !services.Includes(request),
-                    request.Id != _undecided,
+                    _undecided.GetValueOrDefault(request.Id, long.MaxValue),
                     _lastDeferral.GetValueOrDefault(request.Id.Client)
                 )
             ),
@@ -39,12 +39,13 @@ internal sealed class DraftOrder
     {
         if (batch.Outcome is not { Outcomes: var outcomes, FailsNext: var hasFailed })
             return;
+        _undecided.Remove(batch.Requests[0].Id);
         if (outcomes.Length < services.CountTried(batch))
         {
             var disputed = batch.Requests[outcomes.Length].Id;
             Demote(disputed.Client);
             if (!hasFailed)
-                _undecided = disputed;
+                _undecided.TryAdd(disputed, _deferrals);
         }
         else if (outcomes is [.., { IsEmpty: true }])
         {
@@ -62,8 +63,10 @@ internal sealed class DraftOrder
 
     private void Demote(ClientId client)
     {
-        if (_lastDeferral.Count == MaxClients)
+        if (_lastDeferral.Count == MaxEntries)
             _lastDeferral.Clear();
+        if (_undecided.Count == MaxEntries)
+            _undecided.Clear();
         _lastDeferral[client] = ++_deferrals;
     }
 }

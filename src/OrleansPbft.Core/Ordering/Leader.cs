@@ -33,6 +33,7 @@ internal sealed class Leader(ReplicaId self, ProtocolOptions options)
     private SequenceNumber _lastExecuted;
     private SequenceNumber _stableCheckpoint;
     private SequenceNumber _requestedCheckpoint;
+    private SequenceNumber _nullRequested;
     private SequenceNumber _defersUntil;
     private Instant _mayPadAt; // the earliest time for more empty batches towards a requested checkpoint
     private Instant _now;
@@ -174,6 +175,7 @@ internal sealed class Leader(ReplicaId self, ProtocolOptions options)
         _lastExecuted = SequenceNumber.Max(_lastExecuted, update.LastExecuted);
         _stableCheckpoint = SequenceNumber.Max(_stableCheckpoint, update.StableCheckpoint);
         _requestedCheckpoint = SequenceNumber.Max(_requestedCheckpoint, update.RequestedCheckpoint);
+        _nullRequested = SequenceNumber.Max(_nullRequested, update.NullRequested);
         _defersUntil = SequenceNumber.Max(_defersUntil, update.DefersUntil);
         _services = update.Services;
         if (_leads && update.Draft is { } draft && draft.Sequence == _next)
@@ -247,8 +249,8 @@ internal sealed class Leader(ReplicaId self, ProtocolOptions options)
             return false;
         if (_next > _stableCheckpoint.Plus(_options.LogWindow))
             return false;
-        if (Queued == 0)
-            return _next <= _requestedCheckpoint && IsDue(_mayPadAt, output); // pad up to the checkpoint
+        if (Queued == 0) // pad with empty batches
+            return _next <= _nullRequested || (_next <= _requestedCheckpoint && IsDue(_mayPadAt, output));
 
         _queue.ComputeShares(_now, areShared: _load.IsBusy);
         if (_queue.Ready == 0 && _outstanding.Count == 0)

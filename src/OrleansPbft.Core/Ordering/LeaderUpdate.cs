@@ -32,6 +32,9 @@ internal sealed record LeaderUpdate(
     /// <inheritdoc cref="ReplicatedState.RequestedCheckpoint"/>
     public SequenceNumber RequestedCheckpoint { get; init; }
 
+    /// <inheritdoc cref="IReplicaState.NullRequested"/>
+    public SequenceNumber NullRequested { get; init; }
+
     /// <summary>Says which requests the replicas must try, in a draft, before they can be proposed.</summary>
     public EndorsedServices Services { get; init; }
 

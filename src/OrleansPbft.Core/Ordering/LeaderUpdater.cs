@@ -118,7 +118,8 @@ internal sealed class LeaderUpdater(ReplicaContext context, ReplicatedState stat
             _sent is { } sent
             && sent.View == Replica.View
             && sent.IsPrimary == leads
-            && (!leads || (sent.LastExecuted == Replica.LastExecuted && sent.StableCheckpoint == LowWatermark));
+            && (!leads || (sent.LastExecuted == Replica.LastExecuted && sent.StableCheckpoint == LowWatermark))
+            && (!leads || sent.NullRequested >= Replica.NullRequested);
         if (isKnown && _evicted is null)
             return;
         Invariant.Require(!(_sent?.View > Replica.View), "the leader is told of views in order");
@@ -130,6 +131,7 @@ internal sealed class LeaderUpdater(ReplicaContext context, ReplicatedState stat
             Services = state.Endorsed,
             Draft = leads ? OpenDraft : null,
             RequestedCheckpoint = state.RequestedCheckpoint,
+            NullRequested = Replica.NullRequested,
             DefersUntil = state.DefersUntil,
         };
         (_evicted, _deferred) = (null, null);

@@ -84,6 +84,9 @@ internal sealed class Pacemaker(ReplicaContext context) : ReplicaComponent(conte
     /// <inheritdoc cref="ViewTimers.OnTrialStarted"/>
     public void OnTrialStarted() => _timers.OnTrialStarted(Now);
 
+    /// <inheritdoc cref="ViewTimers.OnTrialEnded"/>
+    public void OnTrialEnded() => _timers.OnTrialEnded(Now);
+
     /// <summary>
     /// Handles a SUSPECT. A final SUSPECT counts for ever. Any other SUSPECT counts for one lease, and only if its
     /// timestamp is recent.
@@ -163,12 +166,9 @@ internal sealed class Pacemaker(ReplicaContext context) : ReplicaComponent(conte
         if (Replica.HasPendingRequests)
             _timers.OnBusy(Now);
         var isWaiting = Replica.IsActive ? Replica.HasPendingRequests || HasOpenReproposals : _hasViewChangeQuorum;
-        // While this replica fetches or saves a state, or tries the grain calls of a draft, its requests wait through
-        // no fault of the primary, so the time-outs do not run. The host ends a trial that hangs.
-        _timers.SetWaiting(
-            isWaiting && !Replica.NeedsState && Replica.RunningJob is not Trial && Replica.IsStateDurable,
-            Now
-        );
+        // While this replica fetches or saves a state, its requests wait through no fault of the primary, so the
+        // time-outs do not run.
+        _timers.SetWaiting(isWaiting && !Replica.NeedsState && Replica.IsStateDurable, Now);
 
         var isSuspicionDue = UpdateSuspicion();
         // Give up the view when f + 1 replicas suspect it. One of them is correct, so the faulty replicas alone cannot

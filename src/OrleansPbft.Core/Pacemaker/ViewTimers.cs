@@ -21,7 +21,8 @@ internal sealed class ViewTimers(ProtocolOptions options)
     private Instant _progressAt = LongAgo;
     private Instant _termBegan = LongAgo;
     private int _viewsWithoutProgress;
-    private bool _isTermExtended; // until the next batch is executed
+    private Instant _trialBegan = Instant.Never; // while a trial runs
+    private TimeSpan _termExtension; // until the next batch is executed
 
     /// <summary>
     /// How long a request must have waited before a silent primary is suspected. If a tick is late by more than this
@@ -30,6 +31,8 @@ internal sealed class ViewTimers(ProtocolOptions options)
     private TimeSpan Grace => options.SilenceTimeout / 6;
 
     private Instant TermEnds => _termBegan.Plus(options.PrimaryTerm);
+
+    private Instant RotationDue => TermEnds.Plus(_termExtension);
 
     private Instant ProgressDue =>
         _waitingSince.Plus(_viewsWithoutProgress == 0 ? options.RequestTimeout : BackOff(options.ViewChangeTimeout));
@@ -62,7 +65,7 @@ internal sealed class ViewTimers(ProtocolOptions options)
             _termBegan = now;
         _viewsWithoutProgress = 0;
         _progressAt = now;
-        _isTermExtended = false;
+        _termExtension = TimeSpan.Zero;
         _waitingSince = Instant.Never;
     }
 
@@ -76,17 +79,30 @@ internal sealed class ViewTimers(ProtocolOptions options)
     }
 
     /// <summary>
-    /// Notes that this replica begins to try the grain calls of the next batch. If that happens within the term, the
-    /// term lasts until the batch is executed.
+    /// Pauses the time-outs while this replica tries the grain calls of a draft. A time-out that has expired stays
+    /// expired. The host ends a trial that hangs.
     /// </summary>
-    /// <remarks>
-    /// A new view discards the trial, so a call that takes longer than a term might otherwise never finish. A faulty
-    /// primary gains the time of one trial, after which the time-out for progress runs again.
-    /// </remarks>
+    /// <remarks>A new view discards the trial, so a call that is slower than a time-out would otherwise never end.</remarks>
     public void OnTrialStarted(Instant now)
     {
         OnBusy(now);
-        _isTermExtended = now < TermEnds;
+        _trialBegan = now;
+    }
+
+    /// <summary>Moves the deadlines in proportion to the trial, so that a cheap draft gains a primary no time.</summary>
+    /// <remarks>
+    /// A trial that began within the term extends the term by its duration, and by as much again for slower peers. The
+    /// extension ends with the next batch. If extensions added up, the term of a busy primary would hardly ever end.
+    /// </remarks>
+    public void OnTrialEnded(Instant now)
+    {
+        Invariant.Require(_trialBegan <= now, "a trial ends after it has begun");
+        var duration = now.Since(_trialBegan);
+        if (_waitingSince != Instant.Never)
+            _waitingSince = Instant.Min(_waitingSince.Plus(duration), now);
+        if (_trialBegan < TermEnds)
+            _termExtension = 2 * duration;
+        _trialBegan = Instant.Never;
     }
 
     /// <summary>
@@ -114,19 +130,20 @@ internal sealed class ViewTimers(ProtocolOptions options)
     {
         if (primary is { } other && now < _goneUntil[other.Index])
             return SuspicionCause.PrimaryGone;
-        if (primary is { } quiet && now >= SilenceDue(quiet))
+        var counted = Instant.Min(now, _trialBegan);
+        if (primary is { } quiet && counted >= SilenceDue(quiet))
             return SuspicionCause.PrimarySilent;
-        if (now >= ProgressDue)
+        if (counted >= ProgressDue)
             return _viewsWithoutProgress == 0 ? SuspicionCause.NoProgress : SuspicionCause.NewViewOverdue;
-        return !_isTermExtended && WasBusySince(TermEnds, now) ? SuspicionCause.TermEnded : SuspicionCause.None;
+        return counted >= RotationDue && WasBusySince(TermEnds, now) ? SuspicionCause.TermEnded : SuspicionCause.None;
     }
 
     /// <summary>When the next time-out expires. Nothing expires unless this replica waits.</summary>
     public Instant NextDue(ReplicaId primary, Instant now)
     {
-        return _waitingSince == Instant.Never
+        return _waitingSince == Instant.Never || _trialBegan != Instant.Never
             ? Instant.Never
-            : Instant.Min(Future(SilenceDue(primary)), Instant.Min(Future(ProgressDue), Future(TermEnds)));
+            : Instant.Min(Future(SilenceDue(primary)), Instant.Min(Future(ProgressDue), Future(RotationDue)));
 
         Instant Future(Instant due) => due > now ? due : Instant.Never;
     }

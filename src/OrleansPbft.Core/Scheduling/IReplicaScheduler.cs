@@ -7,6 +7,9 @@ namespace OrleansPbft.Core;
 /// <remarks>A scheduler can delay work, as a slow network can. It cannot change a vote, a result or a digest.</remarks>
 internal interface IReplicaScheduler
 {
+    /// <summary>True while a debugger is attached, so that a <see cref="ServiceJob"/> may take any time.</summary>
+    bool IsDebugged => false;
+
     /// <summary>Runs a job on any thread. Then sets <see cref="Job.IsDone"/> between two steps, and steps the replica.</summary>
     void Start(Job job);
 

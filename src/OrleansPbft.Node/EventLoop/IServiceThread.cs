@@ -5,6 +5,9 @@ namespace OrleansPbft.Node;
 /// <summary>Runs the application's code for one replica, beside that replica's loop.</summary>
 internal interface IServiceThread
 {
+    /// <inheritdoc cref="IReplicaScheduler.IsDebugged"/>
+    bool IsDebugged => false;
+
     /// <summary>
     /// Starts a job, and does not wait for it. The replica starts no other job before this one has ended.
     /// </summary>

@@ -182,6 +182,8 @@ internal sealed class LoopScheduler(LoopContext context, Inbox inbox, TimeShares
         return previous;
     }
 
+    public bool IsDebugged => context.ServiceThread?.IsDebugged == true;
+
     public bool TryBeginBatch() => _batches++ == 0 || (_batches <= context.EnvelopesPerIteration && !IsIterationOver);
 
     public bool IsThrottled(ClientId client) => shares.Clients.ThrottledUntil(client) > context.Clock.Now;

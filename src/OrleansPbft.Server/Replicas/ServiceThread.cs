@@ -27,6 +27,8 @@ internal sealed class ServiceThread(ReplicaId replica, CallQuarantine quarantine
     /// </summary>
     public Func<bool> IsDebugged { get; init; } = static () => Debugger.IsAttached;
 
+    bool IServiceThread.IsDebugged => IsDebugged();
+
     public void Start(ServiceJob job, ICallMonitor monitor, Action onEnded)
     {
         lock (_gate)

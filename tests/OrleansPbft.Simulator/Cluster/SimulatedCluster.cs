@@ -1,3 +1,4 @@
+using OrleansPbft.Node;
 using OrleansPbft.Simulator.Network;
 
 namespace OrleansPbft.Simulator.Cluster;
@@ -17,7 +18,8 @@ internal sealed class SimulatedCluster : IDisposable
         SimulationReport report,
         Func<ReplicaId, IStateMachine> service,
         Func<ReplicaId, LoopOptions> loop,
-        Func<ReplicaId, ReplicaDisk>? disk = null
+        Func<ReplicaId, ReplicaDisk>? disk = null,
+        Func<ReplicaId, (IStateMachine, IServiceThread)>? endorsedService = null
     )
     {
         Options = options;
@@ -25,6 +27,7 @@ internal sealed class SimulatedCluster : IDisposable
         Wire = wire;
         Observer = observer;
         Report = report;
+        EndorsedService = endorsedService;
         Network = new(time, links, options.Cluster.Replicas + clients, observer, report);
         wire.Attach(Network);
         for (var i = 0; i < clients; i++)
@@ -57,6 +60,9 @@ internal sealed class SimulatedCluster : IDisposable
     public Observer Observer { get; }
 
     public SimulationReport Report { get; }
+
+    /// <summary>Makes a replica's second service, whose calls need endorsements; null if there is none.</summary>
+    public Func<ReplicaId, (IStateMachine Service, IServiceThread Thread)>? EndorsedService { get; }
 
     public IList<SimulatedReplica> Replicas { get; }
 

@@ -307,17 +307,20 @@ internal sealed class SimulatedReplica : IReplicaEpoch, IEnvelopeSink, ILoopObse
         var clock = new HostClock(_clocks);
         var leader = new SimulatedLeader(_time, _options) { OnMishap = mishap => _cluster.Report.Count(mishap) };
         _driver = new(_time, _options, clock, node => node.Step(leader.Order));
+        var endorsed = _cluster.EndorsedService?.Invoke(Id);
         var resources = new ReplicaResources
         {
             Clock = clock,
             Network = this,
             Wake = _driver.Wake,
             RunInBackground = _driver.RunInBackground,
+            ServiceThread = endorsed?.Thread,
             Observe = _ => this,
             StateCacheBytes = 4096L * Id.Index * Id.Index, // replicas differ in their caches, and the first has none
             EnvelopesPerIteration = _options.EnvelopesPerIteration,
         };
-        _host = new(this, Id, [Service], new(journal, Disk.OpenState()), resources);
+        IStateMachine[] services = endorsed is { Service: var second } ? [Service, second] : [Service];
+        _host = new(this, Id, services, new(journal, Disk.OpenState()), resources);
         Machine = _host.Inspect(static machine => machine);
     }
 

@@ -89,6 +89,7 @@ public sealed class EnvelopeProperties : IDisposable
                 signer.Sign(new Suspect(view, R1)),
                 signer.Sign(ViewChange(s.view, certificate, s.bytes, R1)),
                 signer.Sign(NewView(s.view, certificate, s.bytes)),
+                signer.Sign(new NullRequest(sequence, R1)),
                 signer.Sign(new FetchBatch(sequence, digest, R1)),
                 signer.Sign(
                     new FetchedBatch(
@@ -278,6 +279,7 @@ public sealed class EnvelopeProperties : IDisposable
             signer.Sign(new StableCheckpoint(PeerMessages.Certificate(_cluster), R0)),
             signer.Sign(PeerMessages.ViewChange(_cluster, R0)),
             signer.Sign(PeerMessages.NewView(_cluster, R0)),
+            signer.Sign(new NullRequest(new(5), R0)),
             signer.Sign(new FetchBatch(new(5), Digest.Of("d"u8), R0)),
             signer.Sign(new FetchedBatch(new(5), Proposal(_cluster.Request(1), _cluster.Request(2)).Batch, R0)),
             signer.Sign(

@@ -22,6 +22,7 @@ public sealed class RejectionTests : IDisposable
         Suspect,
         ViewChange,
         NewView,
+        NullRequest,
         FetchBatch,
         Batch,
         FetchChunks,
@@ -357,6 +358,7 @@ public sealed class RejectionTests : IDisposable
             Sample.Suspect => signer.Sign(new Suspect(new(1), R0)),
             Sample.ViewChange => signer.Sign(PeerMessages.ViewChange(cluster, R0)),
             Sample.NewView => signer.Sign(PeerMessages.NewView(cluster, R0)),
+            Sample.NullRequest => signer.Sign(new NullRequest(new(5), R0)),
             Sample.FetchBatch => signer.Sign(new FetchBatch(new(5), Digest.Of("d"u8), R0)),
             Sample.Batch => signer.Sign(
                 new FetchedBatch(new(5), Proposal(cluster.Request(1), cluster.Request(2)).Batch, R0)

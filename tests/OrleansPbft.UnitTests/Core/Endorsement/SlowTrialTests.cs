@@ -38,8 +38,11 @@ public sealed class SlowTrialTests : DraftTestBase
         _backup.Execute(ProposalOf(LastTrialOf(_backup)));
         Assert.Single(_backup.Events(ProtocolEventKind.TrialStarted));
 
-        _backup.Tick(_backup.Options.RequestTimeout);
+        _backup.Tick(2 * _backup.Options.PrimaryTerm);
+        Assert.NotEmpty(_backup.Broadcast<Suspect>());
 
+        _trials.Finish(_backup);
+        _backup.Tick(_backup.Options.RequestTimeout / 2);
         Assert.NotEmpty(_backup.Broadcast<Suspect>());
     }
 
@@ -52,6 +55,32 @@ public sealed class SlowTrialTests : DraftTestBase
         _backup.Tick(_backup.Options.RequestTimeout);
 
         Assert.Equal([SuspicionCause.NoProgress], Suspicions);
+    }
+
+    [Fact]
+    public void A_time_out_goes_on_after_a_trial_where_it_had_stopped()
+    {
+        var quarter = _backup.Options.RequestTimeout / 4;
+        _backup.Tick(2 * quarter);
+        _backup.Step(DraftOf(1, Call()));
+        _backup.Tick(10 * quarter);
+        _trials.Finish(_backup);
+
+        _backup.Tick(quarter);
+        Assert.Empty(Suspicions);
+        _backup.Tick(quarter);
+        Assert.Equal([SuspicionCause.NoProgress], Suspicions);
+    }
+
+    [Fact]
+    public void A_trial_does_not_end_a_suspicion()
+    {
+        _backup.Tick(_backup.Options.RequestTimeout);
+        _backup.Step(DraftOf(1, Call()));
+
+        _backup.Tick(_backup.Options.RequestTimeout);
+
+        Assert.NotEmpty(_backup.Broadcast<Suspect>());
     }
 
     [Fact]
@@ -69,10 +98,15 @@ public sealed class SlowTrialTests : DraftTestBase
     }
 
     [Theory]
-    [InlineData(60, true)]
-    [InlineData(-60, false)]
-    public void An_endorsed_batch_may_be_old_but_not_of_the_future(int ageInSeconds, bool getsVote)
+    [InlineData(60, false, true)]
+    [InlineData(61, false, false)]
+    [InlineData(3600, true, true)]
+    [InlineData(-30, false, true)]
+    [InlineData(-31, false, false)]
+    [InlineData(-31, true, false)]
+    public void An_endorsed_batch_may_be_older_by_the_time_of_a_trial(int ageInSeconds, bool isDebugged, bool getsVote)
     {
+        _trials.IsDebugged = isDebugged;
         _backup.Step(Input.WallClock(Make.Noon.Plus(TimeSpan.FromSeconds(ageInSeconds))));
 
         _backup.Step(ProposalOf(Try(DraftOf(1, Call()), self: 2)));

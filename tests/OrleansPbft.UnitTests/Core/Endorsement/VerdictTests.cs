@@ -6,8 +6,8 @@ using OrleansPbft.Simulator.Network;
 namespace OrleansPbft.Core.Tests;
 
 /// <summary>
-/// What endorsements decide about a draft of two requests. Each word stands for one replica's endorsement, with a
-/// letter for each outcome, and "-" for a replica that has finished no request.
+/// What endorsements decide about a draft of two calls. Each word stands for one replica's endorsement, with a
+/// letter for each outcome, and "-" for a replica that has finished no call.
 /// </summary>
 public sealed class VerdictTests
 {
@@ -27,7 +27,7 @@ public sealed class VerdictTests
     [InlineData(7, "xy xy ab ab -", 0, true, 5)]
     public void Enough_endorsements_settle_a_prefix(int replicas, string words, int accepted, bool fails, int proof)
     {
-        var verdict = Verdict.Decide(new(replicas), Endorse(words.Split(' ')), requests: 2);
+        var verdict = Verdict.Decide(new(replicas), Endorse(words.Split(' ')), calls: 2);
 
         Assert.NotNull(verdict);
         Assert.Equal((accepted, fails, proof), (verdict.Accepted, verdict.FailsNext, verdict.Proof.Length));
@@ -39,7 +39,7 @@ public sealed class VerdictTests
     [InlineData(4, "ab a")]
     [InlineData(7, "ab ab xy xy")]
     public void Too_few_endorsements_decide_nothing(int replicas, string words) =>
-        Assert.Null(Verdict.Decide(new(replicas), Endorse(words.Split(' ')), requests: 2));
+        Assert.Null(Verdict.Decide(new(replicas), Endorse(words.Split(' ')), calls: 2));
 
     [Theory]
     [InlineData(4)]
@@ -72,7 +72,7 @@ public sealed class VerdictTests
                 };
             }
 
-            var (accepted, failsNext, proof) = Verdict.Decide(cluster, endorsements, requests: 2)!;
+            var (accepted, failsNext, proof) = Verdict.Decide(cluster, endorsements, calls: 2)!;
 
             var ofCorrect = PeerMessages.Outcomes(words[proof[^1].Sender.Index])[..accepted];
             var outcome = new BatchOutcome(
@@ -91,16 +91,36 @@ public sealed class VerdictTests
     [Theory]
     [InlineData(0, true)]
     [InlineData(1, false)]
-    public void A_request_that_a_replica_has_skipped_fails_only_at_the_head_of_a_draft(int index, bool fails)
+    public void A_call_that_a_replica_has_skipped_fails_only_at_the_head_of_a_draft(int index, bool fails)
     {
         var endorsements = Endorse(index == 0 ? ["a", "x", "-"] : ["ab", "ax", "a"]);
         var skipping = endorsements[2];
         var skipped = Endorsement.Extend(skipping.After(index)!.Value, []);
         endorsements[2] = skipping with { Chain = skipping.Chain.Add(skipped) };
 
-        var verdict = Verdict.Decide(new(4), endorsements, requests: 2)!;
+        var verdict = Verdict.Decide(new(4), endorsements, calls: 2)!;
 
         Assert.Equal((index, fails), (verdict.Accepted, verdict.FailsNext));
+    }
+
+    [Theory]
+    [InlineData(4, "- - ab", true)]
+    [InlineData(4, "a a ab", true)]
+    [InlineData(4, "- xy ab", true)]
+    [InlineData(4, "- - -", false)]
+    [InlineData(4, "- - - ab", false)]
+    [InlineData(4, "ab cd ef", false)]
+    [InlineData(4, "- a ab", false)]
+    [InlineData(5, "- - -", true)]
+    [InlineData(7, "- - - - ab", true)]
+    [InlineData(7, "- - - - ab xy", false)]
+    public void A_failure_is_avoidable_while_f_plus_1_may_still_finish_a_sound_call(int replicas, string words, bool isAvoidable)
+    {
+        var endorsements = Endorse(words.Split(' '));
+
+        var verdict = Verdict.Decide(new(replicas), endorsements, calls: 2)!;
+
+        Assert.Equal(isAvoidable, verdict.IsFailureAvoidable(new(replicas), endorsements, replicas - endorsements.Length));
     }
 
     private static Endorsement[] Endorse(string[] words) =>

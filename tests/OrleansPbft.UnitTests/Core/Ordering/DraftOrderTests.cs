@@ -27,5 +27,27 @@ public sealed class DraftOrderTests
         );
     }
 
+    [Fact]
+    public void Undecided_requests_lead_one_draft_each_and_the_oldest_comes_first()
+    {
+        var (order, services) = (new DraftOrder(), new EndorsedServices(Mask: 1, Count: 1));
+
+        AcceptOnlyFirst(RequestOf(1), RequestOf(3));
+        AcceptOnlyFirst(RequestOf(1), RequestOf(2));
+        Assert.Equal([new(3), new(2), new ClientId(1)], Sort());
+
+        AcceptOnlyFirst(RequestOf(3));
+        Assert.Equal([new(2), new(1), new ClientId(3)], Sort());
+
+        void AcceptOnlyFirst(params Request[] requests) =>
+            order.OnEndorsed(
+                BatchEncoding.Encode(Make.Batch(Make.Noon, requests), new(Digest.Zero, [new byte[1]], false, [])),
+                services
+            );
+
+        IEnumerable<ClientId> Sort() =>
+            order.Sort([RequestOf(1), RequestOf(2), RequestOf(3)], services).Select(static request => request.Id.Client);
+    }
+
     private static Request RequestOf(uint client) => new(new(new(client), default, 1), [new byte[1]], new byte[1]);
 }

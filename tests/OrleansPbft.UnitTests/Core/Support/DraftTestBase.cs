@@ -1,4 +1,5 @@
 using OrleansPbft.Simulator;
+using OrleansPbft.Simulator.Drafts;
 
 namespace OrleansPbft.Core.Tests;
 
@@ -15,6 +16,9 @@ public abstract class DraftTestBase
             [ServiceAddress.Add(Counter.Add(number), 1, 2)],
             Make.Bytes($"call {number} of {client}")
         );
+
+    private protected static DraftCluster NewCluster(ulong seed) =>
+        new(seed, static () => new ScriptedService(), Call().Operations[0]);
 
     private protected static Draft DraftOf(long sequence, params Request[] requests) =>
         new(View.Initial, new(sequence), Make.Batch(Make.Noon, requests), new(0));
@@ -51,6 +55,8 @@ public abstract class DraftTestBase
     private protected sealed class SlowTrials : IReplicaScheduler
     {
         private ServiceJob? _job;
+
+        public bool IsDebugged { get; set; }
 
         public void Finish(ReplicaUnderTest replica)
         {

@@ -1,0 +1,149 @@
+using OrleansPbft.Core;
+using OrleansPbft.Node;
+using OrleansPbft.Simulator.Cluster;
+using OrleansPbft.Simulator.Network;
+
+namespace OrleansPbft.Simulator.Drafts;
+
+/// <summary>
+/// A cluster with the default time-outs and a timely network, for promises about how long drafts may take. Its first
+/// service is the key-value store, and its second service needs endorsements.
+/// </summary>
+internal sealed class DraftCluster : Observer, IDisposable
+{
+    /// <summary>How many correct clients there are. One further client belongs to the attacker.</summary>
+    public const int Clients = 8;
+
+    private readonly SimulatedCluster _cluster;
+    private readonly SimulatedClient[] _clients;
+    private readonly Action<OperationStatus>[] _onAnswered = new Action<OperationStatus>[Clients];
+    private readonly ReadOnlyMemory<byte> _call;
+    private int _sessions; // of the attacker's client
+
+    /// <param name="seed">Consecutive seeds have 4, 5, 6 and 7 replicas.</param>
+    /// <param name="call">Any deterministic operation of the service, with the service's address.</param>
+    public DraftCluster(ulong seed, Func<IStateMachine> service, ReadOnlyMemory<byte> call)
+    {
+        _call = call;
+        Random = new(seed);
+        Options = new() { Cluster = new(4 + (int)(seed % 4)) };
+        var report = new SimulationReport();
+        _cluster = new(
+            Options,
+            Time,
+            new PlainWire(Options),
+            new RandomLinks(Random.Fork(), NetworkConditions.Good, Size.Replicas + Clients + 1, report),
+            Clients + 1,
+            this,
+            report,
+            static _ => new KeyValueStore(),
+            static _ => new(),
+            endorsedService: replica =>
+                (service(), new TimedServiceThread(Time, client => TimingOf(replica.Index, NumberOf(client))))
+        );
+        var session = new ClientSessionOptions { Cluster = Size, Window = Options.SessionWindow };
+        _clients = [.. Enumerable.Range(0, Clients).Select(number => new SimulatedClient(_cluster, number, session, 1))];
+        _cluster.Start();
+    }
+
+    public Prng Random { get; }
+
+    public VirtualTime Time { get; } = new();
+
+    public ProtocolOptions Options { get; }
+
+    public ClusterSize Size => Options.Cluster;
+
+    public SimulatedWire Wire => _cluster.Wire;
+
+    public IList<SimulatedReplica> Replicas => _cluster.Replicas;
+
+    /// <summary>Decides how a call goes, by the numbers of the replica and the client.</summary>
+    public Func<int, int, CallTiming> TimingOf { get; set; } = static (_, _) => default;
+
+    /// <summary>The executed batches in order, each with the time at which the first replica executed it.</summary>
+    public List<(Batch Batch, Instant At)> Executed { get; } = [];
+
+    /// <summary>When a replica last sent its peers anything but the periodic STATUS and HEALTH.</summary>
+    public Instant LastActivity { get; private set; }
+
+    /// <summary>The latest view of any replica.</summary>
+    public View View => Replicas.Max(static replica => replica.Machine.View);
+
+    public static void Require(bool holds, string violation)
+    {
+        if (!holds)
+            throw new SimulationFailedException(violation);
+    }
+
+    /// <summary>Has an idle client make a call.</summary>
+    public void Call(int client, Action<OperationStatus> onAnswered)
+    {
+        _onAnswered[client] = onAnswered;
+        _clients[client].Submit(_call);
+    }
+
+    /// <summary>Has the first client make a call, and waits for the answer.</summary>
+    public (OperationStatus Status, TimeSpan Latency) CallAndWait()
+    {
+        OperationStatus? answer = null;
+        var began = Time.Now;
+        Call(0, status => answer = status);
+        while (answer is null)
+            Require(Time.RunNext(began.Plus(TimeSpan.FromMinutes(1))), "Liveness: a call does not end.");
+        return (answer.Value, Time.Now.Since(began));
+    }
+
+    /// <summary>Makes a batch with a new request of the attacker's client. By default it needs endorsements.</summary>
+    public Batch NewBatch(ReadOnlyMemory<byte>? operation = null)
+    {
+        var session = SessionId.Create(Time.Now.Plus(TimeSpan.FromMinutes(2)), ++_sessions);
+        return BatchEncoding.Encode(Time.Now, [Wire.SignRequest(Clients, session, 1, [operation ?? _call])]);
+    }
+
+    /// <summary>Sends a message of a Byzantine replica.</summary>
+    public void Send(int to, IPeerMessage message) => _cluster.Network.Send(message.Sender.Index, to, Wire.Sign(message));
+
+    /// <inheritdoc cref="Send"/>
+    public void Broadcast(IPeerMessage message)
+    {
+        foreach (var peer in Size.All.Without(message.Sender))
+            Send(peer.Index, message);
+    }
+
+    public BehaviourContext ContextOf(int liar) => new(new(liar), Size, new WireSigner(Wire, new(liar)), Random.Fork());
+
+    /// <summary>Has the primary resign, as before a planned restart.</summary>
+    public void ChangeView() => Replicas[Size.PrimaryOf(View).Index].Resign();
+
+    public void Pass(TimeSpan duration)
+    {
+        var end = Time.Now.Plus(duration);
+        while (Time.RunNext(end)) { }
+    }
+
+    public override void OnEffect(SimulatedReplica replica, in Effect effect)
+    {
+        if (
+            effect is { Kind: EffectKind.Report, Event: { Kind: ProtocolEventKind.Executed } executed }
+            && executed.Sequence.Value > Executed.Count
+        )
+            Executed.Add((executed.Batch!, Time.Now));
+    }
+
+    public override void OnSent(int from, ReplicaSet to, in Input message)
+    {
+        if (from < Size.Replicas && message.Kind is not (InputKind.Status or InputKind.Health))
+            LastActivity = Time.Now;
+    }
+
+    public override void OnAccepted(SimulatedClient client, Request request, AcceptedReply accepted)
+    {
+        Require(OperationResults.TryRead(accepted.Reply.Results, out var results), "Results: a call was refused.");
+        Time.After(TimeSpan.Zero, () => _onAnswered[client.Number](results[0].Status)); // not during the callback
+    }
+
+    public void Dispose() => _cluster.Dispose();
+
+    private int NumberOf(ClientId client) => _cluster.AddressOf(client)!.Value - Size.Replicas;
+}
