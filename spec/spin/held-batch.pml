@@ -12,13 +12,14 @@
 #define MAX_SKEW        2
 #define MAX_AGE         4       /* of a proposal with outcomes */
 #define TIMEOUT         4
-#define TO_DECIDE       (2 + TIMEOUT)
+#define TO_DECIDE       (3 + TIMEOUT)
 #define MAX_MISHAPS     2       /* restarts, and view changes for other reasons. Each may restart the time-outs */
 #define SOON            (MAX_AGE + (1 + MAX_MISHAPS) * TO_DECIDE)
 
 byte age;                       /* of the batch's timestamp */
 byte primary = LIAR;
 byte endorsed, asked;           /* sets of replicas, which a restart leaves. "asked" have received a null request */
+byte overdue;                   /* their own slot has been open for a while, which is one tick here */
 byte accepted;                  /* this set is in the journals */
 byte waited[3];                 /* 1 + the ticks since a replica's own null request, or 0 */
 byte mishaps;
@@ -33,7 +34,8 @@ inline enter_view(next) {
 
 inline tick() {
     age++; suspecting = 0;
-    wanting = (endorsed | accepted | asked);
+    wanting = (overdue | asked);
+    overdue = (endorsed | accepted);
     for (r : 0 .. 2) {
         if
         :: has(wanting, r) -> waited[r]++; asked = ALL
@@ -61,7 +63,8 @@ end:
     :: d_step { primary == LIAR && is_endorsed && age <= MAX_AGE -> accepted = accepted | bit(_pid) }
     :: d_step { asked = asked | bit(_pid); has_lied = true }
     :: d_step { mishaps < MAX_MISHAPS && primary != _pid -> /* it restarts */
-        mishaps++; endorsed = endorsed & ~bit(_pid); asked = asked & ~bit(_pid); waited[_pid] = 0 }
+        mishaps++; endorsed = endorsed & ~bit(_pid); asked = asked & ~bit(_pid);
+        overdue = overdue & ~bit(_pid); waited[_pid] = 0 }
     od
 }
 

@@ -101,14 +101,14 @@ mistake "an undecided call keeps its place" "$settled" 'is_head = true; /* Draft
 model=(held-batch)
 soon="a batch is executed soon or never"
 mistake "an endorsed batch is never too old" "$soon" 'is_endorsed && age <= MAX_AGE' 'is_endorsed'
-mistake "only an endorsement causes a null request" "$soon" '(endorsed | accepted | asked)' '(endorsed | asked)'
-mistake "peers do not join a null request" "$soon" '(endorsed | accepted | asked)' '(endorsed | accepted)'
+mistake "only an endorsement causes a null request" "$soon" '(endorsed | accepted)' 'endorsed'
+mistake "peers do not join a null request" "$soon" '(overdue | asked)' 'overdue'
 mistake "a null request starts no time-out" "$soon" 'suspecting >= WEAK_QUORUM' 'false'
 mistake "only a proposal causes a null request" "an endorsed slot is decided soon" \
-  '(endorsed | accepted | asked)' '(accepted | asked)'
+  '(endorsed | accepted)' 'accepted'
 mistake "a backup does not pass on a null request" "a correct primary is not suspected" \
   'asked = ALL' 'asked = (has(endorsed | accepted, r) -> ALL : asked)'
-mistake "every replica sends null requests" "an idle cluster is quiet" '(endorsed | accepted | asked)' 'ALL'
+mistake "every replica sends null requests" "an idle cluster is quiet" '(overdue | asked)' 'ALL'
 
 model=(view-timers)
 bounded="a primary gains time only in proportion to a trial"

@@ -96,7 +96,9 @@ internal sealed class EndorsementCollector(ReplicaContext context, EndorsedServi
         }
         else if (Now >= NextDue)
         {
-            _silent = _endorsements.Aggregate(Cluster.All, static (rest, endorsement) => rest.Without(endorsement.Sender));
+            _silent = _endorsements.Aggregate(Cluster.All, static (rest, endorsement) =>
+                rest.Without(endorsement.Sender)
+            );
             Decide(draft);
         }
     }

@@ -81,11 +81,7 @@ internal sealed record Verdict(int Accepted, bool FailsNext, Endorsement[] Proof
     /// <summary>
     /// Finds f + 1 or more endorsements that have the same digest after the given number of calls.
     /// </summary>
-    private static Endorsement[]? FindAgreeing(
-        ClusterSize cluster,
-        IEnumerable<Endorsement> endorsements,
-        int calls
-    ) =>
+    private static Endorsement[]? FindAgreeing(ClusterSize cluster, IEnumerable<Endorsement> endorsements, int calls) =>
         endorsements
             .GroupBy(endorsement => endorsement.After(calls))
             .FirstOrDefault(group => group.Key is not null && group.Count() >= cluster.WeakQuorum)

@@ -13,13 +13,15 @@ namespace OrleansPbft.Core;
 /// </remarks>
 internal sealed class NullRequester(ReplicaContext context) : ReplicaComponent(context)
 {
-    private SequenceNumber _wantedByPeers;
+    private SequenceNumber _watched; // a slot of our own that is open
+    private Instant _overdueAt = Instant.Never; // when that slot becomes wanted
+    private SequenceNumber _wanted; // the highest slot that is overdue here, or that a peer has asked for
     private Instant _due = Instant.Never;
 
     /// <inheritdoc cref="IReplicaState.NullRequested"/>
     public SequenceNumber Requested { get; private set; }
 
-    public override Instant NextDue => _due;
+    public override Instant NextDue => Instant.Min(_due, _overdueAt);
 
     public override bool HasOpenWork => Requested > Replica.LastExecuted;
 
@@ -32,15 +34,14 @@ internal sealed class NullRequester(ReplicaContext context) : ReplicaComponent(c
         && Replica.FindSlot(Replica.LastExecuted.Next)?.Committed is null;
 
     public void OnNullRequest(NullRequest request) =>
-        _wantedByPeers = SequenceNumber.Max(_wantedByPeers, LimitToPipeline(request.Sequence));
+        _wanted = SequenceNumber.Max(_wanted, LimitToPipeline(request.Sequence));
 
     public void OnExecuted() => _due = Instant.Never;
 
     public override void Poll()
     {
-        var endorsed = Replica.LastTrial?.Endorsement.Sequence ?? SequenceNumber.Zero;
-        var wanted = SequenceNumber.Max(_wantedByPeers, SequenceNumber.Max(endorsed, Replica.HighestAccepted));
-        if (wanted <= Replica.LastExecuted || !AwaitsNextBatch)
+        WatchOwnSlots();
+        if (_wanted <= Replica.LastExecuted || !AwaitsNextBatch)
         {
             _due = Instant.Never;
             Requested = SequenceNumber.Zero;
@@ -52,9 +53,25 @@ internal sealed class NullRequester(ReplicaContext context) : ReplicaComponent(c
         else if (Now >= _due)
         {
             _due = Now.Plus(Interval);
-            Requested = LimitToPipeline(wanted);
+            Requested = LimitToPipeline(_wanted);
             Emit(Effect.Broadcast(new NullRequest(Requested, Self)));
         }
+    }
+
+    /// <summary>
+    /// Wants a slot once it has been open for the longest retransmission time-out. Until then, a lost message is the
+    /// likelier cause, and needs no view change.
+    /// </summary>
+    private void WatchOwnSlots()
+    {
+        if (Now >= _overdueAt)
+            _wanted = SequenceNumber.Max(_wanted, _watched);
+        var handled = SequenceNumber.Max(_wanted, Replica.LastExecuted);
+        if (_watched > handled)
+            return;
+        var endorsed = Replica.LastTrial?.Endorsement.Sequence ?? SequenceNumber.Zero;
+        _watched = SequenceNumber.Max(endorsed, Replica.HighestAccepted);
+        _overdueAt = _watched > handled ? Now.Plus(Synchronizer.MaxTimeoutOf(Options)) : Instant.Never;
     }
 
     private SequenceNumber LimitToPipeline(SequenceNumber sequence) =>

@@ -44,7 +44,7 @@ internal sealed class Synchronizer(ReplicaContext context) : ReplicaComponent(co
             ? _broadcastAt.Plus(Options.SilenceTimeout / HeartbeatsPerTimeout * (_wasIdle && _expirations > 0 ? 2 : 1))
             : Instant.Never;
 
-    private TimeSpan MaxTimeout => Options.StatusInterval * (1 << MaxDoublings);
+    private TimeSpan MaxTimeout => MaxTimeoutOf(Options);
 
     /// <summary>The time-out before any back-off.</summary>
     /// <remarks>
@@ -57,6 +57,9 @@ internal sealed class Synchronizer(ReplicaContext context) : ReplicaComponent(co
         _wasIdle
             ? Options.HeartbeatInterval * (1 << _expirations)
             : TimeSpans.Min(Timeout * (1 << _backOff), MaxTimeout);
+
+    /// <summary>The longest time between two retransmissions.</summary>
+    public static TimeSpan MaxTimeoutOf(ProtocolOptions options) => options.StatusInterval * (1 << MaxDoublings);
 
     public void Start() => _broadcastAt = Now;
 

@@ -42,7 +42,10 @@ internal sealed class DraftCluster : Observer, IDisposable
                 (service(), new TimedServiceThread(Time, client => TimingOf(replica.Index, NumberOf(client))))
         );
         var session = new ClientSessionOptions { Cluster = Size, Window = Options.SessionWindow };
-        _clients = [.. Enumerable.Range(0, Clients).Select(number => new SimulatedClient(_cluster, number, session, 1))];
+        _clients =
+        [
+            .. Enumerable.Range(0, Clients).Select(number => new SimulatedClient(_cluster, number, session, 1)),
+        ];
         _cluster.Start();
     }
 
@@ -102,7 +105,8 @@ internal sealed class DraftCluster : Observer, IDisposable
     }
 
     /// <summary>Sends a message of a Byzantine replica.</summary>
-    public void Send(int to, IPeerMessage message) => _cluster.Network.Send(message.Sender.Index, to, Wire.Sign(message));
+    public void Send(int to, IPeerMessage message) =>
+        _cluster.Network.Send(message.Sender.Index, to, Wire.Sign(message));
 
     /// <inheritdoc cref="Send"/>
     public void Broadcast(IPeerMessage message)

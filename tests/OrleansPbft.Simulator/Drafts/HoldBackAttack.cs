@@ -32,7 +32,8 @@ internal sealed class HoldBackAttack(DraftCluster cluster, HeldBatch held)
     private readonly SequenceNumber _slot = new(held == HeldBatch.ProposalAfterGap ? cluster.Random.Between(2, 12) : 1);
 
     /// <summary>The time to notice an open slot and to fill a gap, and a time-out for each Byzantine primary.</summary>
-    private TimeSpan MaxOpenTime => cluster.Options.RequestTimeout * (cluster.Size.MaxFaulty + 2);
+    private TimeSpan MaxOpenTime =>
+        Synchronizer.MaxTimeoutOf(cluster.Options) + (cluster.Options.RequestTimeout * (cluster.Size.MaxFaulty + 2));
 
     /// <summary>Checks that the batch is executed soon or never, and that the cluster falls quiet again.</summary>
     public void Run()
@@ -68,7 +69,10 @@ internal sealed class HoldBackAttack(DraftCluster cluster, HeldBatch held)
     {
         if (held == HeldBatch.ProposalAfterGap)
         {
-            var write = ProposalOf(_slot, cluster.NewBatch(ServiceAddress.Add(KeyValueOperation.Put("bet", [1]), 0, 2)));
+            var write = ProposalOf(
+                _slot,
+                cluster.NewBatch(ServiceAddress.Add(KeyValueOperation.Put("bet", [1]), 0, 2))
+            );
             cluster.Broadcast(write);
             return write;
         }

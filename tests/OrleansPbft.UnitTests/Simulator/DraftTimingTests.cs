@@ -85,7 +85,8 @@ public sealed class DraftTimingTests(ITestOutputHelper output) : DraftTestBase
         {
             var firstDown = cluster.Size.Replicas - cluster.Size.MaxFaulty;
             var down = cluster.Replicas.Skip(firstDown).ToList();
-            cluster.TimingOf = (replica, _) => replica < firstDown ? new(TimeSpan.Zero, IsAbandoned: replica > 0) : new(Messages);
+            cluster.TimingOf = (replica, _) =>
+                replica < firstDown ? new(TimeSpan.Zero, IsAbandoned: replica > 0) : new(Messages);
             down.ForEach(static replica => replica.Crash());
 
             Assert.True(cluster.CallAndWait().Latency > Messages);
@@ -126,7 +127,11 @@ public sealed class DraftTimingTests(ITestOutputHelper output) : DraftTestBase
                 cluster.Pass(Messages);
             }
 
-            Assert.InRange(cluster.Executed.Count, 1, options.Pipeline * (4 * options.PrimaryTerm / options.RequestTimeout));
+            Assert.InRange(
+                cluster.Executed.Count,
+                1,
+                options.Pipeline * (4 * options.PrimaryTerm / options.RequestTimeout)
+            );
             Assert.Equal(View.Initial, cluster.View);
         });
 

@@ -114,6 +114,7 @@ public sealed class OwedVoteTests
         cluster.AllowAll();
         cluster.Drop(from: Byzantine);
         cluster.Drop(from: Lagging);
+        cluster.Drop(MessageKind.NullRequest); // the view must not change, or no vote would be owed
         cluster.Drop(to: Lagging);
         cluster.Pass(TimeSpan.FromSeconds(seconds), step: TimeSpan.FromMilliseconds(250));
         cluster.AllowAll();
@@ -122,6 +123,7 @@ public sealed class OwedVoteTests
         cluster.Drop(MessageKind.Commit, sequence: 10, from: Byzantine);
         cluster.Drop(from: 0, to: Lagging);
         cluster.Drop(from: Lagging, to: 0);
+        cluster.Drop(MessageKind.NullRequest);
         if (crash)
             cluster.Restart(Lagging);
 

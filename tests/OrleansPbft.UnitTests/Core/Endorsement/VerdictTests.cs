@@ -114,13 +114,20 @@ public sealed class VerdictTests
     [InlineData(5, "- - -", true)]
     [InlineData(7, "- - - - ab", true)]
     [InlineData(7, "- - - - ab xy", false)]
-    public void A_failure_is_avoidable_while_f_plus_1_may_still_finish_a_sound_call(int replicas, string words, bool isAvoidable)
+    public void A_failure_is_avoidable_while_f_plus_1_may_still_finish_a_sound_call(
+        int replicas,
+        string words,
+        bool isAvoidable
+    )
     {
         var endorsements = Endorse(words.Split(' '));
 
         var verdict = Verdict.Decide(new(replicas), endorsements, calls: 2)!;
 
-        Assert.Equal(isAvoidable, verdict.IsFailureAvoidable(new(replicas), endorsements, replicas - endorsements.Length));
+        Assert.Equal(
+            isAvoidable,
+            verdict.IsFailureAvoidable(new(replicas), endorsements, replicas - endorsements.Length)
+        );
     }
 
     private static Endorsement[] Endorse(string[] words) =>

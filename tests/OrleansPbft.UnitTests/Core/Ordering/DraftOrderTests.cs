@@ -46,7 +46,9 @@ public sealed class DraftOrderTests
             );
 
         IEnumerable<ClientId> Sort() =>
-            order.Sort([RequestOf(1), RequestOf(2), RequestOf(3)], services).Select(static request => request.Id.Client);
+            order
+                .Sort([RequestOf(1), RequestOf(2), RequestOf(3)], services)
+                .Select(static request => request.Id.Client);
     }
 
     private static Request RequestOf(uint client) => new(new(new(client), default, 1), [new byte[1]], new byte[1]);

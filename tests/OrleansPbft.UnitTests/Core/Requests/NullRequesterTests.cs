@@ -7,14 +7,16 @@ public sealed class NullRequesterTests : DraftTestBase
 
     private TimeSpan Interval => _backup.Options.RequestTimeout / 4;
 
+    private TimeSpan Overdue => Synchronizer.MaxTimeoutOf(_backup.Options);
+
     [Fact]
     public void An_accepted_slot_is_requested_also_after_a_restart()
     {
         _backup.Step(Make.PrePrepare(2, Call()));
         var restarted = new ReplicaUnderTest(journal: _backup.Journal);
 
-        Assert.Equal([2, 2], RequestedWithin(_backup, 2 * Interval));
-        Assert.Equal([2, 2], RequestedWithin(restarted, 2 * Interval));
+        Assert.Equal([2, 2], RequestedWithin(_backup, Overdue + (2 * Interval)));
+        Assert.Equal([2, 2], RequestedWithin(restarted, Overdue + (2 * Interval)));
     }
 
     [Fact]
@@ -22,7 +24,7 @@ public sealed class NullRequesterTests : DraftTestBase
     {
         _backup.Step(Make.PrePrepare(1));
 
-        Assert.Empty(RequestedWithin(_backup, Interval));
+        Assert.Empty(RequestedWithin(_backup, Overdue + Interval));
     }
 
     [Fact]
@@ -48,7 +50,7 @@ public sealed class NullRequesterTests : DraftTestBase
 
         slow.Commit(ProposalOf(Try(DraftOf(1, Call()), self: 2)));
 
-        Assert.Empty(RequestedWithin(slow, Interval));
+        Assert.Empty(RequestedWithin(slow, Overdue + Interval));
     }
 
     private static IEnumerable<long> RequestedWithin(ReplicaUnderTest replica, TimeSpan time)
