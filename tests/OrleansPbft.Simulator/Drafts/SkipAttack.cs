@@ -4,7 +4,7 @@ using OrleansPbft.Node;
 namespace OrleansPbft.Simulator.Drafts;
 
 /// <summary>
-/// f liars answer each draft first, and claim to have skipped a call or not to have finished it. Correct replicas run
+/// f liars answer each draft first, and claim to have skipped a call, or endorse a wrong outcome. Correct replicas run
 /// out of time at different calls. Drafts also have requests that were executed before, which all replicas skip.
 /// </summary>
 internal sealed class SkipAttack(DraftCluster cluster)
@@ -60,7 +60,7 @@ internal sealed class SkipAttack(DraftCluster cluster)
         });
     }
 
-    /// <summary>Claims to have skipped each bad call. Sometimes it skips or abandons an earlier call instead.</summary>
+    /// <summary>Claims to have skipped each bad call. Sometimes it skips or falsifies an earlier call instead.</summary>
     private sealed class Liar(BehaviourContext context, int earlierPerMille) : Behaviour(context)
     {
         protected override void Distort(ReplicaSet to, in Effect effect, ICollection<PeerEnvelope> envelopes) =>
@@ -75,9 +75,9 @@ internal sealed class SkipAttack(DraftCluster cluster)
             var isEarlier = Context.Random.Chance(earlierPerMille);
             var finished = isEarlier ? Context.Random.Between(0, truth.Chain.Length) : truth.Chain.Length;
             var chain = truth.Chain[..finished];
-            var skips = isEarlier && Context.Random.Chance(500) ? 0 : DraftCluster.Clients;
-            for (var i = 0; i < skips; i++)
-                chain = chain.Add(Endorsement.Extend(chain.LastOrDefault(truth.Base), []));
+            byte[] outcome = isEarlier && Context.Random.Chance(500) ? [1] : [];
+            for (var i = 0; i < DraftCluster.Clients; i++)
+                chain = chain.Add(Endorsement.Extend(chain.LastOrDefault(truth.Base), outcome));
             return truth with { Chain = chain };
         }
     }
