@@ -1,5 +1,6 @@
 using System.Collections.Immutable;
 using OrleansPbft.Core;
+using OrleansPbft.Services;
 
 namespace OrleansPbft.Benchmarks;
 

@@ -1,5 +1,6 @@
 using System.Diagnostics;
 using OrleansPbft.Core;
+using OrleansPbft.Services;
 using OrleansPbft.Storage;
 
 namespace OrleansPbft.Benchmarks;

@@ -1,6 +1,7 @@
 using OrleansPbft.Admin;
 using OrleansPbft.Client;
 using OrleansPbft.Security;
+using OrleansPbft.Services;
 
 namespace OrleansPbft.ClientConsole.Bench;
 

@@ -140,7 +140,7 @@ internal static class RecoverCommand
     private static int IndexOf(string tableName, StateSnapshot state) =>
         state.Header.Tables.Select(static table => table.Name).ToList().IndexOf(tableName);
 
-    private static IStateMachine[] CreateBuiltIn(ClusterConfiguration configuration)
+    private static IReplicatedService[] CreateBuiltIn(ClusterConfiguration configuration)
     {
         if (
             configuration.Program.IsEmpty
@@ -150,7 +150,7 @@ internal static class RecoverCommand
                 "The console lacks this cluster's services. Add -- and the command that starts its silo. A repaired build will do."
             );
         var clients = configuration.Access == AccessMode.Listed ? RegisterOf(configuration.Clients) : null;
-        IStateMachine[] own =
+        IReplicatedService[] own =
         [
             .. configuration
                 .Service.Split(',')

@@ -3,6 +3,7 @@ using System.Globalization;
 using System.Text;
 using System.Text.Json.Serialization;
 using System.Text.Unicode;
+using OrleansPbft.Services;
 
 namespace OrleansPbft.ClientConsole.Commands;
 

@@ -1,5 +1,6 @@
 using OrleansPbft.Client;
 using OrleansPbft.Core;
+using OrleansPbft.Services;
 
 namespace OrleansPbft.ClientConsole.Demos;
 

@@ -1,5 +1,6 @@
 using OrleansPbft.Admin;
 using OrleansPbft.Client;
+using OrleansPbft.Services;
 
 namespace OrleansPbft.ClientConsole.Demos;
 

@@ -16,7 +16,7 @@ x-silo: &silo
   environment:
     Urls: http://0.0.0.0:5080 # the dashboard, which the token guards
   restart: unless-stopped
-  mem_limit: 4g # the memory budget (docs/guides/storage.md)
+  mem_limit: 5g # the memory budget (docs/guides/storage.md)
   stop_grace_period: 30s # above the silo's shutdown time-out of 20 s
   healthcheck:
     # The image has no curl.

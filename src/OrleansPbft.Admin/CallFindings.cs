@@ -18,22 +18,14 @@ internal static class CallFindings
         where
             problem?.Kind
                 is CallProblemDocument.NotAgreed
+                    or CallProblemDocument.NotFinished
                     or CallProblemDocument.Outvoted
                     or CallProblemDocument.Abandoned
         orderby problem.Cause is null
         group (Replica: replica.Id, Problem: problem) by (problem.Kind, problem.Call) into reports
-        select Describe([.. reports], reports.Any(report => WasAbandoned(status, report.Problem)));
+        select Describe([.. reports]);
 
-    /// <summary>Returns true if some replica could not finish a call, which then need not have differed.</summary>
-    private static bool WasAbandoned(StatusDocument status, CallProblemDocument problem) =>
-        status
-            .Replicas.SelectMany(static replica => replica.Health?.CallProblems ?? [])
-            .Any(other =>
-                other?.Kind == CallProblemDocument.Abandoned
-                && (other.Sequence == problem.Sequence || other.Call == problem.Call)
-            );
-
-    private static Finding Describe((int Replica, CallProblemDocument Problem)[] reports, bool wasAbandoned)
+    private static Finding Describe((int Replica, CallProblemDocument Problem)[] reports)
     {
         var (witness, problem) = reports[0];
         var ids = string.Join(", ", reports.Select(static report => report.Replica).Order());
@@ -42,9 +34,11 @@ internal static class CallFindings
         {
             CallProblemDocument.NotAgreed => (
                 $"The replicas did not agree on {problem.Call}, so it failed without effect",
-                wasAbandoned
-                    ? AbandonedRemedy
-                    : "Other calls go on. Make that code deterministic (docs/guides/determinism.md), and install the new build (docs/guides/upgrades.md)."
+                "Other calls go on. Make that code deterministic (docs/guides/determinism.md), and install the new build (docs/guides/upgrades.md)."
+            ),
+            CallProblemDocument.NotFinished => (
+                $"Too few replicas could finish {problem.Call}, so it failed without effect",
+                AbandonedRemedy
             ),
             CallProblemDocument.Outvoted => (
                 $"{replicas} computed another outcome for {problem.Call}, and applied the agreed one",
@@ -58,7 +52,9 @@ internal static class CallFindings
             : "Each silo tells only its own operator what it knows of the cause, in its log and with 'pbft doctor --endpoint'.";
         return new(
             problem.Kind,
-            reports.Length == 1 && problem.Kind != CallProblemDocument.NotAgreed ? witness : null,
+            reports.Length == 1 && problem.Kind is CallProblemDocument.Outvoted or CallProblemDocument.Abandoned
+                ? witness
+                : null,
             Invariant($"{summary} ({problem.At.UtcDateTime:HH:mm:ss} UTC{trace}). {cause}"),
             remedy
         );

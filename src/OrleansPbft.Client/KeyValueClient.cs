@@ -1,6 +1,8 @@
+using OrleansPbft.Services;
+
 namespace OrleansPbft;
 
-/// <summary>A client of a replicated <see cref="KeyValueStore"/>. All reads and writes are linearizable.</summary>
+/// <summary>A client of a replicated key-value store. All reads and writes are linearizable.</summary>
 /// <remarks>
 /// Every method throws what
 /// <see cref="PbftClient.SubmitAsync(IReadOnlyList{ReadOnlyMemory{byte}}, CancellationToken)"/> throws, and
@@ -44,7 +46,7 @@ public sealed class KeyValueClient(IPbftClient client, string service = nameof(K
 
     /// <summary>Creates or replaces the value of a key.</summary>
     /// <param name="key">The key: 1 to 1,024 bytes in UTF-8, without ASCII control characters.</param>
-    /// <param name="value">The value, at most <see cref="KeyValueStore.MaxValueBytes"/> (64 KiB).</param>
+    /// <param name="value">The value, at most 64 KiB.</param>
     /// <param name="ifVersion">
     /// The version that the entry must have. 0 requires that the key does not exist. Null writes unconditionally.
     /// </param>
@@ -115,8 +117,8 @@ public sealed class KeyValueClient(IPbftClient client, string service = nameof(K
     /// <param name="prefix">The prefix that the keys must have. An empty prefix matches all keys.</param>
     /// <param name="after">The key after which the page starts, or null for the first page.</param>
     /// <param name="limit">
-    /// The maximum number of entries, 1 to 1,000. A page also ends at <see cref="KeyValueStore.MaxRangeBytes"/> (96
-    /// KiB).
+    /// The maximum number of entries, 1 to 1,000. A page also ends at 96
+    /// KiB.
     /// </param>
     /// <param name="ordered">True to order the read like a write, as in <see cref="GetAsync"/>.</param>
     /// <param name="cancellationToken">Cancels the wait for the answer.</param>

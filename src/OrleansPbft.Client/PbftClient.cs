@@ -204,9 +204,9 @@ public sealed class PbftClient : IPbftClient, IAsyncDisposable
     /// other operation in between.
     /// </summary>
     /// <remarks>
-    /// <para>A bundle is not a transaction. If the service refuses one operation, the others still take effect. But
-    /// if the replicas do not agree on an operation's outcome, the whole bundle is
-    /// <see cref="OperationStatus.NotAgreed"/>, and changes nothing.</para>
+    /// <para>A bundle is not a transaction. An operation that has finished counts, whatever happens to the others. The
+    /// replicas may end a bundle after any operation, for example at a limit of its batch. The rest is then
+    /// <see cref="OperationStatus.NotExecuted"/>, and can be sent again.</para>
     /// <para>Calling this method again creates a new request, which the cluster executes again. So after a failure with
     /// <see cref="PbftException.MayHaveExecuted"/>, read the state before you repeat an operation that is not
     /// idempotent.</para>

@@ -117,16 +117,20 @@ public sealed class PbftResultDroppedException(SequenceNumber sequence)
 /// <param name="message">The service's reason.</param>
 public sealed class PbftOperationException(OperationStatus status, string message)
     : PbftException(
-        status == OperationStatus.Rejected ? "rejected"
-            : status == OperationStatus.NotAgreed ? "not-agreed"
-            : "failed",
+        status switch
+        {
+            OperationStatus.Rejected => "rejected",
+            OperationStatus.NotAgreed => "not-agreed",
+            OperationStatus.NotExecuted => "not-executed",
+            OperationStatus.NotFinished => "not-finished",
+            _ => "failed",
+        },
         message,
         mayHaveExecuted: false
     )
 {
     /// <summary>
-    /// Says whether the service rejected the operation, failed, or produced a result that was too large, or whether
-    /// the replicas did not agree on the outcome.
+    /// Says why the operation has no result.
     /// </summary>
     public OperationStatus Status { get; } = status;
 
@@ -134,10 +138,12 @@ public sealed class PbftOperationException(OperationStatus status, string messag
     internal ExceptionDetails? Details { get; init; }
 
     /// <param name="call">What has failed, such as <c>Account/alice.Deposit</c>.</param>
-    internal static PbftOperationException NotAgreed(string call) =>
+    internal static PbftOperationException WithoutOutcome(OperationStatus status, string call) =>
         new(
-            OperationStatus.NotAgreed,
-            $"The replicas did not agree on the outcome of {call}, so nothing changed. The code is not deterministic, for example because it reads its machine's clock, or it hangs or ends its process. 'pbft doctor' and the silos' logs say what differed."
+            status,
+            status == OperationStatus.NotAgreed
+                ? $"The replicas did not agree on the outcome of {call}, so nothing changed. The code is probably not deterministic, for example because it reads its machine's clock. 'pbft doctor' and the silos' logs say what differed."
+                : $"The replicas could not finish {call}, so nothing changed. Try again later. If it fails again, the code may hang or end its process, and 'pbft doctor' says more."
         );
 
     /// <summary>Returns the data of a result that is <see cref="OperationStatus.Done"/>.</summary>
@@ -145,7 +151,14 @@ public sealed class PbftOperationException(OperationStatus status, string messag
     internal static ReadOnlyMemory<byte> ThrowUnlessDone(in OperationResult result) =>
         result.Status switch
         {
-            OperationStatus.NotAgreed => throw NotAgreed("this operation"),
+            OperationStatus.NotAgreed or OperationStatus.NotFinished => throw WithoutOutcome(
+                result.Status,
+                "this operation"
+            ),
+            OperationStatus.NotExecuted => throw new PbftOperationException(
+                result.Status,
+                "The bundle ended before this operation, so nothing changed. Send the operation again."
+            ),
             OperationStatus.Done => result.Data,
             OperationStatus.Rejected => throw new PbftOperationException(
                 result.Status,
@@ -154,7 +167,7 @@ public sealed class PbftOperationException(OperationStatus status, string messag
             OperationStatus.ResultTooLarge => throw new PbftOperationException(
                 result.Status,
                 result.Data.IsEmpty
-                    ? "The result is larger than a request may have (MaxResultBytes, 128 KiB by default), or the operations before it in its request left no room for it. Nothing changed. Ask for less."
+                    ? "The result is larger than MaxResultBytes, which is 128 KiB by default. Nothing changed. Ask for less."
                     : $"{System.Text.Encoding.UTF8.GetString(result.Data.Span)} Nothing changed. Ask for less, or raise MaxResultBytes."
             ),
             _ => throw new PbftOperationException(

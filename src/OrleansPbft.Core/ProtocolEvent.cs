@@ -125,7 +125,7 @@ internal enum ProtocolEventKind : byte
     Outvoted,
 
     /// <summary>
-    /// A request of slot n has failed, because no f + 1 replicas agreed on it. The detail names its calls.
+    /// A call of slot n has failed, because the replicas computed different outcomes. The detail names the call.
     /// </summary>
     NotAgreed,
 
@@ -133,6 +133,9 @@ internal enum ProtocolEventKind : byte
     /// Follows <see cref="NotAgreed"/>. The detail says how a peer's outcome differs from this replica's.
     /// </summary>
     OutcomesDiffer,
+
+    /// <summary>A call of slot n has failed, because too few replicas could finish it. The detail names the call.</summary>
+    NotFinished,
 }
 
 /// <summary>Why a replica suspects a view.</summary>
@@ -232,7 +235,7 @@ internal enum IgnoreReason : byte
 /// </param>
 /// <param name="Batch">The batch, with <see cref="ProtocolEventKind.Proposed"/>, PrePrepared and Executed.</param>
 /// <param name="Call">
-/// The calls, with <see cref="ProtocolEventKind.NotAgreed"/>, OutcomesDiffer, Outvoted and CallAbandoned.
+/// The calls, with <see cref="ProtocolEventKind.NotAgreed"/>, NotFinished, OutcomesDiffer, Outvoted and CallAbandoned.
 /// </param>
 internal readonly record struct ProtocolEvent(
     ProtocolEventKind Kind,

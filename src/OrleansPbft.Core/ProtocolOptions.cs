@@ -38,8 +38,8 @@ public sealed record ProtocolOptions
     public int MaxBatchSize { get; init; } = 512;
 
     /// <summary>
-    /// The most bytes in one batch. A single request always fits. The changes of a grain call may take three quarters
-    /// of this size.
+    /// The most bytes of the requests in one batch. A single request always fits. The changes of a grain call may take
+    /// three quarters of this size.
     /// </summary>
     /// <value>1 MiB by default; <see cref="MaxRequestBytes"/> to 128 MiB.</value>
     public int MaxBatchBytes { get; init; } = 1 << 20;
@@ -75,9 +75,9 @@ public sealed record ProtocolOptions
 
     /// <summary>The most bytes of results kept for one session. Beyond this, the oldest are dropped.</summary>
     /// <value>
-    /// 512 KiB by default. At least <see cref="MaxResultBytes"/>, and at most 256 MiB.
+    /// 1 MiB by default. At least twice <see cref="MaxResultBytes"/>, and at most 256 MiB.
     /// </value>
-    public int MaxSessionReplyBytes { get; init; } = 512 << 10;
+    public int MaxSessionReplyBytes { get; init; } = 1 << 20;
 
     /// <summary>The most operations in one request.</summary>
     /// <value>1,024 by default; 1 to 65,535.</value>
@@ -87,7 +87,10 @@ public sealed record ProtocolOptions
     /// <value>256 KiB by default; 1 KiB to 64 MiB.</value>
     public int MaxRequestBytes { get; init; } = 256 << 10;
 
-    /// <summary>The most bytes of all results of one request together.</summary>
+    /// <summary>
+    /// The most bytes of one operation's result, with its header. A request begins no further operation once its results
+    /// together exceed this size, so a reply can have twice as much.
+    /// </summary>
     /// <value>
     /// 128 KiB by default; 1 KiB to 64 MiB. It must leave 5 bytes for each of <see cref="MaxOperationsPerRequest"/>
     /// results, plus 4 bytes, or 12 with a ledger.
@@ -96,8 +99,8 @@ public sealed record ProtocolOptions
 
     /// <summary>
     /// The quota of the state, in MiB of keys and values, plus 14 bytes for each key. Once all services together have
-    /// this size, calls that would make the state larger are refused. The quota is checked when a batch begins, so one
-    /// batch may exceed it.
+    /// this size, the key-value store refuses to grow, and grains take only reads and calls of <c>[AllowWhenFull]</c>
+    /// methods. The quota is checked when a batch begins, so one batch may exceed it.
     /// </summary>
     /// <value>8,192 by default; 1 or more.</value>
     public int MaxStateMiB { get; init; } = 8192;
@@ -227,15 +230,25 @@ public sealed record ProtocolOptions
     /// <summary>The most bytes of the requests in a batch with grain calls. A single request always fits.</summary>
     internal int MaxDraftBytes => Math.Max(MaxRequestBytes, MaxBatchBytes / 4);
 
-    /// <summary>
-    /// The most bytes of results and writes that the grain calls of one batch, and so one call, may have. The largest
-    /// results always fit.
-    /// </summary>
+    /// <summary>The most calls that are tried in one batch, and so the most digests in an endorsement.</summary>
+    internal int MaxDraftCalls => Math.Max(MaxOperationsPerRequest, MaxBatchSize);
+
+    /// <summary>The most bytes of one <see cref="CallOutcome"/>. The largest result always fits.</summary>
     internal int MaxOutcomeBytes => Math.Max(MaxBatchBytes / 4 * 3, 2 * MaxResultBytes);
+
+    /// <summary>The most bytes of a batch's outcomes. A call begins only while the largest outcome would still fit.</summary>
+    internal int MaxBatchOutcomeBytes => MaxOutcomeBytes + (MaxBatchBytes / 4);
+
+    /// <summary>The most bytes of one result without the headers that its reply needs.</summary>
+    internal int MaxResultDataBytes =>
+        MaxResultBytes - OperationResults.MinBytes(1) - (LedgerMiB > 0 ? OperationResults.LedgerIndexBytes : 0);
+
+    /// <summary>The most bytes of a reply's results: see <see cref="OperationResultsBuilder"/>.</summary>
+    internal int MaxReplyResultBytes => 2 * MaxResultBytes;
 
     /// <summary>
     /// Limits the memory of a <see cref="Trial"/>. Once its changed rows take this many bytes, including a fixed cost
-    /// for each key, the trial skips its remaining requests.
+    /// for each key, the trial skips its remaining calls.
     /// </summary>
     internal long MaxTrialWeight => MaxChangedWeightInBatch - MaxChangedWeight;
 
@@ -308,8 +321,8 @@ public sealed record ProtocolOptions
             $"MaxResultBytes ({MaxResultBytes}) must be at least {minResultBytes} for MaxOperationsPerRequest ({MaxOperationsPerRequest})."
         );
         Require(
-            MaxSessionReplyBytes >= MaxResultBytes && MaxSessionReplyBytes <= (256 << 20),
-            $"MaxSessionReplyBytes ({MaxSessionReplyBytes}) must be at least MaxResultBytes ({MaxResultBytes}), and at most 268435456."
+            MaxSessionReplyBytes >= 2L * MaxResultBytes && MaxSessionReplyBytes <= (256 << 20),
+            $"MaxSessionReplyBytes ({MaxSessionReplyBytes}) must be at least twice MaxResultBytes ({MaxResultBytes}), and at most 268435456."
         );
         Require(
             MaxPendingRequests is >= 1 and <= 1_000_000,

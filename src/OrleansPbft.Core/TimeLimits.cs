@@ -37,6 +37,9 @@ internal static class TimeLimits
     /// </summary>
     public static readonly TimeSpan Endorsement = TimeSpan.FromSeconds(30);
 
+    /// <summary>How long requests may wait while nothing is executed, before a replica reports a stall.</summary>
+    public static readonly TimeSpan Stall = TimeSpan.FromSeconds(15);
+
     // Shares of a replica's time.
 
     /// <summary>How much of a replica's time an idle client or peer may use at once for its requests.</summary>
@@ -100,6 +103,7 @@ internal static class TimeLimits
             "a throttled caller behind a slow read still gets the watchdog's answer"
         );
         Invariant.RequireAbove(Endorsement, 2 * LongestJob, "the slowest trial ends before its batch is too old");
+        Invariant.RequireAbove(Stall, LongestJob, "one hanging call does not make the silos unready");
         Invariant.RequireAbove(Client, LongPoll, "a long poll ends before its call");
     }
 }

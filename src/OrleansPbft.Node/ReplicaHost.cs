@@ -15,7 +15,7 @@ namespace OrleansPbft.Node;
 internal sealed class ReplicaHost : IDisposable
 {
     private readonly Replica _machine;
-    private readonly IStateMachine[] _services;
+    private readonly IReplicatedService[] _services;
     private readonly ClusterId _epochId;
     private readonly LoopContext _context;
     private readonly ILogger _log;
@@ -28,7 +28,7 @@ internal sealed class ReplicaHost : IDisposable
     public ReplicaHost(
         IReplicaEpoch epoch,
         ReplicaId id,
-        IStateMachine[] services,
+        IReplicatedService[] services,
         ReplicaStorage storage,
         ReplicaResources resources
     )

@@ -48,7 +48,7 @@ internal sealed class ReplicaMonitor : ILoopObserver
         Replica machine,
         ReplicaLoop loop,
         LoopContext context,
-        IStateMachine[] services,
+        IReplicatedService[] services,
         ReplicaResources resources
     )
     {

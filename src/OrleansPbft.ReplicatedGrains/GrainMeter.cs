@@ -16,8 +16,6 @@ namespace OrleansPbft;
 [Experimental("PBFT903")]
 public static class GrainMeter
 {
-    internal const int MaxSteps = GrainPrices.MaxSteps;
-
     [ThreadStatic]
     private static CallBudget? _budget;
 
@@ -206,10 +204,8 @@ public static class GrainMeter
 /// <summary>
 /// The steps, memory and depth that one top-level grain call and its nested calls have used, and their limits.
 /// </summary>
-/// <param name="stepsTaken">The steps that earlier calls in the same request have used.</param>
-internal sealed class CallBudget(int stepsTaken = 0)
+internal sealed class CallBudget
 {
-    private readonly int _maxSteps = GrainMeter.MaxSteps - stepsTaken;
     private nint _stackStart;
 
     public int Steps { get; private set; }
@@ -245,17 +241,25 @@ internal sealed class CallBudget(int stepsTaken = 0)
     /// </summary>
     public Exception? Failure { get; private set; }
 
+    /// <summary>
+    /// Sentences that say where the steps went, if the call has used them all; otherwise empty. They have no counts,
+    /// because builds with different prices must give the same result.
+    /// </summary>
+    public string Advice =>
+        Steps < GrainPrices.MaxSteps ? ""
+        : Entries >= 10_000
+            ? " It has used many entries of durable collections. They are sorted, so call Range, Reverse or Last directly on one, or read fewer in each call."
+        : EncodingSteps > Steps / 2 ? " Most of them went into reading and writing states, arguments and results."
+        : "";
+
     public void Charge(int steps)
     {
         Steps += steps;
-        if (Steps <= _maxSteps && Failure is null)
+        if (Steps <= GrainPrices.MaxSteps && Failure is null)
             return;
-        Steps = Math.Min(Steps, _maxSteps);
-        // If earlier calls of the request have used steps, this call may still succeed in a request of its own.
-        // ResultTooLargeException tells the client to send the call again.
-        if (_maxSteps < GrainMeter.MaxSteps)
-            Failure ??= new ResultTooLargeException();
-        throw Abort($"The call took more than {_maxSteps} steps, so it was stopped.");
+        Steps = Math.Min(Steps, GrainPrices.MaxSteps);
+
+        throw Abort($"The call took more than {GrainPrices.MaxSteps} steps, so it was stopped.");
     }
 
     /// <summary>

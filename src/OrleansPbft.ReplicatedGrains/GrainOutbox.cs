@@ -224,7 +224,7 @@ public sealed class GrainOutbox
                 Class = KnownTypes.NameIfGeneric(type),
             }
         );
-        transaction.Ordered.HasChangedOutbox = true;
+        transaction.Ordered.Effects |= OperationEffects.ChangedOutbox;
         return id;
     }
 }

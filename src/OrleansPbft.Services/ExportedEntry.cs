@@ -62,7 +62,7 @@ internal readonly record struct ExportedEntry(string Service, Row Entry)
             if (isOfGrain && !isFragment)
                 value = StoredForm.FromJson(value);
             // A grain's value of up to ServiceState.MaxBytes is split into several rows, so it need not fit in one row.
-            StateEntry.RequireFit(key, value.Length <= ServiceState.MaxBytes ? [] : value);
+            Row.RequireFit(key, value.Length <= ServiceState.MaxBytes ? [] : value);
             if (
                 json.EnumerateObject()
                     .FirstOrDefault(static property =>

@@ -4,7 +4,7 @@ using OrleansPbft.Core;
 namespace OrleansPbft.Services;
 
 /// <summary>
-/// Adds versions, transactions and the deletion of prefixes to a <see cref="StateTable"/>, the sorted key-value pairs
+/// Adds versions and the deletion of prefixes to a <see cref="StateTable"/>, the sorted key-value pairs
 /// (rows or entries) of one replicated service. Not thread-safe.
 /// </summary>
 /// <remarks>
@@ -27,17 +27,14 @@ internal sealed class OrderedStore
 
     private static readonly KeyRange Marks = KeyRange.OfPrefix([HiddenMark]);
 
-    private readonly Stack<Row> _undo = [];
     private StateTable _table = new();
     private EmptyRanges _withoutHidden = EmptyRanges.None; // a cache of keys that no hidden prefix covers
-    private long _revisionBefore;
-    private bool _inTransaction;
     private bool _mayHaveHidden; // false skips the search for marker rows, and never changes a result
 
     /// <summary>The revision of the last write; 0 in a new store.</summary>
     public long Revision { get; set; }
 
-    public long Count => _table.LongCount;
+    public long Count => _table.Count;
 
     /// <inheritdoc cref="StateTable.Size"/>
     public long Size => _table.Size;
@@ -88,23 +85,8 @@ internal sealed class OrderedStore
         }
     }
 
-    /// <summary>
-    /// The keys that the last transaction has written or deleted. The sequence may contain duplicates.
-    /// </summary>
-    public IEnumerable<ReadOnlyMemory<byte>> ChangedKeys => ChangedKeysSince(default);
-
-    /// <summary>The prefixes that the last transaction has passed to <see cref="DeletePrefix"/>.</summary>
-    public IEnumerable<ReadOnlyMemory<byte>> DeletedPrefixes =>
-        _undo
-            .Where(static undo => undo is { IsRemoval: true, KeySpan: [HiddenMark, ..] })
-            .Select(static undo => undo.Key[1..]);
-
-    /// <summary>The keys that were written or deleted after a savepoint. The sequence may contain duplicates.</summary>
-    public IEnumerable<ReadOnlyMemory<byte>> ChangedKeysSince(Savepoint savepoint) =>
-        _undo
-            .Take(_undo.Count - savepoint.Changes)
-            .Select(static change => change.Key)
-            .Where(static key => key.Span is not [HiddenMark, ..]);
+    /// <inheritdoc cref="StateTable.ChangesSince"/>
+    public RowChange[] ChangesSince(Savepoint savepoint) => _table.ChangesSince(savepoint.Table);
 
     public Row? Find(ReadOnlySpan<byte> key) => _table.Get(key) is { } row && HiddenPrefixOf(key) is null ? row : null;
 
@@ -129,12 +111,12 @@ internal sealed class OrderedStore
 
     /// <summary>Writes a copy of the key and the value, and returns the entry.</summary>
     /// <exception cref="ArgumentException">
-    /// The key or the value exceeds the limits of a <see cref="StateEntry"/>.
+    /// The key or the value exceeds the limits of a <see cref="Row"/>.
     /// </exception>
     /// <exception cref="InvalidOperationException">The key has a prefix that is still being deleted.</exception>
     public Row Put(ReadOnlySpan<byte> key, ReadOnlySpan<byte> value)
     {
-        StateEntry.RequireFit(key, value);
+        Row.RequireFit(key, value);
         if (HiddenPrefixOf(key) is not null)
             throw new InvalidOperationException(
                 "The prefix of this key is being deleted. New entries need another one."
@@ -147,9 +129,7 @@ internal sealed class OrderedStore
 
     /// <summary>Deletes an entry, and returns the version that it had; null if there is none.</summary>
     public long? Delete(ReadOnlySpan<byte> key) =>
-        key.Length > StateEntry.MaxKeyBytes || HiddenPrefixOf(key) is not null
-            ? null
-            : Apply(Row.Removal(key))?.Version;
+        key.Length > Row.MaxKeyBytes || HiddenPrefixOf(key) is not null ? null : Apply(Row.Removal(key))?.Version;
 
     /// <summary>
     /// Hides all entries with a prefix by writing one marker row. <see cref="Purge"/> deletes the entries later.
@@ -163,7 +143,7 @@ internal sealed class OrderedStore
     {
         ArgumentOutOfRangeException.ThrowIfZero(prefix.Length);
         byte[] mark = [HiddenMark, .. prefix];
-        StateEntry.RequireFit(mark, []);
+        Row.RequireFit(mark, []);
         if (HiddenPrefixOf(prefix) is not null)
             return;
         // The markers of longer prefixes are removed, so that hidden prefixes never nest. A look-up then needs to check
@@ -202,34 +182,14 @@ internal sealed class OrderedStore
         BytesVisited = before;
     }
 
-    public void Begin()
-    {
-        _undo.Clear();
-        _revisionBefore = Revision;
-        _inTransaction = true;
-    }
+    public Savepoint Save() => new(_table.Save(), Revision, MarkBytes);
 
-    public void Commit() => _inTransaction = false;
-
-    public void Rollback()
-    {
-        RollbackTo(new(0, _revisionBefore));
-        _inTransaction = false;
-    }
-
-    public Savepoint Save() => new(_undo.Count, Revision);
-
-    /// <summary>Undoes the changes since a savepoint. The transaction stays open.</summary>
+    /// <inheritdoc cref="StateTable.RollbackTo"/>
     public void RollbackTo(Savepoint savepoint)
     {
-        while (_undo.Count > savepoint.Changes)
-        {
-            var change = _undo.Pop();
-            MarkBytes -= change is { IsRemoval: true, KeySpan: [HiddenMark, ..] } ? change.Encoded.Length : 0;
-            _table.Apply(change);
-        }
-
+        _table.RollbackTo(savepoint.Table);
         Revision = savepoint.Revision;
+        MarkBytes = savepoint.MarkBytes;
     }
 
     /// <summary>Replaces the contents. The store owns <paramref name="state"/> from then on.</summary>
@@ -242,21 +202,19 @@ internal sealed class OrderedStore
         ArgumentNullException.ThrowIfNull(state);
         if (state.Header.Length != sizeof(long))
             return false;
-        _undo.Clear();
-        _inTransaction = false;
         state.RowsScanned = RowsScanned;
         state.BytesVisited = BytesVisited; // the work counters must not go back when older contents are restored
         (_table, Revision) = (state, BinaryPrimitives.ReadInt64LittleEndian(state.Header));
         _withoutHidden = EmptyRanges.None;
-        _mayHaveHidden = mayHaveHidden && state.Fork().Scan(Marks).Any();
+        _mayHaveHidden = mayHaveHidden && state.ScanUncounted(Marks, isDescending: false).Any();
         return true;
     }
 
     /// <summary>Updates the store after the replica has written rows directly into the store's table.</summary>
-    public void OnWritten(IReadOnlyList<RowWrite> writes)
+    public void OnWritten(RowChange[] changes)
     {
         Revision = BinaryPrimitives.ReadInt64LittleEndian(_table.Header);
-        if (writes.Any(static write => write.Key.Span is [HiddenMark, ..]))
+        if (Array.Exists(changes, static change => change.After.KeySpan is [HiddenMark, ..]))
             (_mayHaveHidden, _withoutHidden) = (true, EmptyRanges.None);
     }
 
@@ -280,9 +238,7 @@ internal sealed class OrderedStore
 
     private KeyRange? FirstHiddenIn(KeyRange marks, bool isDescending)
     {
-        var counted = (BytesVisited, RowsScanned);
-        var first = _table.Scan(marks, isDescending).Cast<Row?>().FirstOrDefault();
-        (BytesVisited, RowsScanned) = counted;
+        var first = _table.ScanUncounted(marks, isDescending).Cast<Row?>().FirstOrDefault();
         return first is { } mark ? KeyRange.OfPrefix(mark.KeySpan[1..]) : null;
     }
 
@@ -292,12 +248,9 @@ internal sealed class OrderedStore
         if (before is null && change.IsRemoval)
             return null;
         Revision++;
-        if (_inTransaction)
-            _undo.Push(before ?? Row.Removal(change.KeySpan));
         return before;
     }
 }
 
-/// <summary>A point in a transaction of an <see cref="OrderedStore"/>.</summary>
-/// <param name="Changes">The length of the undo log.</param>
-internal readonly record struct Savepoint(int Changes, long Revision);
+/// <summary>A <see cref="TableSavepoint"/> with the counters that an <see cref="OrderedStore"/> had at that point.</summary>
+internal readonly record struct Savepoint(TableSavepoint Table, long Revision, long MarkBytes);

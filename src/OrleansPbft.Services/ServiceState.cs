@@ -86,22 +86,25 @@ internal sealed class ServiceState(OrderedStore store, Action<long>? onUnseenByt
     /// <inheritdoc cref="OrderedStore.Revision"/>
     public long Revision => store.Revision;
 
-    /// <inheritdoc cref="OrderedStore.ChangedKeys"/>
-    public IEnumerable<string> ChangedKeys => ChangedKeysSince(default);
+    /// <summary>The prefixes that were passed to <see cref="DeletePrefix"/>, among the changes of a call.</summary>
+    public static IEnumerable<string> DeletedPrefixesIn(RowChange[] changes) =>
+        changes
+            .Where(static change =>
+                change.Before is { IsRemoval: true, KeySpan: [OrderedStore.HiddenMark, not FurtherPart, ..] }
+            )
+            .Select(static change => Encoding.UTF8.GetString(change.After.KeySpan[1..]));
 
-    /// <inheritdoc cref="OrderedStore.DeletedPrefixes"/>
-    public IEnumerable<string> DeletedPrefixes =>
-        store
-            .DeletedPrefixes.Where(static prefix => prefix.Span is not [FurtherPart, ..])
-            .Select(static prefix => Encoding.UTF8.GetString(prefix.Span));
-
-    /// <inheritdoc cref="OrderedStore.ChangedKeysSince"/>
-    public IEnumerable<string> ChangedKeysSince(Savepoint savepoint) =>
-        store
-            .ChangedKeysSince(savepoint)
+    /// <summary>The keys of the values among the changes of a call. A value of several rows may be repeated.</summary>
+    public static IEnumerable<string> KeysIn(RowChange[] changes) =>
+        changes
+            .Select(static change => change.After.Key)
+            .Where(static key => key.Span is not [OrderedStore.HiddenMark, ..])
             .Select(static key =>
                 Encoding.UTF8.GetString(key.Span is [FurtherPart, .. var whole, _] ? whole : key.Span)
             );
+
+    /// <inheritdoc cref="OrderedStore.ChangesSince"/>
+    public RowChange[] ChangesSince(Savepoint savepoint) => store.ChangesSince(savepoint);
 
     /// <inheritdoc cref="OrderedStore.Save"/>
     public Savepoint Save() => store.Save();

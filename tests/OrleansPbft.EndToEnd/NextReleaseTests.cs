@@ -1,6 +1,7 @@
 using System.Buffers.Binary;
 using OrleansPbft.Core;
 using OrleansPbft.Storage;
+using OrleansPbft.Tests;
 
 namespace OrleansPbft.EndToEnd;
 

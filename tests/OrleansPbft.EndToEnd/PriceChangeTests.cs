@@ -1,6 +1,7 @@
 using System.Text.Json;
 using OrleansPbft.Client;
 using OrleansPbft.Security;
+using OrleansPbft.Tests;
 
 namespace OrleansPbft.EndToEnd;
 
@@ -167,6 +168,7 @@ public sealed class PriceChangeTests : IDisposable
                     or OperationStatus.Rejected
                     or OperationStatus.Failed
                     or OperationStatus.NotAgreed
+                    or OperationStatus.NotFinished
         );
         Assert.InRange(done, 1, Calls - 1);
         _count += done;

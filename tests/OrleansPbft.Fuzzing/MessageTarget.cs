@@ -3,6 +3,7 @@ using OrleansPbft.Client;
 using OrleansPbft.Core;
 using OrleansPbft.Security;
 using OrleansPbft.Security.Tests;
+using OrleansPbft.Services;
 using static OrleansPbft.Security.Tests.TestKeys;
 
 namespace OrleansPbft.Fuzzing;
@@ -140,7 +141,9 @@ internal sealed class MessageTarget : ITarget
     {
         Assert.True(payload.Span.SequenceEqual(fetched.Payload.Span), "The outcomes have another encoding.");
         if (fetched.Outcomes is [var first, ..])
-            Assert.NotEmpty(RequestOutcome.DescribeDifference(PeerMessages.RealOutcome, first));
+            Assert.NotEmpty(
+                new OutcomeComparer(new(default, PeerMessages.RealOutcome, []), static _ => null).Describe(first)
+            );
     }
 
     private static void Write(ref WireWriter writer, Input input)
@@ -327,7 +330,7 @@ internal sealed class MessageTarget : ITarget
     private byte[] StoreResults()
     {
         var state = new ReplicatedState(Options, Membership.Id, new KeyValueStore());
-        state.RunAlone(KeyValueOperation.Put("a", [1]), new(default, new(1), new(1), 0, 0), isRead: false, out _);
+        state.RunAlone(KeyValueOperation.Put("a", [1]), new(default, new(1), new(1), 0, 0), isRead: false);
         return state.Query(Keys.Client.SignRead(1, [KeyValueOperation.Get("a"), KeyValueOperation.Range("")]), out _)!;
     }
 }

@@ -89,7 +89,7 @@ internal sealed class ReceiptTarget : ITarget
         [
             .. operations.Select(operation =>
             {
-                OperationResults.TryRead(store.RunAlone(operation, default, isRead: false, out _), out var results);
+                OperationResults.TryRead(store.RunAlone(operation, default, isRead: false), out var results);
                 return BodyOf(nameof(KeyValueStore), operation, results[0]);
             }),
             BodyOf(
@@ -127,7 +127,7 @@ internal sealed class ReceiptTarget : ITarget
     {
         _state.OnOperationFailed = static (_, failure) => Assert.IsType<OperationRejectedException>(failure);
         var context = new OperationContext(Authority, Make.Noon, new(2), position: 0, seed: 0);
-        Assert.True(OperationResults.TryRead(_state.RunAlone(operation.Span, context, isRead, out _), out var results));
+        Assert.True(OperationResults.TryRead(_state.RunAlone(operation.Span, context, isRead), out var results));
         return results[0].Status == OperationStatus.Done;
     }
 

@@ -70,7 +70,7 @@ public sealed class CallCostTests
             operations =>
             {
                 Write(operations);
-                Write([GrainCall.Remind.Encode()]);
+                Write([.. operations.Select(static _ => GrainCall.Remind.Encode())]);
             },
             rows: 3.3,
             allocated: 64_900

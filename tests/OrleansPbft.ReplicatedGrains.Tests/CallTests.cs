@@ -142,5 +142,5 @@ public sealed class CallTests
         new(new([typeof(Account)], new ServiceCollection().AddSingleton(new Fees(0)).BuildServiceProvider()));
 
     private static void Apply(ReplicatedGrainService service, ReadOnlySpan<byte> call) =>
-        service.Apply(call, new(new(1), new(1), new(1), 0, 0), new System.Buffers.ArrayBufferWriter<byte>());
+        service.Apply(call, new(new(1), new(1), new(1), 0, 0));
 }

@@ -1,4 +1,3 @@
-using System.Buffers;
 using System.Text.Json;
 using Microsoft.Extensions.DependencyInjection;
 using Orleans.Concurrency;
@@ -130,13 +129,14 @@ public sealed class CollectionTests
                 Fill(from, Math.Min(entries, 2000));
             Fill(50, 1);
             var before = GC.GetAllocatedBytesForCurrentThread();
-            Fill(50, 1);
-            return (service.Steps, GC.GetAllocatedBytesForCurrentThread() - before);
+            var steps = (int)Fill(50, 1);
+            return (steps, GC.GetAllocatedBytesForCurrentThread() - before);
 
-            void Fill(int from, int count)
+            long Fill(int from, int count)
             {
-                Apply(service, nameof(IShelf.Fill), from, count);
+                var work = Apply(service, nameof(IShelf.Fill), from, count);
                 state.ComputeDigest(); // it moves the changes into the buffer, as the end of a batch does
+                return work;
             }
         }
     }
@@ -144,7 +144,7 @@ public sealed class CollectionTests
     private static ReplicatedGrainService CreateService() =>
         new(new([typeof(Shelf)], new ServiceCollection().BuildServiceProvider()));
 
-    private static void Apply(ReplicatedGrainService service, string method, params int[] args)
+    private static long Apply(ReplicatedGrainService service, string method, params int[] args)
     {
         var call = new GrainCall(
             nameof(Shelf),
@@ -152,8 +152,7 @@ public sealed class CollectionTests
             method,
             [.. args.Select(static one => JsonSerializer.SerializeToElement(one))]
         );
-        service.BeginRequest();
-        service.Apply(call.Encode(), new(new(1), new(1), new(1), 0, 0), new ArrayBufferWriter<byte>());
+        return service.Apply(call.Encode(), new(new(1), new(1), new(1), 0, 0)).Work;
     }
 }
 

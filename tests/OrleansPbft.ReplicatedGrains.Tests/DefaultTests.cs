@@ -45,7 +45,7 @@ public sealed class DefaultTests
 
         string Order(int n)
         {
-            var results = state.RunAlone(peek, new(new(1), new(n), new(n), 0, (ulong)n), isRead: false, out _);
+            var results = state.RunAlone(peek, new(new(1), new(n), new(n), 0, (ulong)n), isRead: false);
             var result = new TestOutcome(results).Read();
             Assert.Equal(OperationStatus.Done, result.Status);
             return Encoding.UTF8.GetString(result.Data.Span);

@@ -22,10 +22,13 @@ internal sealed class ExecutedGrains
 
     /// <param name="replicas">3, or 1 if the grains are deterministic.</param>
     public ExecutedGrains(int replicas, IServiceCollection services, params Type[] grains)
+        : this(replicas, new() { Cluster = new(4), LedgerMiB = 16 }, services, grains) { }
+
+    public ExecutedGrains(int replicas, ProtocolOptions options, IServiceCollection services, params Type[] grains)
     {
         var classes = new GrainClasses(grains, services.BuildServiceProvider());
         Profiler = classes.Profiler;
-        _states = [.. Enumerable.Range(0, replicas).Select(_ => CreateState(classes))];
+        _states = [.. Enumerable.Range(0, replicas).Select(_ => CreateState(classes, options))];
     }
 
     public ReplicatedGrainService Service => (ReplicatedGrainService)_states[0].Services[0];
@@ -40,8 +43,8 @@ internal sealed class ExecutedGrains
     /// <summary>The timestamp of the next batch. Sessions last until five minutes after its first value.</summary>
     public Instant Now { get; set; } = new(1);
 
-    /// <summary>The steps of the last request that was tried.</summary>
-    public int Steps => ((ICountedService)_states[0].OpenSandbox().Open(ServiceAddress.Add(default, 0, 2).Span)).Steps;
+    /// <summary>The steps of the last batch that was tried.</summary>
+    public int Steps { get; private set; }
 
     /// <summary>The size of the outcomes in the last batch.</summary>
     public int OutcomeBytes { get; private set; }
@@ -89,8 +92,9 @@ internal sealed class ExecutedGrains
         var draft = BatchEncoding.Encode(Now, requests);
         EndorsedTrial[] trials = [.. _states.Select((state, index) => Drafts.Try(state, draft, new(index), Monitor))];
         var batch = LastBatch = Drafts.Decide(trials);
+        Steps = (int)trials[0].Calls.ToArray().Sum(static call => call.Work);
         OutcomeBytes = batch.Outcome!.Outcomes.Sum(static outcome => outcome.Length);
-        Assert.InRange(OutcomeBytes, 0, _states[0].Options.MaxOutcomeBytes);
+        Assert.InRange(OutcomeBytes, 0, _states[0].Options.MaxBatchOutcomeBytes);
         foreach (var (state, trial) in _states.Zip(trials))
         {
             Assert.True(
@@ -120,11 +124,15 @@ internal sealed class ExecutedGrains
         for (; Clock.Next.Due <= Instant.Max(Now, _states[0].LastTimestamp); polls++)
         {
             Assert.InRange(polls, 0, 500);
-            Submit(Authority, GrainCall.Remind.Encode());
+            Poll();
         }
 
         return polls;
     }
+
+    /// <summary>Executes a silo's largest poll.</summary>
+    public ImmutableArray<OperationResult> Poll() =>
+        Submit(Authority, Enumerable.Repeat(GrainCall.Remind.Encode(), WorkScheduler.MaxPollItems));
 
     /// <summary>Makes the first replica forget all that is not in its state.</summary>
     public void RestartFirst() => Assert.True(Service.Restore(Service.State));
@@ -137,9 +145,8 @@ internal sealed class ExecutedGrains
         return results;
     }
 
-    private ReplicatedState CreateState(GrainClasses classes)
+    private ReplicatedState CreateState(GrainClasses classes, ProtocolOptions options)
     {
-        var options = new ProtocolOptions { Cluster = new(4), LedgerMiB = 16 };
         var service = new ReplicatedGrainService(classes, Clock)
         {
             RoleAuthority = [Authority],

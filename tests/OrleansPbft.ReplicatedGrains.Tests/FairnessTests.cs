@@ -7,14 +7,14 @@ namespace OrleansPbft.ReplicatedGrains.Tests;
 /// <summary>Scheduled work takes turns between clients and methods, and keeps its promised order (ADR 0065).</summary>
 public sealed class FairnessTests : LogbookRig
 {
-    private const int PollsPerLane = 3;
+    private const int PollsPerLane = 2;
 
     private static readonly ClientId Flooder = new(7);
     private static readonly ClientId Other = new(8);
 
     [Fact]
     [Trait("Category", "Nightly")]
-    public void Thousands_of_differing_items_delay_other_clients_and_methods_by_three_polls_for_each_lane()
+    public void Thousands_of_differing_items_delay_other_clients_and_methods_by_two_polls_for_each_lane()
     {
         Submit(Flooder, 5000, static i => Later($"fickle {i}", i % 2 == 0 ? "call" : "reminder"));
         Call("same client", nameof(ILogbook.Follow), "same client");
@@ -39,19 +39,27 @@ public sealed class FairnessTests : LogbookRig
         Submit(Flooder, 100, static i => Later($"fickle {i}", "call"));
         Submit(Other, 400, static _ => Later("a", "call"));
 
-        Poll(2 + (2 * 9));
+        Poll(1 + (2 * 3));
 
-        Assert.Equal(1 + 2 + 4 + 8 + 16 + 32 + 64 + 100 + 100, CountLines("a"));
+        Assert.Equal(3 * WorkScheduler.MaxPollItems, CountLines("a"));
     }
 
     [Fact]
-    public void A_lane_shares_polls_again_after_its_probation()
+    public void A_lane_is_no_longer_suspect_after_its_probation()
     {
         Grains.Call(Later("fickle", "call"), Other);
         Grains.RunScheduled();
-        Submit(Other, FairQueue.ProbationItems + 1 + 2 + 4 + 8, static _ => Later("a", "call"));
+        var lane = Lane.Of(Scheduled.Single() with { Postponements = 0 });
 
-        Assert.Equal(FairQueue.ProbationItems + 4, Grains.RunScheduled());
+        Assert.True(IsSuspectAfter(FairQueue.ProbationItems - 1));
+        Assert.False(IsSuspectAfter(1));
+
+        bool IsSuspectAfter(int items)
+        {
+            Submit(Other, items, static _ => Later("a", "call"));
+            Assert.Equal(1, Grains.RunScheduled());
+            return new FairQueue(Grains.Service.Values).IsSuspect(lane);
+        }
     }
 
     [Fact]
@@ -81,7 +89,7 @@ public sealed class FairnessTests : LogbookRig
 
         Assert.Equal(expected, Grains.Service.OldestWork);
         var restarted = new ReplicatedGrainService(new([], new ServiceCollection().BuildServiceProvider()));
-        Assert.True(restarted.Restore(Grains.Service.State.Fork()));
+        Assert.True(restarted.Restore(Grains.Service.State));
         Assert.Equal(expected, restarted.OldestWork);
     }
 
@@ -234,7 +242,7 @@ public sealed class FairnessTests : LogbookRig
     private void Poll(int count)
     {
         for (var i = 0; i < count; i++)
-            Grains.Submit(new(2), GrainCall.Remind.Encode());
+            Grains.Poll();
     }
 
     private sealed class RecordingMonitor : ICallMonitor

@@ -107,11 +107,12 @@ public sealed class FrozenTests : IDisposable
 
         JsonElement Read(GrainCall call)
         {
-            var answer = new ArrayBufferWriter<byte>();
-            grains.Query(call.Encode(), backup.Cluster.Current.RoleAuthority.Single(), answer);
+            var answer = ((ReplicatedGrainService)grains)
+                .Query(call.Encode(), backup.Cluster.Current.RoleAuthority.Single())
+                .Result.Data;
             transcript.Add(Encoding.UTF8.GetString(call.Encode()));
-            transcript.Add($"  {Encoding.UTF8.GetString(answer.WrittenSpan)}");
-            return JsonElement.Parse(answer.WrittenSpan);
+            transcript.Add($"  {Encoding.UTF8.GetString(answer.Span)}");
+            return JsonElement.Parse(answer.Span);
         }
     }
 
@@ -177,8 +178,8 @@ public sealed class FrozenTests : IDisposable
         );
         Assert.Equal(
             ["greeting/second hello", "visits 2"],
-            new StateTable(new StateBuffer(state).Tables[2]).Entries.Select(static entry =>
-                $"{Encoding.UTF8.GetString(entry.Key.AsSpan())} {Encoding.UTF8.GetString(entry.Value.AsSpan())}"
+            new StateTable(new StateBuffer(state).Tables[2]).Rows.Select(static entry =>
+                $"{Encoding.UTF8.GetString(entry.Key.Span)} {Encoding.UTF8.GetString(entry.Value.Span)}"
             )
         );
 
@@ -373,16 +374,23 @@ public sealed class FrozenTests : IDisposable
         if (batch.Outcome is not { } agreed)
             return;
         if (agreed.FailsNext)
-            _notAgreed.Add(GrainCall.NameIn(batch.Requests[agreed.Outcomes.Length].Operations[0].Span));
+            _notAgreed.Add(
+                GrainCall.NameIn(
+                    batch
+                        .Requests.SelectMany(static request => request.Operations)
+                        .ElementAt(agreed.Outcomes.Length)
+                        .Span
+                )
+            );
         var trial = state.TryCreateTrial(BatchEncoding.Encode(batch.Timestamp, batch.Requests))!;
         trial.Run(monitor: null);
-        var accepted = trial.Finished.Take(agreed.Outcomes.Length).ToArray();
+        var accepted = trial.Endorse(default).Calls[..agreed.Outcomes.Length].ToArray();
 
         Assert.Equal(
             agreed.Chain,
             BatchOutcome.ChainOf(trial.Base, accepted.Select(static request => request.Outcome))
         );
-        foreach (var calls in accepted.SelectMany(static request => request.Traces).OfType<List<GrainCallTrace>>())
+        foreach (var calls in accepted.Select(static call => call.Trace).OfType<List<GrainCallTrace>>())
             _steps.AddRange(
                 calls.Select(call =>
                     ($"{trial.Sequence} {call.Grain}/{call.Key}.{call.Method} {call.Error}".TrimEnd(), call.Steps)
@@ -390,7 +398,7 @@ public sealed class FrozenTests : IDisposable
             );
     }
 
-    private static IStateMachine[] CreateServices(ClusterFile file)
+    private static IReplicatedService[] CreateServices(ClusterFile file)
     {
         var provider = new ServiceCollection().AddOptions().BuildServiceProvider();
         // The log of changes names the program that has written it, and would begin anew for any other program.

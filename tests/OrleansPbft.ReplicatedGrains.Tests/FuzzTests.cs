@@ -61,17 +61,16 @@ public sealed class FuzzTests
         for (var i = 0; i < 10_000; i++)
         {
             var call = i == 0 ? CutEmoji : Change(Encoding.UTF8.GetBytes(Calls[random.Next(Calls.Length)]), random);
-            service.BeginRequest();
             try
             {
-                service.Apply(call, new(new(1), new(i + 1), new(i + 1), 0, 0), new ArrayBufferWriter<byte>());
+                service.Apply(call, new(new(1), new(i + 1), new(i + 1), 0, 0));
                 done++;
             }
             catch (OperationRejectedException) { }
 
             try
             {
-                service.Query(call, new ArrayBufferWriter<byte>());
+                service.Query(call);
             }
             catch (OperationRejectedException) { }
         }
@@ -80,7 +79,7 @@ public sealed class FuzzTests
         Assert.True(
             new ReplicatedGrainService(
                 new([typeof(Account)], new ServiceCollection().AddSingleton(new Fees(0)).BuildServiceProvider())
-            ).Restore(service.State.Fork())
+            ).Restore(service.State)
         );
     }
 

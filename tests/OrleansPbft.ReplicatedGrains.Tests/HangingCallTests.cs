@@ -133,8 +133,8 @@ public sealed class HangingCallTests : IDisposable
     public async Task One_user_cannot_lock_out_another_user_the_client_or_another_client()
     {
         var context = default(OperationContext) with { Client = Authority };
-        _state.RunAlone(GrainCall.SetRoles($"{Authority}", "web", []).Encode(), context, isRead: false, out _);
-        _state.RunAlone(GrainCall.AllowUsers($"{Authority}", new("bank", [])).Encode(), context, isRead: false, out _);
+        _state.RunAlone(GrainCall.SetRoles($"{Authority}", "web", []).Encode(), context, isRead: false);
+        _state.RunAlone(GrainCall.AllowUsers($"{Authority}", new("bank", [])).Encode(), context, isRead: false);
         var (eve, sound) = (new GrainUser("eve@bank", []), Sleep("a", hangs: false));
 
         await TimeOutAsync(TrialOf(Sleep("a") with { User = eve }));
@@ -264,7 +264,10 @@ public sealed class HangingCallTests : IDisposable
         slow.Released.SetResult();
 
         Assert.Null(await slow.Ended.InTime());
-        Assert.Equal([false, skips], trial.Finished.Select(static request => request.Outcome.IsEmpty));
+        Assert.Equal(
+            [false, skips],
+            trial.Endorse(default).Calls.ToArray().Select(static request => request.Outcome.IsEmpty)
+        );
     }
 
     [Fact]
@@ -507,8 +510,7 @@ public sealed class HangingCallTests : IDisposable
             {
                 Sequence = new(_service.Values.Revision),
             }, // each call has its own position
-            isRead: false,
-            out _
+            isRead: false
         );
 
     private ServiceJob JobOf(Way way)

@@ -4,6 +4,7 @@ using OrleansPbft.Client;
 using OrleansPbft.Core;
 using OrleansPbft.ReplicatedGrains.Tests.GeneratedClients;
 using OrleansPbft.Server;
+using OrleansPbft.Services;
 using OrleansPbft.Testing;
 
 namespace OrleansPbft.ReplicatedGrains.Tests;
@@ -207,7 +208,7 @@ public sealed class ImportTests : IDisposable
     }
 
     /// <summary>Imports a file as <c>pbft cluster import</c> does.</summary>
-    internal static StateSnapshot ImportFile(string path, Type[] grains, params IStateMachine[] otherServices)
+    internal static StateSnapshot ImportFile(string path, Type[] grains, params IReplicatedService[] otherServices)
     {
         var classes = new GrainClasses(grains, new ServiceCollection().BuildServiceProvider());
         var empty = new ReplicatedState(

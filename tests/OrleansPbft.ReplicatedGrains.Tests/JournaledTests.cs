@@ -1,4 +1,3 @@
-using System.Buffers;
 using System.Text.Json;
 using Microsoft.Extensions.DependencyInjection;
 using Orleans.Concurrency;
@@ -59,15 +58,13 @@ public sealed class JournaledTests
 
         int Order(int times)
         {
-            service.BeginRequest();
             var call = new GrainCall(
                 "Tab",
                 "t",
                 nameof(ITab.Order),
                 [JsonSerializer.SerializeToElement(times), JsonSerializer.SerializeToElement(1)]
             );
-            service.Apply(call.Encode(), default, new ArrayBufferWriter<byte>());
-            return service.Steps;
+            return (int)service.Apply(call.Encode(), default).Work;
         }
     }
 }

@@ -1,4 +1,3 @@
-using System.Buffers;
 using System.Text.Json;
 using Microsoft.Extensions.DependencyInjection;
 using OrleansPbft.Client;
@@ -116,16 +115,14 @@ public sealed class LargeCollectionTests
 
     private (string Result, int Steps) Apply(string key, string method, bool isFull, params int[] arguments)
     {
-        var result = new ArrayBufferWriter<byte>();
         var call = new GrainCall(
             "Depot",
             key,
             method,
             Array.ConvertAll(arguments, static one => JsonSerializer.SerializeToElement(one))
         );
-        _service.BeginRequest();
-        _service.Apply(call.Encode(), default(OperationContext) with { IsStateFull = isFull }, result);
-        return (JsonElement.Parse(result.WrittenSpan).GetRawText(), _service.Steps);
+        var tried = _service.Apply(call.Encode(), new() { IsStateFull = isFull });
+        return ($"{tried.Result}", (int)tried.Work);
     }
 
     private readonly record struct Caseless(string Name)
@@ -144,6 +141,7 @@ public interface IDepot : IReplicatedGrain, IGrainWithStringKey
 
     Task<int[]> Tails();
 
+    [AllowWhenFull]
     Task Clear();
 
     Task Delete();

@@ -27,7 +27,10 @@ public sealed class LedgerAllowanceTests
         var idle = ExecutedGrains.CallOf<Deed>(nameof(IDeed.Idle));
 
         for (var key = 10u; key < 14; key++)
-            _grains.Submit(new(key), Enumerable.Range(0, 200).Select(OperationOf));
+        {
+            foreach (var request in Enumerable.Range(0, 200).Select(OperationOf).Chunk(kind == "idle poll" ? 1 : 200))
+                _grains.Submit(new(key), request);
+        }
 
         Assert.InRange(_grains.Ledger.Size, _grains.Ledger.Retention / 5, _grains.Ledger.Retention / 3);
         Assert.True(HasBody(write));
@@ -85,7 +88,7 @@ public sealed class LedgerAllowanceTests
     {
         Flood();
 
-        Assert.True(_grains.Ledger.Restore(_grains.Ledger.State.Fork()));
+        Assert.True(_grains.Ledger.Restore(_grains.Ledger.State));
 
         Assert.Null(_grains.Call(GrainCall.WhoAmI, Stranger).LedgerIndex);
     }

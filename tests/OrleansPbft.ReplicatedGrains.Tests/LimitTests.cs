@@ -85,7 +85,7 @@ public sealed class LimitTests
             _grains.GetGrain<IWild>("a").GrowWith("b")
         );
         Assert.Matches(
-            @"^The call took more than 5000000 steps, so it was stopped\. 4\d{6} of them went into reading and writing states",
+            @"^The call took more than 5000000 steps, so it was stopped\. Most of them went into reading and writing states",
             refusal.Message
         );
     }

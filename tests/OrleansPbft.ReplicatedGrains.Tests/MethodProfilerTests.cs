@@ -1,4 +1,3 @@
-using System.Buffers;
 using System.Diagnostics;
 using System.Diagnostics.Metrics;
 using Microsoft.Extensions.DependencyInjection;
@@ -86,7 +85,7 @@ public sealed class MethodProfilerTests : LogbookRig
     public void Reads_count_apart_from_ordered_calls_of_the_same_method()
     {
         Read("a");
-        Grains.Service.Query(CallOf("a", nameof(ILogbook.Read)).Encode(), new ArrayBufferWriter<byte>());
+        Grains.Service.Query(CallOf("a", nameof(ILogbook.Read)).Encode());
 
         Assert.Equal(
             [(1L, "Read"), (3L, "Ordered")],

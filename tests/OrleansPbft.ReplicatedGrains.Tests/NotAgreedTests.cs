@@ -31,27 +31,40 @@ public sealed class NotAgreedTests : LogbookRig
     }
 
     [Fact]
-    public void A_bundle_fails_whole_and_leaves_no_state_event_work_or_id()
+    public void In_a_bundle_the_calls_before_it_count_and_it_leaves_no_id()
     {
         byte[][] bundle =
         [
-            CallOf("a", nameof(ILogbook.NoteLater), "item", "x").Encode(),
-            CallOf("a", nameof(ILogbook.NoteLater), "callback", "x").Encode(),
+            Note("a", "first"),
             (CallOf("fickle", nameof(ILogbook.Note), "once") with { Id = "1" }).Encode(),
             Note("a", "last"),
         ];
-        var before = Grains.Service.State.Root;
 
         Assert.Equal(
-            Enumerable.Repeat(OperationStatus.NotAgreed, 4),
-            Grains.Submit(new(2), bundle).Select(static result => result.Status)
+            ["1", "NotAgreed: ", "NotExecuted: "],
+            Grains.Submit(new(2), bundle).Select(static result => $"{result}")
         );
+        Assert.Equal(("first", ""), (Read("a"), Read("fickle")));
 
-        Assert.Equal((before, Instant.Never), (Grains.Service.State.Root, Grains.Clock.Next.Due));
         Clock.IsStopped = true;
-        Grains.Submit(new(2), bundle);
-        Grains.Submit(new(2), bundle);
-        Assert.Equal("once", Read("fickle"));
+        Grains.Submit(new(2), bundle[1..]);
+        Grains.Submit(new(2), bundle[1]);
+        Assert.Equal(("first last", "once"), (Read("a"), Read("fickle")));
+    }
+
+    [Fact]
+    public void In_a_poll_the_items_before_it_count_and_after_one_failure_it_keeps_its_place()
+    {
+        foreach (var (key, line) in new[] { ("a", "1"), ("fickle", "2"), ("fickle", "3") })
+            Call("sender", nameof(ILogbook.Send), key, line);
+
+        Assert.Equal(["true", "NotAgreed: ", "NotExecuted: "], Grains.Poll()[..3].Select(static result => $"{result}"));
+        Assert.Equal("1", Read("a"));
+
+        Clock.IsStopped = true;
+        Grains.Poll();
+        Assert.Equal(("1", "2 3"), (Read("a"), Read("fickle")));
+        Assert.Empty(Grains.Service.Values.Keys(FairQueue.Prefix));
     }
 
     [Theory]
@@ -104,10 +117,10 @@ public sealed class NotAgreedTests : LogbookRig
             Grains.Call(CallOf("a", nameof(ILogbook.NoteLater), "call", "call"), new(3));
 
         for (var i = 0; i < 6; i++)
-            Grains.Submit(new(2), Poll);
+            Grains.Poll();
 
-        Assert.Equal(1 + 2 + 4, Read("a").Split(' ').Length);
-        Assert.Equal(3, Scheduled.Count(static work => work.Postponements == 2));
+        Assert.Equal(20, Read("a").Split(' ').Length);
+        Assert.Equal(6, Scheduled.Count(static work => work.Postponements == 2));
     }
 
     [Fact]
@@ -118,7 +131,7 @@ public sealed class NotAgreedTests : LogbookRig
         Grains.Call(CallOf("sender", nameof(ILogbook.Send), "a", "call"), new(3));
 
         for (var i = 0; i < 12; i++)
-            Grains.Submit(new(2), Poll);
+            Grains.Poll();
 
         Assert.Equal("call", Read("a"));
         Assert.Equal(200, Scheduled.Count());
@@ -137,13 +150,13 @@ public sealed class NotAgreedTests : LogbookRig
 
         for (var i = 0; i < 3; i++)
         {
-            Assert.Equal(OperationStatus.NotAgreed, Grains.Submit(new(2), Poll, Note("fickle", "x"))[0].Status);
-            Assert.Equal(OperationStatus.NotAgreed, Grains.Submit(new(2), Note("fickle", "x"), Poll)[1].Status);
+            Assert.Equal(OperationStatus.NotExecuted, Grains.Submit(new(2), Note("fickle", "x"), Poll)[1].Status);
             Assert.Equal(OperationStatus.NotAgreed, Grains.Submit(new(2), Note("fickle", "x"))[0].Status);
-            Assert.Equal(OperationStatus.ResultTooLarge, Grains.Submit(new(2), Note("huge", "x"), Poll)[1].Status);
         }
 
         Assert.Equal(before, Grains.Service.State.Root);
+        Grains.Submit(new(2), Poll, Note("fickle", "x"));
+        Assert.Equal("call", Read("a"));
     }
 
     [Fact]

@@ -1,5 +1,6 @@
 using System.Text.Json.Nodes;
 using Orleans.Concurrency;
+using OrleansPbft.Core;
 using OrleansPbft.Storage;
 
 namespace OrleansPbft.ReplicatedGrains.Tests;
@@ -66,8 +67,8 @@ public sealed class OutgoingWorkTests
     {
         var copy = new StateTable();
         copy.SetHeader(_grains.Service.State.Header);
-        foreach (var entry in _grains.Service.State.Entries)
-            copy.Set(entry);
+        foreach (var entry in _grains.Service.State.Rows)
+            copy.Apply(entry);
         return copy;
     }
 

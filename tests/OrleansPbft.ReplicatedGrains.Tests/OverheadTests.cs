@@ -24,14 +24,14 @@ public sealed class OverheadTests
     public void A_request_of_polls_stops_when_failing_work_has_used_its_steps_and_the_next_goes_on()
     {
         Call(nameof(IGranary.FailLater), 400);
-        var polls = Enumerable.Repeat(GrainCall.Remind.Encode(), 10);
+        var polls = Enumerable.Repeat(GrainCall.Remind.Encode(), 400);
         var scheduled = new Reminders(_grains.Service.Values);
 
-        Assert.Equal(OperationStatus.ResultTooLarge, _grains.Submit(new(2), polls)[^1].Status);
-        Assert.InRange(_grains.Steps, GrainMeter.MaxSteps, GrainMeter.MaxSteps + (2 * Work.OfFailure));
+        Assert.Equal(OperationStatus.NotExecuted, _grains.Submit(new(2), polls)[^1].Status);
+        Assert.InRange(_grains.Steps, Work.OfClientInBatch, Work.OfClientInBatch + (2 * GrainPrices.StepsPerFailure));
         Assert.InRange(scheduled.All.Count(), 100, 200);
 
-        _grains.Submit(new(2), polls);
+        Assert.InRange(_grains.RunScheduled(), 2, 3);
         Assert.Empty(scheduled.All);
     }
 

@@ -65,7 +65,7 @@ public sealed class ReplayTests : IDisposable
             var read = await ledger.SubmitAsync([new ReadEntry(0, 0).Encode(), history], Cancelled);
             var mixed = await ledger.SubmitAsync([new ReadLedgerRange().Encode(), history], Cancelled);
             Assert.Equal(OperationStatus.Done, read.Results[0].Status);
-            Assert.Equal(OperationStatus.ResultTooLarge, mixed.Results[1].Status);
+            Assert.Equal(OperationStatus.NotExecuted, mixed.Results[1].Status);
 
             last = mixed.Sequence.Value;
             for (var i = 0; i < CheckpointInterval; i++)

@@ -70,7 +70,7 @@ public sealed class RuntimeInvariantTests
 
         var result = Call(nameof(IInvariantGrain.PeekAtLostEntry), grainCatches);
 
-        Assert.Equal(OperationStatus.NotAgreed, result.Status);
+        Assert.Equal(OperationStatus.NotFinished, result.Status);
         Assert.Single(_grains.Service.Values.Keys(CollectionHeader.Entries));
         Assert.Equal("1", $"{Call(nameof(IInvariantGrain.CountQueued))}");
     }

@@ -1,4 +1,3 @@
-using System.Buffers;
 using System.Text;
 using Microsoft.Extensions.DependencyInjection;
 using OrleansPbft.Client;
@@ -81,12 +80,11 @@ public sealed class StateViewTests
     {
         var service = new ReplicatedGrainService(_classes);
         var call = GrainCall.ReadChanges([], seen: null, after: default(EventPosition)).Encode();
-        var result = new ArrayBufferWriter<byte>();
 
-        Assert.Throws<OperationRejectedException>(() => service.Query(call, result));
-        service.Apply(call, new(new(1), new(1), new(1), 0, 1), result);
+        Assert.Throws<OperationRejectedException>(() => service.Query(call));
+        var result = service.Apply(call, new(new(1), new(1), new(1), 0, 1)).Result;
 
-        Assert.True(ServiceJson.Decode<FeedAnswer<ChangePage>>(result.WrittenSpan).Content!.IsExpired);
+        Assert.True(ServiceJson.Decode<FeedAnswer<ChangePage>>(result.Data.Span).Content!.IsExpired);
     }
 
     [Fact]

@@ -64,7 +64,7 @@ public sealed class StorageTests : IDisposable
 
         var predicted = service.PredictKey(operation);
 
-        Assert.NotNull(_state.Services[0].State.Find(predicted));
+        Assert.NotNull(_state.Services[0].State.Get(predicted));
         for (var length = 0; length < operation.Length; length++)
             Assert.Contains(
                 service.PredictKey(operation.AsSpan(0, length)),
@@ -95,7 +95,7 @@ public sealed class StorageTests : IDisposable
         Execute(Call("grows", "StockLater", 500), Call("shrinks", "Stock", 9), Call("shrinks", "StockLater", 5));
         Fill();
 
-        Execute(GrainCall.Remind);
+        Execute(GrainCall.Remind, GrainCall.Remind);
         Assert.Equal(["0", "5"], Query(Call("grows", "Length"), Call("shrinks", "Length")));
 
         Execute(Call("large", "Clear"));
@@ -109,7 +109,7 @@ public sealed class StorageTests : IDisposable
         Execute(Call("a", "Order", "b", 500));
         Fill();
 
-        Assert.Equal([Refused], Execute(Call("a", "Order", "c", 500)));
+        Assert.Contains("[AllowWhenFull]", Execute(Call("a", "Order", "c", 500))[0], StringComparison.Ordinal);
         Execute(GrainCall.Remind);
 
         Assert.Equal(["500", "0"], Query(Call("b", "Length"), Call("c", "Length")));
@@ -203,12 +203,17 @@ public sealed class StorageTests : IDisposable
         return isExecuted ? Decode(_state.Answer(batch.Requests[0], View.Initial, default)!.Results) : [];
     }
 
-    private string[] Query(params GrainCall[] calls) =>
-        _state.Query(new(new(1), 1, Encode(calls), default), out _) is { } results ? Decode(results) : [];
+    private string[] Query(params GrainCall[] calls)
+    {
+        var job = new ReadJob(_state.OpenSandbox(), [new(new(1), 1, Encode(calls), default)]);
+        job.Run(monitor: null);
+        return _state.IsLost ? [] : Decode(job.Answers[0].Results);
+    }
 }
 
 public interface IPantry : IReplicatedGrain, IGrainWithStringKey
 {
+    [AllowWhenFull]
     Task<int> Stock(int length);
 
     /// <summary>Stocks the pantry later, from a reminder.</summary>
@@ -220,6 +225,7 @@ public interface IPantry : IReplicatedGrain, IGrainWithStringKey
     [OneWay]
     Task Deliver(int length);
 
+    [AllowWhenFull]
     Task Clear();
 
     [ReadOnly]
@@ -247,6 +253,7 @@ public sealed class Pantry : ReplicatedGrain<PantryState>, IPantry, IRemindable
         return RegisterOrUpdateReminder("stock", TimeSpan.Zero, Timeout.InfiniteTimeSpan);
     }
 
+    [AllowWhenFull]
     public Task ReceiveReminder(string reminderName, TickStatus status) => Stock(State.Planned);
 
     public Task Order(string other, int length) => GrainFactory.GetGrain<IPantry>(other).Deliver(length);

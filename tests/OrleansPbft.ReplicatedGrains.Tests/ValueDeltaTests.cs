@@ -63,21 +63,18 @@ public sealed class ValueDeltaTests
     {
         var random = new Random(1);
         var old = BytesOf(random, 40, 256);
-        var results = new OperationResultsBuilder();
-        results.Start(1, 100);
-        results.Add(OperationStatus.Done, "1"u8);
-        var ours = new ArrayBufferWriter<byte>();
-        RequestOutcome.Write(ours, results.ToArray(), header: [], operations: 1, notes: [0]);
-        RequestOutcome.WriteRows(
-            ours,
+        var ours = new CallOutcome.Encoder().Encode(
+            new(OperationStatus.Done, "1"u8.ToArray()),
+            header: [],
+            notes: [],
             [new(new("ab"u8, 1, old), new("ab"u8, 3, [1, .. old])), new(new("ac"u8, 2, old), Row.Removal("ac"u8))]
         );
         for (var run = 0; run < 2000; run++)
         {
-            var theirs = ours.WrittenSpan.ToArray();
+            var theirs = ours.Outcome.ToArray();
             theirs[random.Next(theirs.Length)] = (byte)random.Next(1 << random.Next(9));
 
-            Assert.NotEmpty(RequestOutcome.DescribeDifference(ours.WrittenMemory, theirs));
+            Assert.NotEmpty(new OutcomeComparer(ours, static value => value.ToArray()).Describe(theirs));
         }
     }
 

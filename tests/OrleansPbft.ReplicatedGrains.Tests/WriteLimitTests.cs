@@ -1,6 +1,5 @@
 using System.Text.Json;
 using Microsoft.Extensions.DependencyInjection;
-using OrleansPbft.Client;
 
 namespace OrleansPbft.ReplicatedGrains.Tests;
 
@@ -43,30 +42,27 @@ public sealed class WriteLimitTests : LogbookRig
     }
 
     [Theory]
-    [InlineData("a,huge,b", 1)]
-    [InlineData("huge,a", 0)]
-    [InlineData("a,large 1,large 2,b", 2)]
-    public void The_calls_of_a_request_that_find_no_room_change_nothing_and_can_be_sent_again(string keys, int done)
+    [InlineData("a,huge,b", "Done,Rejected,Done")]
+    [InlineData("a,large 1,large 2,b", "Done,Done,NotExecuted,NotExecuted")]
+    public void A_call_begins_only_while_its_batch_has_room_for_the_largest_outcome(string keys, string statuses)
     {
         var results = Grains.Submit(new(2), keys.Split(',').Select(static key => Note(key, "x")));
 
+        Assert.Equal(statuses, string.Join(',', results.Select(static result => result.Status)));
         Assert.All(keys.Split(','), (key, index) =>
-            Assert.Equal(
-                index < done ? (OperationStatus.Done, "x") : (OperationStatus.ResultTooLarge, ""),
-                (results[index].Status, Read(key))
-            )
+            Assert.Equal(results[index].Status == OperationStatus.Done ? "x" : "", Read(key))
         );
     }
 
     [Fact]
-    public void A_request_that_finds_no_room_in_its_batch_is_deferred_with_those_that_saw_its_changes()
+    public void A_request_that_finds_no_room_in_its_batch_is_deferred()
     {
         var first = Grains.RequestOf(new(2), Note("large 1", "x"));
         var second = Grains.RequestOf(new(3), Note("large 2", "y"));
         var reader = Grains.RequestOf(new(4), CallOf("large 2", nameof(ILogbook.Read)).Encode());
 
         Assert.Equal([1, 0, 0], Grains.Execute(first, second, reader).Select(static results => results.Length));
-        Assert.Equal(["1", "\"y\""], Grains.Execute(second, reader).Select(static results => $"{results[0]}"));
+        Assert.Equal(["1", "\"y\""], new[] { second, reader }.Select(request => $"{Grains.Execute(request)[0][0]}"));
     }
 
     [Theory]
@@ -91,19 +87,6 @@ public sealed class WriteLimitTests : LogbookRig
             Enumerable.Repeat(("huge", 0), retries),
             Scheduled.Select(static work => (work.Key, work.Postponements))
         );
-    }
-
-    /// <summary>
-    /// A silo's polls share requests with its other calls, and only a poll that is alone finds the cause.
-    /// </summary>
-    [Fact]
-    public void A_shared_poll_that_writes_too_much_is_sent_again()
-    {
-        Schedule("huge", "call");
-
-        var results = Grains.Submit(new(2), GrainCall.Remind.Encode(), Note("a", "x"));
-
-        Assert.Equal(OperationStatus.ResultTooLarge, results[0].Status);
     }
 
     [Fact]

@@ -1,5 +1,6 @@
 using OrleansPbft.Core;
 using OrleansPbft.Node;
+using OrleansPbft.Services;
 using OrleansPbft.Simulator.Checkers;
 using OrleansPbft.Simulator.Cluster;
 using OrleansPbft.Simulator.Network;

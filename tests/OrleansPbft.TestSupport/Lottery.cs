@@ -1,37 +1,24 @@
-using System.Buffers;
+using OrleansPbft.Core;
 
 namespace OrleansPbft.Tests;
 
 /// <summary>A service that adds a row for each operation, with the operation as its key and a drawn value.</summary>
-/// <param name="draw">Gives the value, which is also the result. It is called after a first write.</param>
-internal sealed class Lottery(Func<byte[]> draw) : IStateMachine
+/// <param name="draw">Gives the value, which is also the result. </param>
+internal sealed class Lottery(Func<byte[]> draw) : FakeEndorsedService("Lottery/1")
 {
-    public string Name => "Lottery/1";
-
-    public StateTable State { get; private set; } = new();
-
-    /// <summary>The most rows that <see cref="Restore"/> accepts.</summary>
+    /// <summary>The most rows that this build can read.</summary>
     public int MaxRows { get; init; } = int.MaxValue;
 
-    public void Apply(ReadOnlySpan<byte> operation, in OperationContext context, IBufferWriter<byte> result)
-    {
-        if (State.Find(operation) is null)
-        {
-            State.Set(operation, []);
-            State.Set(operation, draw());
-        }
+    public override IReadOnlyList<string> FindLosses(StateTable saved) =>
+        saved.Count > MaxRows ? [$"{Name} has too many rows."] : [];
 
-        Query(operation, result);
+    protected override byte[] Run(StateTable table, ReadOnlySpan<byte> operation, in OperationContext context)
+    {
+        if (table.Get(operation) is null)
+            table.Set(operation, draw());
+        return Query(table, operation);
     }
 
-    public void Query(ReadOnlySpan<byte> operation, IBufferWriter<byte> result) =>
-        result.Write(State.Find(operation)!.Value.AsSpan());
-
-    public bool Restore(StateTable state)
-    {
-        if (state.Count > MaxRows)
-            return false;
-        State = state;
-        return true;
-    }
+    protected override byte[] Query(StateTable table, ReadOnlySpan<byte> operation) =>
+        table.Get(operation)?.Value.ToArray() ?? [];
 }

@@ -105,7 +105,7 @@ internal static class TestMembers
     public static StateSnapshot StateWith(string service, StateTable content, SequenceNumber sequence, Instant time)
     {
         var buffer = new StateBuffer(StateSnapshot.Empty(["", service], new MemoryStateStorage()));
-        content.Fork().CommitTo(buffer.Tables[1]);
+        content.Copy().CommitTo(buffer.Tables[1]);
         return buffer.TakeSnapshot(sequence, time, Digest.Zero, ProtocolOptions.DefaultRangeBytes);
     }
 

@@ -1,3 +1,4 @@
+using OrleansPbft.Services;
 using static OrleansPbft.KeyValueOperation;
 
 namespace OrleansPbft.Attacks;

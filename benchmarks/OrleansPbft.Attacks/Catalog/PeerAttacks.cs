@@ -237,8 +237,8 @@ internal static class PeerAttacks
 
     private static byte[] LargestResults(FaultyPeer peer)
     {
-        var results = new OperationResultsBuilder();
-        results.Start(1, peer.Cluster.Options.MaxResultBytes);
+        var results = new OperationResultsBuilder(peer.Cluster.Options);
+        results.Start(1);
         results.StartResult();
         results.Write(new byte[results.Remaining]);
         results.EndResult(OperationStatus.Done);

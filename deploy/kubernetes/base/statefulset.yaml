@@ -87,8 +87,8 @@ spec:
           # No limit on the processor: a throttled primary slows all members.
           resources:
             # The memory budget (docs/guides/storage.md). With a lower request, a client's load could get the pod evicted.
-            requests: { cpu: 250m, memory: 4Gi }
-            limits: { memory: 4Gi }
+            requests: { cpu: 250m, memory: 5Gi }
+            limits: { memory: 5Gi }
           volumeMounts:
             - { name: config, mountPath: /etc/pbft, readOnly: true }
             - { name: data, mountPath: /var/lib/pbft }

@@ -11,6 +11,9 @@ public sealed record CallProblemDocument
     /// </summary>
     public const string NotAgreed = "not-agreed";
 
+    /// <summary>A <see cref="Kind"/>: too few replicas could finish the call, so it failed without effect.</summary>
+    public const string NotFinished = "not-finished";
+
     /// <summary>A <see cref="Kind"/>: the call took effect with another outcome than this replica computed.</summary>
     public const string Outvoted = "outvoted";
 
@@ -19,11 +22,11 @@ public sealed record CallProblemDocument
     /// </summary>
     public const string Abandoned = "abandoned";
 
-    /// <summary><see cref="NotAgreed"/>, <see cref="Outvoted"/> or <see cref="Abandoned"/>.</summary>
+    /// <summary><see cref="NotAgreed"/>, <see cref="NotFinished"/>, <see cref="Outvoted"/> or <see cref="Abandoned"/>.</summary>
     public required string Kind { get; init; }
 
     /// <summary>
-    /// The grain and the method, such as <c>Account/alice.Deposit</c>. If several calls shared the request, this is
+    /// The grain and the method, such as <c>Account/alice.Deposit</c>. If several calls shared a read, this is
     /// "one of" and the first few names. Long names are shortened, and control characters are escaped.
     /// </summary>
     public required string Call { get; init; }

@@ -71,7 +71,8 @@ internal sealed record GrainCall(
     public static GrainCall Describe { get; } = new("", "", nameof(Describe), []);
 
     /// <summary>
-    /// Runs the reminders and one-way calls that are due. The result is a <see cref="ReminderAnswer"/>.
+    /// Runs the next due item of scheduled work. The result is false if none was due. A <em>poll</em> is a request of
+    /// such operations.
     /// </summary>
     public static GrainCall Remind { get; } = new("", "", nameof(Remind), []);
 

@@ -10,12 +10,6 @@ internal interface IGrainCaller
     Task<JsonElement> CallAsync(GrainCall call, bool isReadOnly, CancellationToken cancellationToken);
 }
 
-/// <summary>The result of <see cref="GrainCall.Remind"/>.</summary>
-/// <param name="Next">
-/// When the next reminder is due, in microseconds on the replicated clock; null if there is none.
-/// </param>
-internal sealed record ReminderAnswer(long? Next);
-
 /// <summary>The result of a call, with the fields of its <see cref="BundleOutcome"/>.</summary>
 internal readonly record struct GrainAnswer(
     JsonElement Value,
@@ -70,11 +64,15 @@ internal sealed class GrainClient(IPbftClient client) : IGrainCaller
         }
     }
 
-    /// <summary>Has the cluster run the reminders and one-way calls that are due.</summary>
-    public async Task<ReminderAnswer> RemindAsync(CancellationToken cancellationToken)
+    /// <summary>Has the cluster run up to so many due items of scheduled work.</summary>
+    /// <returns>How many items have had their turn.</returns>
+    public async Task<int> PollAsync(int items, CancellationToken cancellationToken)
     {
-        var answer = await AskAsync(GrainCall.Remind, isReadOnly: false, cancellationToken);
-        return answer.Value.Deserialize<ReminderAnswer>(Json)!;
+        var outcome = await _service.SubmitAsync(
+            [.. Enumerable.Repeat(GrainCall.Remind.Encode(), items)],
+            cancellationToken
+        );
+        return outcome.Results.Count(static result => result.Status != OperationStatus.NotExecuted);
     }
 
     /// <summary>
@@ -91,8 +89,8 @@ internal sealed class GrainClient(IPbftClient client) : IGrainCaller
                 ? _service.QueryAsync([call.Encode()], cancellationToken)
                 : _service.SubmitAsync([call.Encode()], cancellationToken)
         );
-        if (outcome.Results[0].Status == OperationStatus.NotAgreed)
-            throw PbftOperationException.NotAgreed(GrainCall.NameIn(call.Encode()) ?? call.Call);
+        if (outcome.Results[0].Status is (OperationStatus.NotAgreed or OperationStatus.NotFinished) and var status)
+            throw PbftOperationException.WithoutOutcome(status, GrainCall.NameIn(call.Encode()) ?? call.Call);
         try
         {
             var result = ServiceJson.Decode<JsonElement>(

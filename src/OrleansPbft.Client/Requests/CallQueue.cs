@@ -24,7 +24,7 @@ internal sealed class CallQueue<TCall>(Func<ClientContext> context, Lock gate, A
     public bool IsNearlyFull => 2 * Count > _maxShared;
 
     /// <summary>True if the first call could share its request with calls that are still to come.</summary>
-    public bool IsFirstShared => _calls.First?.Value is { MaxShared: > 1 } first && MayShare(first);
+    public bool IsFirstShared => _calls.First?.Value is { } first && MayShare(first);
 
     /// <summary>
     /// True for a moment after a shared request has completed, while its callers' continuations run. Those callers
@@ -58,7 +58,7 @@ internal sealed class CallQueue<TCall>(Func<ClientContext> context, Lock gate, A
     public TCall[] Take(out bool isShared)
     {
         isShared = MayShare(_calls.First!.Value);
-        var limit = isShared ? Math.Min(_maxShared, _calls.First.Value.MaxShared) : 1;
+        var limit = isShared ? _maxShared : 1;
         List<TCall> taken = [];
         var bytes = 0L;
         for (var node = _calls.First; node is not null && taken.Count < limit; )
@@ -78,35 +78,21 @@ internal sealed class CallQueue<TCall>(Func<ClientContext> context, Lock gate, A
     }
 
     /// <summary>
-    /// Gives each call of a request its own result. A call whose result did not fit in the shared reply has changed
-    /// nothing, and is requeued. So are all calls of a shared request on whose outcome the replicas did not agree.
+    /// Gives each call of a request its own result, and requeues the calls that were not executed.
     /// </summary>
     public void Complete(TCall[] calls, BundleOutcome outcome, Action<TCall, BundleOutcome> accept)
     {
-        if (calls.Length > 1 && outcome.Results[0].Status == OperationStatus.NotAgreed)
-        {
-            // One of the calls is to blame, and none has changed anything. Halving the request finds that call.
-            foreach (var call in calls)
-                call.MaxShared = (calls.Length + 1) / 2;
-            Requeue(calls);
-            return;
-        }
-
         for (var i = 0; i < calls.Length; i++)
         {
             if (calls.Length == 1)
                 accept(calls[i], outcome);
-            else if (outcome.Results[i].Status != OperationStatus.ResultTooLarge)
+            else if (outcome.Results[i].Status != OperationStatus.NotExecuted)
                 accept(calls[i], outcome with { Results = [outcome.Results[i]] });
         }
 
         if (!MayShare(calls[0]))
             return;
-        // Results fill the size-limited reply in order, so the first call had nearly all of the space. If even its
-        // result did not fit, sharing again cannot help, and the call is retried alone. Requeue skips the calls that
-        // have ended.
-        calls[0].MaxShared = 1;
-        Requeue(calls);
+        Requeue(calls); // skips the calls that have ended
         AdjustSize(calls.Length, outcome);
         if (IsPaused || calls.Length == 1)
             return;
@@ -115,7 +101,7 @@ internal sealed class CallQueue<TCall>(Func<ClientContext> context, Lock gate, A
     }
 
     /// <summary>
-    /// Adapts the number of calls in a request to the observed result sizes, so that the results fit in a reply.
+    /// Adapts the number of calls in a request to what the replicas execute at once, and to what fits in a reply.
     /// </summary>
     private void AdjustSize(int calls, BundleOutcome outcome)
     {
@@ -124,7 +110,7 @@ internal sealed class CallQueue<TCall>(Func<ClientContext> context, Lock gate, A
         var limits = context().Protocol;
         foreach (var result in outcome.Results)
         {
-            if (result.Status != OperationStatus.ResultTooLarge)
+            if (result.Status != OperationStatus.NotExecuted)
                 (fitted, bytes) = (fitted + 1, bytes + result.Data.Length);
         }
 
@@ -149,17 +135,15 @@ internal sealed class CallQueue<TCall>(Func<ClientContext> context, Lock gate, A
 
     /// <summary>
     /// Only single-operation calls share a request. The operations of a multi-operation call must execute
-    /// consecutively, so an operation whose result did not fit in a shared reply could not be retried alone.
+    /// consecutively, so an operation that was not executed could not be retried alone.
     /// </summary>
     private bool MayShare(QueuedCall call) => context().Options.SharesRequests && call.Operations.Length == 1;
 
     /// <summary>
     /// A request has the calls of only one service, because replicas try the calls of some services before ordering.
-    /// Calls that are being sent again in halves do not share with new calls, which they might fail too.
     /// </summary>
     private bool MayJoin(QueuedCall call, QueuedCall first) =>
         MayShare(call)
-        && call.MaxShared == first.MaxShared
         && ServiceAddress.Find(call.Operations[0].Span, context().Info.Services.Count)
             == ServiceAddress.Find(first.Operations[0].Span, context().Info.Services.Count);
 }

@@ -23,12 +23,6 @@ internal abstract class QueuedCall(ReadOnlyMemory<byte>[] operations, Instant su
     /// <summary>The call's node in the queue, or null once the call has left the queue.</summary>
     public LinkedListNode<QueuedCall>? Node { get; set; }
 
-    /// <summary>
-    /// The most calls that may be combined in the request of this call. The limit falls when the result did not fit in
-    /// a shared reply, or when the replicas did not agree on the outcome of a shared request.
-    /// </summary>
-    public int MaxShared { get; set; } = int.MaxValue;
-
     public bool HasEnded => Task.IsCompleted;
 
     public CancellationTokenRegistration Cancellation { get; set; }

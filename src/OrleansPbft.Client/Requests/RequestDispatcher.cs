@@ -66,7 +66,7 @@ internal sealed class RequestDispatcher : IReplyHandler, IAsyncDisposable
     /// </remarks>
     private int Window =>
         _queue.IsNearlyFull
-            ? Math.Clamp(_context.Protocol.MaxSessionReplyBytes / _context.Protocol.MaxResultBytes, 2, 4)
+            ? Math.Clamp(_context.Protocol.MaxSessionReplyBytes / _context.Protocol.MaxReplyResultBytes, 2, 4)
             : 2;
 
     private IEnumerable<OpenRequest> Requests => _sessions.SelectMany(static session => session.InFlight.Values);

@@ -1,6 +1,7 @@
 using System.Diagnostics;
 using OrleansPbft.Core;
 using OrleansPbft.Security;
+using OrleansPbft.Services;
 
 namespace OrleansPbft.Client;
 

@@ -114,7 +114,7 @@ internal static class BatchEncoding
 
         if (reader.Position - HeaderBytes - (read.Length * RequestHeaderBytes) > limits.MaxBatchRequestBytes)
             return RejectReason.TooLarge;
-        if (reader.Remaining > 0 && BatchOutcome.TryRead(encoding[reader.Position..], read.Length) is null)
+        if (reader.Remaining > 0 && BatchOutcome.TryRead(encoding[reader.Position..], limits.MaxDraftCalls) is null)
             return RejectReason.Malformed;
         timestamp = new(microseconds);
         envelopes = ImmutableCollectionsMarshal.AsImmutableArray(read);

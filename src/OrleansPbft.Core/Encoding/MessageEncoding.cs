@@ -66,7 +66,7 @@ internal static class MessageEncoding
             MessageKind.Request or MessageKind.Read => limits.MaxRequestBytes - EnvelopeEncoding.SignedBytes(kind),
             MessageKind.PrePrepare or MessageKind.Prepare or MessageKind.Commit or MessageKind.Draft =>
                 ProposalBodyBytes,
-            MessageKind.Endorsement => Endorsement.BodyBytesOf(limits.MaxBatchRequests),
+            MessageKind.Endorsement => Endorsement.BodyBytesOf(limits.MaxDraftCalls),
             MessageKind.Outcomes or MessageKind.NullRequest => sizeof(long),
             MessageKind.Checkpoint => CheckpointBodyBytes,
             MessageKind.Reply => MinReplyBodyBytes + limits.MaxResultsBytes + Digest.Bytes,

@@ -27,25 +27,24 @@ internal sealed class WireLimits
         MaxRequestBytes = options.MaxRequestBytes;
         MaxOperationsPerRequest = options.MaxOperationsPerRequest;
         MaxBatchRequests = options.MaxBatchSize;
+        MaxDraftCalls = options.MaxDraftCalls;
         MaxBatchRequestBytes = options.MaxBatchBytes;
         var endorsement =
             sizeof(uint)
             + EnvelopeEncoding.SignedBytes(MessageKind.Endorsement)
-            + Endorsement.BodyBytesOf(options.MaxBatchSize);
+            + Endorsement.BodyBytesOf(MaxDraftCalls);
         var endorsed =
             options.MaxDraftBytes
             + BatchOutcome.MinBytes
-            + options.MaxOutcomeBytes
-            + (options.MaxBatchSize * sizeof(uint))
+            + options.MaxBatchOutcomeBytes
+            + (MaxDraftCalls * sizeof(uint))
             + (Verdict.NeededToFail(options.Cluster) * endorsement);
         MaxBatchEncodingBytes =
             BatchEncoding.HeaderBytes
             + (options.MaxBatchSize * BatchEncoding.RequestHeaderBytes)
             + Math.Max(options.MaxBatchBytes, endorsed);
 
-        // Add room for the status of every operation, so that a reply can report failures however small MaxResultBytes
-        // is.
-        MaxResultsBytes = options.MaxResultBytes + OperationResults.MinBytes(options.MaxOperationsPerRequest);
+        MaxResultsBytes = options.MaxReplyResultBytes;
 
         var proposal =
             EnvelopeEncoding.SignedBytes(MessageKind.PrePrepare)
@@ -105,6 +104,9 @@ internal sealed class WireLimits
     public int MaxOperationsPerRequest { get; }
 
     public int MaxBatchRequests { get; }
+
+    /// <inheritdoc cref="ProtocolOptions.MaxDraftCalls"/>
+    public int MaxDraftCalls { get; }
 
     /// <summary>The most bytes that the envelopes of all requests of one batch take.</summary>
     public int MaxBatchRequestBytes { get; }

@@ -8,9 +8,9 @@ namespace OrleansPbft.Core;
 /// replicas' signed digests (endorsements) that prove those outcomes (ADR 0063).
 /// </summary>
 /// <remarks>Encoded: base ‖ fails next (u8) ‖ the list of outcomes ‖ the list of endorsements.</remarks>
-/// <param name="Base">The <see cref="ReplicatedState.OutcomeChain"/> before the requests were tried.</param>
-/// <param name="Outcomes">The encoded <see cref="RequestOutcome"/> of the batch's first requests.</param>
-/// <param name="FailsNext">True if the request after those is <see cref="OperationStatus.NotAgreed"/>.</param>
+/// <param name="Base">The <see cref="ReplicatedState.OutcomeChain"/> before the calls were tried.</param>
+/// <param name="Outcomes">The encoded <see cref="CallOutcome"/> of the batch's first calls; empty for a skipped call.</param>
+/// <param name="FailsNext">True if the call after those fails: see <see cref="StatusOfFailure"/>.</param>
 /// <param name="Endorsements">Signed envelopes, in ascending order of their senders.</param>
 internal sealed record BatchOutcome(
     Digest Base,
@@ -32,14 +32,14 @@ internal sealed record BatchOutcome(
         outcomes.Aggregate(start, static (chain, outcome) => Endorsement.Extend(chain, outcome.Span));
 
     /// <summary>Reads what follows the requests of a batch; null if that is malformed.</summary>
-    public static BatchOutcome? TryRead(ReadOnlyMemory<byte> bytes, int requests)
+    public static BatchOutcome? TryRead(ReadOnlyMemory<byte> bytes, int maxCalls)
     {
         var reader = new WireReader(bytes);
         return
             reader.TryReadDigest(out var basis)
             && reader.TryReadByte(out var failsNext)
             && failsNext <= 1
-            && BatchEncoding.TryReadList(ref reader, requests - failsNext, out var outcomes)
+            && BatchEncoding.TryReadList(ref reader, maxCalls - failsNext, out var outcomes)
             && BatchEncoding.TryReadList(ref reader, ClusterSize.MaxReplicas, out var endorsements)
             && reader.Remaining == 0
             ? new(basis, outcomes, failsNext == 1, endorsements)
@@ -56,6 +56,11 @@ internal sealed record BatchOutcome(
     {
         if (batch.Outcome is not { } outcome)
             return true;
+        if (
+            outcome.Outcomes.Length + (outcome.FailsNext ? 1 : 0)
+            > batch.Requests.Sum(static request => request.Operations.Length)
+        )
+            return false;
         var endorsements = outcome.ReadEndorsements(limits, verify);
 
         // Every endorsement must be about this slot, these requests and this state, and must have these outcomes.
@@ -75,6 +80,14 @@ internal sealed record BatchOutcome(
 
     /// <summary>The digest of the hash chain that begins at <see cref="Base"/> and covers all outcomes.</summary>
     public Digest Chain => (_chain ??= new(ChainOf(Base, Outcomes))).Value;
+
+    /// <summary>Says why the call after the outcomes fails.</summary>
+    /// <remarks>This is a hint. A faulty signer can turn either status into the other, but cannot cause the failure.</remarks>
+    public OperationStatus StatusOfFailure(ProtocolOptions options) =>
+        ReadEndorsements(new(options), static (in _) => true)
+            ?.Count(endorsement => endorsement.Chain.Length > Outcomes.Length) >= options.Cluster.WeakQuorum
+            ? OperationStatus.NotAgreed
+            : OperationStatus.NotFinished;
 
     /// <summary>Reads the endorsements; null unless all are valid, and of distinct replicas.</summary>
     public List<Endorsement>? ReadEndorsements(WireLimits limits, FrameVerifier verify)

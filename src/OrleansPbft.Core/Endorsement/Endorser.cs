@@ -1,9 +1,10 @@
 using System.Collections.Immutable;
+using System.Runtime.InteropServices;
 
 namespace OrleansPbft.Core;
 
 /// <summary>
-/// Runs the grain calls of the primary's next batch (its <em>draft</em>) on a fork of the state, and sends the primary
+/// Runs the grain calls of the primary's next batch (its <em>draft</em>) on a snapshot of the state, and sends the primary
 /// signed digests of their results and writes (an <em>endorsement</em>). The primary does so too (ADR 0063).
 /// </summary>
 /// <remarks>
@@ -14,8 +15,8 @@ internal sealed class Endorser(ReplicaContext context, ReplicatedState state, Se
     : ReplicaComponent(context)
 {
     private readonly List<Draft> _drafts = []; // of one view, in ascending order, and not executed yet
-    private EndorsedTrial? _disputed; // the last trial with a request that was not agreed, for peers that compare
-    private (int Request, Endorsement Other)? _comparing; // whose outcome for that request is being fetched
+    private EndorsedTrial? _disputed; // the last trial with a call that was not agreed, for peers that compare
+    private (int Position, Endorsement Other)? _comparing; // whose outcome for that call is being fetched
 
     /// <inheritdoc cref="IReplicaState.LastTrial"/>
     public EndorsedTrial? LastTrial { get; private set; }
@@ -81,15 +82,15 @@ internal sealed class Endorser(ReplicaContext context, ReplicatedState state, Se
     }
 
     /// <summary>
-    /// Endorses the requests that a trial has finished. An endorsement with fewer digests than tried requests tells the
-    /// primary that this replica could not finish the next request.
+    /// Endorses the calls that a trial has finished. An endorsement with fewer digests than tried calls tells the
+    /// primary that this replica could not finish the next call.
     /// </summary>
     public void OnTried(Trial trial)
     {
         Invariant.RequireEqual(trial.Sequence, Replica.LastExecuted.Next, "nothing is executed during a trial");
-        LastTrial = EndorsedTrial.Of(trial, Self);
-        if (trial.Problem is { } problem && LastTrial.Requests.Length < trial.Draft.Requests.Length)
-            ReportCall(ProtocolEventKind.CallAbandoned, LastTrial, LastTrial.Requests.Length, problem);
+        LastTrial = trial.Endorse(Self);
+        if (trial.Problem is { } problem && LastTrial.Calls.Length < state.Endorsed.CountTried(trial.Draft))
+            ReportCall(ProtocolEventKind.CallAbandoned, LastTrial, LastTrial.Calls.Length, problem);
         Report(ProtocolEventKind.Endorsed, trial.Sequence, trial.Draft.Digest);
         if (_drafts is [var draft, ..] && LastTrial.IsOf(draft.Sequence, draft.Batch.Digest))
             Emit(Effect.Send(draft.Sender, LastTrial.Endorsement));
@@ -105,26 +106,22 @@ internal sealed class Endorser(ReplicaContext context, ReplicatedState state, Se
         if (agreed.FailsNext && accepted < state.Endorsed.CountTried(executed.Batch))
             Emit(
                 Effect.Report(
-                    ProtocolEventKind.NotAgreed,
+                    agreed.StatusOfFailure(Options) == OperationStatus.NotAgreed
+                        ? ProtocolEventKind.NotAgreed
+                        : ProtocolEventKind.NotFinished,
                     Replica.View,
                     executed.Sequence,
-                    state.ReportOf(executed.Batch.Requests[accepted].Operations)
+                    state.ReportOf(executed.Batch, accepted)
                 )
             );
         if (LastTrial is not { } own || !own.IsOf(executed.Sequence, executed.Batch.DraftDigest))
             return;
 
-        var equal =
-            own.Endorsement.After(accepted) == agreed.Chain
-                ? accepted
-                : own
-                    .Requests.Zip(agreed.Outcomes)
-                    .TakeWhile(static pair => pair.First.Outcome.Span.SequenceEqual(pair.Second.Span))
-                    .Count();
-        // A faster replica may run a request that a slower replica skips, which says nothing about the request.
+        var equal = own.CountEqual(agreed);
+        // A faster replica may run a call that a slower replica skips, which says nothing about the call.
         if (
-            equal == own.Requests.Length
-            || own.Requests[equal].Outcome.IsEmpty
+            equal == own.Calls.Length
+            || own.Calls.Span[equal].IsSkipped
             || (equal < accepted && agreed.Outcomes[equal].IsEmpty)
         )
             return;
@@ -133,11 +130,7 @@ internal sealed class Endorser(ReplicaContext context, ReplicatedState state, Se
                 ProtocolEventKind.Outvoted,
                 own,
                 equal,
-                RequestOutcome.DescribeDifference(
-                    own.Requests[equal].Outcome,
-                    agreed.Outcomes[equal],
-                    own.Requests[equal].Replaced
-                )
+                DescribeDifference(own.Calls.Span[equal], agreed.Outcomes[equal])
             );
         else if (agreed.FailsNext)
             FetchOtherOutcome(own, agreed);
@@ -169,11 +162,7 @@ internal sealed class Endorser(ReplicaContext context, ReplicatedState state, Se
             || Endorsement.Extend(other.After(index)!.Value, fetched.Outcomes[index].Span) != other.After(index + 1)
         )
             return false;
-        var difference = RequestOutcome.DescribeDifference(
-            _disputed!.Requests[index].Outcome,
-            fetched.Outcomes[index],
-            _disputed.Requests[index].Replaced
-        );
+        var difference = DescribeDifference(_disputed!.Calls.Span[index], fetched.Outcomes[index]);
         ReportCall(
             ProtocolEventKind.OutcomesDiffer,
             _disputed,
@@ -194,7 +183,7 @@ internal sealed class Endorser(ReplicaContext context, ReplicatedState state, Se
             ?.Find(endorsement =>
                 endorsement.Sender != Self
                 && endorsement.After(index + 1) is { } theirs
-                && theirs != own.Requests[index].Chain
+                && theirs != own.Endorsement.Chain[index]
             );
         _disputed = own;
         _comparing = other is null ? null : (index, other);
@@ -208,38 +197,31 @@ internal sealed class Endorser(ReplicaContext context, ReplicatedState state, Se
             _drafts.RemoveAt(0);
     }
 
-    private void ReportCall(ProtocolEventKind kind, EndorsedTrial trial, int request, string detail) =>
+    private string DescribeDifference(TriedCall own, ReadOnlyMemory<byte> theirs) =>
+        new OutcomeComparer(own, state.EndorsedService.ToText).Describe(theirs);
+
+    private void ReportCall(ProtocolEventKind kind, EndorsedTrial trial, int position, string detail) =>
         Emit(
-            Effect.Report(
-                kind,
-                Replica.View,
-                trial.Endorsement.Sequence,
-                state.ReportOf(trial.Draft.Requests[request].Operations, detail)
-            )
+            Effect.Report(kind, Replica.View, trial.Endorsement.Sequence, state.ReportOf(trial.Draft, position, detail))
         );
 }
 
 /// <summary>A trial that has ended, and this replica's endorsement of it.</summary>
-internal sealed record EndorsedTrial(Batch Draft, ImmutableArray<TriedRequest> Requests, Endorsement Endorsement)
+internal sealed record EndorsedTrial(Batch Draft, ReadOnlyMemory<TriedCall> Calls, Endorsement Endorsement)
 {
-    public ImmutableArray<ReadOnlyMemory<byte>> Outcomes => [.. Requests.Select(static request => request.Outcome)];
-
-    public static EndorsedTrial Of(Trial trial, ReplicaId self)
-    {
-        ImmutableArray<TriedRequest> requests = [.. trial.Finished];
-        return new(
-            trial.Draft,
-            requests,
-            new(
-                trial.Sequence,
-                trial.Draft.Digest,
-                trial.Base,
-                [.. requests.Select(static request => request.Chain)],
-                self
-            )
-        );
-    }
+    public ImmutableArray<ReadOnlyMemory<byte>> Outcomes =>
+        [.. MemoryMarshal.ToEnumerable(Calls).Select(static call => call.Outcome)];
 
     public bool IsOf(SequenceNumber sequence, Digest draft) =>
         Endorsement.Sequence == sequence && Draft.Digest == draft;
+
+    /// <summary>Counts the leading outcomes of a batch that this trial has computed too.</summary>
+    public int CountEqual(BatchOutcome agreed)
+    {
+        var most = Endorsement.Base == agreed.Base ? Math.Min(Calls.Length, agreed.Outcomes.Length) : 0;
+        var equal = 0;
+        while (equal < most && Calls.Span[equal].Outcome.Span.SequenceEqual(agreed.Outcomes[equal].Span))
+            equal++;
+        return equal;
+    }
 }

@@ -1,97 +1,84 @@
-using System.Buffers;
-
 namespace OrleansPbft.Core;
 
-/// <summary>
-/// A service that runs the application's code, which replicas do not trust to be deterministic (ADR 0063).
-/// </summary>
+/// <summary>A service with the application's code, which replicas do not trust to be deterministic (ADR 0063).</summary>
 /// <remarks>
-/// Each replica has two instances. The <em>runner</em> tries operations and answers reads, on another thread and on a
-/// fork of the table. The replica's own instance only applies the results and writes (outcomes) that f + 1 replicas
-/// have signed (endorsed), and runs no code of the application.
+/// Before ordering, an <see cref="ICallRunner"/> computes each call's outcome. After ordering, the replica writes the
+/// rows of the endorsed outcome, and tells the <see cref="IOutcomeApplier"/>.
 /// </remarks>
-internal interface IEndorsedService : IStateMachine
+internal interface IEndorsedService : IReplicatedService
 {
-    /// <summary>
-    /// Makes a runner. Before each use, the runner gets its table through <see cref="IStateMachine.Restore"/>.
-    /// </summary>
-    IEndorsedService CreateRunner(ProtocolOptions options);
+    IOutcomeApplier Applier { get; }
 
-    /// <summary>
-    /// At the runner, before each operation: passes the monitor that must be told before the application's code runs.
-    /// By default the whole service counts as one method.
-    /// </summary>
-    void OnRunning(ClientId client, ICallMonitor? monitor) => monitor?.OnCall(new(Name, Key: "", client));
+    /// <param name="onFailed">Receives each exception with which a call fails, for the operator.</param>
+    ICallRunner CreateRunner(ProtocolOptions options, OperationFailureHandler onFailed);
 
-    /// <summary>
-    /// At the runner: writes what <see cref="OnApplied"/> needs to know of the last operation, beside its rows.
-    /// </summary>
-    /// <returns>A trace for this replica's operator, on which replicas need not agree; null for none.</returns>
-    object? TakeNotes(ArrayBufferWriter<byte> notes);
+    /// <summary>Returns a sentence for each kind of data in a saved table that this build cannot read.</summary>
+    IReadOnlyList<string> FindLosses(StateTable saved);
 
-    /// <summary>
-    /// Tells the replica's instance that an outcome has changed the rows and the header of its table.
-    /// </summary>
-    void OnWritten(IReadOnlyList<RowWrite> writes);
-
-    /// <summary>
-    /// Tells the replica's instance of each operation of an applied outcome, just before the ledger records the
-    /// operation.
-    /// </summary>
-    /// <param name="trace">
-    /// What <see cref="TakeNotes"/> has returned, if this replica has computed the same outcome.
-    /// </param>
-    void OnApplied(in OperationContext context, ReadOnlyMemory<byte> notes, object? trace);
-
-    /// <summary>
-    /// Tells the replica's instance that the replicas did not agree on an operation that was alone in its request. The
-    /// service may change its table, deterministically, so that scheduled work does not fail in the same way for ever.
-    /// </summary>
-    void OnDiscarded(ReadOnlySpan<byte> operation, in OperationContext context);
-
-    /// <summary>
-    /// Tells the runner that an operation, alone in its request, was undone because its changes do not fit into a
-    /// batch. The service may make small changes instead, which become part of the outcome.
-    /// </summary>
-    /// <param name="reason">The sizes and the remedy, as sentences for people.</param>
-    void OnTooLarge(ReadOnlySpan<byte> operation, in OperationContext context, string reason) { }
-
-    /// <summary>
-    /// Shows the value of a row as text in UTF-8, or returns null. The bytes may be hostile. Thread-safe.
-    /// </summary>
+    /// <summary>Shows the value of a row as text in UTF-8, or returns null. The bytes may be hostile.</summary>
     byte[]? ToText(ReadOnlyMemory<byte> value) => null;
 
     /// <summary>Names an operation for people, such as <c>Account/alice.Deposit</c>. It never throws.</summary>
     string Describe(ReadOnlySpan<byte> operation);
 }
 
-/// <summary>Which of a cluster's services are an <see cref="IEndorsedService"/>.</summary>
-/// <param name="Mask">One bit for each index of a service.</param>
-/// <param name="Count">How many services the cluster has.</param>
-internal readonly record struct EndorsedServices(ulong Mask, int Count)
+/// <summary>Runs calls on a snapshot, on the thread of a <see cref="ServiceJob"/>. It changes no replicated state.</summary>
+/// <remarks>A call that fails has a result too. An exception means that this replica could not finish the call.</remarks>
+internal interface ICallRunner
 {
-    public static EndorsedServices Of(IStateMachine[] services) =>
-        new(
-            services
-                .Index()
-                .Aggregate(0UL, static (mask, service) =>
-                    service.Item is IEndorsedService ? mask | (1UL << service.Index) : mask
-                ),
-            services.Length
-        );
-
-    /// <summary>The index of the endorsed service that an operation is for; null for any other service.</summary>
-    public int? Find(ReadOnlySpan<byte> operation) =>
-        (Count == 1 ? 0 : ServiceAddress.Find(operation, Count)) is { } index && (Mask & (1UL << index)) != 0
-            ? index
-            : null;
-
-    /// <summary>Returns true if a request needs endorsements. Its first operation decides.</summary>
-    public bool Includes(Request request) => Mask != 0 && Find(request.Operations[0].Span) is not null;
+    /// <summary>Sets the table of the following calls. The table's writes are private, and are never committed.</summary>
+    void Open(StateTable snapshot);
 
     /// <summary>
-    /// Counts the requests that replicas try before a batch is proposed. Those are the batch's leading requests for
-    /// endorsed services.
+    /// Computes a call's outcome, of at most <see cref="ProtocolOptions.MaxOutcomeBytes"/>. The outcome depends on
+    /// earlier calls only through the table, in which the call's writes stay for the next call.
     /// </summary>
-    public int CountTried(Batch draft) => draft.Requests.TakeWhile(Includes).Count();
+    TriedCall Run(ReadOnlySpan<byte> operation, in OperationContext context, ICallMonitor? monitor);
+
+    /// <summary>Answers a call that is not ordered, and leaves the table as it was.</summary>
+    AnsweredCall Query(ReadOnlySpan<byte> operation, ClientId client, ICallMonitor? monitor);
 }
+
+/// <summary>Follows the agreed outcomes on the replica's thread. It runs no code of the application.</summary>
+internal interface IOutcomeApplier
+{
+    /// <summary>The replica's table of the service.</summary>
+    StateTable State { get; }
+
+    /// <summary>The replica has written an outcome's rows and header. The ledger will record the call next.</summary>
+    /// <param name="trace">The <see cref="TriedCall.Trace"/>, if this replica has computed the same outcome.</param>
+    void OnApplied(in OperationContext context, RowChange[] changes, ReadOnlyMemory<byte> notes, object? trace);
+
+    /// <summary>
+    /// A call has failed without an outcome. The applier may change its table, deterministically, so that scheduled work
+    /// does not fail in the same way for ever.
+    /// </summary>
+    void OnDiscarded(ReadOnlySpan<byte> operation, in OperationContext context);
+}
+
+/// <summary>What a replica has computed for one call of a <see cref="Trial"/>.</summary>
+/// <param name="Outcome">The encoded <see cref="CallOutcome"/>; empty if the call was skipped.</param>
+/// <param name="Changes">The rows from which the outcome was encoded.</param>
+internal readonly record struct TriedCall(OperationResult Result, ReadOnlyMemory<byte> Outcome, RowChange[] Changes)
+{
+    public static TriedCall Skipped => new(new(OperationStatus.NotExecuted, default), default, []);
+
+    public bool IsSkipped => Outcome.IsEmpty;
+
+    /// <summary>What the call has cost, in steps. Replicas need not agree on this.</summary>
+    public long Work { get; init; }
+
+    /// <summary>Details for this replica's operator; null for none.</summary>
+    public object? Trace { get; init; }
+
+    /// <summary>True if the call was a poll that found no work. Its request ends there.</summary>
+    public bool IsIdle { get; init; }
+}
+
+/// <summary>What a replica has computed for one call of a read.</summary>
+/// <param name="Work">See <see cref="TriedCall.Work"/>.</param>
+/// <param name="Awaited">
+/// The topics of the <see cref="IWatchedService"/> for whose change the answer waits; null to answer at once. The result
+/// of a waiting call is sent later, so it must not depend on the state.
+/// </param>
+internal readonly record struct AnsweredCall(OperationResult Result, long Work = 0, string[]? Awaited = null);

@@ -4,7 +4,7 @@ namespace OrleansPbft.Core;
 
 /// <summary>What a <see cref="ReadJob"/> has computed for one read.</summary>
 /// <param name="Results">The encoded results; null if the job was abandoned during this read.</param>
-/// <param name="Awaited">What <see cref="IWatchedService.TakeAwaited"/> has returned.</param>
+/// <param name="Awaited">The <see cref="AnsweredCall.Awaited"/> of its last call.</param>
 internal sealed record ReadAnswer(Read Read, byte[]? Results, string[]? Awaited);
 
 /// <summary>Answers reads of an <see cref="IEndorsedService"/>, in order, until the job is overdue.</summary>
@@ -39,27 +39,30 @@ internal sealed class ReadJob(ServiceSandbox sandbox, IReadOnlyList<Read> reads)
     {
         foreach (var read in reads)
         {
-            if (TryAnswer(read, monitor) is not { } answer)
-                return;
-            _finished = _finished.Add(answer);
+            _finished = _finished.Add(Answer(read, monitor));
             if (monitor?.IsOverdue == true)
                 return;
         }
     }
 
-    private ReadAnswer? TryAnswer(Read read, ICallMonitor? monitor)
+    private ReadAnswer Answer(Read read, ICallMonitor? monitor)
     {
         monitor?.OnRequest(IdOf(read));
-        Sandbox.Reset(); // the application's code may have written, even in a read
-        var service = Sandbox.Open(read.Operations[0].Span);
-        var context = default(OperationContext) with { Client = read.Client };
-        Sandbox.Runner.Begin(read.Operations.Length);
+        var results = Sandbox.Results;
+        results.Start(read.Operations.Length);
+        var work = 0L;
+        AnsweredCall last = default;
         foreach (var operation in read.Operations)
         {
-            if (!Sandbox.TryRun(service, operation, context, isRead: true, monitor))
-                return null;
+            monitor?.OnOperation(position: 0);
+            last =
+                results.IsFull || work >= Sandbox.Options.MaxClientWork
+                    ? new(new(OperationStatus.NotExecuted, default))
+                    : Sandbox.Query(operation, read.Client, monitor);
+            results.Add(last.Result.Status, last.Result.Data.Span);
+            work += last.Work;
         }
 
-        return new(read, Sandbox.Runner.End(out _), (service as IWatchedService)?.TakeAwaited());
+        return new(read, results.ToArray(), last.Awaited);
     }
 }

@@ -31,6 +31,7 @@ internal abstract class ServiceJob(ServiceSandbox sandbox)
         Invariant.OnViolated = Abandon;
         try
         {
+            sandbox.Open();
             RunOperations(monitor);
         }
         catch (Exception failure)

@@ -1,92 +1,94 @@
+using System.Text;
+
 namespace OrleansPbft.Core;
 
 /// <summary>
-/// The place where a <see cref="ServiceJob"/> runs the application's code. It has a second instance (a runner) of each
-/// <see cref="IEndorsedService"/>, which works on a private fork of the service's table. One job at a time uses it.
+/// The place where a <see cref="ServiceJob"/> runs the application's code: an <see cref="ICallRunner"/>, and a snapshot
+/// of its service's table. One job at a time uses it.
 /// </summary>
 /// <remarks>
-/// An abandoned job may leave a runner in any state, or may still be using it. So the sandbox is then closed for good,
-/// and the replica makes a new sandbox.
+/// An abandoned job may leave the runner in any state, or may still be using it. So the sandbox is then closed for
+/// good, and the replica makes a new sandbox.
 /// </remarks>
 internal sealed class ServiceSandbox
 {
-    private readonly IStateMachine[] _services;
+    private static readonly OperationResult Mixed = new(
+        OperationStatus.Rejected,
+        Encoding.UTF8.GetBytes(EndorsedServices.MixedRequest)
+    );
+
     private readonly EndorsedServices _endorsed;
-    private readonly StateBuffer _buffer;
+    private readonly ICallRunner _runner;
+    private readonly TableBuffer _table;
     private readonly TableLease _lease = new();
-    private readonly StateTable?[] _forks;
+    private readonly StateTable _snapshot;
     private volatile string? _problem;
 
     public ServiceSandbox(
         ProtocolOptions options,
-        IStateMachine[] services,
-        StateBuffer buffer,
+        IEndorsedService service,
+        EndorsedServices endorsed,
+        TableBuffer table,
         OperationFailureHandler onFailed
     )
     {
-        _services = [.. services.Select(service => (service as IEndorsedService)?.CreateRunner(options) ?? service)];
-        _endorsed = EndorsedServices.Of(services);
-        _buffer = buffer;
-        _forks = new StateTable?[services.Length];
-        ICountedService[] counted = [.. _services.OfType<IEndorsedService>().OfType<ICountedService>()];
-        Runner = new(options, _services, counted, (operation, failure) =>
+        Options = options;
+        Results = new(options);
+        _endorsed = endorsed;
+        _table = table;
+        _snapshot = new(table, _lease);
+        _runner = service.CreateRunner(options, (operation, failure) =>
         {
-            // The operations of a closed sandbox fail because they get no rows, which is no news for the operator.
+            // The calls of a closed sandbox fail because they get no rows, which is no news for the operator.
             if (Problem is null)
                 onFailed(operation, failure);
         });
     }
 
-    public OperationRunner Runner { get; }
+    public ProtocolOptions Options { get; }
+
+    /// <summary>For the results of the job's current request or read.</summary>
+    public OperationResultsBuilder Results { get; }
+
+    /// <inheritdoc cref="WriteSet.Weight"/>
+    public long WrittenWeight => _snapshot.WrittenWeight;
 
     /// <summary>Why the sandbox was closed; null while it can be used.</summary>
     public string? Problem => _problem;
 
-    /// <summary>Discards all that was written in the sandbox.</summary>
-    public void Reset() => Array.Clear(_forks);
-
-    /// <summary>
-    /// Returns the runner for an operation, with the replica's rows and all that this job has written.
-    /// </summary>
-    public IEndorsedService Open(ReadOnlySpan<byte> operation)
+    /// <summary>Begins a job with the replica's rows, and discards what earlier jobs have written.</summary>
+    public void Open()
     {
-        var index = _endorsed.Find(operation)!.Value;
-        if (_forks[index] is null)
-        {
-            var isRestored = _services[index].Restore(_forks[index] = new(_buffer.Tables[index + 1], _lease));
-            Invariant.Require(isRestored, "a runner can restore its service's state");
-        }
-
-        return (IEndorsedService)_services[index];
+        _snapshot.Rebase(_table);
+        _runner.Open(_snapshot);
     }
 
-    /// <summary>
-    /// Runs an operation, and adds its result to the <see cref="Runner"/>. Returns false if the job must end.
-    /// </summary>
-    public bool TryRun(
-        IEndorsedService service,
-        ReadOnlyMemory<byte> operation,
-        in OperationContext context,
-        bool isRead,
-        ICallMonitor? monitor
-    )
+    /// <inheritdoc cref="ICallRunner.Run"/>
+    public TriedCall Run(ReadOnlyMemory<byte> operation, in OperationContext context, ICallMonitor? monitor)
     {
         monitor?.OnOperation(context.Position);
-        service.OnRunning(context.Client, monitor);
-        Runner.Run(operation.Span, context, isRead, service);
-        return Problem is null;
+        return _endorsed.Includes(operation.Span)
+            ? UnlessClosed(_runner.Run(WithoutAddress(operation), context, monitor))
+            : new CallOutcome.Encoder().Encode(Mixed, _snapshot.Header, notes: [], changes: []);
     }
 
-    public ReadOnlyMemory<byte> WithoutAddress(ReadOnlyMemory<byte> operation) =>
-        ServiceAddress.Remove(operation, _services.Length);
+    /// <inheritdoc cref="ICallRunner.Query"/>
+    public AnsweredCall Query(ReadOnlyMemory<byte> operation, ClientId client, ICallMonitor? monitor) =>
+        _endorsed.Includes(operation.Span)
+            ? UnlessClosed(_runner.Query(WithoutAddress(operation), client, monitor))
+            : new(Mixed);
 
-    /// <summary>Ends all access to the replica's tables. When this returns, the replica may change them.</summary>
+    /// <summary>Ends all access to the replica's table. When this returns, the replica may change the table.</summary>
     public void Close(string problem)
     {
-        // The problem is set first. So a job that was refused a row discards its result, even if the application's code
+        // The problem is set first. So a call that was refused a row loses its result, even if the application's code
         // has swallowed the exception.
         _problem ??= problem;
-        foreach (var table in _buffer.Tables)
-            table.Revoke(_lease);
+        _table.Revoke(_lease);
     }
+
+    private T UnlessClosed<T>(T computed) => Problem is null ? computed : throw new CallAbandonedException();
+
+    private ReadOnlySpan<byte> WithoutAddress(ReadOnlyMemory<byte> operation) =>
+        ServiceAddress.Remove(operation, _endorsed.Count).Span;
 }

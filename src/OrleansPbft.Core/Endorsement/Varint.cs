@@ -4,7 +4,7 @@ namespace OrleansPbft.Core;
 
 /// <summary>
 /// Encodes unsigned LEB128 numbers, and byte strings with such a number as their length prefix. This keeps the many
-/// short fields of a <see cref="RequestOutcome"/> small.
+/// short fields of a <see cref="CallOutcome"/> small.
 /// </summary>
 /// <remarks>Unlike the decoders of messages, these readers throw on malformed input.</remarks>
 internal static class Varint

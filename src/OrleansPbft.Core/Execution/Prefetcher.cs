@@ -50,7 +50,7 @@ internal sealed class Prefetcher(ReplicaContext context, ReplicatedState state) 
 
     private static IEnumerable<(int Service, byte[] Key)> PredictKeys(
         Batch batch,
-        IReadOnlyList<IStateMachine> services
+        IReadOnlyList<IReplicatedService> services
     )
     {
         foreach (var operation in batch.Requests.SelectMany(static request => request.Operations).Take(MaxOperations))
@@ -59,7 +59,7 @@ internal sealed class Prefetcher(ReplicaContext context, ReplicatedState state) 
                 (services.Count == 1 ? 0 : ServiceAddress.Find(operation.Span, services.Count)) is { } index
                 && services[index] is IPrefetchedService service
                 && service.PredictKey(ServiceAddress.Remove(operation, services.Count).Span)
-                    is { Length: > 0 and <= StateEntry.MaxKeyBytes } key
+                    is { Length: > 0 and <= Row.MaxKeyBytes } key
             )
                 yield return (index, key);
         }

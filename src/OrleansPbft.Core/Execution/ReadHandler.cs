@@ -185,14 +185,14 @@ internal sealed class ReadHandler(ReplicaContext context, ReplicatedState state,
     private void Answer(Read read, SequenceNumber prepared)
     {
         Invariant.Require(CanAnswer, "a read is answered only from a right and durable state");
-        if (state.IsProgramAgreed && state.Endorsed.Find(read.Operations[0].Span) is not null)
+        if (state.IsProgramAgreed && state.Endorsed.Includes(read.Operations[0].Span))
         {
             if (TryUseRoom(read, prepared))
                 _awaitingJob.Add(read.AfterWaitingFor(prepared));
         }
         else if (state.Query(read, out _) is { } results)
         {
-            SendOrKeep(read, prepared, results, _watched?.TakeAwaited());
+            Send(read, prepared, ReadStatus.Answered, results);
         }
     }
 

@@ -17,7 +17,7 @@ internal sealed class Batch
         var draftBytes = BatchEncoding.DraftBytes(requests);
         if (draftBytes < encoding.Length)
         {
-            Outcome = BatchOutcome.TryRead(encoding[draftBytes..], requests.Length);
+            Outcome = BatchOutcome.TryRead(encoding[draftBytes..], maxCalls: int.MaxValue);
             DraftDigest = BatchEncoding.DigestOf(encoding.Span[..draftBytes]);
         }
     }
@@ -44,4 +44,33 @@ internal sealed class Batch
 
     /// <summary>The digest that the batch had without its <see cref="Outcome"/>.</summary>
     public Digest DraftDigest { get; }
+
+    /// <summary>Sums the sizes of each request's outcomes, up to the last request that the outcomes reach.</summary>
+    public List<int> OutcomeBytesByRequest()
+    {
+        var outcomes = Outcome?.Outcomes ?? [];
+        List<int> sizes = [];
+        for (var position = 0; position < outcomes.Length && sizes.Count < Requests.Length; )
+        {
+            var end = Math.Min(outcomes.Length, position + Requests[sizes.Count].Operations.Length);
+            sizes.Add(0);
+            while (position < end)
+                sizes[^1] += outcomes[position++].Length;
+        }
+
+        return sizes;
+    }
+
+    /// <summary>Finds an operation by its <see cref="OperationContext.Position"/>; null if the batch has fewer.</summary>
+    public (Request Request, int Index)? Locate(int position)
+    {
+        foreach (var request in Requests)
+        {
+            if (position < request.Operations.Length)
+                return (request, position);
+            position -= request.Operations.Length;
+        }
+
+        return null;
+    }
 }

@@ -9,7 +9,7 @@ namespace OrleansPbft.Core;
 /// <remarks>The message names no view, because the state after n - 1 is the same in all views.</remarks>
 /// <param name="Base">b: the <see cref="ReplicatedState.OutcomeChain"/> of that state.</param>
 /// <param name="Chain">
-/// c: for each request that the replica has finished, a digest of the outcomes up to that request. So two endorsements
+/// c: for each call that the replica has finished, a digest of the outcomes up to that call. So two endorsements
 /// show how far their replicas agree.
 /// </param>
 internal sealed record Endorsement(
@@ -26,7 +26,7 @@ internal sealed record Endorsement(
 
     public int BodyBytes => BodyBytesOf(Chain.Length);
 
-    public static int BodyBytesOf(int requests) => sizeof(long) + ((2 + requests) * Digest.Bytes);
+    public static int BodyBytesOf(int calls) => sizeof(long) + ((2 + calls) * Digest.Bytes);
 
     public static Endorsement? TryRead(in EnvelopeFrame frame)
     {
@@ -45,7 +45,7 @@ internal sealed record Endorsement(
             : new(new(sequence), draft, basis, chain.MoveToImmutable(), frame.Replica) { Envelope = frame.Envelope };
     }
 
-    /// <summary>Extends a hash chain by the encoded outcome of one request.</summary>
+    /// <summary>Extends a hash chain by the encoded outcome of one call.</summary>
     public static Digest Extend(Digest chain, ReadOnlySpan<byte> outcome)
     {
         Span<byte> previous = stackalloc byte[Digest.Bytes];
@@ -55,13 +55,13 @@ internal sealed record Endorsement(
         return new(hasher.Finalize().AsSpan());
     }
 
-    /// <summary>The digest after the given number of requests; null if the replica has finished fewer.</summary>
-    public Digest? After(int requests) =>
-        requests == 0 ? Base
-        : requests <= Chain.Length ? Chain[requests - 1]
+    /// <summary>The digest after the given number of calls; null if the replica has finished fewer.</summary>
+    public Digest? After(int calls) =>
+        calls == 0 ? Base
+        : calls <= Chain.Length ? Chain[calls - 1]
         : null;
 
-    /// <summary>Returns true if the request at an index has an empty outcome, because the trial did not run it.</summary>
+    /// <summary>Returns true if the call at an index has an empty outcome, because the trial did not run it.</summary>
     public bool HasSkipped(int index) => index < Chain.Length && Chain[index] == Extend(After(index)!.Value, []);
 
     public Input AsInput() => Input.Of(this);
@@ -76,5 +76,5 @@ internal sealed record Endorsement(
     }
 
     public override string ToString() =>
-        $"ENDORSEMENT {Sequence} d:{Draft} c:{After(Chain.Length)} from {Sender} ({Chain.Length} requests)";
+        $"ENDORSEMENT {Sequence} d:{Draft} c:{After(Chain.Length)} from {Sender} ({Chain.Length} calls)";
 }

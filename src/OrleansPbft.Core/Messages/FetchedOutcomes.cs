@@ -6,7 +6,7 @@ namespace OrleansPbft.Core;
 /// ⟨OUTCOMES, n, o*, i⟩: the answer to a FETCH-OUTCOMES. The receiver checks the outcomes against the digests in an
 /// <see cref="Endorsement"/>.
 /// </summary>
-/// <param name="Outcomes">The encoded <see cref="RequestOutcome"/> of each request that replica i has finished.</param>
+/// <param name="Outcomes">The encoded <see cref="CallOutcome"/> of each call that replica i has finished.</param>
 internal sealed record FetchedOutcomes(
     SequenceNumber Sequence,
     ImmutableArray<ReadOnlyMemory<byte>> Outcomes,
@@ -33,7 +33,7 @@ internal sealed record FetchedOutcomes(
         var reader = new WireReader(frame.Payload);
         return
             new WireReader(frame.Body).TryReadNumber(min: 1, out var sequence)
-            && BatchEncoding.TryReadList(ref reader, limits.MaxBatchRequests, out var outcomes)
+            && BatchEncoding.TryReadList(ref reader, limits.MaxDraftCalls, out var outcomes)
             && reader.Remaining == 0
             ? new(new(sequence), outcomes, frame.Replica)
             : null;
@@ -43,5 +43,5 @@ internal sealed record FetchedOutcomes(
 
     public void WriteBody(ref WireWriter writer) => writer.WriteInt64(Sequence.Value);
 
-    public override string ToString() => $"OUTCOMES {Sequence} from {Sender} ({Outcomes.Length} requests)";
+    public override string ToString() => $"OUTCOMES {Sequence} from {Sender} ({Outcomes.Length} calls)";
 }

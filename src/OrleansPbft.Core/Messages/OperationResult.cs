@@ -18,18 +18,25 @@ public enum OperationStatus : byte
     Rejected = 2,
 
     /// <summary>
-    /// The operations of one request share a limit on result bytes, and a limit on the work that their grain calls may
-    /// do. Too little of either was left for this operation. Nothing changed. After four such operations, the rest of
-    /// the request is skipped with the same status. The data may be a sentence with the size of the result and its
-    /// limit, in UTF-8.
+    /// The result exceeds <see cref="ProtocolOptions.MaxResultBytes"/>. Nothing changed. The data may be a sentence with
+    /// the size of the result and its limit, in UTF-8.
     /// </summary>
     ResultTooLarge = 3,
 
-    /// <summary>
-    /// The replicas computed different outcomes for the request, or could not finish it. So one of its calls is not
-    /// deterministic, hangs, or ends its process. All operations of the request have this status, and nothing changed.
-    /// </summary>
+    /// <summary>The replicas computed different outcomes, so the call is probably not deterministic. Nothing changed.</summary>
     NotAgreed = 4,
+
+    /// <summary>
+    /// The request ended before this operation, which can safely be sent again. All later operations of the request have
+    /// this status too. Only the sender of a bundle sees it, because the client resends a single call by itself.
+    /// </summary>
+    NotExecuted = 5,
+
+    /// <summary>
+    /// Too few replicas could finish the call. It hangs, ends its process or is in quarantine, or their machines were in
+    /// trouble. Nothing changed, and a later attempt may succeed.
+    /// </summary>
+    NotFinished = 6,
 }
 
 /// <summary>One operation's result.</summary>

@@ -11,7 +11,7 @@ internal sealed class DraftOrder
 {
     private const int MaxEntries = 1024;
 
-    /// <summary>A smaller outcome is unlikely to be the reason why a batch has no more room.</summary>
+    /// <summary>Smaller outcomes of a request are unlikely to be the reason why a batch has no more room.</summary>
     private const int LargeOutcomeBytes = 4096;
 
     private readonly Dictionary<ClientId, long> _lastDeferral = []; // the value of _deferrals at that time
@@ -42,21 +42,19 @@ internal sealed class DraftOrder
         _undecided.Remove(batch.Requests[0].Id);
         if (outcomes.Length < services.CountTried(batch))
         {
-            var disputed = batch.Requests[outcomes.Length].Id;
-            Demote(disputed.Client);
-            if (!hasFailed)
-                _undecided.TryAdd(disputed, _deferrals);
+            var (disputed, call) = batch.Locate(outcomes.Length)!.Value;
+            Demote(disputed.Id.Client);
+            if (!hasFailed && call == 0) // a later call comes again as the first of a new request
+                _undecided.TryAdd(disputed.Id, _deferrals);
         }
-        else if (outcomes is [.., { IsEmpty: true }])
+        else if (batch.OutcomeBytesByRequest() is [.., 0] sizes)
         {
-            // The trial has skipped the last requests. Either the largest outcome has used up the batch's room, or the
+            // The trial has skipped the last requests. Either the largest outcomes have used up the batch's room, or the
             // last request that ran has used up the trial's time.
-            var (index, costliest) = outcomes
+            var (index, bytes) = sizes
                 .Index()
-                .MaxBy(static outcome =>
-                    (outcome.Item.Length / LargeOutcomeBytes, !outcome.Item.IsEmpty, outcome.Index)
-                );
-            if (!costliest.IsEmpty)
+                .MaxBy(static size => (size.Item / LargeOutcomeBytes, size.Item > 0, size.Index));
+            if (bytes > 0)
                 Demote(batch.Requests[index].Id.Client);
         }
     }

@@ -115,7 +115,7 @@ internal sealed class Leader(ReplicaId self, ProtocolOptions options)
         while (IsTimeToPropose(output))
         {
             var requests = TakeBatch();
-            if (_services.Mask != 0 && requests.Any(_services.Includes))
+            if (_services.Index is not null && requests.Any(_services.Includes))
                 SendDraft(requests, output);
             else
                 Propose(Encode(requests), output);
@@ -372,16 +372,14 @@ internal sealed class Leader(ReplicaId self, ProtocolOptions options)
     {
         var requests = ImmutableArray.CreateBuilder<Request>(Math.Min(_options.MaxBatchSize, _queue.Count));
         var (bytes, room) = (BatchEncoding.HeaderBytes, _window.Room);
-        var (envelopeBytes, isDraft) = (0, false);
+        var (envelopeBytes, calls) = (0, 0);
         while (requests.Count < _options.MaxBatchSize && room > 0 && _queue.Peek() is { } request)
         {
             bytes += RequestQueue.BytesOf(request);
             envelopeBytes += request.Envelope.Length;
-            isDraft |= _services.Includes(request);
-            if (
-                (bytes > _options.MaxBatchBytes || (isDraft && envelopeBytes > _options.MaxDraftBytes))
-                && requests.Count > 0
-            )
+            calls += _services.Includes(request) ? request.Operations.Length : 0;
+            var isDraftFull = calls > _options.MaxDraftCalls || (calls > 0 && envelopeBytes > _options.MaxDraftBytes);
+            if ((bytes > _options.MaxBatchBytes || isDraftFull) && requests.Count > 0)
                 break;
             requests.Add(_queue.Take());
             room -= request.Envelope.Length;

@@ -37,7 +37,7 @@ internal interface ILedger
     /// </param>
     /// <param name="isPrivileged">
     /// True if the operation succeeded, and needed a permission to change the state
-    /// (<see cref="IStateMachine.WasLastPrivileged"/>).
+    /// (<see cref="IReplicatedService.WasLastPrivileged"/>).
     /// </param>
     /// <returns>False if the operation gets no entry. A privileged operation always gets an entry.</returns>
     bool TryAppend(

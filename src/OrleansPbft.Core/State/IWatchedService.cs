@@ -7,12 +7,6 @@ namespace OrleansPbft.Core;
 internal interface IWatchedService
 {
     /// <summary>
-    /// Returns the topics that the last query waits for, or null if that query is to be answered at once. The result of
-    /// a waiting query is sent later, so it must not depend on the state.
-    /// </summary>
-    string[]? TakeAwaited();
-
-    /// <summary>
     /// Returns the topics that have changed since the last call. Null means that every topic may have changed.
     /// </summary>
     IReadOnlyCollection<string>? TakeChanged();

@@ -1,9 +1,9 @@
-namespace OrleansPbft;
+namespace OrleansPbft.Core;
 
 /// <summary>Everything that an operation may use besides the state. It is the same on every replica.</summary>
-public readonly record struct OperationContext
+internal readonly record struct OperationContext
 {
-    internal OperationContext(ClientId client, Instant timestamp, SequenceNumber sequence, int position, ulong seed)
+    public OperationContext(ClientId client, Instant timestamp, SequenceNumber sequence, int position, ulong seed)
     {
         Client = client;
         Timestamp = timestamp;
@@ -31,6 +31,9 @@ public readonly record struct OperationContext
     /// <summary>The operation's index in its batch, counted through all requests, from 0.</summary>
     public int Position { get; init; }
 
+    /// <summary>The operation's index in its request, from 0.</summary>
+    public int IndexInRequest { get; init; }
+
     /// <summary>
     /// A seed for pseudo-random numbers, which differs for every operation. It is not secret, and a faulty primary can
     /// influence it.
@@ -38,10 +41,13 @@ public readonly record struct OperationContext
     public ulong Seed { get; init; }
 
     /// <inheritdoc cref="Time"/>
-    internal Instant Timestamp { get; init; }
+    public Instant Timestamp { get; init; }
 
     /// <summary>
     /// True if the state had reached its size limit (<see cref="ProtocolOptions.MaxStateMiB"/>) when this batch began.
     /// </summary>
-    internal bool IsStateFull { get; init; }
+    public bool IsStateFull { get; init; }
+
+    /// <summary>Given the context of a request's first operation, returns that of the operation at an index.</summary>
+    public OperationContext At(int index) => this with { Position = Position + index, IndexInRequest = index };
 }

@@ -3,22 +3,20 @@ using System.Text;
 
 namespace OrleansPbft.Core;
 
-/// <summary>Runs the operations of one request or read at a time, and builds their results. Not thread-safe.</summary>
+/// <summary>Runs the built-in services' operations of one request or read at a time. Not thread-safe.</summary>
 /// <param name="services">All services, in the order of the cluster.</param>
-/// <param name="counted">The services whose counted steps are added to a request's work.</param>
-/// <param name="onFailed">Receives each exception with which an operation ends.</param>
+/// <param name="onFailed">Receives each exception with which an operation fails.</param>
 internal sealed class OperationRunner(
     ProtocolOptions options,
-    IStateMachine[] services,
-    ICountedService[] counted,
+    IReplicatedService[] services,
     OperationFailureHandler onFailed
 )
 {
     private readonly IConfigurationService? _configuration = services[^1] as IConfigurationService;
-    private readonly int _maxBytes =
-        options.MaxResultBytes - (services.OfType<ILedger>().Any() ? OperationResults.LedgerIndexBytes : 0);
+    private readonly ICountedService[] _counted = [.. services.OfType<ICountedService>()];
+    private long _failedWork;
 
-    public OperationResultsBuilder Results { get; } = new();
+    public OperationResultsBuilder Results { get; } = new(options);
 
     public static ulong SeedOf(Digest batch, int position)
     {
@@ -31,86 +29,70 @@ internal sealed class OperationRunner(
         return z ^ (z >> 31);
     }
 
+    /// <summary>Returns the result of an operation that has thrown. A reason that does not fit is left out.</summary>
+    /// <remarks>The text of an unexpected exception may differ between runtimes, so the result has none of it.</remarks>
+    public static OperationResult ResultOf(Exception failure, ProtocolOptions options)
+    {
+        var (status, reason) = failure switch
+        {
+            OperationRejectedException => (OperationStatus.Rejected, failure.Message),
+            ResultTooLargeException tooLarge => (OperationStatus.ResultTooLarge, tooLarge.Sizes),
+            NotExecutedException => (OperationStatus.NotExecuted, ""),
+            _ => (OperationStatus.Failed, ""),
+        };
+        var data = Encoding.UTF8.GetBytes(reason);
+        return new(status, data.Length <= options.MaxResultDataBytes ? data : []);
+    }
+
     public void Begin(int operations)
     {
-        Results.Start(operations, _maxBytes);
-        foreach (var service in counted)
+        Results.Start(operations);
+        _failedWork = 0;
+        foreach (var service in _counted)
             service.BeginRequest();
     }
 
-    /// <summary>
-    /// Returns the results, and their <see cref="Work"/>. A result that did not fit counts with the largest size.
-    /// </summary>
+    /// <summary>Returns the results, and their <see cref="Work"/>.</summary>
     public byte[] End(out long work)
     {
         var bytes = Results.ToArray();
-        work =
-            bytes.Length
-            + ((long)Results.Oversized * options.MaxResultBytes)
-            + ((long)Results.Failures * Work.OfFailure);
-        foreach (var service in counted)
+        work = bytes.Length + _failedWork;
+        foreach (var service in _counted)
             work += service.Steps;
         return bytes;
     }
 
-    /// <summary>Runs one operation and adds its result.</summary>
-    /// <param name="endorsed">The endorsed service of the whole request; null if it is for built-in services.</param>
-    public void Run(ReadOnlySpan<byte> operation, in OperationContext context, bool isRead, IEndorsedService? endorsed)
+    /// <summary>Runs one operation unless the reply is full, and adds its result.</summary>
+    public void Run(ReadOnlySpan<byte> operation, in OperationContext context, bool isRead)
     {
         Results.StartResult();
         if (Results.IsFull)
         {
-            Results.EndResult(OperationStatus.ResultTooLarge);
+            Results.EndResult(OperationStatus.NotExecuted);
             return;
         }
 
         try
         {
             var service = services[ServiceAddress.Take(ref operation, services.Length)];
-            if (service as IEndorsedService != endorsed)
-                throw new OperationRejectedException(
-                    "Calls of grains cannot share a request with those of another service. Send them separately."
-                );
             if (_configuration?.IsProgramAgreed == false && service != _configuration)
                 throw new OperationRejectedException("The replicas have yet to agree on their program.");
+            var machine =
+                service as IStateMachine ?? throw new OperationRejectedException(EndorsedServices.MixedRequest);
             if (isRead)
-                service.Query(operation, context.Client, Results);
-            else if (context.IsStateFull && !service.ChecksQuota)
-                ApplyWithoutGrowth(service, operation, context, Results);
+                machine.Query(operation, context.Client, Results);
             else
-                service.Apply(operation, context, Results);
+                machine.Apply(operation, context, Results);
             Results.EndResult(OperationStatus.Done);
         }
-        catch (OperationRejectedException rejection)
+        catch (Exception failure)
+            when (isRead || failure is OperationRejectedException || !ReplicatedState.IsOfThisMachine(failure))
         {
-            onFailed(operation, rejection);
-            Results.EndResult(OperationStatus.Rejected, Encoding.UTF8.GetBytes(rejection.Message));
+            var (status, reason) = ResultOf(failure, options);
+            if (status is OperationStatus.Rejected or OperationStatus.Failed)
+                onFailed(operation, failure);
+            _failedWork += status == OperationStatus.ResultTooLarge ? options.MaxResultBytes : Work.OfFailure;
+            Results.EndResult(status, reason.Span);
         }
-        catch (ResultTooLargeException tooLarge)
-        {
-            Results.EndTooLarge(tooLarge.Sizes);
-        }
-        catch (Exception failure) when (isRead || !ReplicatedState.IsOfThisMachine(failure))
-        {
-            // Replicas must agree on the result. The exception's text may differ between runtimes, so the result holds
-            // none of that text.
-            onFailed(operation, failure);
-            Results.EndResult(OperationStatus.Failed, default);
-        }
-    }
-
-    private static void ApplyWithoutGrowth(
-        IStateMachine service,
-        ReadOnlySpan<byte> operation,
-        in OperationContext context,
-        OperationResultsBuilder results
-    )
-    {
-        var before = service.State.Fork();
-        service.Apply(operation, context, results);
-        var (sizeBefore, size) = (before.Size, service.State.Size);
-        if (size > sizeBefore)
-            Invariant.Require(service.Restore(before), "a service can restore the state that it has just had");
-        StateQuota.Require(context, sizeBefore, size);
     }
 }

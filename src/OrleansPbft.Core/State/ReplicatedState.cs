@@ -21,7 +21,7 @@ internal sealed class ReplicatedState
     public const long DefaultCacheBytes = 16 << 20;
 
     private readonly ProtocolOptions _options;
-    private readonly IStateMachine[] _services;
+    private readonly IReplicatedService[] _services;
     private readonly IClientList? _clients; // one of the services; null if all clients are served
     private readonly IConfigurationService? _configuration; // the last service; null in a local cluster
     private readonly ILedger? _ledger; // one of the services; null if the cluster keeps none
@@ -50,7 +50,7 @@ internal sealed class ReplicatedState
         ClusterId cluster,
         IStateStorage storage,
         long cacheBytes,
-        params IStateMachine[] services
+        params IReplicatedService[] services
     )
     {
         if (services.Length is 0 or > ServiceAddress.MaxServices)
@@ -68,9 +68,9 @@ internal sealed class ReplicatedState
 
         _options = options;
         _services = services;
-        Endorsed = EndorsedServices.Of(services);
+        Endorsed = EndorsedServices.Of(services, options);
         _executor = new(options, services, ReportFailure, RequireState);
-        _reads = new(options, services, [.. services.OfType<ICountedService>()], ReportFailure);
+        _reads = new(options, services, ReportFailure);
         _clients = services.OfType<IClientList>().SingleOrDefault();
         _configuration = services[^1] as IConfigurationService;
         _ledger = services.OfType<ILedger>().SingleOrDefault();
@@ -87,7 +87,7 @@ internal sealed class ReplicatedState
     }
 
     /// <summary>Starts empty, and keeps its rows in memory.</summary>
-    public ReplicatedState(ProtocolOptions options, ClusterId cluster, params IStateMachine[] services)
+    public ReplicatedState(ProtocolOptions options, ClusterId cluster, params IReplicatedService[] services)
         : this(options, cluster, new MemoryStateStorage(), DefaultCacheBytes, services) { }
 
     /// <summary>Stores the last certified checkpoint. Execution never writes to the store.</summary>
@@ -165,6 +165,9 @@ internal sealed class ReplicatedState
 
     public EndorsedServices Endorsed { get; }
 
+    /// <summary>The service whose calls are tried. Ask only if the cluster has such a service.</summary>
+    public IEndorsedService EndorsedService => (IEndorsedService)_services[Endorsed.Index!.Value];
+
     /// <summary>
     /// A hash chain over the results and writes (outcomes) of all grain calls so far. Each batch with outcomes names
     /// the digest that the state had when they were computed.
@@ -176,7 +179,7 @@ internal sealed class ReplicatedState
     public bool IsProgramAgreed => _configuration?.IsProgramAgreed != false;
 
     /// <summary>The services, in the order of the cluster.</summary>
-    public IReadOnlyList<IStateMachine> Services => _services;
+    public IReadOnlyList<IReplicatedService> Services => _services;
 
     /// <summary>The cache of each service's table, in the order of <see cref="Services"/>.</summary>
     public ImmutableArray<RowCache> Caches => [.. _buffer.Tables.Skip(1).Select(static table => table.Cache)];
@@ -279,6 +282,8 @@ internal sealed class ReplicatedState
     private bool IsAtCheckpoint => Checkpoint.Sequence == LastExecuted && !_buffer.IsChanged;
 
     private RequestAdmission Admission => new(this, _sessions, _clients);
+
+    private TableBuffer EndorsedTable => _buffer.Tables[Endorsed.Index!.Value + 1];
 
     /// <inheritdoc cref="RequestAdmission.Answer"/>
     internal Reply? Answer(Request request, View view, ReplicaId self) => Admission.Answer(request, view, self);
@@ -400,46 +405,45 @@ internal sealed class ReplicatedState
         using var culture = CommonCulture.Enter();
         _reads.Begin(operations.Length);
         foreach (var operation in operations)
-            _reads.Run(
-                operation.Span,
-                default(OperationContext) with
-                {
-                    Client = client,
-                },
-                isRead: true,
-                EndorsedServiceOf(operations[0].Span)
-            );
+            _reads.Run(operation.Span, new() { Client = client }, isRead: true);
         var results = _reads.End(out work);
         return IsLost ? null : results;
     }
 
     /// <summary>Runs one operation as a request or read of its own, without a session. For tests.</summary>
-    internal byte[] RunAlone(ReadOnlySpan<byte> operation, in OperationContext context, bool isRead, out long work)
+    internal byte[] RunAlone(ReadOnlySpan<byte> operation, in OperationContext context, bool isRead)
     {
-        using var culture = CommonCulture.Enter();
-        var service = EndorsedServiceOf(operation);
-        if (service is not null && !isRead)
+        if (Endorsed.Includes(operation))
         {
-            var tried = TryAlone(operation, context);
-            work = tried?.Work ?? 0;
-            return ApplyAlone(operation, context, tried?.Outcome ?? default);
+            return isRead
+                ? ReadAlone(operation, context.Client).Results ?? throw new CallAbandonedException()
+                : ApplyAlone(operation, context, TryAlone(operation, context).Outcome);
         }
 
+        using var culture = CommonCulture.Enter();
         _reads.Begin(operations: 1);
-        _reads.Run(operation, context, isRead, service);
-        var results = _reads.End(out work);
+        _reads.Run(operation, context, isRead);
         Commit();
-        return results;
+        return _reads.End(out _);
     }
 
-    /// <summary>Tries one operation of an endorsed service; null if it cannot be finished. For tests.</summary>
-    internal TriedRequest? TryAlone(ReadOnlySpan<byte> operation, OperationContext context)
+    /// <summary>Answers one read-only call of the endorsed service on this thread. For tests.</summary>
+    internal ReadAnswer ReadAlone(ReadOnlySpan<byte> operation, ClientId client)
+    {
+        Commit();
+        var job = new ReadJob(OpenSandbox(), [new(client, 1, [operation.ToArray()], default)]);
+        job.Run(monitor: null);
+        return job.Answers.Single();
+    }
+
+    /// <summary>Tries one call on this thread. It has no outcome if it cannot be finished. For tests.</summary>
+    internal TriedCall TryAlone(ReadOnlySpan<byte> operation, OperationContext context)
     {
         Commit();
         var draft = BatchEncoding.Encode(context.Timestamp, [RequestOf(operation, context.Client)]);
-        var trial = new Trial(OpenSandbox(), _options, draft, [true], context, default) { SeedAt = _ => context.Seed };
+        var trial = new Trial(OpenSandbox(), draft, [true], context, default) { SeedAt = _ => context.Seed };
         trial.Run(monitor: null);
-        return trial.Finished.SingleOrDefault();
+        return trial.Endorse(default).Calls.Span is [var tried] ? tried : TriedCall.Skipped;
     }
 
     /// <summary>Applies an outcome of <see cref="TryAlone"/> as a batch of its own, and returns the results.</summary>
@@ -449,18 +453,18 @@ internal sealed class ReplicatedState
         using var culture = CommonCulture.Enter();
         var request = RequestOf(operation, context.Client);
         _executor.Begin(request, ledger: null);
-        _executor.Apply(request, context, outcome, traces: null, _buffer);
-        EndorsedServiceOf(operation)!.EndBatch();
+        var calls = new SettledCalls(outcome.IsEmpty ? [] : [outcome], OperationStatus.NotAgreed, Own: default);
+        _executor.Apply(request, context with { Position = 0 }, calls, EndorsedService.Applier, EndorsedTable);
+        EndorsedService.EndBatch();
         Commit();
         return _executor.End(out _);
     }
 
-    /// <summary>Returns the sandbox for the next job, in which nothing is written yet.</summary>
+    /// <summary>Returns the sandbox for the next job.</summary>
     internal ServiceSandbox OpenSandbox()
     {
         if (_sandbox is not { Problem: null })
-            _sandbox = new(_options, _services, _buffer, ReportFailure);
-        _sandbox.Reset();
+            _sandbox = new(_options, EndorsedService, Endorsed, EndorsedTable, ReportFailure);
         return _sandbox;
     }
 
@@ -477,8 +481,8 @@ internal sealed class ReplicatedState
             var admitted =
                 _buffer.ChangedWeight < _options.MaxChangedWeight
                     ? Admission.Predict(draft, context.Timestamp)
-                    : new bool[Endorsed.CountTried(draft)];
-            return new(OpenSandbox(), _options, draft, admitted, context, OutcomeChain);
+                    : new bool[Endorsed.TriedRequests(draft).Count()];
+            return new(OpenSandbox(), draft, admitted, context, OutcomeChain);
         }
         catch (DamagedStateException)
         {
@@ -491,20 +495,23 @@ internal sealed class ReplicatedState
     internal string Describe(ImmutableArray<ReadOnlyMemory<byte>> operations)
     {
         const int MaxNamed = 3;
-        var service = EndorsedServiceOf(operations[0].Span);
         var names = operations
             .Take(MaxNamed)
-            .Select(operation => service?.Describe(ServiceAddress.Remove(operation, _services.Length).Span));
+            .Select(operation => EndorsedService.Describe(ServiceAddress.Remove(operation, _services.Length).Span));
         return string.Join(", ", names)
             + (operations.Length > MaxNamed ? $" and {operations.Length - MaxNamed} more" : "");
     }
 
-    /// <summary>Names the operations of a request or read for an event, with the cause of their problem.</summary>
+    /// <summary>Names the operations of a read for an event, with the cause of their problem.</summary>
     internal CallReport ReportOf(ImmutableArray<ReadOnlyMemory<byte>> operations, string? cause = null) =>
-        new(Describe(operations), operations.Length, cause);
+        new(operations.Length > 1 ? $"one of {Describe(operations)}" : Describe(operations), cause);
 
-    private IEndorsedService? EndorsedServiceOf(ReadOnlySpan<byte> operation) =>
-        Endorsed.Find(operation) is { } index ? (IEndorsedService)_services[index] : null;
+    /// <summary>Names a tried call of a batch for an event, with the cause of its problem.</summary>
+    internal CallReport ReportOf(Batch batch, int position, string? cause = null)
+    {
+        var (request, index) = batch.Locate(position)!.Value;
+        return ReportOf([request.Operations[index]], cause);
+    }
 
     private static Request RequestOf(ReadOnlySpan<byte> operation, ClientId client) =>
         new(new(client, default, 1), [operation.ToArray()], default);
@@ -537,37 +544,27 @@ internal sealed class ReplicatedState
         LastTimestamp = context.Timestamp;
         _sessions.Expire(LastTimestamp);
         var agreed = batch.Outcome?.Base == OutcomeChain ? batch.Outcome : null;
-        var own = ownTrial?.IsOf(LastExecuted, batch.DraftDigest) == true ? ownTrial.Requests : [];
-        for (var i = 0; i < batch.Requests.Length; i++)
+        var calls = agreed is null ? SettledCalls.None : Settle(batch, agreed, ownTrial);
+        foreach (var request in batch.Requests)
         {
-            var request = batch.Requests[i];
-
             // A client that is charged much processing time gets throttled. A faulty primary could cause that by
             // proposing a correct client's request again and again. So only the replica that proposed the batch charges
             // the client for a request that is not executed.
             using var measured = new WorkloadScope(scheduler, WorkloadOf(request), isOwnProposal ? request : null);
             context = context with { Client = request.Id.Client };
-            var outcome = i < agreed?.Outcomes.Length ? agreed.Outcomes[i] : default;
             var reply = Admission.FindAnswer(request, LastTimestamp, view, self);
-            if (reply is not null && !outcome.IsEmpty)
+            if (reply is not null && calls.HasOutcome(context.Position))
             {
                 // The request was admitted when it was tried, but is not admitted now. Only a recovery that left out
                 // requests can cause that. Later outcomes rely on this request's writes, so they are dropped too.
-                _sessions.OutcomeChain = BatchOutcome.ChainOf(agreed!.Base, agreed.Outcomes.Take(i));
-                agreed = null;
+                _sessions.OutcomeChain = BatchOutcome.ChainOf(agreed!.Base, agreed.Outcomes.Take(context.Position));
+                (agreed, calls) = (null, SettledCalls.None);
             }
 
-            var isNotAgreed = agreed is { FailsNext: true } && i == agreed.Outcomes.Length;
-            if (reply is null && (Endorsed.Includes(request) ? !outcome.IsEmpty || isNotAgreed : HasRoomFor(request)))
+            if (reply is null && (Endorsed.Includes(request) ? calls.IsSettled(context.Position) : HasRoomFor(request)))
             {
                 using var executing = new WorkloadScope(scheduler, WorkloadOf(request), request);
-                var traces = i < own.Length && own[i].Outcome.Span.SequenceEqual(outcome.Span) ? own[i].Traces : null;
-                reply = RequestAdmission.ReplyOf(
-                    request,
-                    Execute(batch, request, context, outcome, traces),
-                    view,
-                    self
-                );
+                reply = RequestAdmission.ReplyOf(request, Execute(batch, request, context, calls), view, self);
             }
 
             if (reply is not null)
@@ -577,9 +574,20 @@ internal sealed class ReplicatedState
             context = context with { Position = context.Position + request.Operations.Length };
         }
 
-        // A request that was not agreed also extends the chain, because postponing scheduled work changes rows.
+        // A call that has failed also extends the chain, because postponing scheduled work changes rows.
         if (agreed is not null)
             _sessions.OutcomeChain = agreed.FailsNext ? Endorsement.Extend(agreed.Chain, [1]) : agreed.Chain;
+    }
+
+    private SettledCalls Settle(Batch batch, BatchOutcome agreed, EndorsedTrial? own)
+    {
+        // Every endorsement ends after the tried calls, so a faulty primary can "prove" that the next operation fails.
+        var hasFailed = agreed.FailsNext && agreed.Outcomes.Length < Endorsed.CountTried(batch);
+        return new(
+            agreed.Outcomes,
+            hasFailed ? agreed.StatusOfFailure(_options) : null,
+            own?.IsOf(LastExecuted, batch.DraftDigest) == true ? own.Calls[..own.CountEqual(agreed)] : default
+        );
     }
 
     private StateBuffer Open(StateSnapshot checkpoint) => new(checkpoint, _cacheBytes, ReportDamage);
@@ -663,14 +671,7 @@ internal sealed class ReplicatedState
         && _buffer.ChangedWeight < _options.MaxChangedWeightInBatch;
 
     /// <summary>Executes a request that is admitted, and records it in its session and in the ledger.</summary>
-    /// <param name="outcome">Its endorsed outcome; empty if it is not agreed, or is for a built-in service.</param>
-    private CachedReply Execute(
-        Batch batch,
-        Request request,
-        OperationContext context,
-        ReadOnlyMemory<byte> outcome,
-        object?[]? traces
-    )
+    private CachedReply Execute(Batch batch, Request request, OperationContext context, SettledCalls calls)
     {
         var sessionWork = _sessions.WorkDone;
         var session = _sessions.Find(request.Id) ?? _sessions.TryOpen(request.Id, _clients)!;
@@ -678,7 +679,7 @@ internal sealed class ReplicatedState
             return ExecuteAsRead(request, session);
         _executor.Begin(request, _ledger);
         if (Endorsed.Includes(request))
-            _executor.Apply(request, context, outcome, traces, _buffer);
+            _executor.Apply(request, context, calls, EndorsedService.Applier, EndorsedTable);
         else
             _executor.Run(batch, request, context);
         var results = _executor.End(out var work);
@@ -710,13 +711,13 @@ internal sealed class ReplicatedState
     }
 
     private WorkloadKind WorkloadOf(Request request) =>
-        request.Operations is [var only] && IsPoll(only.Span) ? WorkloadKind.ScheduledWork : WorkloadKind.Request;
+        IsPoll(request.Operations[0]) && request.Operations.All(IsPoll)
+            ? WorkloadKind.ScheduledWork
+            : WorkloadKind.Request;
 
-    private bool IsPoll(ReadOnlySpan<byte> operation) =>
-        _services is [var only]
-            ? only.IsPoll(operation)
-            : ServiceAddress.Find(operation, _services.Length) is { } service
-                && _services[service].IsPoll(operation[1..]);
+    private bool IsPoll(ReadOnlyMemory<byte> operation) =>
+        (_services.Length == 1 ? 0 : ServiceAddress.Find(operation.Span, _services.Length)) is { } service
+        && _services[service].IsPoll(ServiceAddress.Remove(operation, _services.Length).Span);
 
     /// <summary>
     /// Gives each service its table. Table 0 holds the sessions, and is skipped. Returns false if a service refuses its

@@ -77,7 +77,7 @@ internal readonly struct RequestAdmission(ReplicatedState state, SessionTable se
     /// </remarks>
     public bool[] Predict(Batch draft, Instant time)
     {
-        var admitted = new bool[state.Endorsed.CountTried(draft)];
+        var admitted = new bool[state.Endorsed.TriedRequests(draft).Count()];
         HashSet<RequestId> seen = [];
         Dictionary<(ClientId, SessionId), long> highest = [];
         var opened = 0;

@@ -7,18 +7,12 @@ namespace OrleansPbft.Core;
 /// <param name="requireState">Throws if a damaged row was read, so that no wrong result is recorded.</param>
 internal sealed class RequestExecutor(
     ProtocolOptions options,
-    IStateMachine[] services,
+    IReplicatedService[] services,
     OperationFailureHandler onFailed,
     Action requireState
 )
 {
-    private readonly EndorsedServices _endorsed = EndorsedServices.Of(services);
-    private readonly OperationRunner _runner = new(
-        options,
-        services,
-        [.. services.OfType<ICountedService>()],
-        onFailed
-    );
+    private readonly OperationRunner _runner = new(options, services, onFailed);
     private ILedger? _ledger;
     private long? _firstLedgerIndex;
 
@@ -38,79 +32,81 @@ internal sealed class RequestExecutor(
     }
 
     /// <summary>Runs a request of services that need no endorsements.</summary>
-    public void Run(Batch batch, Request request, OperationContext context)
+    public void Run(Batch batch, Request request, in OperationContext first)
     {
-        foreach (var operation in request.Operations)
-        {
-            _runner.Run(
-                operation.Span,
-                context with
-                {
-                    Seed = OperationRunner.SeedOf(batch.Digest, context.Position),
-                },
-                isRead: false,
-                endorsed: null
-            );
-            EndOperation(operation.Span, ref context);
-        }
-    }
-
-    /// <summary>Takes a request's results and writes from its outcome. No code of the application runs.</summary>
-    /// <param name="encoded">The <see cref="RequestOutcome"/>; empty if the replicas did not agree.</param>
-    public void Apply(
-        Request request,
-        OperationContext context,
-        ReadOnlyMemory<byte> encoded,
-        object?[]? traces,
-        StateBuffer buffer
-    )
-    {
-        var index = _endorsed.Find(request.Operations[0].Span)!.Value;
-        var service = (IEndorsedService)services[index];
-        if (encoded.IsEmpty)
-        {
-            FailAsNotAgreed(service, request, context);
-            return;
-        }
-
-        var outcome = RequestOutcome.Read(encoded);
-        Invariant.Require(
-            OperationResults.TryRead(outcome.Results, out var results),
-            "a correct replica has computed the outcome"
-        );
-        var table = service.State;
-        table.CommitTo(buffer.Tables[index + 1]);
-        outcome.ApplyTo(buffer.Tables[index + 1]);
-        table.Rebase(buffer.Tables[index + 1]);
-        service.OnWritten(outcome.Writes);
         for (var i = 0; i < request.Operations.Length; i++)
         {
-            _runner.Results.Add(results[i].Status, results[i].Data.Span);
-            service.OnApplied(context, outcome.Notes[i], traces?[i]);
-            EndOperation(request.Operations[i].Span, ref context);
+            var context = first.At(i) with { Seed = OperationRunner.SeedOf(batch.Digest, first.Position + i) };
+            _runner.Run(request.Operations[i].Span, context, isRead: false);
+            Record(request.Operations[i].Span, context);
         }
     }
 
-    private void FailAsNotAgreed(IEndorsedService service, Request request, OperationContext context)
+    /// <summary>Takes a request's results and writes from its outcomes. No code of the application runs.</summary>
+    public void Apply(
+        Request request,
+        in OperationContext first,
+        SettledCalls calls,
+        IOutcomeApplier applier,
+        TableBuffer table
+    )
     {
-        if (request.Operations is [var only])
-            service.OnDiscarded(ServiceAddress.Remove(only, services.Length).Span, context);
-        foreach (var operation in request.Operations)
+        var hasEnded = false;
+        for (var i = 0; i < request.Operations.Length; i++)
         {
-            _runner.Results.Add(OperationStatus.NotAgreed, []);
-            EndOperation(operation.Span, ref context);
+            var context = first.At(i);
+            if (calls.HasOutcome(context.Position))
+            {
+                Invariant.Require(!hasEnded, "a trial that skips a call skips the rest of its request");
+                ApplyOutcome(context, calls, applier, table);
+            }
+            else if (!hasEnded && calls.FailureAt(context.Position) is { } failure)
+            {
+                applier.OnDiscarded(ServiceAddress.Remove(request.Operations[i], services.Length).Span, context);
+                _runner.Results.Add(failure, []);
+            }
+            else
+            {
+                hasEnded = true;
+                _runner.Results.Add(OperationStatus.NotExecuted, []);
+            }
+
+            Record(request.Operations[i].Span, context);
         }
     }
 
-    /// <summary>
-    /// Gives the ledger the operation whose result was just added, and moves on to the next position.
-    /// </summary>
-    private void EndOperation(ReadOnlySpan<byte> operation, ref OperationContext context)
+    private void ApplyOutcome(
+        in OperationContext context,
+        SettledCalls calls,
+        IOutcomeApplier applier,
+        TableBuffer table
+    )
+    {
+        var state = applier.State;
+        state.CommitTo(table);
+        TriedCall? own = context.Position < calls.Own.Length ? calls.Own.Span[context.Position] : null;
+        var outcome = CallOutcome.Read(calls.Outcomes[context.Position], maxRows: own is null ? int.MaxValue : 0);
+        var changes = own?.Changes ?? outcome.Expand(table);
+        foreach (var change in changes)
+            table.Apply(change.After);
+        table.Header = [.. outcome.Header.Span];
+        state.Rebase(table);
+        applier.OnApplied(context, changes, outcome.Notes, own?.Trace);
+        _runner.Results.Add(outcome.Result.Status, outcome.Result.Data.Span);
+    }
+
+    /// <summary>Gives the ledger the operation whose result was just added, unless that operation has not begun.</summary>
+    private void Record(ReadOnlySpan<byte> operation, in OperationContext context)
     {
         requireState();
-        if (_ledger?.TryAppend(context, operation, _runner.Results.Last, WasPrivileged(operation)) == false)
+        if (_ledger is null)
+            return;
+        var result = _runner.Results.Last;
+        if (
+            result.Status == OperationStatus.NotExecuted
+            || !_ledger.TryAppend(context, operation, result, WasPrivileged(operation))
+        )
             _runner.Results.MarkLastUnrecorded();
-        context = context with { Position = context.Position + 1 };
     }
 
     private bool WasPrivileged(ReadOnlySpan<byte> lastOperation) =>

@@ -1,6 +1,10 @@
 namespace OrleansPbft.Core;
 
 /// <summary>While the state is at <see cref="ProtocolOptions.MaxStateMiB"/>, no operation may enlarge it.</summary>
+/// <remarks>
+/// The configuration and the list of clients are exempt, so that the members can raise the quota. They have limits of
+/// their own, as has the ledger.
+/// </remarks>
 internal static class StateQuota
 {
     /// <summary>The error message for a refused operation.</summary>

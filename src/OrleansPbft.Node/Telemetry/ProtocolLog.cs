@@ -114,6 +114,9 @@ internal static partial class ProtocolLog
             case ProtocolEventKind.NotAgreed:
                 log.NotAgreed(replica, problem.Call, what.Sequence, suppressed);
                 break;
+            case ProtocolEventKind.NotFinished:
+                log.NotFinished(replica, problem.Call, what.Sequence, suppressed);
+                break;
             case ProtocolEventKind.OutcomesDiffer:
                 log.OutcomesDiffer(replica, problem.Call, what.Sequence, problem.Cause);
                 break;
@@ -132,6 +135,19 @@ internal static partial class ProtocolLog
         "{Replica} sees no agreement on {Call} at {Sequence}, so the call failed without effect. Similar entries left out: {Suppressed}"
     )]
     private static partial void NotAgreed(
+        this ILogger log,
+        ReplicaId replica,
+        string call,
+        SequenceNumber sequence,
+        long suppressed
+    );
+
+    [LoggerMessage(
+        2084,
+        LogLevel.Warning,
+        "{Replica} sees that too few replicas could finish {Call} at {Sequence}, so the call failed without effect. Similar entries left out: {Suppressed}"
+    )]
+    private static partial void NotFinished(
         this ILogger log,
         ReplicaId replica,
         string call,

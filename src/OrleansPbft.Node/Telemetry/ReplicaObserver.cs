@@ -311,8 +311,10 @@ internal sealed class ReplicaObserver : ILoopObserver
             WriteTrialSpans(what.Sequence);
     }
 
-    private static Request? FindNotAgreed(Batch? batch) =>
-        batch?.Outcome is { FailsNext: true } agreed ? batch.Requests[agreed.Outcomes.Length] : null;
+    private static string? FindNotAgreed(Batch? batch) =>
+        batch?.Outcome is { FailsNext: true } agreed && batch.Locate(agreed.Outcomes.Length) is var (request, index)
+            ? GrainCall.NameIn(request.Operations[index].Span, withKey: false) ?? "an operation"
+            : null;
 
     /// <summary>
     /// Records the start and the end of trials in the step that reports them. A trial runs on another thread, and may

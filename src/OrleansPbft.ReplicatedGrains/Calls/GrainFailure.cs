@@ -54,8 +54,7 @@ internal static class GrainFailure
             return cause == failure ? new(message) : new(message, cause);
         }
         // An overridden member of the exception has thrown.
-        catch (Exception another)
-            when (another is not ResultTooLargeException && !ReplicatedState.IsOfThisMachine(another))
+        catch (Exception another) when (!ReplicatedState.IsOfThisMachine(another))
         {
             return new($"The call failed with {failure.GetType().Name}.", another);
         }

@@ -24,6 +24,7 @@ internal sealed class AccessRule
             .Where(contract => declared.Any(method => contract.IsAssignableTo(method.DeclaringType)));
         MemberInfo[] methods = [implemented, .. declared];
         var isOpen = methods.Any(static method => method.IsDefined(typeof(AllowAnonymousAttribute)));
+        IsAllowedWhenFull = methods.Any(static method => method.IsDefined(typeof(AllowWhenFullAttribute)));
         MemberInfo[] types = [grain, .. contracts];
         var joins = declared.Any(static method =>
             method.GetCustomAttribute<TransactionAttribute>()?.Requirement == TransactionOption.Join
@@ -45,6 +46,9 @@ internal sealed class AccessRule
     }
 
     public bool IsOnlyForGrains => _grains.Length > 0;
+
+    /// <summary>True if the method has an <see cref="AllowWhenFullAttribute"/>.</summary>
+    public bool IsAllowedWhenFull { get; }
 
     /// <summary>Finds the access rules of a class that the replicas would not enforce as they are written.</summary>
     public static IEnumerable<string> FindProblems(Type grain)

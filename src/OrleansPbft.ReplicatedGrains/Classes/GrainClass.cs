@@ -111,6 +111,12 @@ internal sealed class GrainClass
 
     public bool IsReentrant { get; }
 
+    /// <summary>True if the class's <c>ReceiveReminder</c> has an <see cref="AllowWhenFullAttribute"/>.</summary>
+    public bool RemindsWhenFull =>
+        Type.IsAssignableTo(typeof(IRemindable))
+        && Type.GetInterfaceMap(typeof(IRemindable))
+            .TargetMethods.Any(static method => method.IsDefined(typeof(AllowWhenFullAttribute)));
+
     public GrainCallbacks Callbacks { get; }
 
     public ImplicitStreamSubscriptionAttribute[] ImplicitSubscriptions { get; }

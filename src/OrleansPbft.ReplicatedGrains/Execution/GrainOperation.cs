@@ -1,12 +1,13 @@
 using System.Buffers.Binary;
 using System.Security.Cryptography;
+using OrleansPbft.Client;
+using OrleansPbft.Core;
 using OrleansPbft.Services;
 
 namespace OrleansPbft.ReplicatedGrains;
 
 /// <summary>
-/// The context in which a replica executes one operation of an ordered request. The operation is either one call with
-/// its nested calls, or a poll that runs the due reminders and other scheduled work, each as its own transaction.
+/// The context of one ordered call with its nested calls, or of one item of scheduled work.
 /// </summary>
 internal sealed class GrainOperation(OperationContext context)
 {
@@ -18,6 +19,7 @@ internal sealed class GrainOperation(OperationContext context)
     private const int MaxTracedCalls = 100;
     private const int FirstIndexes = 2_000_000_000; // leaves room in an int for all positions of an operation
 
+    private HashSet<string>? _topics;
     private int? _firstIndex;
     private int _positions;
 
@@ -27,31 +29,15 @@ internal sealed class GrainOperation(OperationContext context)
     public Random Random => field ??= new OperationRandom(context);
 
     /// <summary>
-    /// True if the operation may have changed the scheduled work, such as reminders and one-way calls.
-    /// </summary>
-    public bool HasScheduled { get; set; }
-
-    /// <summary>
-    /// True if the operation has changed the outbox, which stores the grains' requests to external systems.
-    /// </summary>
-    public bool HasChangedOutbox { get; set; }
-
-    /// <summary>
     /// Names the event logs, and the keys in them, that were appended to. Clients that wait for events under these
     /// names are woken. Some of the events may have been rolled back.
     /// </summary>
-    public HashSet<string> Topics => field ??= [];
+    public HashSet<string> Topics => _topics ??= [];
 
-    /// <summary>
-    /// How many scheduled work items the operation ran; null if the operation is not a poll for scheduled work.
-    /// </summary>
-    public int? ScheduledRuns { get; set; }
+    /// <summary>What the operation may have done so far. Some of that may have been rolled back.</summary>
+    public OperationEffects Effects { get; set; }
 
-    public OperationEffects Effects =>
-        (HasChangedOutbox ? OperationEffects.ChangedOutbox : 0)
-        | (HasScheduled ? OperationEffects.Scheduled : 0)
-        | (ScheduledRuns is null ? 0 : OperationEffects.Polled)
-        | (ScheduledRuns > 0 ? OperationEffects.RanScheduled : 0);
+    public OperationNotes Notes => new(Effects, _topics ?? (IReadOnlyCollection<string>)[]);
 
     /// <summary>
     /// Traces of the first 100 calls, in the order in which they began. Only operators see the traces.
@@ -88,5 +74,14 @@ internal sealed class GrainOperation(OperationContext context)
             return null;
         Calls.Add(new(grain.Name, grain.Key, method, depth));
         return Calls[^1];
+    }
+
+    /// <summary>Notes in the trace that the whole operation has failed, and returns the shortened reason.</summary>
+    public string OnFailed(Exception failure)
+    {
+        var reason = GrainFailure.Shorten(GrainClient.SplitDetails(failure.Message).Message, MaxTracedErrorChars);
+        if (Calls is [var first, ..])
+            first.Error ??= reason;
+        return reason;
     }
 }

@@ -171,6 +171,8 @@ internal sealed class GrainTransaction : GrainFactoryBase, IDisposable
         }
     }
 
+    private bool IsStateFull => _operation?.Context.IsStateFull == true;
+
     public static OperationRejectedException CallEnded() =>
         new("The call is over. A replicated grain must not go on in the background.");
 
@@ -196,6 +198,8 @@ internal sealed class GrainTransaction : GrainFactoryBase, IDisposable
     {
         var (grain, path) = Classes.Resolve(new(call.Grain, call.Key));
         var invocation = new RootInvocation(grain, path, call);
+        if (IsStateFull && !invocation.IsReadOnly && !invocation.Rule.IsAllowedWhenFull)
+            throw StateIsFull();
         Announce(path, invocation.Name);
         _calls.Run(invocation);
         return invocation.Result;
@@ -241,6 +245,8 @@ internal sealed class GrainTransaction : GrainFactoryBase, IDisposable
             }
         }
 
+        if (work is Reminder && IsStateFull && !grain.RemindsWhenFull)
+            throw StateIsFull();
         Announce(path, work.Method);
         _calls.Run(new CallbackInvocation(grain, path, work, sender, instance => work switch
                 {
@@ -326,7 +332,7 @@ internal sealed class GrainTransaction : GrainFactoryBase, IDisposable
     {
         RequireWriter("change a reminder, a subscription or the outbox");
         _budget.Charge(GrainPrices.StepsPerRecord + chars);
-        Ordered.HasScheduled = true;
+        Ordered.Effects |= OperationEffects.Scheduled;
         return new(State);
     }
 
@@ -384,6 +390,12 @@ internal sealed class GrainTransaction : GrainFactoryBase, IDisposable
         if (_scope is not null)
             ExecutionScope.RunOutside(_scope.Dispose);
     }
+
+    /// <summary>Refuses a call before it begins. If its growth decided, one result could count and another not.</summary>
+    private static OperationRejectedException StateIsFull() =>
+        new(
+            "The state has reached its quota, so only reads and methods with [AllowWhenFull] run. Delete something with such a method, or have MaxStateMiB raised."
+        );
 
     private static void RequireJoinable(MethodInvocation call)
     {

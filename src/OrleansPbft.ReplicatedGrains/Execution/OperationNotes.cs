@@ -28,20 +28,11 @@ internal enum OperationEffects : byte
 }
 
 /// <summary>What a replica must know of an operation that it applies without running it.</summary>
-/// <remarks>Encoded: effects (u8) ‖ count ‖ topic* ‖ grain*. An operation that has failed has no bytes.</remarks>
+/// <remarks>Encoded: effects (u8) ‖ count  ‖ topic*. An operation that has failed has no bytes.</remarks>
 /// <param name="Topics">The <see cref="GrainOperation.Topics"/>, which wake subscribers.</param>
-/// <param name="Grains">The paths of the grains that it has changed, in UTF-8, if the cluster keeps a ledger.</param>
-internal readonly record struct OperationNotes(
-    OperationEffects Effects,
-    IReadOnlyCollection<string> Topics,
-    IEnumerable<ReadOnlyMemory<byte>> Grains
-)
+internal readonly record struct OperationNotes(OperationEffects Effects, IReadOnlyCollection<string> Topics)
 {
-    public static OperationNotes None => new(OperationEffects.None, [], []);
-
-    /// <summary>The notes of a poll that has failed as a whole, and may have dequeued the work to blame.</summary>
-    public static OperationNotes OfFailedPoll =>
-        new(OperationEffects.Polled | OperationEffects.RanScheduled | OperationEffects.ChangedOutbox, [], []);
+    public static OperationNotes None => new(OperationEffects.None, []);
 
     public static OperationNotes Read(ReadOnlyMemory<byte> bytes)
     {
@@ -51,10 +42,7 @@ internal readonly record struct OperationNotes(
         var topics = new string[reader.ReadVarint()];
         for (var i = 0; i < topics.Length; i++)
             topics[i] = Encoding.UTF8.GetString(reader.ReadPrefixed().Span);
-        List<ReadOnlyMemory<byte>> grains = [];
-        while (reader.Remaining > 0)
-            grains.Add(reader.ReadPrefixed());
-        return new((OperationEffects)effects, topics, grains);
+        return new((OperationEffects)effects, topics);
     }
 
     public void Write(ArrayBufferWriter<byte> bytes)
@@ -63,7 +51,5 @@ internal readonly record struct OperationNotes(
         bytes.WriteVarint(Topics.Count);
         foreach (var topic in Topics)
             bytes.WritePrefixed(Encoding.UTF8.GetBytes(topic));
-        foreach (var grain in Grains)
-            bytes.WritePrefixed(grain.Span);
     }
 }

@@ -15,6 +15,7 @@ internal sealed class PollSchedule(ReminderClock clock)
     private static readonly TimeSpan MinWait = TimeSpan.FromMilliseconds(1); // timers have no finer resolution
     private static readonly TimeSpan MaxWait = TimeSpan.FromDays(1); // timers have a limit
 
+    private int _lastItems;
     private Task? _changed;
     private DateTimeOffset _notBefore; // when the scheduled work last changed, or when its throttling ends
 
@@ -52,4 +53,19 @@ internal sealed class PollSchedule(ReminderClock clock)
             + (rank > 0 && clock.IsPollUnderWay ? TimeLimits.PollPatience : TimeSpan.Zero);
         return (-wait < standBy ? Recheck : TimeSpan.Zero, changed);
     }
+
+    /// <summary>
+    /// Chooses how many operations the next poll has. One that finds no work still takes room in the batch, so polls are
+    /// large only during a backlog.
+    /// </summary>
+    public int CountItems(ProtocolOptions options)
+    {
+        const int MinItems = 8;
+        const int BytesPerItem = 128; // leaves room for the request's own header
+        var most = Math.Min(options.MaxOperationsPerRequest, options.MaxRequestBytes / BytesPerItem);
+        return Math.Min(most, _lastItems < Math.Min(most, MinItems) ? MinItems : WorkScheduler.MaxPollItems);
+    }
+
+    /// <param name="items">How many items have had their turn.</param>
+    public void OnPolled(int items) => _lastItems = items;
 }

@@ -74,7 +74,10 @@ internal sealed class FailureCodec(IValueSerializer<FailureSurrogate> serializer
             ),
             "no-receipt" => new PbftNoReceiptException(surrogate.LedgerIndex, surrogate.Message),
             "not-listed" => new PbftNotListedException(surrogate.Message, surrogate.MayHaveExecuted),
-            "rejected" or "failed" or "not-agreed" => new PbftOperationException(surrogate.Status, surrogate.Message),
+            "rejected" or "failed" or "not-agreed" or "not-executed" or "not-finished" => new PbftOperationException(
+                surrogate.Status,
+                surrogate.Message
+            ),
             _ => new PbftConnectionException(surrogate.Message, surrogate.MayHaveExecuted),
         };
 }

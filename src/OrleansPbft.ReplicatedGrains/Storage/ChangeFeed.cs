@@ -45,7 +45,7 @@ internal sealed class ChangeFeed(ServiceState state, GrainClasses classes)
     /// </summary>
     public void Charge(Savepoint beforeCall)
     {
-        foreach (var location in FedLocations(state.ChangedKeysSince(beforeCall)))
+        foreach (var location in FedLocations(ServiceState.KeysIn(state.ChangesSince(beforeCall))))
             GrainMeter.Charge(GrainPrices.StepsPerFeedEntry + location.Length);
     }
 
@@ -54,10 +54,11 @@ internal sealed class ChangeFeed(ServiceState state, GrainClasses classes)
     /// collection is cleared without visiting its entries, and gets a single feed entry
     /// (<see cref="FeedLocation.IsClearing"/>).
     /// </summary>
-    public void Record(GrainOperation operation)
+    public void Record(GrainOperation operation, Savepoint beforeCall)
     {
-        var cleared = state.DeletedPrefixes.Select(static prefix => prefix.TrimEnd('/'));
-        foreach (var location in FedLocations(state.ChangedKeys.Reverse().Concat(cleared)))
+        var changes = state.ChangesSince(beforeCall);
+        var cleared = ServiceState.DeletedPrefixesIn(changes).Select(static prefix => prefix.TrimEnd('/'));
+        foreach (var location in FedLocations(ServiceState.KeysIn(changes).Concat(cleared)))
             _log.Append(
                 new(
                     operation.NextPosition(),

@@ -28,14 +28,14 @@ internal sealed record LaneHead(long Due, string Key);
 /// The queue holds only the items' keys, and no operation takes longer with the length of a lane.
 /// </summary>
 /// <remarks>
-/// An item on which the replicas differ fails its whole poll. So suspect lanes wait in a rotation of their own, and
-/// their items run alone. A lane is suspect if it holds postponed items, or is on probation after such a failure.
+/// An item on which the replicas differ ends its poll. So suspect lanes wait in a rotation of their own. A lane is
+/// suspect if it holds postponed items, or is on probation after such a failure.
 /// </remarks>
 internal sealed class FairQueue(ServiceState state)
 {
     public const string Prefix = "~lane/";
 
-    /// <summary>The replicas must agree on this many items in a row before a lane shares polls again.</summary>
+    /// <summary>The replicas must agree on this many items in a row before a lane is no longer suspect.</summary>
     public const int ProbationItems = 16;
 
     /// <summary>The length of a turn. Shorter turns would spend more time on moving lanes.</summary>
@@ -132,7 +132,7 @@ internal sealed class FairQueue(ServiceState state)
         // A probation outlasts its empty lane, because differing items may arrive one by one. The probation ends with
         // the last postponed item, so that no row stays for good.
         var regular = lane with { IsPostponed = false };
-        if (lane.IsPostponed && state.Delete(Probations + regular))
+        if (!state.Contains(Places + (lane with { IsPostponed = true })) && state.Delete(Probations + regular))
             Update(regular);
     }
 

@@ -43,14 +43,15 @@ internal sealed class IdempotencyStore(ServiceState state, OperationContext cont
                 );
         }
 
+        var now = context.Timestamp.Microseconds;
+        var usageKey = FormattableString.Invariant($"~room/{context.Client}/{now / MicrosecondsPerDay}");
+        var used = state.Get<long>(usageKey);
+        RequireRoom(used); // before the call, so that the size of its result cannot decide whether it counts
+
         var result = execute();
         var text = Encoding.UTF8.GetString(result.Span);
         var bytes = text.Length + OverheadBytes;
-        var now = context.Timestamp.Microseconds;
-        var usageKey = FormattableString.Invariant($"~room/{context.Client}/{now / MicrosecondsPerDay}");
-        var used = state.Get<long>(usageKey) + bytes;
-        RequireRoom(used);
-        state.Put(usageKey, used);
+        state.Put(usageKey, used + bytes);
         state.Put(key, new StoredResult(digest, text));
         var expiryKey = FormattableString.Invariant($"{ByTime}{now:D20}/{context.Position:D10}");
         state.Put(expiryKey, new Expiry(now, key, usageKey, bytes));
@@ -73,13 +74,13 @@ internal sealed class IdempotencyStore(ServiceState state, OperationContext cont
 
     private void RequireRoom(long used)
     {
-        if (used <= MaxBytesPerDay)
+        if (used < MaxBytesPerDay)
             return;
         if (!new ClientDirectory(state).Contains(context.Client))
             throw new OperationRejectedException(
                 $"This client's calls with ids took more than {MaxBytesPerDay} bytes in a day. To raise that limit, give the client a name with 'pbft grains roles set'."
             );
-        if (used > MaxBytesPerDayWithName)
+        if (used >= MaxBytesPerDayWithName)
             throw new OperationRejectedException(
                 $"This client's calls with ids took more than {MaxBytesPerDayWithName} bytes in a day. Call without an id, or wait."
             );

@@ -202,7 +202,7 @@ internal sealed class OutboxStore(ServiceState state)
         if (answer.Text.Length > maxChars)
             throw new OperationRejectedException($"The answer has more than {maxChars} characters.");
         var answers = Normalize(transaction, request, answer);
-        (transaction.Ordered.HasChangedOutbox, transaction.Ordered.HasScheduled) = (true, true);
+        transaction.Ordered.Effects |= OperationEffects.ChangedOutbox | OperationEffects.Scheduled;
         StopWaiting(request with { Answers = answers }, answer.Member, transaction.Timestamp);
         return true;
     }
@@ -272,9 +272,7 @@ internal sealed class OutboxStore(ServiceState state)
             ];
         }
         catch (Exception failure)
-            when (failure is not (OperationRejectedException or ResultTooLargeException)
-                && !ReplicatedState.IsOfThisMachine(failure)
-            )
+            when (failure is not OperationRejectedException && !ReplicatedState.IsOfThisMachine(failure))
         {
             throw new OperationRejectedException(
                 $"Reading the answer has failed with {failure.GetType().Name}.",

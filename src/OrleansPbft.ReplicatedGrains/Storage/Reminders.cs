@@ -246,19 +246,6 @@ internal sealed record OutboxCallback(
         };
 }
 
-/// <summary>What earlier polls for scheduled work mean for the next poll.</summary>
-/// <param name="Limit">
-/// How many work items the poll may run. The limit falls to 1 when a poll fails as a whole, in order to find the item
-/// to blame. It doubles with each poll that succeeds.
-/// </param>
-/// <param name="WasSuspect">True if the last poll was for a suspect lane, so that other work has the next poll.</param>
-internal sealed record PollState(int Limit, bool WasSuspect)
-{
-    public const int MaxLimit = 100;
-
-    public static PollState Normal { get; } = new(MaxLimit, WasSuspect: false);
-}
-
 /// <summary>Stores all <see cref="ScheduledWork"/> of the grains in the replicated state.</summary>
 /// <remarks>
 /// Work that must stay in order waits in a FIFO channel. Each sending grain has a channel for its one-way calls, and
@@ -281,15 +268,16 @@ internal sealed class Reminders(ServiceState state)
 
     public FairQueue Lanes { get; } = new(state);
 
-    public PollState Poll
+    /// <summary>True if the last poll began with a suspect lane, so that the next poll begins with other work.</summary>
+    public bool WasLastPollSuspect
     {
-        get => state.Get<PollState>(PollKey) ?? PollState.Normal;
+        get => state.Contains(PollKey);
         set
         {
-            if (value == PollState.Normal)
-                state.Delete(PollKey);
-            else
+            if (value)
                 state.Put(PollKey, value);
+            else
+                state.Delete(PollKey);
         }
     }
 
@@ -310,19 +298,8 @@ internal sealed class Reminders(ServiceState state)
     /// <summary>Returns the first item in the channel of some work; null if there is none.</summary>
     public ScheduledWork? FindFirstInChannelOf(ScheduledWork work) => FindFirst(PrefixOf(work));
 
-    /// <summary>
-    /// Returns the work that a poll at this time must run alone, and that is to blame if the poll fails. Null if the
-    /// poll may run several items.
-    /// </summary>
-    /// <param name="hasOtherWork">True if the poll has something to do that is in no lane.</param>
-    public ScheduledWork? FindSuspect(Instant now, bool hasOtherWork)
-    {
-        var poll = Poll;
-        var isRegularTurn = poll.WasSuspect && (hasOtherWork || Lanes.NextRegular?.Due <= now.Microseconds);
-        if (!isRegularTurn && LoadIfDue(Lanes.NextSuspect, now) is { } suspect)
-            return suspect;
-        return poll.Limit == 1 ? FindDue(now) : null;
-    }
+    /// <summary>Returns the next work of the suspect lanes if it is due; otherwise null.</summary>
+    public ScheduledWork? FindSuspect(Instant now) => LoadIfDue(Lanes.NextSuspect, now);
 
     /// <summary>Stores a reminder, replacing the grain's reminder of the same name.</summary>
     public void Set(Reminder reminder) => Add(reminder);
@@ -331,8 +308,7 @@ internal sealed class Reminders(ServiceState state)
     public void Add(ScheduledWork work, Instant now = default)
     {
         // Encoding can fail, and the grain may catch that and go on. So it comes before the first write.
-        var stored = StoredRecords.Encode(work);
-        state.CountRecord(stored.Length);
+        var stored = state.Encode(work);
         if (work is Reminder)
         {
             Cancel(work.Path, work.Name);

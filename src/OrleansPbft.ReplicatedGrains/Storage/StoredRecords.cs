@@ -17,6 +17,14 @@ internal static class StoredRecords
     public static byte[] Encode<T>(T record) =>
         ValueWriter.Encode(Codecs.ForRecords.Of<T>(), record, ValueUse.Record, What);
 
+    /// <summary>Encodes a record, and counts that in <see cref="ServiceState.Cost"/>.</summary>
+    public static byte[] Encode<T>(this ServiceState state, T record)
+    {
+        var bytes = Encode(record);
+        state.AddRecordCost(CostOf(bytes.Length));
+        return bytes;
+    }
+
     /// <exception cref="OperationRejectedException">The bytes are damaged.</exception>
     public static T Decode<T>(ReadOnlyMemory<byte> bytes) =>
         (T)Reader.ReadStored(Codecs.ForRecords.Of<T>(), bytes, ValueUse.Record, What)!;
@@ -44,13 +52,9 @@ internal static class StoredRecords
     public static void DeleteExisting(this ServiceState state, string key, string invariant) =>
         Invariant.Require(state.Delete(key), invariant);
 
-    /// <inheritdoc cref="Encode"/>
-    public static void Put<T>(this ServiceState state, string key, T record)
-    {
-        var bytes = Encode(record);
-        state.AddRecordCost(CostOf(bytes.Length));
-        state.PutBytes(key, bytes);
-    }
+    /// <inheritdoc cref="Encode{T}(T)"/>
+    public static void Put<T>(this ServiceState state, string key, T record) =>
+        state.PutBytes(key, state.Encode(record));
 
     /// <inheritdoc cref="ServiceState.RangeBytes"/>
     public static IEnumerable<(string Key, T Value)> Range<T>(this ServiceState state, string prefix) =>

@@ -1,6 +1,7 @@
 using System.Buffers;
 using System.Reflection;
 using OrleansPbft.Core;
+using OrleansPbft.Services;
 
 namespace OrleansPbft.ReplicatedGrains;
 
@@ -34,27 +35,34 @@ internal sealed class StoredStateCheck(
         GrainClasses classes,
         StateTable saved,
         ProtocolOptions? options = null
-    ) => GrainStack.Run(() => Scan(classes, saved, options));
+    )
+    {
+        var savepoint = saved.Save();
+        var losses = GrainStack.Run(() => Scan(classes, saved, options));
+        saved.RollbackTo(savepoint);
+        return losses;
+    }
 
     private static IReadOnlyList<string> Scan(GrainClasses classes, StateTable saved, ProtocolOptions? options)
     {
-        var service = new ReplicatedGrainService(classes);
-        if (!service.Restore(saved.Fork()))
+        var store = new OrderedStore();
+        var values = new ServiceState(store, GrainMeter.ChargeLoaded);
+        if (!store.Restore(saved))
             return ["The saved state is not one of replicated grains."];
         using var culture = CommonCulture.Enter();
-        using var scan = new GrainTransaction(classes, service.Values, operation: null, caller: null, budget: null);
+        using var scan = new GrainTransaction(classes, values, operation: null, caller: null, budget: null);
         var check = new StoredStateCheck(scan, options);
         var losses = new SortedDictionary<string, string>(StringComparer.Ordinal);
         // A grain's record holds its fields and states. All other data, such as reminders, has keys that begin with a
         // tilde.
-        foreach (var (key, bytes) in service.Values.RangeBytes("").Where(static entry => !entry.Key.StartsWith('~')))
+        foreach (var (key, bytes) in values.RangeBytes("").Where(static entry => !entry.Key.StartsWith('~')))
         {
             var path = GrainPath.Parse(key)!.Value;
             if (!losses.ContainsKey(path.Name) && check.FindLoss(path, new(bytes), readsEntries: true) is { } loss)
                 losses.Add(path.Name, $"{path}: {loss}");
         }
 
-        foreach (var work in new Reminders(service.Values).All.SelectMany(check.WithLaterDeliveries))
+        foreach (var work in new Reminders(values).All.SelectMany(check.WithLaterDeliveries))
         {
             if (check.FindLoss(work) is { } loss)
                 losses.TryAdd(
@@ -63,7 +71,7 @@ internal sealed class StoredStateCheck(
                 );
         }
 
-        foreach (var request in new OutboxStore(service.Values).All)
+        foreach (var request in new OutboxStore(values).All)
         {
             if (check.FindLoss(new(request.Grain, request.Key), grain => check.FindLoss(grain, request)) is { } loss)
                 losses.TryAdd(
@@ -72,15 +80,15 @@ internal sealed class StoredStateCheck(
                 );
         }
 
-        foreach (var (path, stream, subscription) in new Subscriptions(service.Values).All)
+        foreach (var (path, stream, subscription) in new Subscriptions(values).All)
         {
             if (check.FindLoss(path, subscription) is { } loss)
                 losses.TryAdd(path.Name, $"{path} subscribes to {stream}, but {loss}");
         }
 
-        foreach (var log in EventLog.PublishersIn(service.Values).Except([EventLog.Observers, EventLog.Changes]))
+        foreach (var log in EventLog.PublishersIn(values).Except([EventLog.Observers, EventLog.Changes]))
         {
-            foreach (var published in new EventLog(service.Values, log).All)
+            foreach (var published in new EventLog(values, log).All)
             {
                 if (
                     classes.Find(published.Publisher ?? log) is { } grain

@@ -4,6 +4,7 @@ using Microsoft.Extensions.DependencyInjection;
 using OrleansPbft.Client;
 using OrleansPbft.Core;
 using OrleansPbft.ReplicatedGrains;
+using OrleansPbft.Services;
 
 namespace OrleansPbft.Testing;
 
@@ -103,7 +104,7 @@ public sealed class ReplicatedGrainTester : IPbftClient, IFailureSource
     /// including the work that they make due in turn.
     /// </summary>
     /// <exception cref="PbftOperationException">
-    /// Some of the work failed, in which case the rest has still run. Or work was still due after 1,000 rounds.
+    /// Some of the work failed, in which case the rest has still run. Or work was still due after 100,000 items.
     /// </exception>
     /// <exception cref="ReplicasDisagreeException">
     /// The replicas differ on some of the work. That work is postponed, as in a cluster, and the rest has run.
@@ -116,20 +117,17 @@ public sealed class ReplicatedGrainTester : IPbftClient, IFailureSource
     /// </example>
     public void RunReminders()
     {
-        const int MaxRounds = 1000;
+        const int MaxItems = 100_000;
         string? problem = null;
         string? difference = null;
         var isDue = true;
-        for (var round = 0; isDue && round <= MaxRounds; round++)
+        for (var items = 0; isDue && items <= MaxItems; items++)
         {
-            // After a poll that fails as a whole, the next polls find the item to blame, and get past it.
             var result = Run(GrainCall.Remind.Encode(), Client, isOrdered: true, import: null, out var found);
             difference = found ?? difference;
             if (_first.Failure is OperationRejectedException failure)
                 problem ??= GrainClient.SplitDetails(failure.Message).Message;
-            isDue =
-                result.Status != OperationStatus.Done
-                || JsonSerializer.Deserialize<ReminderAnswer>(result.Data.Span, GrainClient.Json)!.Next <= Microseconds;
+            isDue = !result.Data.Span.SequenceEqual("false"u8);
         }
 
         if (difference is not null)
@@ -280,7 +278,7 @@ public sealed class ReplicatedGrainTester : IPbftClient, IFailureSource
         if (first.Bytes.AsSpan().SequenceEqual(second.Bytes))
             return null;
         return isOrdered
-            ? RequestOutcome.DescribeDifference(first.Bytes, second.Bytes, _first.LastReplaced)
+            ? new OutcomeComparer(_first.LastTried, static value => StoredForm.TryToJson(value)).Describe(second.Bytes)
             : $"one answers {first.Read()}, and the other {second.Read()}";
     }
 

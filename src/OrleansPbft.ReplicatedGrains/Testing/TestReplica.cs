@@ -24,7 +24,7 @@ internal sealed record TestOperation(
 );
 
 /// <summary>Everything about an operation that replicas must agree on.</summary>
-/// <param name="Bytes">For a trial, the encoded <see cref="RequestOutcome"/>. Otherwise the encoded results.</param>
+/// <param name="Bytes">For a trial, the encoded <see cref="CallOutcome"/>. Otherwise the encoded results.</param>
 internal sealed record TestOutcome(byte[] Bytes)
 {
     public OperationResult Read() =>
@@ -41,7 +41,7 @@ internal sealed class TestReplica : IGrainServiceObserver
 
     public TestReplica(GrainClasses classes)
     {
-        _service = new(classes) { RoleAuthority = [Authority], Observer = this };
+        _service = new(classes, observer: this) { RoleAuthority = [Authority] };
         _state = new(new() { Cluster = new(4) }, default, _service)
         {
             OnOperationFailed = (_, failure) => Failure = failure,
@@ -59,8 +59,7 @@ internal sealed class TestReplica : IGrainServiceObserver
     /// <summary>The last grain call that the latest trial began, not counting nested calls; null for none.</summary>
     public string? LastCall { get; private set; }
 
-    /// <summary>The rows that the latest trial has replaced.</summary>
-    public ReplacedRows? LastReplaced { get; private set; }
+    public TriedCall LastTried { get; private set; }
 
     public ProtocolOptions Options => _state.Options;
 
@@ -144,11 +143,8 @@ internal sealed class TestReplica : IGrainServiceObserver
     public void OnEnded(GrainOperationTrace operation) { }
 
     /// <summary>True if a replica would hold back its answer to this read until there are new events.</summary>
-    public bool IsAwaited(ReadOnlySpan<byte> read, ClientId client)
-    {
-        _state.RunAlone(read, default(OperationContext) with { Client = client }, isRead: true, out _);
-        return _service.TakeAwaited() is not null;
-    }
+    public bool IsAwaited(ReadOnlySpan<byte> read, ClientId client) =>
+        _state.ReadAlone(read, client).Awaited is not null;
 
     public TestOutcome Run(TestOperation operation)
     {
@@ -165,13 +161,13 @@ internal sealed class TestReplica : IGrainServiceObserver
             (ulong)operation.Sequence
         );
         if (operation.Sequence == 0)
-            return new(_state.RunAlone(operation.Operation, context, isRead: true, out _));
+            return new(_state.RunAlone(operation.Operation, context, isRead: true));
         if (operation.Agreed is { } outcome)
             return new(_state.ApplyAlone(operation.Operation, context, outcome));
         var tried = _state.TryAlone(operation.Operation, context);
-        LastReplaced = tried?.Replaced;
-        if (tried?.Traces is [List<GrainCallTrace> calls] && calls.FindLast(static call => call.Depth == 0) is { } last)
+        LastTried = tried;
+        if (tried.Trace is List<GrainCallTrace> calls && calls.FindLast(static call => call.Depth == 0) is { } last)
             LastCall = $"{last.Grain}/{last.Key}.{last.Method}";
-        return new(tried?.Outcome.ToArray() ?? []);
+        return new(tried.Outcome.ToArray());
     }
 }

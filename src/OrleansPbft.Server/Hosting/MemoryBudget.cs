@@ -88,10 +88,11 @@ internal sealed class MemoryBudget(ProtocolOptions protocol, HttpOptions http, l
     /// <summary>
     /// The batches of grain calls that are not ordered yet (drafts): those that wait, and the leader's. Also the draft
     /// and the outcomes of three trials: the running trial, the previous trial, and the last trial on which the
-    /// replicas differed. A trial's changed rows count in <see cref="Changes"/>, because no batch is executed during a
-    /// trial.
+    /// replicas differed. Each trial also keeps its changed rows.
     /// </summary>
-    private long Drafts => ((protocol.Pipeline + 2) * BatchBytes) + (3 * (BatchBytes + protocol.MaxOutcomeBytes));
+    private long Drafts =>
+        ((protocol.Pipeline + 2) * BatchBytes)
+        + (3 * (BatchBytes + protocol.MaxBatchOutcomeBytes + protocol.MaxTrialWeight));
 
     private long MessageLog
     {

@@ -10,7 +10,6 @@ using Orleans.Metadata;
 using Orleans.Runtime.GrainDirectory;
 using OrleansPbft;
 using OrleansPbft.Client;
-using OrleansPbft.Core;
 using OrleansPbft.Node;
 using OrleansPbft.ReplicatedGrains;
 using OrleansPbft.Security;
@@ -507,57 +506,4 @@ public static class PbftSiloBuilderExtensions
                 .AddFilter("Orleans.Runtime.MembershipService", LogLevel.Error)
                 .AddFilter("Polly", LogLevel.Critical)
         );
-
-    /// <summary>
-    /// Replicates a service of your own. Several can run side by side, each with its own part of the state.
-    /// </summary>
-    /// <typeparam name="TService">
-    /// The service's class. Its constructor's arguments come from dependency injection, and must behave identically at
-    /// every replica.
-    /// </typeparam>
-    /// <param name="builder">The builder of a silo that has replicas.</param>
-    /// <param name="name">The service's name in the cluster; by default the name of the class.</param>
-    /// <returns>The same builder, for chaining.</returns>
-    /// <exception cref="ArgumentNullException"><paramref name="builder"/> is null.</exception>
-    /// <exception cref="ArgumentException">
-    /// The name is blank, contains a comma, or is the reserved name "Clients".
-    /// </exception>
-    /// <example><code>silo.AddPbftLocalCluster().AddService&lt;Register&gt;();</code></example>
-    public static ISiloBuilder AddService<TService>(this ISiloBuilder builder, string? name = null)
-        where TService : IStateMachine =>
-        builder.AddService(name ?? typeof(TService).Name, static provider =>
-            ActivatorUtilities.CreateInstance<TService>(provider)
-        );
-
-    /// <summary>Replicates a service of your own, which a factory creates.</summary>
-    /// <param name="builder">The builder of a silo that has replicas.</param>
-    /// <param name="name">The service's name in the cluster.</param>
-    /// <param name="create">
-    /// Creates the service in its initial state. It must return a new instance each time, on any thread, because each
-    /// replica needs several.
-    /// </param>
-    /// <returns>The same builder, for chaining.</returns>
-    /// <exception cref="ArgumentNullException">An argument is null.</exception>
-    /// <exception cref="ArgumentException">
-    /// The name is blank, contains a comma, or is the reserved name "Clients".
-    /// </exception>
-    public static ISiloBuilder AddService(
-        this ISiloBuilder builder,
-        string name,
-        Func<IServiceProvider, IStateMachine> create
-    )
-    {
-        ArgumentNullException.ThrowIfNull(builder);
-        ArgumentException.ThrowIfNullOrWhiteSpace(name);
-        ArgumentNullException.ThrowIfNull(create);
-        if (name.Contains(',', StringComparison.Ordinal))
-            throw new ArgumentException($"The name '{name}' of a service must have no commas.", nameof(name));
-        if (name == IClientList.ServiceName)
-            throw new ArgumentException(
-                $"A service cannot have the name {name}, because the cluster's list of clients has it.",
-                nameof(name)
-            );
-        builder.Services.AddSingleton(new ServiceRegistration(name, create, IsOfApplication: true));
-        return builder;
-    }
 }

@@ -51,7 +51,7 @@ internal sealed class StartupBanner(SiloServices silo, EndpointSettings settings
         var where = new Uri(addresses[0]).Port == 5080 ? "" : $" --endpoint {addresses[0]}";
         var replicated = cluster.Service.Split(',');
         var example =
-            replicated.Contains(nameof(OrleansPbft.KeyValueStore)) ? "put greeting hello"
+            replicated.Contains(nameof(Services.KeyValueStore)) ? "put greeting hello"
             : replicated.Contains(GrainCall.Service) ? "call"
             : null;
         lines.Add(

@@ -29,10 +29,9 @@ public sealed class PbftOptions
     /// </value>
     public int Replicas { get; set; } = 4;
 
-    /// <summary>The names of the services to replicate, separated by commas.</summary>
+    /// <summary>The services to replicate: <c>Grains</c>, <c>KeyValueStore</c>, or both with a comma.</summary>
     /// <value>
-    /// By default <c>Grains</c> if the application has replicated grains, and all services that were added with
-    /// <c>AddService</c>. Without either, <c>KeyValueStore</c>.
+    /// By default <c>Grains</c> if the application has replicated grains, and otherwise <c>KeyValueStore</c>.
     /// </value>
     public string Service { get; set; } = "";
 

@@ -8,31 +8,14 @@ using OrleansPbft.Services;
 
 namespace OrleansPbft.Server;
 
-/// <summary>
-/// A deterministic state machine (a service), such as the key-value store, that this silo's replicas can run.
-/// </summary>
+/// <summary>A service that this silo's replicas can run.</summary>
 /// <param name="Name">The service's name in the cluster.</param>
 /// <param name="Create">Creates the service in its initial state. Each replica gets its own instance.</param>
-/// <param name="IsOfApplication">True if the application has added the service.</param>
-internal sealed record ServiceRegistration(
-    string Name,
-    Func<IServiceProvider, IStateMachine> Create,
-    bool IsOfApplication = false
-)
-{
-    /// <summary>Creates a replica's instance. Only this library's services are trusted to be deterministic.</summary>
-    public IStateMachine CreateForReplica(IServiceProvider provider)
-    {
-        var service = Create(provider);
-        return IsOfApplication && service is not KeyValueStore
-            ? new EndorsedStateMachine(service, () => Create(provider))
-            : service;
-    }
-}
+internal sealed record ServiceRegistration(string Name, Func<IServiceProvider, IReplicatedService> Create);
 
 /// <summary>
-/// The services that this silo's replicas can run: the application's replicated grains, and all services that the
-/// application has added. If it has added no service, the key-value store is available too.
+/// The services that this silo's replicas can run: the application's replicated grains, and the key-value store. Tests
+/// register other services in place of that store.
 /// </summary>
 internal sealed class AddedServices(IServiceProvider services, IEnumerable<ServiceRegistration> added)
     : IPostConfigureOptions<PbftOptions>
@@ -41,11 +24,9 @@ internal sealed class AddedServices(IServiceProvider services, IEnumerable<Servi
         GrainCall.Service,
         static provider => new ReplicatedGrainService(
             provider.GetRequiredService<GrainClasses>(),
-            provider.GetRequiredService<ReminderClock>()
+            provider.GetRequiredService<ReminderClock>(),
+            provider.GetRequiredService<GrainMonitor>()
         )
-        {
-            Observer = provider.GetRequiredService<GrainMonitor>(),
-        }
     );
 
     private static readonly ServiceRegistration Store = new(nameof(KeyValueStore), static _ => new KeyValueStore());
@@ -63,7 +44,7 @@ internal sealed class AddedServices(IServiceProvider services, IEnumerable<Servi
     /// <param name="cluster">
     /// The cluster's configuration, which names the services. The names were validated earlier.
     /// </param>
-    public IStateMachine[] Create(EpochContext cluster)
+    public IReplicatedService[] Create(EpochContext cluster)
     {
         var own = CreateApplication(cluster);
         if (cluster.Info.HasLedger)
@@ -78,7 +59,7 @@ internal sealed class AddedServices(IServiceProvider services, IEnumerable<Servi
 
     /// <summary>Makes the services that the application has chosen.</summary>
     /// <inheritdoc cref="Create"/>
-    public IStateMachine[] CreateApplication(EpochContext cluster)
+    public IReplicatedService[] CreateApplication(EpochContext cluster)
     {
         var own = CreateNamed(cluster.Configuration?.Service ?? cluster.Service);
         foreach (var grains in own.OfType<ReplicatedGrainService>())
@@ -100,16 +81,16 @@ internal sealed class AddedServices(IServiceProvider services, IEnumerable<Servi
 
     /// <summary>Makes services that belong to no cluster yet.</summary>
     /// <param name="names">Their names, with commas. The last registration of a name wins.</param>
-    public IStateMachine[] CreateNamed(string names) =>
+    public IReplicatedService[] CreateNamed(string names) =>
         [
             .. names
                 .Split(',')
                 .Where(static name => name != ILedger.ServiceName)
-                .Select(name => _all.Last(service => service.Name == name).CreateForReplica(services)),
+                .Select(name => _all.Last(service => service.Name == name).Create(services)),
         ];
 
     /// <summary>Describes the application code that these services run.</summary>
-    public ApplicationProgram ProgramOf(IStateMachine[] created) => new(services, created);
+    public ApplicationProgram ProgramOf(IReplicatedService[] created) => new(services, created);
 
     /// <summary>
     /// Lists the problems of the application's replicated grain classes. They are checked even if the cluster does not

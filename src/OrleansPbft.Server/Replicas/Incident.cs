@@ -30,15 +30,7 @@ internal sealed record Incident(IncidentKind Kind, CallPattern? Call, DateTimeOf
     /// <param name="position">Null if it is unknown. Then no call may have failed.</param>
     private static bool HasFinished(Batch batch, int? position) =>
         batch.Outcome is { } agreed
-        && (
-            position is { } index
-                ? !agreed
-                    .Outcomes.Zip(batch.Requests)
-                    .SelectMany(static pair => Enumerable.Repeat(pair.First, pair.Second.Operations.Length))
-                    .ElementAtOrDefault(index)
-                    .IsEmpty
-                : !agreed.FailsNext
-        );
+        && (position is { } index ? !agreed.Outcomes.ElementAtOrDefault(index).IsEmpty : !agreed.FailsNext);
 }
 
 /// <summary>Identifies one run of a call. A request's id would not do, because a retry meets another state.</summary>

@@ -26,7 +26,7 @@ internal sealed class ReplicaFactory(
     public ReplicaHost Create(
         SiloEpoch epoch,
         ReplicaId id,
-        IStateMachine[] services,
+        IReplicatedService[] services,
         RecoveredJournal? journal,
         Action wake
     )

@@ -61,14 +61,10 @@ internal sealed class GrainsBackgroundService(
 
             try
             {
-                await client.RemindAsync(stop); // the replicas log a reminder that fails
+                var items = schedule.CountItems(epochs.Cluster.Options);
+                schedule.OnPolled(await client.PollAsync(items, stop)); // the replicas log work that fails
                 // Pause before the next poll. The reminder may still appear due, because this silo's replica may not
                 // have executed the poll yet, or the batches' timestamps may lag behind this silo's clock.
-                await Task.WhenAny(changed, Task.Delay(TimeLimits.PollStagger, time, stop));
-            }
-            catch (PbftOperationException)
-            {
-                // The replicas have logged the cause, and the next polls isolate and postpone the work to blame.
                 await Task.WhenAny(changed, Task.Delay(TimeLimits.PollStagger, time, stop));
             }
             catch (PbftException failure)

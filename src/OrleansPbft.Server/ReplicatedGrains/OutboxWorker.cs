@@ -154,7 +154,7 @@ internal sealed class OutboxWorker(
     /// request. Slow replicas can fail to agree on a sound answer, so that failure must repeat first.
     /// </summary>
     private static bool IsPermanent(Exception failure, int disagreements) =>
-        failure is PbftOperationException { Status: OperationStatus.NotAgreed }
+        failure is PbftOperationException { Status: OperationStatus.NotAgreed or OperationStatus.NotFinished }
             ? disagreements >= MaxDisagreements
             : failure is PbftOperationException or ArgumentException;
 
@@ -282,7 +282,12 @@ internal sealed class OutboxWorker(
             }
             catch (Exception failure) when (!stop.IsCancellationRequested)
             {
-                if (failure is PbftOperationException { Status: OperationStatus.NotAgreed })
+                if (
+                    failure is PbftOperationException
+                    {
+                        Status: OperationStatus.NotAgreed or OperationStatus.NotFinished
+                    }
+                )
                     disagreements++;
                 Report(job, failure);
             }

@@ -15,35 +15,26 @@ internal sealed record ServiceDescriptors(IServiceCollection All);
 
 /// <summary>The application code that this process's replicas execute (ADR 0039).</summary>
 /// <param name="services">The replicated services of one replica.</param>
-internal sealed class ApplicationProgram(IServiceProvider provider, IStateMachine[] services)
+internal sealed class ApplicationProgram(IServiceProvider provider, IReplicatedService[] services)
 {
     public const string CannotRestore =
-        "Its services cannot restore the state. A service must keep its Name, and read what it has stored.";
+        "Its services cannot restore the state. It needs the same services as the build that wrote the state.";
 
     private ReplicatedGrainService? Grains => services.OfType<ReplicatedGrainService>().SingleOrDefault();
 
     /// <summary>
-    /// Computes the program's identity from the assemblies of grains and services, of their injected dependencies, and
+    /// Computes the program's identity from the assemblies of the grains, of their injected dependencies, and
     /// of everything that those assemblies reference. .NET, Orleans and this library are left out. The identity also
     /// covers which of the application's classes are registered for injection.
     /// </summary>
     public ProgramIdentity Identify()
     {
-        Type[] classes =
-        [
-            .. services.Select(static service => ((service as EndorsedStateMachine)?.Service ?? service).GetType()),
-            .. Grains is null ? [] : GrainsService.TypesIn(provider),
-        ];
-        var factories = provider
-            .GetServices<ServiceRegistration>()
-            .Select(static registration => registration.Create.Method.Module.Assembly);
+        Type[] classes = [.. Grains is null ? [] : GrainsService.TypesIn(provider)];
         var found = new HashSet<Assembly>(
             classes.Select(static type => type.Assembly).Where(static assembly => !IsOurs(assembly))
         );
         var injected = FindInjected(classes);
-        found.UnionWith(
-            factories.Concat(injected.SelectMany(AssembliesOf)).Where(static assembly => !IsPlatform(assembly))
-        );
+        found.UnionWith(injected.SelectMany(AssembliesOf).Where(static assembly => !IsPlatform(assembly)));
         for (var next = new Queue<Assembly>(found); next.TryDequeue(out var assembly); )
         {
             foreach (var used in LoadReferences(assembly).Where(used => !IsPlatform(used) && found.Add(used)))
@@ -64,19 +55,15 @@ internal sealed class ApplicationProgram(IServiceProvider provider, IStateMachin
         );
     }
 
-    /// <summary>Reads every grain in a saved state with this code, and has the other services restore it.</summary>
+    /// <summary>Reads every grain in a saved state with this code.</summary>
     /// <returns>A sentence for each kind of stored data that this code cannot read, and would therefore lose.</returns>
     public IReadOnlyList<string> FindLosses(StateSnapshot state)
     {
         List<string> losses = [];
         foreach (var (service, table) in services.Zip(state.OpenTables().Skip(1))) // table 0 has the sessions
         {
-            if (service is ReplicatedGrainService grains)
-                losses.AddRange(
-                    StoredStateCheck.FindLosses(provider.GetRequiredService<GrainClasses>(), table, grains.Options)
-                );
-            else if (service is EndorsedStateMachine own && !own.CanRestore(table))
-                losses.Add($"{own.Name}: its method Restore refuses the stored state.");
+            if (service is IEndorsedService endorsed)
+                losses.AddRange(endorsed.FindLosses(table));
         }
 
         return losses;

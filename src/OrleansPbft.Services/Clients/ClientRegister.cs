@@ -62,12 +62,6 @@ internal sealed class ClientRegister : IStateMachine, IClientList, ICountedServi
 
     public StateTable State => _store.State;
 
-    /// <summary>
-    /// Exempts the list from the quota on the size of the replicated state. The list has its own size limit, and a
-    /// membership change must be able to update the list while the state is full.
-    /// </summary>
-    bool IStateMachine.ChecksQuota => true;
-
     public bool WasLastPrivileged { get; private set; }
 
     public int PermanentClients => _allowedCounts.Count;

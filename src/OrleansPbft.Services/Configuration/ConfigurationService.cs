@@ -30,12 +30,6 @@ internal sealed class ConfigurationService(ClusterConfiguration current, IClient
 
     public bool HasEnded => !State.Header.IsEmpty && new Digest(State.Header) != current.Digest;
 
-    /// <summary>
-    /// Exempts this service from the quota on the size of the replicated state, because the members must be able to
-    /// raise the quota when the state is full.
-    /// </summary>
-    bool IStateMachine.ChecksQuota => true;
-
     public bool WasLastPrivileged { get; private set; }
 
     public bool IsProgramAgreed => !current.Program.IsEmpty;
@@ -68,11 +62,11 @@ internal sealed class ConfigurationService(ClusterConfiguration current, IClient
 
     /// <summary>Reads the changes that ended the previous epoch. At least one epoch must have ended.</summary>
     public static ConfigurationChanges LastChangesOf(StateTable table) =>
-        JsonSerializer.Deserialize(table.Find(LastChanges)!.Value.AsSpan(), EpochJson.Default.ConfigurationChanges)!;
+        JsonSerializer.Deserialize(table.Get(LastChanges)!.Value.Value.Span, EpochJson.Default.ConfigurationChanges)!;
 
     public MemberRecord RecordOf(string member) =>
-        State.Find(KeyOf("member", member)) is { } entry
-            ? MemberRecord.Decode(entry.Value.AsSpan())
+        State.Get(KeyOf("member", member)) is { } entry
+            ? MemberRecord.Decode(entry.Value.Span)
             : new(member, 0, null, null, [], null, 0);
 
     public void BeginRequest() => Steps = 0;
@@ -86,7 +80,7 @@ internal sealed class ConfigurationService(ClusterConfiguration current, IClient
 
     public void Apply(ReadOnlySpan<byte> operation, in OperationContext context, IBufferWriter<byte> result)
     {
-        var (command, before) = (Read(operation), State.Fork());
+        var (command, before) = (Read(operation), State.Save());
         // The ledger (the log of executed operations) limits the space for unprivileged operations, which any client
         // can send. Only reads are of that kind here. Every other command needs a member's signature and succeeds only
         // once, so it cannot flood the ledger.
@@ -104,7 +98,7 @@ internal sealed class ConfigurationService(ClusterConfiguration current, IClient
         }
         catch (Exception failure)
         {
-            State = before;
+            State.RollbackTo(before);
             if (failure is InvalidDataException)
                 throw new OperationRejectedException(failure.Message);
             throw;
@@ -120,7 +114,7 @@ internal sealed class ConfigurationService(ClusterConfiguration current, IClient
     private ConfigurationCommand Read(ReadOnlySpan<byte> operation)
     {
         if (Steps >= Work.OfCommandsInRequest)
-            throw new ResultTooLargeException(); // the client retries the operation in another request
+            throw new NotExecutedException();
         Steps += Work.OfConfigurationCommandByte * operation.Length;
         try
         {
@@ -347,7 +341,7 @@ internal sealed class ConfigurationService(ClusterConfiguration current, IClient
             foreach (var key in member.Keys.Where((key, i) => current.Find(member.Name)?.Keys[i] != key))
             {
                 Require(
-                    State.Find(KeyOf("retired", key.Fingerprint)) is null
+                    State.Get(KeyOf("retired", key.Fingerprint)) is null
                         && !current.Members.Any(other => other.Keys.Contains(key)),
                     $"The key {key.Fingerprint} was used before. Make a new one."
                 );

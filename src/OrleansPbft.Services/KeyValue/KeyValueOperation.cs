@@ -4,7 +4,7 @@ using OrleansPbft.Services;
 
 namespace OrleansPbft;
 
-/// <summary>Encodes the operations of a <see cref="KeyValueStore"/>.</summary>
+/// <summary>Encodes the operations of the key-value store.</summary>
 /// <remarks>
 /// <para>Use these methods to submit several operations in one request. For single operations, <c>KeyValueClient</c> is
 /// simpler.</para>
@@ -41,7 +41,7 @@ public static class KeyValueOperation
 
     /// <summary>Encodes an operation that creates or replaces one entry.</summary>
     /// <param name="key">The key: 1 to 1,024 bytes in UTF-8, without ASCII control characters.</param>
-    /// <param name="value">The value, at most <see cref="KeyValueStore.MaxValueBytes"/> (64 KiB).</param>
+    /// <param name="value">The value, at most 64 KiB.</param>
     /// <param name="ifVersion">
     /// The version that the entry must have. 0 requires that the key does not exist. Null writes unconditionally.
     /// </param>
@@ -101,7 +101,7 @@ public static class KeyValueOperation
     /// <param name="prefix">The prefix that the keys must have. An empty prefix matches all keys.</param>
     /// <param name="after">The key after which the page starts, or null for the first page.</param>
     /// <param name="limit">
-    /// The maximum number of entries, 1 to <see cref="KeyValueStore.MaxRangeItems"/> (1,000).
+    /// The maximum number of entries, 1 to 1,000.
     /// </param>
     /// <returns>The operation, whose outcome is <see cref="KeyValueOutcome.Range"/>.</returns>
     /// <exception cref="ArgumentException">

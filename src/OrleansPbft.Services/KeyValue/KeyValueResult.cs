@@ -7,7 +7,7 @@ using OrleansPbft.Services;
 
 namespace OrleansPbft;
 
-/// <summary>What happened to an operation of a <see cref="KeyValueStore"/>.</summary>
+/// <summary>What happened to an operation of the key-value store.</summary>
 public enum KeyValueOutcome : byte
 {
     /// <summary>The default value, which the store never returns.</summary>
@@ -51,7 +51,7 @@ public enum KeyValueOutcome : byte
 /// <param name="Version">The entry's version, which a conditional write can pass as <c>ifVersion</c>.</param>
 public sealed record KeyValueItem(string Key, ReadOnlyMemory<byte> Value, long Version);
 
-/// <summary>A decoded result of a <see cref="KeyValueStore"/>.</summary>
+/// <summary>A decoded result of the key-value store.</summary>
 public sealed class KeyValueResult
 {
     internal const int ItemHeaderBytes = sizeof(ushort) + sizeof(long) + sizeof(uint);

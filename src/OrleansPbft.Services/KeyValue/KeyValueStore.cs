@@ -2,9 +2,8 @@ using System.Buffers;
 using System.Globalization;
 using System.Text.Unicode;
 using OrleansPbft.Core;
-using OrleansPbft.Services;
 
-namespace OrleansPbft;
+namespace OrleansPbft.Services;
 
 /// <summary>A replicated map from text keys to byte values, with versions, conditions, counters and ranges.</summary>
 /// <remarks>
@@ -12,7 +11,7 @@ namespace OrleansPbft;
 /// key. So an entry that is deleted and written again never gets a version that it had before, and a condition on a
 /// version matches only one value.
 /// </remarks>
-public sealed class KeyValueStore : IStateMachine, ICountedService, IHistorySource, IPrefetchedService
+internal sealed class KeyValueStore : IStateMachine, ICountedService, IHistorySource, IPrefetchedService
 {
     /// <summary>The longest key, in bytes of UTF-8.</summary>
     public const int MaxKeyBytes = 1024;
@@ -36,11 +35,10 @@ public sealed class KeyValueStore : IStateMachine, ICountedService, IHistorySour
 
     private readonly OrderedStore _store = new();
     private readonly List<Row> _range = [];
+    private Savepoint _beforeLast;
 
-    /// <inheritdoc/>
     public string Name => "KeyValueStore/1";
 
-    /// <inheritdoc/>
     public StateTable State => _store.State;
 
     internal long Count => _store.Count;
@@ -52,34 +50,30 @@ public sealed class KeyValueStore : IStateMachine, ICountedService, IHistorySour
                 (_store.BytesVisited / Work.RowBytesPerUnit) + (_store.RowsScanned * Work.OfScannedRow)
             );
 
-    IEnumerable<ReadOnlyMemory<byte>> IHistorySource.LastChanged => _store.ChangedKeys;
+    IEnumerable<ReadOnlyMemory<byte>> IHistorySource.LastChanged =>
+        Array.ConvertAll(_store.ChangesSince(_beforeLast), static change => change.After.Key);
 
-    /// <inheritdoc/>
     public void Apply(ReadOnlySpan<byte> operation, in OperationContext context, IBufferWriter<byte> result)
     {
-        ArgumentNullException.ThrowIfNull(result);
-        _store.Begin();
+        _beforeLast = _store.Save();
+        var size = _store.Size;
         try
         {
             Run(operation, result, mayWrite: true);
+            StateQuota.Require(context, size, _store.Size);
         }
         catch
         {
-            _store.Rollback(); // for an invalid operation, or a result that does not fit
+            _store.RollbackTo(_beforeLast);
             throw;
         }
-
-        _store.Commit();
     }
 
-    /// <inheritdoc/>
     public void Query(ReadOnlySpan<byte> operation, IBufferWriter<byte> result)
     {
-        ArgumentNullException.ThrowIfNull(result);
         Run(operation, result, mayWrite: false);
     }
 
-    /// <inheritdoc/>
     public bool Restore(StateTable state) => _store.Restore(state);
 
     void ICountedService.BeginRequest() => _store.BytesVisited = _store.RowsScanned = 0;

@@ -23,7 +23,7 @@ namespace OrleansPbft.Services;
 internal sealed class LedgerService(
     ProtocolOptions options,
     IReadOnlyList<string> names,
-    IStateMachine[] application,
+    IReplicatedService[] application,
     ImmutableArray<ClientId> authority
 ) : IStateMachine, ILedger, ICountedService
 {
@@ -69,8 +69,6 @@ internal sealed class LedgerService(
     public long Size => _store.Size;
 
     public int Steps => (int)Math.Min(int.MaxValue, _store.BytesVisited + _ownSteps);
-
-    bool IStateMachine.ChecksQuota => true;
 
     public bool WasLastPrivileged { get; private set; }
 
@@ -157,7 +155,7 @@ internal sealed class LedgerService(
     }
 
     /// <summary>Drops the oldest entries that exceed the retention.</summary>
-    void IStateMachine.EndBatch() => _store.Prune(Retention);
+    void IReplicatedService.EndBatch() => _store.Prune(Retention);
 
     public void Apply(ReadOnlySpan<byte> operation, in OperationContext context, IBufferWriter<byte> result)
     {
@@ -165,7 +163,7 @@ internal sealed class LedgerService(
         // This read shares its request with other operations, so its result would be kept in the state. The status
         // makes the client send the read again, and finally alone.
         if (DependsOnProgram(command))
-            throw new ResultTooLargeException();
+            throw new NotExecutedException();
         WasLastPrivileged = command is EraseBody;
         if (command is not EraseBody erase)
         {
@@ -267,7 +265,7 @@ internal sealed class LedgerService(
     private LedgerCommand Decode(ReadOnlySpan<byte> operation)
     {
         if (Steps >= Work.OfCommandsInRequest)
-            throw new ResultTooLargeException();
+            throw new NotExecutedException();
         _ownSteps += Work.OfLedgerCommand + operation.Length;
         return LedgerCommand.Decode(operation);
     }

@@ -126,7 +126,7 @@ internal sealed class LedgerStore : MerkleLog
     /// </summary>
     /// <exception cref="DamagedStateException">The table's stored data cannot be read.</exception>
     public static LedgerStore? Open(StateTable table) =>
-        table.Header.Length == (table.LongCount == 0 ? 0 : HeaderBytes) ? new(table) : null;
+        table.Header.Length == (table.Count == 0 ? 0 : HeaderBytes) ? new(table) : null;
 
     /// <summary>
     /// The stream of the Merkle tree's hashes at one level. Level 0 has the leaf hashes, and each higher level has the

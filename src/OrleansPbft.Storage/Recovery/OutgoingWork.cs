@@ -87,7 +87,7 @@ internal static class OutgoingWork
     {
         var writes = (batch.Outcome?.Outcomes ?? [])
             .Where(static outcome => !outcome.IsEmpty)
-            .SelectMany(static outcome => RequestOutcome.Read(outcome).Writes);
+            .SelectMany(static outcome => CallOutcome.Read(outcome).Writes);
         foreach (var write in writes)
         {
             var key = Encoding.UTF8.GetString(write.Key.Span);

@@ -88,7 +88,7 @@ internal sealed class StateRecovery
     /// Makes all services of an epoch. It is called only if there is something to execute.
     /// </param>
     /// <exception cref="InvalidDataException">The sources contradict each other, or have no state.</exception>
-    public StateSnapshot Run(Func<ClusterConfiguration, IStateMachine[]> createServices)
+    public StateSnapshot Run(Func<ClusterConfiguration, IReplicatedService[]> createServices)
     {
         var (epoch, source, state) = FindBase();
         var start = state is null ? "the empty state" : $"the saved state at {state.Sequence} of {source}";
@@ -161,13 +161,13 @@ internal sealed class StateRecovery
     /// </summary>
     private static int CountUnapplied(Batch batch, SequenceNumber sequence, EffectBuffer replies)
     {
-        var outcomes = batch.Outcome?.Outcomes ?? [];
+        var outcomeBytes = batch.OutcomeBytesByRequest();
         var executed = replies
             .Effects.ToArray()
             .Select(static effect => effect.ReplyMessage)
             .Where(reply => reply.Sequence == sequence);
         return batch
-            .Requests.Where((_, i) => i < outcomes.Length && !outcomes[i].IsEmpty)
+            .Requests.Where((_, i) => outcomeBytes.ElementAtOrDefault(i) > 0)
             .Select(static request => request.Id)
             .Except(executed.Select(static reply => reply.Request))
             .Count();
@@ -295,7 +295,7 @@ internal sealed class StateRecovery
     private StateSnapshot ExecuteEpochs(
         long epoch,
         StateSnapshot? state,
-        Func<ClusterConfiguration, IStateMachine[]> createServices
+        Func<ClusterConfiguration, IReplicatedService[]> createServices
     )
     {
         var hasEnded = true;
@@ -339,7 +339,7 @@ internal sealed class StateRecovery
     private StateSnapshot? ExecuteCertified(
         EpochLog log,
         StateSnapshot? start,
-        Func<ClusterConfiguration, IStateMachine[]> createServices
+        Func<ClusterConfiguration, IReplicatedService[]> createServices
     )
     {
         var (certified, goal) = (start, log.Certified.Max(static checkpoint => checkpoint.Sequence));
@@ -370,7 +370,7 @@ internal sealed class StateRecovery
     private (StateSnapshot State, int Prepared) ExecuteUncertified(
         EpochLog log,
         StateSnapshot? start,
-        Func<ClusterConfiguration, IStateMachine[]> createServices
+        Func<ClusterConfiguration, IReplicatedService[]> createServices
     )
     {
         var first = (start?.Sequence ?? default).Next;
@@ -440,7 +440,7 @@ internal sealed class StateRecovery
     private ReplicatedState Restore(
         ClusterConfiguration configuration,
         StateSnapshot? snapshot,
-        Func<ClusterConfiguration, IStateMachine[]> createServices
+        Func<ClusterConfiguration, IReplicatedService[]> createServices
     )
     {
         var state = new ReplicatedState(

@@ -38,7 +38,7 @@ internal sealed record Operation(
 {
     public bool IsAcknowledgedWrite() => Outcome == Outcome.Ok && (Function is Function.Write or Function.Transfer);
 
-    public bool IsNotAgreed() => Output is "not-agreed";
+    public bool IsNotAgreed() => Output is "not-agreed" or "not-finished";
 }
 
 internal enum Function

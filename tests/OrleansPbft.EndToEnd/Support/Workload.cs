@@ -131,7 +131,9 @@ internal abstract class Workload : IAsyncDisposable
                 end = (Outcome.Ok, await call(client));
             }
             catch (PbftOperationException failure)
-                when (failure.Status == OperationStatus.NotAgreed && workload.ExpectsNotAgreed)
+                when (failure.Status is OperationStatus.NotAgreed or OperationStatus.NotFinished
+                    && workload.ExpectsNotAgreed
+                )
             {
                 end = (Outcome.Fail, failure.Code);
             }

@@ -391,7 +391,7 @@ public sealed class DoctorTests
     {
         var failed = new CallProblemDocument
         {
-            Kind = CallProblemDocument.NotAgreed,
+            Kind = isFinished ? CallProblemDocument.NotAgreed : CallProblemDocument.NotFinished,
             Call = "A/a.Pay",
             Sequence = 5,
             At = default,

@@ -87,7 +87,7 @@ public sealed class RecoverCommandTests : IDisposable
     {
         var file = TestMembers.Found(options: new() { Cluster = new(4), LedgerMiB = ledgerMiB });
         var (current, time) = (file.Current, new DateTimeOffset(3000, 1, 1, 0, 0, 0, TimeSpan.Zero));
-        IStateMachine[] services = [new KeyValueStore()];
+        IReplicatedService[] services = [new KeyValueStore()];
         if (ledgerMiB > 0)
             services = [.. services, new LedgerService(current.Options, current.AllServices.Split(','), services, [])];
         var empty = new ReplicatedState(

@@ -5,6 +5,7 @@ using OrleansPbft.ClientConsole.Tests.Support;
 using OrleansPbft.Security;
 using OrleansPbft.Server;
 using OrleansPbft.Server.Tests.Support;
+using OrleansPbft.Services;
 using OrleansPbft.Tests;
 
 namespace OrleansPbft.Receipts.Tests;

@@ -3,6 +3,7 @@ using Microsoft.Extensions.Diagnostics.HealthChecks;
 using OrleansPbft.Admin;
 using OrleansPbft.Server.Tests.Support;
 using OrleansPbft.Server.Tests.Transport;
+using OrleansPbft.Services;
 using OrleansPbft.Simulator.Storage;
 using OrleansPbft.Storage;
 using OrleansPbft.Tests;

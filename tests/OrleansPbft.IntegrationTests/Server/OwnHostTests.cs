@@ -14,6 +14,7 @@ using OrleansPbft.ClientConsole.Tests.Support;
 using OrleansPbft.Security;
 using OrleansPbft.Server.Tests.Support;
 using OrleansPbft.Server.Tests.Transport;
+using OrleansPbft.Services;
 using OrleansPbft.Tests;
 
 namespace OrleansPbft.Server.Tests;

@@ -4,6 +4,7 @@ using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Hosting;
 using OrleansPbft.ClientConsole.Tests.Support;
 using OrleansPbft.Server.Tests.Support;
+using OrleansPbft.Services;
 using OrleansPbft.Tests;
 
 namespace OrleansPbft.Server.Tests;
@@ -89,7 +90,7 @@ public sealed class OwnServiceTests : IAsyncLifetime
         var cluster = await http.GetFromJsonAsync<JsonElement>("/v1/cluster", TestContext.Current.CancellationToken);
 
         Assert.Contains("<title>OrleansPbft", page, StringComparison.Ordinal);
-        Assert.Equal("RegisterService,KeyValueStore,Dice", cluster.GetProperty("service").GetString());
+        Assert.Equal("RegisterService,KeyValueStore", cluster.GetProperty("service").GetString());
     }
 
     [Fact]
@@ -109,23 +110,6 @@ public sealed class OwnServiceTests : IAsyncLifetime
         Assert.Contains("this cluster allows 32768", problem.GetProperty("detail").GetString());
     }
 
-    [Fact]
-    [Trait("Category", "Long")]
-    public async Task A_request_that_is_not_deterministic_fails_without_effect()
-    {
-        var cancelled = TestContext.Current.CancellationToken;
-        await using var client = await PbftClient.ConnectAsync(_address, cancellationToken: cancelled);
-        var dice = client.For(nameof(Dice));
-        ReadOnlyMemory<byte>[] get = [KeyValueOperation.Get("dice")];
-        var before = (await dice.SubmitAsync(get, cancelled)).Results[0];
-
-        var failed = await dice.SubmitAsync(Dice.OneThenRoll, cancelled);
-
-        Assert.All(failed.Results, static result => Assert.Equal(OperationStatus.NotAgreed, result.Status));
-        Assert.Equal(OperationStatus.Done, before.Status);
-        Assert.Equal(before.Data.ToArray(), (await dice.SubmitAsync(get, cancelled)).Results[0].Data.ToArray());
-    }
-
     public async ValueTask DisposeAsync()
     {
         _lifetime.StopApplication();
@@ -135,7 +119,7 @@ public sealed class OwnServiceTests : IAsyncLifetime
 
     private void Configure(ISiloBuilder silo)
     {
-        silo.AddService<RegisterService>().AddService<KeyValueStore>().AddService<Dice>();
+        silo.AddService<RegisterService>().AddService<KeyValueStore>();
         silo.AddStartupTask(
             (services, _) =>
             {

@@ -1,3 +1,4 @@
+using System.Buffers;
 using Microsoft.Extensions.DependencyInjection;
 using OrleansPbft.Admin;
 using OrleansPbft.Core;
@@ -41,7 +42,7 @@ public sealed class RestartTests : IAsyncDisposable
         );
         await StartAsync(static () => new Lottery(static () => [2]));
 
-        Assert.Contains("Lottery/1: its method Restore refuses", refusal.Message, StringComparison.Ordinal);
+        Assert.Contains("Lottery/1 has too many rows", refusal.Message, StringComparison.Ordinal);
         Assert.Equal([1], (await DrawAsync(5)).Data.ToArray());
         Assert.Equal([2], (await DrawAsync(6)).Data.ToArray());
     }
@@ -66,7 +67,7 @@ public sealed class RestartTests : IAsyncDisposable
         Assert.Equal(OperationStatus.Done, (await DrawAsync(refused)).Status);
 
         Task StartWithLimitAsync(int mebibytes) =>
-            StartAsync(static () => new Lottery(static () => new byte[60 << 10]), isBuiltIn: true, mebibytes);
+            StartAsync(static () => new BuiltInLottery(static () => new byte[60 << 10]), mebibytes);
     }
 
     [Fact]
@@ -75,7 +76,7 @@ public sealed class RestartTests : IAsyncDisposable
     {
         // A bug of a built-in service makes two replicas draw 0 and two draw 1. It does not show again.
         var created = 0;
-        await StartAsync(() => Drawing((byte)(created++ % 2)), isBuiltIn: true);
+        await StartAsync(() => Drawing((byte)(created++ % 2)));
         for (var key = 0; key < 3; key++)
             await DrawAsync(key);
         DrawAsync(3).Ignore(); // the split at this checkpoint may overtake the answer
@@ -83,7 +84,7 @@ public sealed class RestartTests : IAsyncDisposable
             (await Silo.StatusOfAll()).All(static replica => replica.State == "Split")
         );
         await Silo.DisposeAsync();
-        await StartAsync(static () => Drawing(1), isBuiltIn: true);
+        await StartAsync(static () => Drawing(1));
 
         var collector = Silo.Services.GetRequiredService<StatusCollector>();
         StatusDocument status = null!;
@@ -102,13 +103,13 @@ public sealed class RestartTests : IAsyncDisposable
 
         await KillAsync();
         Array.ForEach(_disks, static disk => disk.Delete(FileNames.StatesDiffer));
-        await StartAsync(static () => Drawing(1), isBuiltIn: true);
+        await StartAsync(static () => Drawing(1));
         Assert.Equal([1], (await DrawAsync(0)).Data.ToArray());
         await TestSilo.Eventually(async () =>
             (await Silo.StatusOfAll()).All(static replica => replica.StableCheckpoint == 4)
         );
 
-        static Lottery Drawing(byte value) => new(() => [value]);
+        static BuiltInLottery Drawing(byte value) => new(() => [value]);
     }
 
     public async ValueTask DisposeAsync()
@@ -118,7 +119,7 @@ public sealed class RestartTests : IAsyncDisposable
         _directory.Delete(recursive: true);
     }
 
-    private async Task StartAsync(Func<IStateMachine> create, bool isBuiltIn = false, int mebibytes = 16)
+    private async Task StartAsync(Func<IReplicatedService> create, int mebibytes = 16)
     {
         var disks = _disks;
         _silo = await TestSilo.StartAsync(
@@ -136,7 +137,7 @@ public sealed class RestartTests : IAsyncDisposable
             },
             services: services =>
                 services
-                    .AddSingleton(new ServiceRegistration(nameof(Lottery), _ => create(), IsOfApplication: !isBuiltIn))
+                    .AddSingleton(new ServiceRegistration(nameof(Lottery), _ => create()))
                     .AddSingleton<Func<string, IJournalStorage>>(path => disks.Single(disk => disk.Name == path))
         );
     }
@@ -154,5 +155,33 @@ public sealed class RestartTests : IAsyncDisposable
         var accepted = await Silo.Connect().SubmitAsync(ServiceAddress.Add(new[] { (byte)key }, 0, 2).ToArray());
         Assert.True(OperationResults.TryRead(accepted.Reply.Results, out var results));
         return results[0];
+    }
+
+    /// <summary>A <see cref="Lottery"/> that draws after ordering.</summary>
+    private sealed class BuiltInLottery(Func<byte[]> draw) : IStateMachine
+    {
+        public string Name => "Lottery/1";
+
+        public StateTable State { get; private set; } = new();
+
+        public void Apply(ReadOnlySpan<byte> operation, in OperationContext context, IBufferWriter<byte> result)
+        {
+            if (State.Get(operation) is null)
+            {
+                StateQuota.Require(context, State.Size, State.Size + operation.Length);
+                State.Set(operation, draw());
+            }
+
+            Query(operation, result);
+        }
+
+        public void Query(ReadOnlySpan<byte> operation, IBufferWriter<byte> result) =>
+            result.Write(State.Get(operation)!.Value.Value.Span);
+
+        public bool Restore(StateTable state)
+        {
+            State = state;
+            return true;
+        }
     }
 }

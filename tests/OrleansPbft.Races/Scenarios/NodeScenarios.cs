@@ -3,6 +3,7 @@ using OrleansPbft.Core;
 using OrleansPbft.Node;
 using OrleansPbft.Security;
 using OrleansPbft.Server;
+using OrleansPbft.Services;
 using OrleansPbft.Storage;
 using OrleansPbft.Tests;
 

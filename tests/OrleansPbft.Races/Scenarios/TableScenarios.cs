@@ -1,5 +1,5 @@
-using System.Buffers;
 using OrleansPbft.Core;
+using OrleansPbft.Tests;
 
 namespace OrleansPbft.Races;
 
@@ -16,9 +16,15 @@ internal static class TableScenarios
     public static string Abandon()
     {
         List<byte> seen = [];
-        var service = new EndorsedStateMachine(new Reader(seen), () => new Reader(seen));
+        var service = new Reader(seen);
         var buffer = new StateBuffer(StateSnapshot.Empty(["", service.Name], new MemoryStateStorage()));
-        var sandbox = new ServiceSandbox(new() { Cluster = new(4) }, [service], buffer, static (_, _) => { });
+        var sandbox = new ServiceSandbox(
+            new() { Cluster = new(4) },
+            service,
+            new(Index: 0, Count: 1, MaxCalls: 1),
+            buffer.Tables[1],
+            static (_, _) => { }
+        );
         var job = new ReadJob(sandbox, [new(client: default, number: 1, [new byte[1]], envelope: default)]);
         var table = buffer.Tables[1];
         table.Apply(RowWith(OldValue));
@@ -66,26 +72,14 @@ internal static class TableScenarios
     private static Row RowWith(byte value) => new("key"u8, version: 0, new[] { value });
 
     /// <summary>A service whose query reads the only row twice: by its key, and in a scan.</summary>
-    private sealed class Reader(List<byte> seen) : IStateMachine
+    private sealed class Reader(List<byte> seen) : FakeEndorsedService("Reader")
     {
-        public string Name => "Reader";
-
-        public StateTable State { get; private set; } = new();
-
-        public void Apply(ReadOnlySpan<byte> operation, in OperationContext context, IBufferWriter<byte> result) =>
-            throw new NotSupportedException();
-
-        public void Query(ReadOnlySpan<byte> operation, IBufferWriter<byte> result)
+        protected override byte[] Query(StateTable table, ReadOnlySpan<byte> operation)
         {
-            seen.Add(State.Find("key"u8)!.Value[0]);
-            foreach (var entry in State.Entries)
-                seen.Add(entry.Value[0]);
-        }
-
-        public bool Restore(StateTable state)
-        {
-            State = state;
-            return true;
+            seen.Add(table.Get("key"u8)!.Value.Value.Span[0]);
+            foreach (var row in table.Rows)
+                seen.Add(row.Value.Span[0]);
+            return [];
         }
     }
 }

@@ -1,5 +1,6 @@
 using System.Buffers;
 using System.Globalization;
+using OrleansPbft.Core;
 
 namespace OrleansPbft.Simulator.Cluster;
 

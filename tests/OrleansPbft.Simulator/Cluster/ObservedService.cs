@@ -1,4 +1,5 @@
 using System.Buffers;
+using OrleansPbft.Core;
 
 namespace OrleansPbft.Simulator.Cluster;
 
@@ -19,11 +20,9 @@ internal sealed class ObservedService(IStateMachine service, ObservedService.App
     {
         get
         {
-            if (!IsCorrupted)
-                return service.State;
-            var corrupted = service.State.Fork();
-            corrupted.Set("corrupted"u8, "corrupted"u8);
-            return corrupted;
+            if (IsCorrupted)
+                service.State.Set("corrupted"u8, "corrupted"u8);
+            return service.State;
         }
     }
 

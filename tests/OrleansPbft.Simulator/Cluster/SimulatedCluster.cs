@@ -1,3 +1,4 @@
+using OrleansPbft.Core;
 using OrleansPbft.Node;
 using OrleansPbft.Simulator.Network;
 
@@ -19,7 +20,7 @@ internal sealed class SimulatedCluster : IDisposable
         Func<ReplicaId, IStateMachine> service,
         Func<ReplicaId, LoopOptions> loop,
         Func<ReplicaId, ReplicaDisk>? disk = null,
-        Func<ReplicaId, (IStateMachine, IServiceThread)>? endorsedService = null
+        Func<ReplicaId, (IEndorsedService, IServiceThread)>? endorsedService = null
     )
     {
         Options = options;
@@ -62,7 +63,7 @@ internal sealed class SimulatedCluster : IDisposable
     public SimulationReport Report { get; }
 
     /// <summary>Makes a replica's second service, whose calls need endorsements; null if there is none.</summary>
-    public Func<ReplicaId, (IStateMachine Service, IServiceThread Thread)>? EndorsedService { get; }
+    public Func<ReplicaId, (IEndorsedService Service, IServiceThread Thread)>? EndorsedService { get; }
 
     public IList<SimulatedReplica> Replicas { get; }
 

@@ -319,7 +319,7 @@ internal sealed class SimulatedReplica : IReplicaEpoch, IEnvelopeSink, ILoopObse
             StateCacheBytes = 4096L * Id.Index * Id.Index, // replicas differ in their caches, and the first has none
             EnvelopesPerIteration = _options.EnvelopesPerIteration,
         };
-        IStateMachine[] services = endorsed is { Service: var second } ? [Service, second] : [Service];
+        IReplicatedService[] services = endorsed is { Service: var second } ? [Service, second] : [Service];
         _host = new(this, Id, services, new(journal, Disk.OpenState()), resources);
         Machine = _host.Inspect(static machine => machine);
     }

@@ -2,6 +2,7 @@ using System.Globalization;
 using OrleansPbft.Core;
 using OrleansPbft.Node;
 using OrleansPbft.Security;
+using OrleansPbft.Services;
 using OrleansPbft.Simulator.Cluster;
 using OrleansPbft.Simulator.Network;
 

@@ -1,5 +1,6 @@
 using OrleansPbft.Core;
 using OrleansPbft.Node;
+using OrleansPbft.Services;
 using OrleansPbft.Simulator.Cluster;
 using OrleansPbft.Simulator.Network;
 
@@ -22,7 +23,7 @@ internal sealed class DraftCluster : Observer, IDisposable
 
     /// <param name="seed">Consecutive seeds have 4, 5, 6 and 7 replicas.</param>
     /// <param name="call">Any deterministic operation of the service, with the service's address.</param>
-    public DraftCluster(ulong seed, Func<IStateMachine> service, ReadOnlyMemory<byte> call)
+    public DraftCluster(ulong seed, Func<IEndorsedService> service, ReadOnlyMemory<byte> call)
     {
         _call = call;
         Random = new(seed);

@@ -54,16 +54,13 @@ internal sealed class OutcomeChecker(EpochChecker epochs, EpochReport report)
             $"Forgery: no correct replica has computed this error of {name} at {sequence}: {message}"
         );
 
-    /// <summary>Checks the calls of one request that have failed for lack of endorsements.</summary>
-    public void Failed(IReadOnlyList<string> names, SequenceNumber sequence)
+    /// <summary>Checks a call that has failed for lack of endorsements.</summary>
+    public void Failed(string name, SequenceNumber sequence)
     {
-        var disputes = names
-            .SelectMany(name => TrialsIn(sequence, name))
-            .Where(static trial => trial.Disputes)
-            .ToList();
+        var disputes = TrialsIn(sequence, name).Where(static trial => trial.Disputes).ToList();
         epochs.Require(
             disputes.Count > 0,
-            $"Needless failure: {string.Join(", ", names)} failed at {sequence}, although correct replicas did not differ."
+            $"Needless failure: {name} failed at {sequence}, although correct replicas did not differ."
         );
         report.Count(
             disputes.Exists(static trial => trial.Noise is null)

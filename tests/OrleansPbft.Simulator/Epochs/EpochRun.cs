@@ -141,7 +141,7 @@ internal sealed class EpochRun : Observer, IDisposable
     }
 
     /// <summary>Makes a replica's ledger, in which the first writer may erase. Null if the cluster keeps none.</summary>
-    public LedgerService? CreateLedger(ClusterConfiguration epoch, IStateMachine[] services) =>
+    public LedgerService? CreateLedger(ClusterConfiguration epoch, IReplicatedService[] services) =>
         Plan.HasLedger
             ? new(epoch.Options, epoch.AllServices.Split(','), services, authority: [_writers[0].Id])
             {

@@ -119,8 +119,8 @@ internal sealed class KeyThief(EpochRun run)
 
     private static byte[] ResultsOf(params byte[][] values)
     {
-        var results = new OperationResultsBuilder();
-        results.Start(values.Length, 4096);
+        var results = new OperationResultsBuilder(new() { Cluster = new(4) });
+        results.Start(values.Length);
         foreach (var value in values)
         {
             results.StartResult();

@@ -30,7 +30,7 @@ internal sealed class ReplicaProbe : IEnvelopeSink, ILoopObserver
         );
         Configuration = new(cluster.Configuration!, clients: null);
         Grains = run.Plan.HasGrains ? new(run, silo, this, reminders) : null;
-        IStateMachine[] services = Grains is null ? [service] : [service, Grains.Service];
+        IReplicatedService[] services = Grains is null ? [service] : [service, Grains.Service];
         _ledger = run.CreateLedger(cluster.Configuration!, services);
         Services = _ledger is null ? [.. services, Configuration] : [.. services, _ledger, Configuration];
         Key = cluster.KeyOf(Id).PublicKey;
@@ -45,7 +45,7 @@ internal sealed class ReplicaProbe : IEnvelopeSink, ILoopObserver
     /// <summary>The voting key that the node has loaded.</summary>
     public PublicKey Key { get; }
 
-    public IStateMachine[] Services { get; }
+    public IReplicatedService[] Services { get; }
 
     public ConfigurationService Configuration { get; }
 

@@ -1,6 +1,7 @@
 using System.Text;
 using OrleansPbft.Core;
 using OrleansPbft.Node;
+using OrleansPbft.Services;
 using OrleansPbft.Simulator.Cluster;
 using OrleansPbft.Simulator.Network;
 

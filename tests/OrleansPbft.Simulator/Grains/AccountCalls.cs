@@ -34,8 +34,9 @@ internal static class AccountCalls
             : "";
 
     /// <summary>True if the request had no room for the call, which the client must send again.</summary>
-    public static bool MustResend(OperationResult result) => result.Status == OperationStatus.ResultTooLarge;
+    public static bool MustResend(OperationResult result) => result.Status == OperationStatus.NotExecuted;
 
     /// <summary>True if the call has failed because replicas differed, or could not finish it.</summary>
-    public static bool LacksEndorsements(OperationResult result) => result.Status == OperationStatus.NotAgreed;
+    public static bool LacksEndorsements(OperationResult result) =>
+        result.Status is OperationStatus.NotAgreed or OperationStatus.NotFinished;
 }

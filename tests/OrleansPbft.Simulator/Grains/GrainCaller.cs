@@ -93,8 +93,8 @@ internal sealed class GrainCaller(EpochRun run, GrainWorkload grains, string nam
 
                 foreach (var (call, result) in calls.Zip(results))
                     Check(call, result, sequence);
-                if (Having(AccountCalls.LacksEndorsements) is [_, ..] failed)
-                    grains.Outcomes.Failed(Array.ConvertAll(failed, static call => call.Name), sequence);
+                foreach (var failed in Having(AccountCalls.LacksEndorsements))
+                    grains.Outcomes.Failed(failed.Name, sequence);
                 if (Having(AccountCalls.MustResend) is [_, ..] left)
                 {
                     run.Report.Count(GrainWitness.CallsSentAgain);

@@ -57,7 +57,7 @@ internal sealed class GrainHost : IServiceThread, ICallMonitor
         };
     }
 
-    public IStateMachine Service => _service;
+    public IReplicatedService Service => _service;
 
     /// <summary>True if the replica has all transactions that any replica has executed.</summary>
     public bool IsUpToDate => _compared >= _grains.History.LastChanged;

@@ -1,4 +1,5 @@
 using OrleansPbft.Client;
+using OrleansPbft.Core;
 using OrleansPbft.ReplicatedGrains;
 using OrleansPbft.Simulator.Epochs;
 
@@ -34,9 +35,11 @@ internal sealed class SimulatedPoller(EpochRun run, SimulatedSilo silo, EpochCli
             return;
         if (rank > 0 && !replica.IsFaulty)
             run.Report.Count(GrainWitness.PollsByBackups);
-        client.Call(GrainCall.Service, [GrainCall.Remind.Encode()], (results, sequence) =>
+        var items = _schedule.CountItems(replica.File.Current.Options);
+        client.Call(GrainCall.Service, [.. Enumerable.Repeat(GrainCall.Remind.Encode(), items)], (results, sequence) =>
         {
-            _pause = (changed, run.Time.Now.Plus(PollSchedule.Stagger));
+            _schedule.OnPolled(results.Count(static result => !AccountCalls.MustResend(result)));
+            _pause = (changed, run.Time.Now.Plus(TimeLimits.PollStagger));
             foreach (var result in results.Where(static result => !AccountCalls.MustResend(result)))
             {
                 if (AccountCalls.LacksEndorsements(result))

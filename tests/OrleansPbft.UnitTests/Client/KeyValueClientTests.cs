@@ -1,5 +1,6 @@
 using System.Buffers;
 using System.Text;
+using OrleansPbft.Services;
 
 namespace OrleansPbft.Client.Tests;
 

@@ -46,7 +46,7 @@ public sealed class SharingTests : IAsyncDisposable
         Answer(unanswered[0]);
 
         Assert.Equal(NearlyFull + 1, (await _test.Transport.NextAsync()).Operations.Length);
-        Assert.True(options.MaxSessionReplyBytes >= 4 * options.MaxResultBytes);
+        Assert.True(options.MaxSessionReplyBytes >= 4 * options.MaxReplyResultBytes);
     }
 
     /// <summary>A read that is under way may have been answered before the query began, so it would miss a write.</summary>
@@ -73,10 +73,10 @@ public sealed class SharingTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task A_query_whose_result_found_no_room_is_read_again()
+    public async Task A_query_that_was_not_executed_is_read_again()
     {
         var (first, bytes) = (await TwoUnansweredReadsAsync(), _test.Replicas.Options.MaxResultBytes * 2 / 3);
-        Task<OperationOutcome>[] queries = [Query($"#{bytes}"), Query($"#{bytes + 1}")];
+        Task<OperationOutcome>[] queries = [Query($"#{bytes}"), Query($"#{bytes + 1}"), Query("#1")];
 
         AnswerRead(first);
         AnswerRead(await _test.Transport.NextAsync());
@@ -85,7 +85,7 @@ public sealed class SharingTests : IAsyncDisposable
 
         Assert.True(again.IsRead);
         Assert.Equal(
-            [bytes, bytes + 1],
+            [bytes, bytes + 1, 1],
             (await Task.WhenAll(queries).InTime()).Select(static one => one.Result.Data.Length)
         );
     }
@@ -363,15 +363,15 @@ public sealed class SharingTests : IAsyncDisposable
     /// </summary>
     private byte[] Execute(Sent sent, Action<string> onDone)
     {
-        var results = new OperationResultsBuilder();
-        results.Start(sent.Operations.Length, _test.Replicas.Options.MaxResultBytes);
+        var results = new OperationResultsBuilder(_test.Replicas.Options);
+        results.Start(sent.Operations.Length);
         foreach (var operation in sent.Operations)
         {
             results.StartResult();
             try
             {
                 if (results.IsFull)
-                    throw new ResultTooLargeException();
+                    throw new NotExecutedException();
                 var result =
                     operation[0] == '#'
                         ? new byte[int.Parse(operation[1..], CultureInfo.InvariantCulture)]
@@ -380,9 +380,9 @@ public sealed class SharingTests : IAsyncDisposable
                 results.EndResult(operation[0] == '!' ? OperationStatus.Rejected : OperationStatus.Done);
                 onDone(operation);
             }
-            catch (ResultTooLargeException tooLarge)
+            catch (Exception failure) when (failure is ResultTooLargeException or NotExecutedException)
             {
-                results.EndTooLarge(tooLarge.Sizes);
+                results.EndResult(OperationRunner.ResultOf(failure, _test.Replicas.Options).Status, []);
             }
         }
 

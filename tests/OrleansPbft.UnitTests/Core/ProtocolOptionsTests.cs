@@ -42,7 +42,7 @@ public sealed class ProtocolOptionsTests
             Default with
             {
                 MaxResultBytes = Mebi,
-                MaxSessionReplyBytes = Mebi,
+                MaxSessionReplyBytes = 2 * Mebi,
             },
             static (o, v) => o with { MaxOperationsPerRequest = (int)v },
             1,
@@ -97,7 +97,7 @@ public sealed class ProtocolOptionsTests
                 MaxResultBytes = 100_000,
             },
             static (o, v) => o with { MaxSessionReplyBytes = (int)v },
-            100_000,
+            200_000,
             256 * Mebi
         ),
         ("MaxPendingRequests", Default, static (o, v) => o with { MaxPendingRequests = (int)v }, 1, 1_000_000),

@@ -3,6 +3,7 @@ using OrleansPbft.Core;
 using OrleansPbft.Node.Tests.EventLoop.Support;
 using OrleansPbft.Node.Tests.Telemetry;
 using OrleansPbft.Security;
+using OrleansPbft.Services;
 using OrleansPbft.Simulator.Costs;
 using OrleansPbft.Simulator.Epochs;
 using OrleansPbft.Simulator.Storage;

@@ -9,7 +9,7 @@ public sealed class EndorsedProposalTests : IDisposable
     private readonly TestKeys _cluster = new();
     private readonly Batch _draft;
 
-    public EndorsedProposalTests() => _draft = Proposal(_cluster.Request(1), _cluster.Request(2)).Batch;
+    public EndorsedProposalTests() => _draft = Proposal(_cluster.Request(1, "a"), _cluster.Request(2, "b")).Batch;
 
     private Batch Proven => PeerMessages.Endorsed(_cluster, _draft, "ab", failsNext: false, "ab ab");
 
@@ -61,10 +61,10 @@ public sealed class EndorsedProposalTests : IDisposable
     [Theory]
     [InlineData("abc", false)]
     [InlineData("ab", true)]
-    public void A_proposal_cannot_settle_more_requests_than_it_has(string accepted, bool failsNext) =>
+    public void A_proposal_cannot_settle_more_calls_than_it_has(string accepted, bool failsNext) =>
         Assert.Equal(
-            RejectReason.Malformed,
-            Propose(PeerMessages.Endorsed(_cluster, _draft, accepted, failsNext, "ab ab ab"))
+            RejectReason.UnprovenOutcome,
+            Propose(PeerMessages.Endorsed(_cluster, _draft, accepted, failsNext, $"{accepted} {accepted} {accepted}"))
         );
 
     [Fact]
@@ -72,25 +72,34 @@ public sealed class EndorsedProposalTests : IDisposable
     {
         var bytes = Proven.Encoding[_draft.Encoding.Length..].ToArray();
 
-        Assert.NotNull(BatchOutcome.TryRead(bytes, requests: 4));
+        Assert.NotNull(BatchOutcome.TryRead(bytes, maxCalls: 4));
         Assert.All(Enumerable.Range(0, bytes.Length), length =>
-            Assert.Null(BatchOutcome.TryRead(bytes.AsMemory(0, length), requests: 4))
+            Assert.Null(BatchOutcome.TryRead(bytes.AsMemory(0, length), maxCalls: 4))
         );
-        Assert.Null(BatchOutcome.TryRead((byte[])[.. bytes, 0], requests: 4));
+        Assert.Null(BatchOutcome.TryRead((byte[])[.. bytes, 0], maxCalls: 4));
         bytes[Digest.Bytes] = 2; // the flag for a failure
-        Assert.Null(BatchOutcome.TryRead(bytes, requests: 4));
+        Assert.Null(BatchOutcome.TryRead(bytes, maxCalls: 4));
     }
 
     [Fact]
     public void The_largest_proposal_with_outcomes_is_accepted()
     {
         var count = Options.MaxBatchSize;
-        var room = (Options.MaxDraftBytes / count) - (int)MessageEncoding.RequestEnvelopeBytes(1, 0);
+        var (calls, each) = (Options.MaxDraftCalls, Options.MaxDraftCalls / count);
+        var room = (Options.MaxDraftBytes / count) - (int)MessageEncoding.RequestEnvelopeBytes(each, 0);
         var draft = Proposal([
-            .. Enumerable.Range(1, count).Select(number => _cluster.Request(number, new string('x', room))),
+            .. Enumerable
+                .Range(1, count)
+                .Select(number =>
+                    _cluster.Request(number, [new string('x', room), .. Enumerable.Repeat("", each - 1)])
+                ),
         ]).Batch;
-        ReadOnlyMemory<byte>[] outcomes = [new byte[Options.MaxOutcomeBytes], .. new ReadOnlyMemory<byte>[count - 1]];
-        var chain = Enumerable.Repeat(BatchOutcome.ChainOf(Digest.Zero, outcomes), count);
+        ReadOnlyMemory<byte>[] outcomes =
+        [
+            new byte[Options.MaxBatchOutcomeBytes],
+            .. new ReadOnlyMemory<byte>[calls - 1],
+        ];
+        var chain = Enumerable.Repeat(BatchOutcome.ChainOf(Digest.Zero, outcomes), calls);
         var proof = Enumerable
             .Range(0, 3)
             .Select(sender =>
@@ -151,12 +160,14 @@ public sealed class EndorsedProposalTests : IDisposable
             [.. Enumerable.Repeat((byte)0xFF, 9), 1],
         ];
 
-        Assert.Single(RequestOutcome.Read(ours).Writes);
+        Assert.Single(CallOutcome.Read(ours).Writes);
         for (var at = 0; at < ours.Length; at++)
         {
             foreach (var insertion in insertions)
                 Assert.NotEmpty(
-                    RequestOutcome.DescribeDifference(ours, (byte[])[.. ours[..at], .. insertion, .. ours[(at + 1)..]])
+                    new OutcomeComparer(new(default, ours, []), static _ => null).Describe(
+                        (byte[])[.. ours[..at], .. insertion, .. ours[(at + 1)..]]
+                    )
                 );
         }
     }

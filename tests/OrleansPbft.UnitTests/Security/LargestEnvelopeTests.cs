@@ -96,7 +96,7 @@ public sealed class LargestEnvelopeTests : IDisposable
 
         Assert.Equal(403, limits.MaxCertificateBytes);
         Assert.Equal(
-            (61_859, 256_056, 266_508, 1_102_513),
+            (61_859, 256_056, 266_508, 1_415_857),
             (
                 limits.MaxViewChangeBodyBytes,
                 limits.MaxNewViewBodyBytes,

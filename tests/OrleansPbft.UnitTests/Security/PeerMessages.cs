@@ -12,10 +12,8 @@ internal static class PeerMessages
 {
     public static readonly Digest StateDigest = Digest.Of("state"u8);
 
-    /// <summary>An encoded <see cref="RequestOutcome"/> that has the result "r", and sets the row "k" to "v".</summary>
-    public static readonly byte[] RealOutcome = Convert.FromHexString(
-        "0a01000000000100000072" + "000100" + "00016b00020176"
-    );
+    /// <summary>An encoded <see cref="CallOutcome"/> that has the result "r", and sets the row "k" to "v".</summary>
+    public static readonly byte[] RealOutcome = Convert.FromHexString("000172" + "0000" + "00016b00020176");
 
     /// <summary>A CHECKPOINT with the envelope that its sender authenticates.</summary>
     public static Checkpoint Checkpoint(TestKeys cluster, int sender, long sequence = 128, Digest? digest = null)

@@ -1,3 +1,6 @@
+using OrleansPbft.Core;
+using OrleansPbft.Tests;
+
 namespace OrleansPbft.Services.Tests;
 
 /// <summary>
@@ -45,7 +48,7 @@ public sealed class ClientRegisterTests
     public void Nobody_else_may_change_the_list_and_the_first_clients_stay()
     {
         Change(new AllowClient($"{Alice}", "alice"));
-        var root = ((IStateMachine)_register).Root;
+        var root = ((IStateMachine)_register).State.Root;
 
         Refuses("Only the clients in the cluster file", new AllowClient($"{new ClientId(2)}", "eve"), by: Alice);
         Refuses("Only the clients in the cluster file", new AllowClient($"{new ClientId(2)}", "eve"), by: new(2));
@@ -58,7 +61,7 @@ public sealed class ClientRegisterTests
         // A non-ASCII letter takes six bytes in JSON, so a page of such names might not fit into a reply.
         Refuses("1 to 64 letters", new AllowClient($"{Alice}", "álice"));
 
-        Assert.Equal(root, ((IStateMachine)_register).Root);
+        Assert.Equal(root, ((IStateMachine)_register).State.Root);
     }
 
     [Fact]
@@ -95,7 +98,7 @@ public sealed class ClientRegisterTests
         Change(new AllowClient($"{Alice}", "alice"));
         var other = new ClientRegister([(Operator, "operator")]);
 
-        Assert.True(other.Restore(_register.State.Fork()));
+        Assert.True(other.Restore(_register.State.Copy()));
 
         Assert.True(other.Allows(Alice) && other.Allows(Operator));
         Assert.False(other.Allows(new(2)));

@@ -21,25 +21,25 @@ public sealed class CounterTests
     public void An_overflow_or_a_malformed_operation_changes_nothing()
     {
         Add(long.MaxValue);
-        var root = _service.Service.Root;
+        var root = _service.Service.State.Root;
 
         Assert.Throws<OperationRejectedException>(() => _service.Apply(Counter.Add(1)));
         Assert.Throws<OperationRejectedException>(() => _service.Apply([1, 2, 3]));
         Assert.Throws<OperationRejectedException>(() => _service.Apply([]));
         Assert.Throws<OperationRejectedException>(() => _service.Query(Counter.Add(1)));
 
-        Assert.Equal(root, _service.Service.Root);
+        Assert.Equal(root, _service.Service.State.Root);
         Assert.False(Counter.TryRead([1], out _));
     }
 
     [Fact]
     public void The_root_depends_only_on_the_number()
     {
-        var zero = _service.Service.Root;
+        var zero = _service.Service.State.Root;
         Add(7);
-        Assert.NotEqual(zero, _service.Service.Root);
+        Assert.NotEqual(zero, _service.Service.State.Root);
         Add(-7);
-        Assert.Equal(zero, _service.Service.Root);
+        Assert.Equal(zero, _service.Service.State.Root);
     }
 
     private long Add(long amount)

@@ -309,7 +309,7 @@ public sealed class KeyValueStoreTests
                 }
 
                 Assert.Equal(one.ApplyOrReject(operation), two.ApplyOrReject(operation));
-                Assert.Equal(one.Service.Root, two.Service.Root);
+                Assert.Equal(one.Service.State.Root, two.Service.State.Root);
             }
 
             var content = one.KeyValue(KeyValueOperation.Range("", limit: 1000));

@@ -1,5 +1,6 @@
 using System.Text;
 using OrleansPbft.Core;
+using OrleansPbft.Tests;
 
 namespace OrleansPbft.Services.Tests;
 
@@ -98,7 +99,7 @@ public sealed class OrderedStoreTests
         Put(_store, "gone", "1");
         var root = _store.State.Root;
 
-        _store.Begin();
+        var savepoint = _store.Save();
         Put(_store, "kept", "2");
         Delete(_store, "gone");
         Put(_store, "gone", "3");
@@ -109,7 +110,7 @@ public sealed class OrderedStoreTests
         Put(_store, "kept", "4");
         Delete(_store, "new");
         Delete(_store, "kept");
-        _store.Rollback();
+        _store.RollbackTo(savepoint);
 
         Assert.Equal(root, _store.State.Root);
         Assert.Equal(["gone 1 2", "kept 1 1"], Content(_store));
@@ -125,10 +126,10 @@ public sealed class OrderedStoreTests
     {
         Put(_store, "a", "1");
         var root = _store.State.Root;
-        _store.Begin();
+        var savepoint = _store.Save();
         Delete(_store, "a");
         _ = _store.State.Root;
-        _store.Rollback();
+        _store.RollbackTo(savepoint);
         Assert.Equal(root, _store.State.Root);
 
         Delete(_store, "a");
@@ -153,8 +154,8 @@ public sealed class OrderedStoreTests
             var model = new SortedDictionary<string, string>(StringComparer.Ordinal);
             for (var transaction = 0; transaction < 60; transaction++)
             {
-                eager.Begin();
-                lazy.Begin();
+                var eagerStart = eager.Save();
+                var lazyStart = lazy.Save();
                 var next = new SortedDictionary<string, string>(model, StringComparer.Ordinal);
                 for (var step = random.Next(6); step > 0; step--)
                 {
@@ -177,14 +178,12 @@ public sealed class OrderedStoreTests
 
                 if (random.Next(3) == 0)
                 {
-                    eager.Rollback();
-                    lazy.Rollback();
+                    eager.RollbackTo(eagerStart);
+                    lazy.RollbackTo(lazyStart);
                     rolledBack++;
                 }
                 else
                 {
-                    eager.Commit();
-                    lazy.Commit();
                     model = next;
                 }
 
@@ -253,7 +252,7 @@ public sealed class OrderedStoreTests
         Assert.InRange(_store.BytesVisited, 1, 20 * Work.SeekBytes);
         Assert.Throws<InvalidOperationException>(() => Put(_store, "queue/new", "v"));
         var restored = new OrderedStore();
-        Assert.True(restored.Restore(_store.State.Fork()));
+        Assert.True(restored.Restore(_store.State.Copy()));
         for (var steps = 0; restored.Count > 2; steps++)
         {
             var before = restored.Count;
@@ -276,7 +275,7 @@ public sealed class OrderedStoreTests
         for (var round = 0; round < 50; round++)
         {
             var visible = keys.ToHashSet();
-            _store.Begin();
+            var savepoint = _store.Save();
             for (var step = 0; step < 6; step++)
             {
                 random.Shuffle(keys);
@@ -289,7 +288,7 @@ public sealed class OrderedStoreTests
                 );
             }
 
-            _store.Rollback();
+            _store.RollbackTo(savepoint);
         }
     }
 
@@ -299,9 +298,9 @@ public sealed class OrderedStoreTests
         Put(_store, "a/1", "v");
         var before = _store.State.Root;
 
-        _store.Begin();
+        var savepoint = _store.Save();
         _store.DeletePrefix("a/"u8);
-        _store.Rollback();
+        _store.RollbackTo(savepoint);
         _store.Purge();
 
         Assert.Equal(before, _store.State.Root);

@@ -1,3 +1,5 @@
+using OrleansPbft.Core;
+
 namespace OrleansPbft.Services.Tests;
 
 /// <summary>The random numbers of an operation.</summary>

@@ -1,5 +1,7 @@
 using System.Text;
+using OrleansPbft.Core;
 using OrleansPbft.Simulator;
+using OrleansPbft.Tests;
 
 namespace OrleansPbft.Services.Tests;
 
@@ -22,7 +24,7 @@ public sealed class RestoreTests
             if (seed % 2 == 0)
                 _ = copy.State.Root;
 
-            Assert.True(copy.Restore(store.State.Fork()));
+            Assert.True(copy.Restore(store.State.Copy()));
 
             Assert.Equal((store.State.Root, store.Revision, store.Count), (copy.State.Root, copy.Revision, copy.Count));
             Assert.Equal(Content(store), Content(copy));
@@ -31,23 +33,6 @@ public sealed class RestoreTests
             Assert.Equal(Content(store), Content(copy));
             Assert.Equal(store.State.Root, copy.State.Root);
         }
-    }
-
-    /// <summary>Two stores may share entries, but neither sees the other's changes.</summary>
-    [Fact]
-    public void A_fork_of_a_stores_state_does_not_change_with_the_store()
-    {
-        var store = new OrderedStore();
-        Change(store, new(1), 300);
-        var fork = store.State.Fork();
-        var (root, content) = (fork.Root, Text(fork));
-
-        Change(store, new(2), 300);
-        Assert.NotEqual(root, store.State.Root);
-        Assert.True(new OrderedStore().Restore(fork));
-
-        Assert.Equal(root, fork.Root);
-        Assert.Equal(content, Text(fork));
     }
 
     [Fact]
@@ -75,19 +60,19 @@ public sealed class RestoreTests
         Assert.False(copy.Service.Restore(new()));
         Assert.False(copy.Service.Restore(Table(revision: 1, version: 1))); // has a number, but entries too
         Assert.True(Counter.TryRead(copy.Query(Counter.Add(0)), out var value) && value == 7);
-        Assert.True(copy.Service.Restore(counter.Service.State.Fork()));
+        Assert.True(copy.Service.Restore(counter.Service.State.Copy()));
 
-        Assert.Equal(counter.Service.Root, copy.Service.Root);
+        Assert.Equal(counter.Service.State.Root, copy.Service.State.Root);
         Assert.True(Counter.TryRead(copy.Apply(Counter.Add(1)), out value) && value == 43);
 
-        Assert.NotEqual(counter.Service.Root, copy.Service.Root);
+        Assert.NotEqual(counter.Service.State.Root, copy.Service.State.Root);
     }
 
     private static StateTable Table(long revision, long version)
     {
         var table = new StateTable();
         table.SetHeader(BitConverter.GetBytes(revision));
-        table.Set(new StateEntry([1], version, [2]));
+        table.Apply(new([1], version, [2]));
         return table;
     }
 
@@ -96,15 +81,14 @@ public sealed class RestoreTests
         for (var i = 0; i < steps; i++)
         {
             var isTaken = random.Next(10) == 0;
-            if (isTaken)
-                store.Begin();
+            var savepoint = store.Save();
             var key = Encoding.UTF8.GetBytes($"{random.Next(80)}");
             if (random.Next(4) == 0)
                 store.Delete(key);
             else
                 store.Put(key, new byte[random.Next(700)]);
             if (isTaken)
-                store.Rollback();
+                store.RollbackTo(savepoint);
         }
     }
 
@@ -115,12 +99,5 @@ public sealed class RestoreTests
                 .Select(static e =>
                     $"{Convert.ToHexString(e.Key.Span)}={e.Version}:{Convert.ToHexString(e.Value.Span)}"
                 ),
-        ];
-
-    private static string[] Text(StateTable table) =>
-        [
-            .. table.Entries.Select(static e =>
-                $"{Convert.ToHexString(e.Key.AsSpan())}={e.Version}:{Convert.ToHexString(e.Value.AsSpan())}"
-            ),
         ];
 }

@@ -1,4 +1,4 @@
-using System.Runtime.InteropServices;
+using OrleansPbft.Core;
 
 namespace OrleansPbft.Services.Tests;
 
@@ -35,8 +35,6 @@ public sealed class ServiceStateTests
             Assert.Equal((length + (128 << 10) - 1) / (128 << 10), _store.Count);
         }
 
-        Assert.Throws<ArgumentException>(static () =>
-            new StateEntry([1], 1, ImmutableCollectionsMarshal.AsImmutableArray(new byte[StateEntry.MaxBytes]))
-        );
+        Assert.Throws<ArgumentException>(static () => Row.RequireFit([1], new byte[Row.MaxBytes]));
     }
 }

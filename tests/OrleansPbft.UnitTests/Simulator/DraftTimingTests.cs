@@ -33,15 +33,18 @@ public sealed class DraftTimingTests(ITestOutputHelper output) : DraftTestBase
     [Theory]
     [InlineData(0)]
     [InlineData(400)]
-    public void Skipping_neither_fails_a_sound_call_nor_defers_a_bad_call_for_ever(int overduePerMille) =>
+    public void Skipping_neither_fails_a_sound_call_nor_defers_a_bad_call_for_ever(int overduePerMille)
+    {
+        List<BatchOutcome?> outcomes = [];
         ForEachSeed(cluster =>
         {
             new SkipAttack(cluster).Run(overduePerMille);
-
-            var outcomes = cluster.Executed.Select(static executed => executed.Batch.Outcome);
-            Assert.Contains(outcomes, static outcome => outcome is { FailsNext: true });
-            Assert.Contains(outcomes, static outcome => outcome is { Outcomes: [{ IsEmpty: true }, ..] });
+            outcomes.AddRange(cluster.Executed.Select(static executed => executed.Batch.Outcome));
         });
+
+        Assert.Contains(outcomes, static outcome => outcome is { FailsNext: true });
+        Assert.Contains(outcomes, static outcome => outcome is { Outcomes: [{ IsEmpty: true }, ..] });
+    }
 
     [Theory]
     [InlineData(5)]

@@ -3,6 +3,7 @@ using System.Globalization;
 using System.Text;
 using OrleansPbft.Core;
 using OrleansPbft.Node;
+using OrleansPbft.Services;
 using OrleansPbft.Simulator.Cluster;
 using OrleansPbft.Simulator.Network;
 

@@ -1,4 +1,5 @@
 using OrleansPbft.Core;
+using OrleansPbft.Services;
 using OrleansPbft.Simulator.Cluster;
 using OrleansPbft.Simulator.Network;
 

@@ -24,10 +24,11 @@ public sealed class DivergenceTests
             OnStepped = _ => journal.Flush(),
         }.Start();
         cluster.Submit(Make.Ping(), Make.Put(1, "deed"));
-        cluster
-            .Members[Replica]
-            .State.Services[0]
-            .Apply(KeyValueOperation.Delete("deed"), default, new System.Buffers.ArrayBufferWriter<byte>());
+        ((IStateMachine)cluster.Members[Replica].State.Services[0]).Apply(
+            KeyValueOperation.Delete("deed"),
+            default,
+            new System.Buffers.ArrayBufferWriter<byte>()
+        );
 
         for (var number = 2; number < 60; number++)
             cluster.Submit(Make.Put(number, "other", valueBytes: 300));
@@ -40,7 +41,7 @@ public sealed class DivergenceTests
             Disk.Open(_storage.Subdirectory(DivergedCopy.First), options, Replica).Records
         );
         Assert.InRange(copy.Replica.LastExecuted.Value, 3, 4);
-        Assert.NotNull(copy.State.Services[0].State.Find("deed"u8));
+        Assert.NotNull(copy.State.Services[0].State.Get("deed"u8));
     }
 
     [Fact]

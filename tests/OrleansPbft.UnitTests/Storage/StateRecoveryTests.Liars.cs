@@ -104,7 +104,7 @@ public sealed partial class StateRecoveryTests
 
         var table = Run([.. Honest(), liar]).OpenTables()[1];
 
-        Assert.Equal((false, true), (table.Find("7"u8) is not null, table.Find("8"u8) is not null));
+        Assert.Equal((false, true), (table.Get("7"u8) is not null, table.Get("8"u8) is not null));
         AssertReported($"Not executed: requests at n7 in the name of {Key("a/client").PublicKey.ClientId}");
         Assert.DoesNotContain("No acknowledged call is lost", _report, StringComparison.Ordinal);
     }
@@ -116,8 +116,8 @@ public sealed partial class StateRecoveryTests
         JournalRecord[] records = [.. Committed(1, 6), .. RecordsOf(Unsigned(7))];
         var first = Journal("a", records);
 
-        Assert.NotNull(Run([first, Journal("b", [records[^3]])]).OpenTables()[1].Find("7"u8));
-        Assert.Null(Run([first, Journal("a", records, folder: "copy")]).OpenTables()[1].Find("7"u8));
+        Assert.NotNull(Run([first, Journal("b", [records[^3]])]).OpenTables()[1].Get("7"u8));
+        Assert.Null(Run([first, Journal("a", records, folder: "copy")]).OpenTables()[1].Get("7"u8));
     }
 
     [Fact]
@@ -128,7 +128,7 @@ public sealed partial class StateRecoveryTests
         JournalRecord[] records = [.. Committed(1, 7), Stable(8)];
 
         Assert.Equal(_states[8].Digest, Run([Journal("a", [.. records, .. Committed(8, 8)])]).Digest);
-        Assert.Null(Run([Journal("d", records)]).OpenTables()[1].Find("7"u8)); // it does not reach the certificate
+        Assert.Null(Run([Journal("d", records)]).OpenTables()[1].Get("7"u8)); // it does not reach the certificate
     }
 
     [Fact]

@@ -69,12 +69,8 @@ public sealed partial class StateRecoveryTests
         AssertReported($"Split: {journal}");
     }
 
-    private static IStateMachine[] LotteryOf(ClusterConfiguration epoch)
-    {
-        return [new EndorsedStateMachine(Create(), Create), new ConfigurationService(epoch, clients: null)];
-
-        static Lottery Create() => new(static () => Guid.NewGuid().ToByteArray());
-    }
+    private static IReplicatedService[] LotteryOf(ClusterConfiguration epoch) =>
+        [new Lottery(static () => Guid.NewGuid().ToByteArray()), new ConfigurationService(epoch, clients: null)];
 
     /// <summary>Replaces the cluster's history by batches with endorsed outcomes.</summary>
     private void ExecuteEndorsed(int batches)
@@ -93,7 +89,7 @@ public sealed partial class StateRecoveryTests
         var draft = Propose(sequence.Value, Put((int)sequence.Value)).Batch;
         var trial = _state.TryCreateTrial(draft)!;
         trial.Run(monitor: null);
-        var tried = Assert.Single(trial.Finished);
+        var tried = Assert.Single(trial.Endorse(default).Calls.ToArray());
         var firstSender = Founded.Current.ReplicaOf(signers[^1])!.Value.Index - signers.Length + 1;
         var outcome = new BatchOutcome(trial.Base, [tried.Outcome], FailsNext: false, [.. signers.Select(Sign)]);
         return new(View.Initial, sequence, BatchEncoding.Encode(draft, outcome), new(0));
@@ -102,7 +98,13 @@ public sealed partial class StateRecoveryTests
         {
             var sender = new ReplicaId(firstSender + index);
             return new ReplicaSigner(Founded.Id, sender, Key($"{member}/voting")).Sign(
-                new Endorsement(new(endorsedFor), draft.Digest, trial.Base, [tried.Chain], sender)
+                new Endorsement(
+                    new(endorsedFor),
+                    draft.Digest,
+                    trial.Base,
+                    trial.Endorse(default).Endorsement.Chain,
+                    sender
+                )
             );
         }
     }

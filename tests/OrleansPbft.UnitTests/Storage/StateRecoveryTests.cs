@@ -113,7 +113,7 @@ public sealed partial class StateRecoveryTests : IDisposable
         var state = Run(journals, Backup(4), skipped: [skipped]);
 
         Assert.Equal((6, 5), (state.Sequence.Value, state.OpenTables()[1].Count));
-        Assert.Null(state.OpenTables()[1].Find(System.Text.Encoding.UTF8.GetBytes($"{skipped}")));
+        Assert.Null(state.OpenTables()[1].Get(System.Text.Encoding.UTF8.GetBytes($"{skipped}")));
         AssertReported($"requests of n{skipped}, which is skipped");
         Assert.DoesNotContain("No acknowledged call is lost", _report, StringComparison.Ordinal);
     }
@@ -135,7 +135,7 @@ public sealed partial class StateRecoveryTests : IDisposable
         AssertRefused("another state at n4 than the cluster certified", () => Run(journals, services: Other));
         AssertRefused("cannot read the state at n4", () => Run(journals, Backup(4), services: Other));
 
-        static IStateMachine[] Other(ClusterConfiguration epoch) =>
+        static IReplicatedService[] Other(ClusterConfiguration epoch) =>
             [new Counter(), new ConfigurationService(epoch, null)];
     }
 
@@ -196,7 +196,7 @@ public sealed partial class StateRecoveryTests : IDisposable
         AssertRefused("no member's journal directory. Give the one that has", () => Run([_root.FullName]));
     }
 
-    private static IStateMachine[] ServicesOf(ClusterConfiguration epoch) =>
+    private static IReplicatedService[] ServicesOf(ClusterConfiguration epoch) =>
         [new KeyValueStore(), new ConfigurationService(epoch, clients: null)];
 
     private static ReadOnlyMemory<byte> Put(int key) => ServiceAddress.Add(KeyValueOperation.Put($"{key}", [1]), 0, 2);
@@ -285,7 +285,7 @@ public sealed partial class StateRecoveryTests : IDisposable
         string? backup = null,
         long[]? skipped = null,
         long? until = null,
-        Func<ClusterConfiguration, IStateMachine[]>? services = null
+        Func<ClusterConfiguration, IReplicatedService[]>? services = null
     )
     {
         using var storage = new RecoveryStorage();

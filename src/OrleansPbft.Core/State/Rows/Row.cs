@@ -14,6 +14,12 @@ internal readonly struct Row
 {
     public const int HeadBytes = sizeof(ushort) + sizeof(uint) + sizeof(long);
 
+    /// <summary>The most bytes of a service's key and value together.</summary>
+    public const int MaxBytes = 256 << 10;
+
+    /// <summary>The most bytes of a key. Replicas keep the first key of each <see cref="StateRange"/> in memory.</summary>
+    public const int MaxKeyBytes = 16 << 10;
+
     private const uint NoValue = uint.MaxValue;
 
     private readonly byte[] _bytes;
@@ -60,6 +66,21 @@ internal readonly struct Row
     private int KeyLength => BinaryPrimitives.ReadUInt16LittleEndian(_bytes);
 
     public static Row Removal(ReadOnlySpan<byte> key) => new(key, 0, [], NoValue);
+
+    /// <exception cref="ArgumentException">The row exceeds <see cref="MaxKeyBytes"/> or <see cref="MaxBytes"/>.</exception>
+    public static void RequireFit(ReadOnlySpan<byte> key, ReadOnlySpan<byte> value)
+    {
+        if (key.Length > MaxKeyBytes)
+            throw new ArgumentException(
+                $"A key of {key.Length} bytes is too large; {MaxKeyBytes} is the most.",
+                nameof(key)
+            );
+        if ((long)key.Length + value.Length is > MaxBytes and var bytes)
+            throw new ArgumentException(
+                $"An entry of {bytes} bytes is too large; {MaxBytes} is the most.",
+                nameof(value)
+            );
+    }
 
     /// <summary>Reads a copy of the next row. False if the bytes end too early, or are not canonical.</summary>
     public static bool TryRead(ref ReadOnlySpan<byte> bytes, out Row row)

@@ -21,17 +21,18 @@ internal static class CallProblem
         {
             ProtocolEventKind.NotAgreed or ProtocolEventKind.OutcomesDiffer when !isReplaying =>
                 CallProblemDocument.NotAgreed,
+            ProtocolEventKind.NotFinished when !isReplaying => CallProblemDocument.NotFinished,
             ProtocolEventKind.Outvoted => CallProblemDocument.Outvoted,
             ProtocolEventKind.CallAbandoned => CallProblemDocument.Abandoned,
             _ => null,
         };
         if (kind is null)
             return null;
-        var (name, calls, cause) = what.Call ?? new("a call", 1, what.Detail);
+        var (name, cause) = what.Call ?? new("a call", what.Detail);
         return new()
         {
             Kind = kind,
-            Call = Sanitize(calls > 1 ? $"one of {name}" : name),
+            Call = Sanitize(name),
             Sequence = what.Sequence.Value,
             At = now.ToDateTimeOffset(),
             Cause = cause is null ? null : Sanitize(cause, MaxCauseLength),

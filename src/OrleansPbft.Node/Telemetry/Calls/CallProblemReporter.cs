@@ -9,13 +9,12 @@ namespace OrleansPbft.Node;
 /// </summary>
 /// <remarks>
 /// Any client can repeat a call that differs. So the metric counts every problem, but log and events get a limited
-/// number. Requests with a single call have a limit of their own: a client halves a failed request until the call to
-/// blame is alone, and the reports about the halves must not suppress the report that names that call.
+/// number.
 /// </remarks>
 /// <param name="events">Null if no history is kept.</param>
 internal sealed class CallProblemReporter(ReplicaId replica, ReplicaMetrics metrics, ReplicaEvents? events, ILogger log)
 {
-    private readonly Dictionary<(ProtocolEventKind Kind, bool IsShared), LogLimiter> _limits = [];
+    private readonly Dictionary<ProtocolEventKind, LogLimiter> _limits = [];
 
     public void Report(in ProtocolEvent what, CallProblemDocument problem, Instant now)
     {
@@ -23,9 +22,8 @@ internal sealed class CallProblemReporter(ReplicaId replica, ReplicaMetrics metr
         if (what.Kind != ProtocolEventKind.OutcomesDiffer)
             metrics.OnCallProblem(replica.Index, problem.Kind);
 
-        var key = (what.Kind, what.Call?.Calls > 1);
-        if (!_limits.TryGetValue(key, out var limit))
-            _limits[key] = limit = new(TimeSpan.MicrosecondsPerSecond);
+        if (!_limits.TryGetValue(what.Kind, out var limit))
+            _limits[what.Kind] = limit = new(TimeSpan.MicrosecondsPerSecond);
         if (!limit.TryAdmit(now.Microseconds, out var suppressed))
             return;
 

@@ -153,9 +153,11 @@ internal sealed class Diagram(DiagramScope scope)
         what.Kind switch
         {
             EventKind.Accused => Sequence != 0 && what.Sequence == Sequence,
-            EventKind.NotAgreed or EventKind.OutcomesDiffer or EventKind.Outvoted or EventKind.CallAbandoned => Kind
-                == TraceDocument.RequestKind
-                && what.Sequence == Sequence,
+            EventKind.NotAgreed
+            or EventKind.NotFinished
+            or EventKind.OutcomesDiffer
+            or EventKind.Outvoted
+            or EventKind.CallAbandoned => Kind == TraceDocument.RequestKind && what.Sequence == Sequence,
             EventKind.ViewEntered or EventKind.Rotated => Kind == TraceDocument.ViewChangeKind && what.View == View,
             EventKind.CheckpointStable => Kind == TraceDocument.CheckpointKind && what.Sequence == Sequence,
             _ => false,

@@ -92,6 +92,8 @@ internal static class EventFormatter
             EventKind.Healed => "was healed",
             EventKind.NotAgreed =>
                 $"sees no agreement on {what.Detail} at n {what.Sequence}, so the call failed without effect",
+            EventKind.NotFinished =>
+                $"sees that too few replicas could finish {what.Detail} at n {what.Sequence}, so the call failed without effect",
             EventKind.OutcomesDiffer => $"compared the outcomes of {what.Detail} at n {what.Sequence}",
             EventKind.Outvoted => $"was outvoted on {what.Detail} at n {what.Sequence}, and applied the agreed outcome",
             EventKind.CallAbandoned => $"could not finish {what.Detail}",
@@ -128,6 +130,7 @@ internal static class EventFormatter
             or EventKind.Halted => EventDocument.Fault,
             EventKind.RefusedBusy
             or EventKind.NotAgreed
+            or EventKind.NotFinished
             or EventKind.OutcomesDiffer
             or EventKind.Outvoted
             or EventKind.CallAbandoned

@@ -30,6 +30,7 @@ internal enum EventKind : byte
     Outvoted = ProtocolEventKind.Outvoted,
     NotAgreed = ProtocolEventKind.NotAgreed,
     OutcomesDiffer = ProtocolEventKind.OutcomesDiffer,
+    NotFinished = ProtocolEventKind.NotFinished,
     Accused = 64,
     Rotated,
     MadeFaulty,

@@ -33,9 +33,6 @@ internal sealed class HealthTracker(ReplicaId self, ProtocolOptions options, Hos
     /// </summary>
     public static readonly TimeSpan Timeout = TimeSpan.FromSeconds(5);
 
-    /// <summary>How long requests may wait while nothing is executed, before the replica reports a stall.</summary>
-    public static readonly TimeSpan StallTimeout = TimeSpan.FromSeconds(10);
-
     /// <summary>
     /// How much earlier or later than <see cref="Interval"/> a HEALTH may be sent. So the reports of an idle replica
     /// fall in step with the primary's heartbeats, and need no wake-ups of their own.
@@ -228,7 +225,7 @@ internal sealed class HealthTracker(ReplicaId self, ProtocolOptions options, Hos
             obstacle ??=
                 available < _cluster.Quorum ? $"has no quorum: {DescribeAvailability(available, now)}"
                 : stalled >= _cluster.Quorum
-                    ? $"and its peers have executed nothing for {StallTimeout.TotalSeconds:0} s, although requests wait"
+                    ? $"and its peers have executed nothing for {TimeLimits.Stall.TotalSeconds:0} s, although requests wait"
                 : null;
             var median = MedianClock(now);
             var inSync = PeersWhere(peer => IsInSync(peer, now) && !_accused.Contains(peer));
@@ -278,12 +275,12 @@ internal sealed class HealthTracker(ReplicaId self, ProtocolOptions options, Hos
     private Heard? Recent(ReplicaId peer, Instant now) =>
         _peers[peer.Index] is { } heard && now.Since(heard.At) <= Timeout ? heard : null;
 
-    private bool IsStalled(Instant now) => _own.HasPendingRequests && now.Since(_progressAt) > StallTimeout;
+    private bool IsStalled(Instant now) => _own.HasPendingRequests && now.Since(_progressAt) > TimeLimits.Stall;
 
     private bool StaysBehind(ReplicaId peer, Instant now) =>
         Recent(peer, now) is { Health.Condition: ReplicaCondition.Normal } heard
         && heard.Health.LastExecuted < _own.LastExecuted
-        && heard.At.Since(Instant.Max(heard.ExecutedAt, _executedAt)) > StallTimeout;
+        && heard.At.Since(Instant.Max(heard.ExecutedAt, _executedAt)) > TimeLimits.Stall;
 
     /// <remarks>
     /// This replica's disk must already have been slow when the peer's report arrived. Otherwise, if all disks slowed

@@ -86,7 +86,7 @@ internal sealed class ReplicaMetrics : IDisposable
         _callProblems = Counter(
             "pbft.call.problems",
             "{request}",
-            "Requests with a grain call that the replicas did not all compute alike, by problem: not-agreed, outvoted, abandoned."
+            "Grain calls that the replicas did not all compute alike, by problem: not-agreed, not-finished, outvoted, abandoned."
         );
         _accusations = Counter(
             "pbft.accusations",

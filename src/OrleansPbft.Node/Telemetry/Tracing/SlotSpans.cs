@@ -1,6 +1,5 @@
 using System.Diagnostics;
 using OrleansPbft.Client;
-using OrleansPbft.Core;
 
 namespace OrleansPbft.Node;
 
@@ -21,7 +20,7 @@ internal static class SlotSpans
         ActivityLink[]? links = null,
         string grain = GrainNames.Replica,
         string? operation = null,
-        Request? notAgreed = null
+        string? notAgreed = null
     )
     {
         var span = Spans.Begin(
@@ -74,13 +73,10 @@ internal static class SlotSpans
         }
     }
 
-    private static void MarkNotAgreed(Activity span, Request request)
+    private static void MarkNotAgreed(Activity span, string method)
     {
-        var methods = request
-            .Operations.Select(static operation => GrainCall.NameIn(operation.Span, withKey: false) ?? "an operation")
-            .Distinct();
-        var calls = CallProblem.Sanitize(string.Join(", ", methods));
-        span.SetStatus(ActivityStatusCode.Error, $"The replicas did not agree on {calls}.");
-        span.SetTag(PbftTelemetry.ErrorType, nameof(OperationStatus.NotAgreed)).SetTag(PbftTelemetry.Call, calls);
+        var call = CallProblem.Sanitize(method);
+        span.SetStatus(ActivityStatusCode.Error, $"The replicas did not agree on {call}.");
+        span.SetTag(PbftTelemetry.ErrorType, nameof(OperationStatus.NotAgreed)).SetTag(PbftTelemetry.Call, call);
     }
 }

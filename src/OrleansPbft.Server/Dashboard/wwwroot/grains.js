@@ -10,6 +10,7 @@ const shownOperations = 50;
 const textTypes = new Set(['String', 'Char', 'Guid', 'DateTime', 'DateTimeOffset', 'DateOnly', 'TimeOnly', 'TimeSpan', 'Uri', 'ClientId']);
 const problemTexts = {
   'not-agreed': (call) => `The replicas did not agree on ${call}, so it failed without effect.`,
+  'not-finished': (call) => `Too few replicas could finish ${call}, so it failed without effect.`,
   outvoted: (call, replica) => `Replica ${replica} was outvoted on ${call}, and applied the agreed outcome.`,
   abandoned: (call, replica) => `Replica ${replica} could not finish ${call}.`,
 };

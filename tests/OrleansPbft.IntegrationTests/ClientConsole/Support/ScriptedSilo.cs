@@ -7,6 +7,7 @@ using Microsoft.Extensions.Logging;
 using OrleansPbft.Admin;
 using OrleansPbft.Server;
 using OrleansPbft.Server.Tests.Support;
+using OrleansPbft.Services;
 using OrleansPbft.Tests;
 
 namespace OrleansPbft.ClientConsole.Tests.Support;

@@ -1,4 +1,6 @@
 using System.Buffers;
+using OrleansPbft.Core;
+using OrleansPbft.Services;
 
 namespace OrleansPbft.Server.Tests.Support;
 

@@ -1,4 +1,5 @@
 using System.Buffers;
+using OrleansPbft.Core;
 
 namespace OrleansPbft.Server.Tests.Support;
 

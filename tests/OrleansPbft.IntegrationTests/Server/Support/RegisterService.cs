@@ -1,5 +1,6 @@
 using System.Buffers;
 using System.Buffers.Binary;
+using OrleansPbft.Core;
 
 namespace OrleansPbft.Server.Tests.Support;
 

@@ -76,17 +76,17 @@ public sealed class RemovedClientTests
         Execute(Remove(2));
         var payment = Ask(1, Alice, session: 2, To(0, Counter.Add(100)));
         Assert.Equal(ReplyStatus.NotListed, Execute(payment));
-        var before = state.Services[0].Root;
+        var before = state.Services[0].State.Root;
 
         Execute(Allow(3));
 
         Assert.Equal(ReplyStatus.Executed, Execute(payment)); // a faulty replica kept it, and forwards it
-        var paid = state.Services[0].Root;
+        var paid = state.Services[0].State.Root;
         Execute(Remove(4));
         Execute(Allow(5));
         Assert.Equal(ReplyStatus.Executed, Execute(payment));
         Assert.NotEqual(before, paid);
-        Assert.Equal(paid, state.Services[0].Root);
+        Assert.Equal(paid, state.Services[0].State.Root);
 
         ReplyStatus Execute(Request request)
         {

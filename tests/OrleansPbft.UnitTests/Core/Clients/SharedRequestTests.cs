@@ -3,12 +3,8 @@ namespace OrleansPbft.Core.Tests;
 /// <summary>What replicas do so that calls that share a request or a session do not hurt each other.</summary>
 public sealed class SharedRequestTests
 {
-    /// <summary>
-    /// The other results in the request leave no room for the reason of a rejection. The operation's result counts as
-    /// too large, so that the client sends the operation again and learns the reason.
-    /// </summary>
     [Fact]
-    public void A_refusal_whose_reason_finds_no_room_beside_other_results_is_too_large()
+    public void A_refusal_keeps_its_reason_beside_results_that_nearly_fill_the_reply()
     {
         var backup = new ReplicaUnderTest(configure: static o =>
             o with
@@ -21,10 +17,7 @@ public sealed class SharedRequestTests
         backup.Execute(Make.PrePrepare(2, Make.Request(1, operations: ["say 1000", "reject"])));
 
         Assert.True(OperationResults.TryRead(Assert.Single(backup.Replies).Results, out var results));
-        Assert.Equal(
-            [OperationStatus.Done, OperationStatus.ResultTooLarge],
-            results.Select(static result => result.Status)
-        );
+        Assert.Equal("Rejected: not like this", $"{results[1]}");
     }
 
     /// <summary>

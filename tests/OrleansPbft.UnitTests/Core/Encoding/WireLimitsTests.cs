@@ -42,8 +42,10 @@ public sealed class WireLimitsTests
         {
             Cluster = new(4),
             MaxOperationsPerRequest = 65_535,
-            MaxResultBytes = 1024,
+            MaxResultBytes = OperationResults.MinBytes(65_535),
         };
+
+        Assert.Empty(options.Problems());
 
         Assert.True(
             new WireLimits(options).MaxResultsBytes >= OperationResults.MinBytes(options.MaxOperationsPerRequest)

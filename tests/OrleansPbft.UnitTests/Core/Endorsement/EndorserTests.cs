@@ -1,3 +1,5 @@
+using OrleansPbft.Tests;
+
 namespace OrleansPbft.Core.Tests;
 
 /// <summary>Which drafts a replica tries, and what it does with the outcome that is ordered.</summary>
@@ -123,9 +125,7 @@ public sealed class EndorserTests : DraftTestBase
         _backup.Step(DraftOf(1, Call(1), Call(2)));
         var own = LastTrialOf(_backup);
 
-        _backup.Execute(
-            ProposalOf(own with { Requests = [own.Requests[0], own.Requests[1] with { Outcome = default }] })
-        );
+        _backup.Execute(ProposalOf(own with { Calls = new[] { own.Calls.Span[0], TriedCall.Skipped } }));
 
         Assert.Empty(_backup.Events(ProtocolEventKind.Outvoted));
         Assert.Equal([Call(2).Id], _backup.State.Deferred);
@@ -136,10 +136,44 @@ public sealed class EndorserTests : DraftTestBase
     {
         var trial = Try(DraftOf(1, Call(1), Call(2), Call(3)), self: 2);
 
-        _backup.Execute(ProposalOf(trial with { Requests = trial.Requests[..1] }, failsNext: true));
+        _backup.Execute(ProposalOf(trial with { Calls = trial.Calls[..1] }, failsNext: true));
 
-        Assert.Equal([OperationStatus.Done, OperationStatus.NotAgreed], _backup.Replies.Select(StatusOf));
+        Assert.Equal([OperationStatus.Done, OperationStatus.NotFinished], _backup.Replies.Select(StatusOf));
         Assert.Equal([Call(3).Id], _backup.State.Deferred);
+    }
+
+    [Fact]
+    public void A_request_beyond_the_tried_calls_cannot_be_failed()
+    {
+        var many = new Request(
+            Call(1).Id,
+            [.. Enumerable.Repeat(Call(1).Operations[0], _backup.State.Options.MaxDraftCalls)],
+            Call(1).Envelope
+        );
+
+        _backup.Execute(ProposalOf(Try(DraftOf(1, many, Call(2)), self: 2), failsNext: true));
+
+        Assert.Equal([Call(2).Id], _backup.State.Deferred);
+    }
+
+    [Fact]
+    public void The_call_that_fills_a_reply_counts_and_no_further_call_begins()
+    {
+        var options = new ProtocolOptions
+        {
+            Cluster = new(4),
+            MaxOperationsPerRequest = 3,
+            MaxResultBytes = 1024,
+        };
+        var state = new ReplicatedState(options, default, new Lottery(static () => new byte[1000]));
+        var trial = state.TryCreateTrial(DraftOf(1, Make.Request(1, operations: ["a", "b", "c"])).Batch)!;
+
+        trial.Run(monitor: null);
+
+        Assert.Equal(
+            [false, false, true],
+            trial.Endorse(default).Calls.ToArray().Select(static call => call.IsSkipped)
+        );
     }
 
     [Fact]

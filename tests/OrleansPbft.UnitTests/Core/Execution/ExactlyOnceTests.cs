@@ -235,10 +235,10 @@ public sealed class ExactlyOnceTests
             {
                 MaxOperationsPerRequest = 16,
                 MaxResultBytes = 1024,
-                MaxSessionReplyBytes = 1024,
+                MaxSessionReplyBytes = 2048,
             }
         ).WithFirstBatch();
-        var large = new string('x', 600);
+        string[] large = [new('x', 600), new('x', 600)];
         backup.Execute(Make.PrePrepare(2, Make.Request(1, operations: large)));
         backup.Execute(Make.PrePrepare(3, Make.Request(2, operations: large)));
 
@@ -246,7 +246,7 @@ public sealed class ExactlyOnceTests
         Assert.Equal(ReplyStatus.ResultDropped, Assert.Single(backup.Replies).Status);
         backup.Step(Make.Request(2, operations: large));
         Assert.Equal(ReplyStatus.Executed, Assert.Single(backup.Replies).Status);
-        Assert.Equal(2, backup.Service.Applied.Count);
+        Assert.Equal(4, backup.Service.Applied.Count);
     }
 
     /// <summary>
@@ -343,7 +343,7 @@ public sealed class ExactlyOnceTests
             .Select(self =>
             {
                 var replica = new ReplicaUnderTest(self).WithFirstBatch();
-                replica.Execute(Make.PrePrepare(2, Make.Request(1, operations: ["a", "throw", "reject", "huge", "b"])));
+                replica.Execute(Make.PrePrepare(2, Make.Request(1, operations: ["a", "throw", "reject", "b", "huge"])));
                 Assert.Equal(["a", "b"], replica.Service.Applied);
                 return (Reply: Assert.Single(replica.Replies), Digest: replica.State.ComputeDigest());
             })
@@ -355,8 +355,8 @@ public sealed class ExactlyOnceTests
                 OperationStatus.Done,
                 OperationStatus.Failed,
                 OperationStatus.Rejected,
-                OperationStatus.ResultTooLarge,
                 OperationStatus.Done,
+                OperationStatus.ResultTooLarge,
             ],
             read.Select(r => r.Status)
         );

@@ -1,3 +1,5 @@
+using OrleansPbft.Services;
+
 namespace OrleansPbft.Core.Tests;
 
 /// <summary>Jobs load the rows of proposed batches, within limits.</summary>

@@ -132,10 +132,10 @@ public sealed class ReplicaReadsTests
         var replica = new ReplicaUnderTest().WithFirstBatch();
         var before = replica.State.ComputeDigest();
 
-        replica.Step(Make.Read(1, 1, "last", "throw", "put", "huge", "last"));
+        replica.Step(Make.Read(1, 1, "last", "throw", "put", "last", "huge"));
 
         Assert.Equal(
-            ["Done nothing", "Failed ", "Rejected no such query", "ResultTooLarge ", "Done nothing"],
+            ["Done nothing", "Failed ", "Rejected no such query", "Done nothing", "ResultTooLarge "],
             Results(Assert.Single(replica.ReadReplies))
         );
         Assert.Equal(before, replica.State.ComputeDigest());
@@ -166,9 +166,10 @@ public sealed class ReplicaReadsTests
 
         replica.Step(Make.Read(1, 9, [.. Enumerable.Repeat("huge", 1000), "last"]));
 
-        Assert.Equal(4, replica.Service.Queries);
-        Assert.All(Results(Assert.Single(replica.ReadReplies)), static result =>
-            Assert.Equal("ResultTooLarge ", result)
+        Assert.Equal(1, replica.Service.Queries);
+        Assert.Equal(
+            ["ResultTooLarge ", .. Enumerable.Repeat("NotExecuted ", 1000)],
+            Results(Assert.Single(replica.ReadReplies))
         );
     }
 

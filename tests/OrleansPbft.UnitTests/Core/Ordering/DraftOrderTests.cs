@@ -10,7 +10,7 @@ public sealed class DraftOrderTests
         uint last
     )
     {
-        var (order, services) = (new DraftOrder(), new EndorsedServices(Mask: 1, Count: 1));
+        var (order, services) = (new DraftOrder(), new EndorsedServices(Index: 0, Count: 1, MaxCalls: 1024));
         var draft = BatchEncoding.Encode(new Instant(1), [RequestOf(1), RequestOf(2), RequestOf(3)]);
         var outcome = new BatchOutcome(
             Digest.Zero,
@@ -30,7 +30,7 @@ public sealed class DraftOrderTests
     [Fact]
     public void Undecided_requests_lead_one_draft_each_and_the_oldest_comes_first()
     {
-        var (order, services) = (new DraftOrder(), new EndorsedServices(Mask: 1, Count: 1));
+        var (order, services) = (new DraftOrder(), new EndorsedServices(Index: 0, Count: 1, MaxCalls: 1024));
 
         AcceptOnlyFirst(RequestOf(1), RequestOf(3));
         AcceptOnlyFirst(RequestOf(1), RequestOf(2));

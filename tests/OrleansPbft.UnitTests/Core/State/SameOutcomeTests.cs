@@ -214,7 +214,7 @@ public sealed class SameOutcomeTests
     /// oversized results would cost every replica much time.
     /// </summary>
     [Fact]
-    public void Operations_after_four_results_that_do_not_fit_are_not_run()
+    public void Operations_after_a_result_that_does_not_fit_are_not_run()
     {
         var runs = 0;
         var state = NewState(
@@ -228,12 +228,12 @@ public sealed class SameOutcomeTests
 
         var results = Results(state, Make.Request(1, operations: [.. Enumerable.Repeat("x", 16)]));
 
-        Assert.Equal((16, 4), (results.Count(static result => result.Status == OperationStatus.ResultTooLarge), runs));
+        Assert.Equal((15, 1), (results.Count(static result => result.Status == OperationStatus.NotExecuted), runs));
         Execute(state, Make.Request(2));
-        Assert.Equal(5, runs);
+        Assert.Equal(2, runs);
     }
 
-    private static ReplicatedState NewState(IStateMachine? service = null, int maxResultBytes = 128 << 10) =>
+    private static ReplicatedState NewState(IReplicatedService? service = null, int maxResultBytes = 128 << 10) =>
         new(
             new()
             {

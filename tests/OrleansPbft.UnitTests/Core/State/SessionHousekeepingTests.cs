@@ -1,3 +1,5 @@
+using OrleansPbft.Tests;
+
 namespace OrleansPbft.Core.Tests;
 
 /// <summary>However many sessions expire at once, each batch removes only a few, and the same at every replica.</summary>
@@ -18,7 +20,7 @@ public sealed class SessionHousekeepingTests
         var later = Make.Noon.Plus(TimeSpan.FromHours(1));
         while (table.Count > options.MaxSessions / 32)
         {
-            var restarted = SessionTable.From(table.State.Fork(), options)!;
+            var restarted = SessionTable.From(table.State.Copy(), options)!;
             var rows = table.State.Count;
 
             table.Expire(later);

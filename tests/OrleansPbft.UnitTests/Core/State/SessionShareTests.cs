@@ -1,5 +1,6 @@
 using System.Buffers;
 using OrleansPbft.Services;
+using OrleansPbft.Tests;
 
 namespace OrleansPbft.Core.Tests;
 
@@ -37,7 +38,7 @@ public sealed class SessionShareTests
             Change(new RemoveClient($"{Make.Client(key)}"), by: Faulty);
         }
 
-        _table = SessionTable.From(_table.State.Fork(), Options)!;
+        _table = SessionTable.From(_table.State.Copy(), Options)!;
 
         Assert.Equal(0, OpenAll(Allow(200, by: Faulty)));
     }

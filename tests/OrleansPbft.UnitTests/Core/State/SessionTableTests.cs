@@ -128,13 +128,13 @@ public sealed class SessionTableTests
     }
 
     [Fact]
-    public void When_results_exceed_those_of_512_full_sessions_the_oldest_large_ones_are_dropped()
+    public void When_results_exceed_those_of_256_full_sessions_the_oldest_large_ones_are_dropped()
     {
         _state = new(
             Options with
             {
                 MaxSessions = 4096,
-                MaxSessionReplyBytes = 2048,
+                MaxSessionReplyBytes = 4096,
                 CheckpointInterval = 1,
             },
             new(42),
@@ -165,7 +165,7 @@ public sealed class SessionTableTests
     [Fact]
     public void The_client_with_the_most_results_loses_them_first()
     {
-        _state = new(Options with { MaxSessions = 8192, MaxSessionReplyBytes = 2048 }, new(42), _service);
+        _state = new(Options with { MaxSessions = 8192, MaxSessionReplyBytes = 4096 }, new(42), _service);
         var honest = Ask(expiry: 99, client: 1, operation: "say 1000");
         Run(0, honest);
 

@@ -44,7 +44,7 @@ public sealed class SeveralServicesTests
     public void An_operation_without_a_valid_address_is_rejected()
     {
         var state = Create(new KeyValueStore(), new Counter());
-        var before = state.Services.Select(static service => service.Root).ToArray();
+        var before = state.Services.Select(static service => service.State.Root).ToArray();
 
         var results = Execute(
             state,
@@ -61,7 +61,7 @@ public sealed class SeveralServicesTests
                 $"{result}"
             )
         );
-        Assert.Equal(before, state.Services.Select(static service => service.Root));
+        Assert.Equal(before, state.Services.Select(static service => service.State.Root));
     }
 
     /// <summary>In a cluster with only one service, operations carry no service address.</summary>
@@ -120,7 +120,7 @@ public sealed class SeveralServicesTests
     private static ReadOnlyMemory<byte> To(int service, byte[] operation) =>
         ServiceAddress.Add(operation, service, services: 3);
 
-    private static ReplicatedState Create(params IStateMachine[] services) => new(Options, new(42), services);
+    private static ReplicatedState Create(params IReplicatedService[] services) => new(Options, new(42), services);
 
     private OperationResult[] Execute(ReplicatedState state, params ReadOnlyMemory<byte>[] operations)
     {

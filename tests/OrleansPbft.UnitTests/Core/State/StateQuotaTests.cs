@@ -8,7 +8,6 @@ namespace OrleansPbft.Core.Tests;
 public sealed class StateQuotaTests
 {
     private const int Store = 0;
-    private const int Recorder = 1;
     private const int Configuration = 2;
     private const int ValueBytes = 60_000;
 
@@ -31,19 +30,14 @@ public sealed class StateQuotaTests
     {
         var before = Tables();
 
-        Assert.All(
-            [
-                Execute(Store, Put("new", 0)),
-                Execute(Store, Put("1", ValueBytes + 1)),
-                Execute(Recorder, Make.Bytes("new")),
-            ],
-            static result => Assert.Equal($"Rejected: {StateQuota.Refusal}", $"{result}")
+        Assert.All([Execute(Store, Put("new", 0)), Execute(Store, Put("1", ValueBytes + 1))], static result =>
+            Assert.Equal($"Rejected: {StateQuota.Refusal}", $"{result}")
         );
 
         Assert.Equal(before, Tables());
         Assert.Empty(_recorder.Applied);
 
-        Digest[] Tables() => [.. _state.Services.Select(static service => service.Root)];
+        Digest[] Tables() => [.. _state.Services.Select(static service => service.State.Root)];
     }
 
     [Fact]

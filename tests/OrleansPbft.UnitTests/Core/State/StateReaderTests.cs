@@ -1,4 +1,5 @@
 using System.Collections.Immutable;
+using OrleansPbft.Services;
 using OrleansPbft.Tests;
 
 namespace OrleansPbft.Core.Tests;
@@ -81,7 +82,7 @@ public sealed class StateReaderTests
     public void A_state_of_another_cluster_is_not_restored()
     {
         var snapshot = Snapshot(20);
-        var another = new ReplicatedState(StateUnderTest.Options, new(43), new OrleansPbft.KeyValueStore());
+        var another = new ReplicatedState(StateUnderTest.Options, new(43), new KeyValueStore());
 
         Assert.False(another.Restore(Build([.. snapshot.ReadAll()], snapshot)!));
         Assert.Equal(SequenceNumber.Zero, another.LastExecuted);
@@ -134,7 +135,7 @@ public sealed class StateReaderTests
     /// <summary>A service with the same states as the key-value store.</summary>
     private sealed class Renamed : IStateMachine
     {
-        private readonly OrleansPbft.KeyValueStore _store = new();
+        private readonly KeyValueStore _store = new();
 
         public string Name => "KeyValueStore/2";
 

@@ -1,5 +1,6 @@
 using System.Buffers;
 using System.Text;
+using OrleansPbft.Services;
 using OrleansPbft.Tests;
 
 namespace OrleansPbft.Core.Tests;
@@ -105,14 +106,11 @@ public sealed class StateTableTests
     public void The_longest_keys_and_the_largest_entries_are_stored()
     {
         for (var i = 0; i < 32; i++)
-            Set(
-                $"{i:d2}".PadLeft(StateEntry.MaxKeyBytes),
-                new('v', i % 8 == 0 ? StateEntry.MaxBytes - StateEntry.MaxKeyBytes : 0)
-            );
+            Set($"{i:d2}".PadLeft(Row.MaxKeyBytes), new('v', i % 8 == 0 ? Row.MaxBytes - Row.MaxKeyBytes : 0));
 
         Assert.Equal(32, Checkpoint().Ranges.Length);
-        Assert.Throws<ArgumentException>(() => _table.Set(new byte[StateEntry.MaxKeyBytes + 1], []));
-        Assert.False(_table.Remove(new byte[100_000]));
+        Assert.Throws<ArgumentException>(() => _table.Set(new byte[Row.MaxKeyBytes + 1], []));
+        Assert.Null(_table.Get(new byte[100_000]));
         Assert.Equal(32, _table.Scan(new(new byte[100_000], null)).Count());
     }
 
@@ -217,7 +215,7 @@ public sealed class StateTableTests
             Assert.Empty(Content(_table, $"x{i:d3}", $"x{i:d3}x"));
         _storage.Reads = 0;
 
-        Assert.Equal(2, Content(_table.Fork(), isDescending: isDescending).Count());
+        Assert.Equal(2, Content(_table, isDescending: isDescending).Count());
 
         Assert.InRange(_storage.Reads, 2, 4);
     }
@@ -239,19 +237,64 @@ public sealed class StateTableTests
     }
 
     [Fact]
-    public void A_fork_and_an_enumeration_do_not_see_later_changes_of_the_batch()
+    public void An_enumeration_does_not_see_later_changes_of_the_batch()
     {
         var keys = Fill(100);
         Commit();
         Set("uncommitted", "v");
-        var (fork, entries, before) = (_table.Fork(), Content(_table), _model.ToArray());
+        var (entries, before) = (Content(_table), _model.ToArray());
 
         Array.ForEach(keys, key => Set(key, "new"));
 
-        Assert.Equal(before, Content(fork));
         Assert.Equal(before, entries);
-        Assert.True(fork.Remove("0005"u8));
         Checkpoint();
+    }
+
+    [Fact]
+    public void Nested_savepoints_undo_and_list_writes_as_a_model_does()
+    {
+        var random = new Random(1);
+        var keys = Fill(12);
+        Stack<(TableSavepoint Savepoint, Dictionary<string, string> Rows, long Size)> saved = [];
+        for (var step = 0; step < 10_000; step++)
+        {
+            switch (random.Next(40))
+            {
+                case 0:
+                    Commit();
+                    saved.Clear();
+                    break;
+                case < 6:
+                    saved.Push((_table.Save(), new(_model), _table.Size));
+                    break;
+                case < 11 when saved.TryPop(out var earlier):
+                    Assert.Equal(
+                        from key in keys
+                        where earlier.Rows.GetValueOrDefault(key) != _model.GetValueOrDefault(key)
+                        select (key, earlier.Rows.GetValueOrDefault(key, ""), _model.GetValueOrDefault(key, "")),
+                        _table
+                            .ChangesSince(earlier.Savepoint)
+                            .Select(static change =>
+                                (Text(change.After.Key), Text(change.Before.Value), Text(change.After.Value))
+                            )
+                    );
+                    _table.RollbackTo(earlier.Savepoint);
+                    _model.Clear();
+                    foreach (var (key, value) in earlier.Rows)
+                        _model[key] = value;
+                    Assert.Equal((_model.Count, earlier.Size), (_table.Count, _table.Size));
+                    break;
+                case < 16:
+                    Assert.Equal(_model, Content(_table));
+                    break;
+                case < 24:
+                    Remove(keys[random.Next(keys.Length)]);
+                    break;
+                default:
+                    Set(keys[random.Next(keys.Length)], new('v', random.Next(1, 4)));
+                    break;
+            }
+        }
     }
 
     /// <summary>
@@ -286,7 +329,7 @@ public sealed class StateTableTests
         }
 
         static StateUnderTest Create(
-            IStateMachine? service = null,
+            IReplicatedService? service = null,
             long cacheBytes = 1 << 20,
             TestStorage? storage = null
         ) => new(service, RangeBytes, cacheBytes, storage, checkpointInterval: 4);
@@ -354,7 +397,8 @@ public sealed class StateTableTests
 
     private void Set(string key, string value) => _table.Set(Make.Bytes(key), Make.Bytes(_model[key] = value));
 
-    private void Remove(string key) => Assert.Equal(_model.Remove(key), _table.Remove(Make.Bytes(key)));
+    private void Remove(string key) =>
+        Assert.Equal(_model.Remove(key), _table.Apply(Row.Removal(Make.Bytes(key))) is not null);
 
     /// <summary>A service may keep its own table when it is restored, and the earlier state's rows are freed.</summary>
     [Fact]
@@ -366,7 +410,7 @@ public sealed class StateTableTests
         Assert.True(_table.TryMoveTo(restored));
         restored.Apply(Row.Removal("a"u8));
 
-        Assert.Null(_table.Find("a"u8));
+        Assert.Null(_table.Get("a"u8));
     }
 
     private void Commit() => _table.CommitTo(_buffer.Tables[0]);
@@ -405,8 +449,8 @@ public sealed class StateTableTests
             {
                 var table = new StateTable();
                 table.SetHeader(_store.State.Header);
-                foreach (var entry in _store.State.Entries.Reverse())
-                    table.Set(entry);
+                foreach (var entry in _store.State.Rows.Reverse())
+                    table.Apply(entry);
                 return table;
             }
         }

@@ -6,7 +6,7 @@ internal sealed class ClusterUnderTest : InMemoryCluster
     private readonly Leader[] _leaders;
     private readonly EffectBuffer _output = new();
     private readonly Func<ProtocolOptions, ProtocolOptions>? _configure;
-    private readonly Func<int, IStateMachine>? _createSecond;
+    private readonly Func<int, IReplicatedService>? _createSecond;
     private readonly Func<int, (IStateStorage Storage, long CacheBytes)>? _createStorage;
 
     /// <param name="replicas">How many replicas there are.</param>
@@ -17,7 +17,7 @@ internal sealed class ClusterUnderTest : InMemoryCluster
     public ClusterUnderTest(
         int replicas = 4,
         Func<ProtocolOptions, ProtocolOptions>? configure = null,
-        Func<int, IStateMachine>? createSecond = null,
+        Func<int, IReplicatedService>? createSecond = null,
         Func<int, (IStateStorage Storage, long CacheBytes)>? createStorage = null,
         params int[] down
     )

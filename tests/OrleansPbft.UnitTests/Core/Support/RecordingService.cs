@@ -82,8 +82,8 @@ internal sealed class RecordingService : IStateMachine
     {
         _tree = state;
         Applied.Clear();
-        while (state.Find(Key(Applied.Count + 1)) is { } entry)
-            Applied.Add(Encoding.UTF8.GetString(entry.Value.AsSpan()));
+        while (state.Get(Key(Applied.Count + 1)) is { } entry)
+            Applied.Add(Encoding.UTF8.GetString(entry.Value.Span));
         return true;
     }
 

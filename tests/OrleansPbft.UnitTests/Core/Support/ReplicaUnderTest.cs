@@ -14,7 +14,7 @@ internal sealed class ReplicaUnderTest
         int replicas = 4,
         Func<ProtocolOptions, ProtocolOptions>? configure = null,
         IEnumerable<JournalRecord>? journal = null,
-        IStateMachine? secondService = null,
+        IReplicatedService? secondService = null,
         (IStateStorage Storage, long CacheBytes)? storage = null,
         IReplicaScheduler? scheduler = null
     )

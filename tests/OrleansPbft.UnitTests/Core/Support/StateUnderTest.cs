@@ -1,4 +1,5 @@
 using System.Collections.Immutable;
+using OrleansPbft.Services;
 
 namespace OrleansPbft.Core.Tests;
 
@@ -22,7 +23,7 @@ internal sealed class StateUnderTest
     private readonly EffectBuffer _output = new();
 
     public StateUnderTest(
-        IStateMachine? service = null,
+        IReplicatedService? service = null,
         int rangeBytes = ProtocolOptions.DefaultRangeBytes,
         long cacheBytes = ReplicatedState.DefaultCacheBytes,
         TestStorage? storage = null,

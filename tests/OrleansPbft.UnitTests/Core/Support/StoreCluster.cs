@@ -1,4 +1,5 @@
 using System.Text;
+using OrleansPbft.Services;
 
 namespace OrleansPbft.Core.Tests;
 
@@ -16,7 +17,7 @@ internal sealed class StoreCluster
     /// <param name="createStore">Makes a replica's store.</param>
     /// <param name="cacheBytes">The size of each cache. Without one, every row is read from the disk.</param>
     public StoreCluster(
-        Func<IStateMachine>? createStore = null,
+        Func<IReplicatedService>? createStore = null,
         long cacheBytes = 0,
         int logWindow = 8,
         int rangeBytes = 2048

@@ -1,4 +1,5 @@
 using System.Buffers;
+using OrleansPbft.Services;
 using static OrleansPbft.Core.Tests.StoreCluster;
 
 namespace OrleansPbft.Core.Tests;
@@ -308,7 +309,7 @@ public sealed class DamagedStateTests
         cluster.Submit(Put(Damaged));
         var damage = cluster.Disks[3].Damage;
 
-        Assert.Throws<DamagedStateException>(() => cluster.Replicas[3].State.Services[1].State.Entries.Count());
+        Assert.Throws<DamagedStateException>(() => cluster.Replicas[3].State.Services[1].State.Rows.Count());
 
         Assert.Equal(damage, cluster.Disks[3].Damage);
     }
@@ -453,11 +454,11 @@ public sealed class DamagedStateTests
             return _store.Restore(state);
         }
 
-        void IStateMachine.EndBatch() => RequireFirstKey(State);
+        void IReplicatedService.EndBatch() => RequireFirstKey(State);
 
         private static void RequireFirstKey(StateTable state)
         {
-            if (state.Count > 0 && state.Find(Make.Bytes(Key(0))) is null)
+            if (state.Count > 0 && state.Get(Make.Bytes(Key(0))) is null)
                 throw new KeyNotFoundException();
         }
     }

@@ -1,4 +1,3 @@
-using System.Buffers;
 using OrleansPbft.Core;
 using OrleansPbft.Core.Tests;
 using OrleansPbft.Node.Tests.EventLoop.Support;
@@ -223,39 +222,15 @@ public sealed class ServiceJobTests : IDisposable
     }
 
     /// <summary>Reads a row, and then takes as many milliseconds as the operation says. A plus sign marks a poll.</summary>
-    private sealed class SlowService(ManualTime time) : IEndorsedService
+    private sealed class SlowService(ManualTime time) : FakeEndorsedService("Slow/1")
     {
-        public string Name => "Slow/1";
+        public override bool IsPoll(ReadOnlySpan<byte> operation) => operation[0] == '+';
 
-        public StateTable State { get; private set; } = new();
-
-        public void Apply(ReadOnlySpan<byte> operation, in OperationContext context, IBufferWriter<byte> result) =>
-            Query(operation, result);
-
-        public void Query(ReadOnlySpan<byte> operation, IBufferWriter<byte> result)
+        protected override byte[] Query(StateTable table, ReadOnlySpan<byte> operation)
         {
-            _ = State.Find(operation);
+            _ = table.Get(operation);
             time.Advance(TimeSpan.FromMilliseconds(int.Parse(operation, provider: null)));
+            return [];
         }
-
-        public bool Restore(StateTable state)
-        {
-            State = state;
-            return true;
-        }
-
-        bool IStateMachine.IsPoll(ReadOnlySpan<byte> operation) => operation[0] == '+';
-
-        public IEndorsedService CreateRunner(ProtocolOptions options) => new SlowService(time);
-
-        public object? TakeNotes(ArrayBufferWriter<byte> notes) => null;
-
-        public void OnWritten(IReadOnlyList<RowWrite> writes) { }
-
-        public void OnApplied(in OperationContext context, ReadOnlyMemory<byte> notes, object? trace) { }
-
-        public void OnDiscarded(ReadOnlySpan<byte> operation, in OperationContext context) { }
-
-        public string Describe(ReadOnlySpan<byte> operation) => Name;
     }
 }

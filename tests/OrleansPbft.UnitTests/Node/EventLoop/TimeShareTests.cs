@@ -355,7 +355,7 @@ public sealed class TimeShareTests
         public void Query(ReadOnlySpan<byte> operation, IBufferWriter<byte> result) =>
             Spend(int.Parse(operation, provider: null) * Millisecond);
 
-        bool IStateMachine.IsPoll(ReadOnlySpan<byte> operation) => operation[0] == '+';
+        bool IReplicatedService.IsPoll(ReadOnlySpan<byte> operation) => operation[0] == '+';
 
         public bool Restore(StateTable state) => false;
 

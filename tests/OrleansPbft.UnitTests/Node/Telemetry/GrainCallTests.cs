@@ -99,7 +99,7 @@ public sealed class GrainCallTests : IDisposable
     {
         _replica.Observer.OnPerformed();
         Order(Failed);
-        Report(ProtocolEventKind.OutcomesDiffer, Second, new("Shop/ada.Order", 1, "confidential"));
+        Report(ProtocolEventKind.OutcomesDiffer, Second, new("Shop/ada.Order", "confidential"));
 
         var span = Assert.Single(_replica.Spans, static span => span.Status == ActivityStatusCode.Error);
         Assert.Equal(("execute", "Shop.Order"), (span.OperationName, span.GetTagItem("pbft.call") as string));
@@ -112,33 +112,28 @@ public sealed class GrainCallTests : IDisposable
     }
 
     [Fact]
-    public void A_flood_of_failures_is_counted_whole_and_logged_in_part_but_with_the_call_to_blame()
+    public void A_flood_of_failures_is_counted_whole_and_logged_in_part()
     {
         using var problems = new MetricCollector<long>(_replica.Metrics.Meter, "pbft.call.problems");
-        Report(ProtocolEventKind.NotAgreed, Second, new("a call from the journal", 1, null));
+        Report(ProtocolEventKind.NotAgreed, Second, new("a call from the journal", null));
         _replica.Observer.OnPerformed();
 
         for (var i = 0; i < 100; i++)
-            Report(ProtocolEventKind.NotAgreed, Second, new("A/a.Good, B/b.Bad", 2, null));
-        Report(ProtocolEventKind.NotAgreed, Second, new("B/b.Bad", 1, null));
-        Report(ProtocolEventKind.OutcomesDiffer, Second, new("B/b.Bad", 1, "a difference"));
-        Report(ProtocolEventKind.NotAgreed, 11 * Second, new("A/a.Good, B/b.Bad", 2, null));
+            Report(ProtocolEventKind.NotAgreed, Second, new("B/b.Bad", null));
+        Report(ProtocolEventKind.OutcomesDiffer, Second, new("B/b.Bad", "a difference"));
+        Report(ProtocolEventKind.NotAgreed, 11 * Second, new("B/b.Bad", null));
 
-        Assert.Equal(102, problems.GetMeasurementSnapshot().Count);
-        Assert.Equal(6, _replica.Logged.Length);
+        Assert.Equal(101, problems.GetMeasurementSnapshot().Count);
+        Assert.Equal(5, _replica.Logged.Length);
         var events = _replica.History.NewestEvents(200);
-        Assert.Contains("on B/b.Bad at n 1", events[3].Text, StringComparison.Ordinal);
-        Assert.Matches("on one of A/a.Good, B/b.Bad .* 97 more", events[5].Text);
+        Assert.Contains("on B/b.Bad at n 1", events[0].Text, StringComparison.Ordinal);
+        Assert.Matches("on B/b.Bad .* 97 more", events[4].Text);
     }
 
     [Fact]
     public void Text_that_a_client_has_chosen_is_escaped_and_shortened_without_losing_the_method()
     {
-        Report(
-            ProtocolEventKind.CallAbandoned,
-            Second,
-            new($"Shop/\n\t\u202e{new string('k', 9000)}.Order", 1, "a\nb")
-        );
+        Report(ProtocolEventKind.CallAbandoned, Second, new($"Shop/\n\t\u202e{new string('k', 9000)}.Order", "a\nb"));
 
         var text = Assert.Single(_replica.History.NewestEvents(9)).Text;
         Assert.Matches(@"^replica 2 could not finish Shop/\\n\t\\u202ek{1,150}\.\.\.k{1,150}\.Order: a\\nb$", text);
@@ -157,7 +152,7 @@ public sealed class GrainCallTests : IDisposable
             }.Index()
         )
             recent.Add(
-                CallProblem.Of(Event(kind, new($"call {second}", 1, null)), new(second * Second), isReplaying: false)!
+                CallProblem.Of(Event(kind, new($"call {second}", null)), new(second * Second), isReplaying: false)!
             );
 
         Assert.Equal(["call 1", "call 2"], recent.At(new(2 * Second)).Select(static problem => problem.Call));

@@ -227,7 +227,7 @@ public sealed class HealthTrackerTests
         Run(seconds: 5);
         Assert.All(Ready, Assert.True);
 
-        for (var second = 1; second <= 10; second++)
+        for (var second = 1; second <= TimeLimits.Stall.TotalSeconds; second++)
         {
             _nodes[1].Progress = _nodes[1].Progress with { LastExecuted = new(follow ? second : 0) };
             Run(seconds: 1);
@@ -259,7 +259,7 @@ public sealed class HealthTrackerTests
         Start(4);
         foreach (var node in _nodes[..3])
             node.Progress = node.Progress with { HasPendingRequests = true };
-        Run(seconds: 13);
+        Run(seconds: TimeLimits.Stall.Seconds + 3);
         Assert.All(Ready, Assert.False);
 
         foreach (var node in _nodes)

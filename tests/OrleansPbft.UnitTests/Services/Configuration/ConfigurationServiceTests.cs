@@ -439,8 +439,8 @@ public sealed class ConfigurationServiceTests
     public void A_command_whose_result_does_not_fit_changes_nothing()
     {
         var before = _test.Service.State.Root;
-        var full = new OperationResultsBuilder();
-        full.Start(1, 64);
+        var full = new OperationResultsBuilder(new() { Cluster = new(4), MaxResultBytes = 64 });
+        full.Start(1);
         full.StartResult();
 
         Assert.Throws<ResultTooLargeException>(() =>
@@ -473,8 +473,8 @@ public sealed class ConfigurationServiceTests
 
         state.Execute(new(1), BatchEncoding.Encode(now, [.. requests]), View.Initial, default, new());
 
-        // Three requests get 16 signatures each. Then their client has used up its share of the batch.
-        Assert.Equal((48, 7), (verified, state.Deferred.Count));
+        // Four requests get 16 signatures each. Then their client has used up its share of the batch.
+        Assert.Equal((64, 6), (verified, state.Deferred.Count));
     }
 
     [Fact]

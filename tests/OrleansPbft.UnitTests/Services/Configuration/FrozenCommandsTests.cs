@@ -1,5 +1,6 @@
 using System.Buffers;
 using System.Text;
+using OrleansPbft.Core;
 using OrleansPbft.Tests;
 using static OrleansPbft.Tests.TestMembers;
 

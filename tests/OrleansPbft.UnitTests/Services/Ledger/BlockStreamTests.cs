@@ -1,3 +1,5 @@
+using OrleansPbft.Core;
+
 namespace OrleansPbft.Services.Tests.Ledger;
 
 public sealed class BlockStreamTests
@@ -37,7 +39,7 @@ public sealed class BlockStreamTests
                     break;
                 case 4:
                     stream.Flush();
-                    Assert.Equal(model[start..], table.Entries.SelectMany(static one => one.Value));
+                    Assert.Equal(model[start..], table.Rows.SelectMany(static row => row.Value.ToArray()));
                     stream = random.Next(2) == 0 ? stream : new(table, id: 7, Block, start, model.Count);
                     break;
                 default:

@@ -1,5 +1,6 @@
 using System.Text;
 using OrleansPbft.Client;
+using OrleansPbft.Core;
 
 namespace OrleansPbft.Services.Tests.Ledger;
 

@@ -281,7 +281,7 @@ public sealed class LedgerServiceTests
             ],
             pages.Select(static page => page.Indexes)
         );
-        Assert.Equal([OperationStatus.Done, OperationStatus.ResultTooLarge], results.Select(static one => one.Status));
+        Assert.Equal([OperationStatus.Done, OperationStatus.NotExecuted], results.Select(static one => one.Status));
         Assert.InRange(work, 1 << 20, (1 << 20) + (2 * Options.MaxResultBytes));
     }
 

@@ -77,7 +77,7 @@ public sealed class LedgerStateTests
             {
                 OperationStatus.Done,
                 OperationStatus.Rejected,
-                OperationStatus.ResultTooLarge,
+                OperationStatus.NotExecuted,
             },
             statuses
         );
@@ -164,7 +164,7 @@ public sealed class LedgerStateTests
 
         AssertDone(ledger.Erase(0));
 
-        Assert.DoesNotContain(ledger.Service.State.Entries, static one => one.Value.AsSpan().IndexOf("secret"u8) >= 0);
+        Assert.DoesNotContain(ledger.Service.State.Rows, static one => one.Value.Span.IndexOf("secret"u8) >= 0);
     }
 
     /// <summary>
@@ -220,7 +220,7 @@ public sealed class LedgerStateTests
             Assert.InRange(store.Size, 1, 64 << 10);
             if (store.Count % Tile == 0 || store.First / Tile is > 2 and < Tile - 2)
                 continue;
-            store = LedgerStore.Open(store.State.Fork())!;
+            store = LedgerStore.Open(store.State.Copy())!;
             Assert.Equal(
                 definition.Path((int)store.First, leaves.Count),
                 store.GetInclusionProof(store.First, store.Count)

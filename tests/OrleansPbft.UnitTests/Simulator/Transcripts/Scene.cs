@@ -2,6 +2,7 @@ using System.Buffers;
 using System.Text;
 using OrleansPbft.Core;
 using OrleansPbft.Node;
+using OrleansPbft.Services;
 using OrleansPbft.Simulator.Cluster;
 using OrleansPbft.Simulator.Network;
 using OrleansPbft.Simulator.Tracing;

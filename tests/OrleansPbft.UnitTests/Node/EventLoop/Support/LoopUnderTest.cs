@@ -1,6 +1,7 @@
 using OrleansPbft.Core;
 using OrleansPbft.Core.Tests;
 using OrleansPbft.Security;
+using OrleansPbft.Services;
 using OrleansPbft.Tests;
 
 namespace OrleansPbft.Node.Tests.EventLoop.Support;
@@ -10,7 +11,7 @@ internal sealed class LoopUnderTest : IEnvelopeSink
 {
     private static readonly KeyPair[] Keys = [KeyPair.Create(), KeyPair.Create(), KeyPair.Create(), KeyPair.Create()];
 
-    public LoopUnderTest(Func<LoopContext, LoopContext>? configure = null, IStateMachine? service = null)
+    public LoopUnderTest(Func<LoopContext, LoopContext>? configure = null, IReplicatedService? service = null)
     {
         Time.SetWallClock(Make.Noon.ToDateTimeOffset() - Time.GetUtcNow());
         var options = new ProtocolOptions { Cluster = new(4) };

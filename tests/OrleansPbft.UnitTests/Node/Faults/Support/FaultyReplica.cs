@@ -1,6 +1,7 @@
 using System.Collections.Immutable;
 using OrleansPbft.Core;
 using OrleansPbft.Security;
+using OrleansPbft.Services;
 
 namespace OrleansPbft.Node.Tests.Faults.Support;
 

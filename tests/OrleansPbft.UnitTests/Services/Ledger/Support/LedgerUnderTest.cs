@@ -36,7 +36,7 @@ internal sealed class LedgerUnderTest
     )
     {
         (_options, _authority, Storage) = (options, authority, storage);
-        IStateMachine[] application = [new KeyValueStore(), new Diary()];
+        IReplicatedService[] application = [new KeyValueStore(), new Diary()];
         Service = new(options, Names, application, authority);
         State = new(options, new(42), storage, cacheBytes, [.. application, Service]);
     }
@@ -51,7 +51,7 @@ internal sealed class LedgerUnderTest
     public LedgerModel Model { get; private init; } = new();
 
     /// <summary>A copy of its ledger, without the access rules.</summary>
-    public LedgerStore Store => LedgerStore.Open(Service.State.Fork())!;
+    public LedgerStore Store => LedgerStore.Open(Service.State.Copy())!;
 
     /// <summary>Founds a cluster with these services, whose members are named by letters.</summary>
     public static ClusterFile Found(string members = "abcd", int ledgerMiB = 64) =>
@@ -128,11 +128,17 @@ internal sealed class LedgerUnderTest
         Assert.Equal(requests.Length, replies.Length);
         foreach (var (request, results) in requests.Zip(replies.Select(static one => Decode(one))))
         {
+            var begun = results.Count(static result => result.Status != OperationStatus.NotExecuted);
             Assert.Equal(
-                Enumerable.Range(Model.Count, request.Operations.Length).Select(static one => (long?)one),
-                results.Select(static one => one.LedgerIndex)
+                request.Operations.Select((_, index) => index < begun ? Model.Count + index : (long?)null),
+                results.Select(static result => result.LedgerIndex)
             );
-            Model.Add(request, results, State.LastExecuted, State.LastTimestamp);
+            Model.Add(
+                new(request.Id, request.Operations[..begun], request.Envelope),
+                results[..begun],
+                State.LastExecuted,
+                State.LastTimestamp
+            );
         }
 
         return replies;
@@ -239,7 +245,7 @@ internal sealed class Diary : IStateMachine, IHistorySource
     public void Query(ReadOnlySpan<byte> operation, IBufferWriter<byte> result) =>
         throw new OperationRejectedException("A diary has no queries.");
 
-    public bool Restore(StateTable state) => state.LongCount == 0;
+    public bool Restore(StateTable state) => state.Count == 0;
 
     public string ResolveForHistory(string name, ClientId? reader) =>
         reader is null || reader == Friend ? name.Trim() : throw new OperationRejectedException("Only for friends.");

@@ -1,0 +1,133 @@
+using System.Collections.Immutable;
+using System.Runtime.InteropServices;
+
+namespace OrleansPbft.Core;
+
+/// <summary>The uncommitted writes of a <see cref="StateTable"/>, with their undo log. Not thread-safe.</summary>
+/// <remarks>
+/// A savepoint is a length of the log. Most operations use only single keys, for which a hash table is enough. So the
+/// writes are sorted only when a scan needs them.
+/// </remarks>
+internal sealed class WriteSet
+{
+    /// <summary>A larger hash table is not reused, because clearing it takes time in proportion to its capacity.</summary>
+    private const int MaxReusedCapacity = 8192;
+
+    private static readonly ImmutableSortedSet<Row> None = ImmutableSortedSet.Create<Row>(Row.ByKey);
+
+    private List<Write> _log = [];
+    private Dictionary<Row, int> _latest = new(Row.ByKey); // each written key -> its last entry in the log
+    private ImmutableSortedSet<Row> _sorted = None; // the result of the first _sortedCount entries
+    private int _sortedCount;
+
+    /// <summary>The length of the log.</summary>
+    public int Count => _log.Count;
+
+    /// <summary>About how many bytes the log keeps in memory, with the rows that were replaced.</summary>
+    public long Weight { get; private set; }
+
+    /// <summary>Returns the last write of a key, which may be a removal; null if the key was not written.</summary>
+    public Row? Find(ReadOnlySpan<byte> key) =>
+        Count > 0 && _latest.GetAlternateLookup<ReadOnlySpan<byte>>().TryGetValue(key, out var index)
+            ? _log[index].Change.After
+            : null;
+
+    public void Add(RowChange change)
+    {
+        ref var latest = ref CollectionsMarshal.GetValueRefOrAddDefault(_latest, change.After, out var wasWritten);
+        if (wasWritten)
+            CollectionsMarshal.AsSpan(_log)[latest].IsOverwritten = true;
+        _log.Add(new(change, Previous: wasWritten ? latest : -1));
+        latest = Count - 1;
+        Weight += _log[^1].Weight;
+    }
+
+    /// <summary>Takes back the last write, and returns it.</summary>
+    public RowChange RemoveLast()
+    {
+        var (change, previous) = _log[^1];
+        Weight -= _log[^1].Weight;
+        _log.RemoveAt(Count - 1);
+        if (previous < 0)
+        {
+            _latest.Remove(change.After);
+        }
+        else
+        {
+            _latest[change.After] = previous;
+            CollectionsMarshal.AsSpan(_log)[previous].IsOverwritten = false;
+        }
+
+        if (_sortedCount > Count)
+        {
+            _sorted = _sorted.Remove(change.After);
+            if (previous >= 0)
+                _sorted = _sorted.Add(change.Before);
+            _sortedCount = Count;
+        }
+
+        return change;
+    }
+
+    /// <summary>Returns the rows that differ from what they were at a savepoint, in ascending order of keys.</summary>
+    public RowChange[] ChangesSince(int savepoint)
+    {
+        if (savepoint == Count)
+            return [];
+        var changes = new RowChange[Count - savepoint];
+        var count = 0;
+        foreach (var last in CollectionsMarshal.AsSpan(_log)[savepoint..])
+        {
+            if (last.IsOverwritten)
+                continue;
+            var first = last;
+            while (first.Previous >= savepoint)
+                first = _log[first.Previous];
+            if (!last.Change.After.IsSameAs(first.Change.Before))
+                changes[count++] = new(first.Change.Before, last.Change.After);
+        }
+
+        Array.Resize(ref changes, count);
+        Array.Sort(changes, static (left, right) => Row.ByKey.Compare(left.After, right.After));
+        return changes;
+    }
+
+    /// <summary>Returns the last write of each key, in a set that later writes do not change.</summary>
+    public ImmutableSortedSet<Row> ToSorted()
+    {
+        if (_sortedCount == Count)
+            return _sorted;
+        var sorted = _sorted.ToBuilder();
+        foreach (var write in CollectionsMarshal.AsSpan(_log)[_sortedCount..])
+        {
+            if (write.IsOverwritten)
+                continue;
+            if (write.Previous >= 0)
+                sorted.Remove(write.Change.After);
+            sorted.Add(write.Change.After);
+        }
+
+        _sortedCount = Count;
+        return _sorted = sorted.ToImmutable();
+    }
+
+    public void Clear()
+    {
+        if (_log.Capacity > MaxReusedCapacity)
+            (_log, _latest) = ([], new(Row.ByKey));
+        _log.Clear();
+        _latest.Clear();
+        _sorted = None;
+        _sortedCount = 0;
+        Weight = 0;
+    }
+
+    /// <param name="Previous">The index of the key's previous write; -1 if there is none.</param>
+    private record struct Write(RowChange Change, int Previous)
+    {
+        public bool IsOverwritten { get; set; }
+
+        public readonly int Weight =>
+            (Previous < 0 ? Change.Before.Size : 0) + Change.After.Encoded.Length + StateRange.RowWeight;
+    }
+}

@@ -1,0 +1,174 @@
+using System.Collections.Immutable;
+using OrleansPbft.Core;
+using OrleansPbft.Services;
+
+namespace OrleansPbft.ReplicatedGrains;
+
+/// <summary>
+/// Keeps a replica's table of the grains, and tells the silo what the agreed outcomes mean for subscribers, polls and the
+/// outbox. It knows no grain class, so a replay needs no code of the application.
+/// </summary>
+/// <param name="clock">Is told when scheduled work is due; null if nobody polls.</param>
+internal sealed class GrainOutcomeApplier(ReminderClock? clock, IGrainServiceObserver? observer) : IOutcomeApplier
+{
+    private const int MaxRecordedOperations = 256;
+    private const int MaxChangedTopics = 100_000;
+
+    private readonly OrderedStore _store = new();
+    private readonly Queue<(long Sequence, List<GrainCallTrace> Calls)> _recorded = [];
+    private HashSet<string> _changed = [];
+    private bool _hasAllChanged;
+    private Instant _lastCalledAt;
+    private RowChange[] _lastChanges = [];
+    private OperationEffects _batchEffects; // of the operations that the current batch has applied so far
+    private volatile ImmutableSortedDictionary<string, int> _waiting = ImmutableSortedDictionary<string, int>.Empty;
+    private volatile WaitingWork? _oldestWork;
+    private volatile WaitingWork? _oldestRequest;
+
+    public StateTable State => _store.State;
+
+    public ServiceState Values => field ??= new(_store);
+
+    /// <inheritdoc cref="OrderedStore.MayHaveHidden"/>
+    public bool MayHaveHidden => _store.MayHaveHidden;
+
+    /// <summary>The members to which grains can send outbox requests.</summary>
+    public MemberKeys Members { get; set; } = MemberKeys.None;
+
+    public IReadOnlyDictionary<string, int> Waiting => _waiting;
+
+    public WaitingWork? OldestWork => _oldestWork;
+
+    public WaitingWork? OldestRequest => _oldestRequest;
+
+    /// <summary>True if the last call has changed more than the stored results of calls with ids.</summary>
+    public bool WasLastPrivileged { get; private set; }
+
+    /// <summary>The grains whose records or collections the last call has changed.</summary>
+    public IEnumerable<GrainPath> LastChanged =>
+        ServiceState.KeysIn(_lastChanges).Select(ChangeFeed.OwnerOf).OfType<GrainPath>().Distinct();
+
+    /// <summary>Names the scheduled work that has last failed without an outcome; null for none. Only for reports.</summary>
+    public string? LastDiscarded { get; private set; }
+
+    /// <summary>
+    /// When the next poll for scheduled work is needed, in microseconds on the replicated clock; null if nothing is
+    /// scheduled. A poll is due at once if outbox requests wait for a former member, because the poll ends that wait.
+    /// </summary>
+    private long? NextDue => _waiting.Keys.Except(Members.Names).Any() ? 0 : new Reminders(Values).FirstDue;
+
+    /// <inheritdoc cref="IReplicatedService.Restore"/>
+    public bool Restore(StateTable state)
+    {
+        if (!_store.Restore(state))
+            return false;
+        _hasAllChanged = true;
+        _batchEffects = OperationEffects.None;
+        OnOutboxChanged();
+        _oldestWork = new Reminders(Values).Oldest;
+        clock?.OnScheduled(_store.MayHaveHidden ? 0 : NextDue);
+        return true;
+    }
+
+    public void OnApplied(in OperationContext context, RowChange[] changes, ReadOnlyMemory<byte> notes, object? trace)
+    {
+        var revision = _store.Revision;
+        _store.OnWritten(changes);
+        Invariant.Require(_store.Revision >= revision + changes.Length, "each write of an outcome has a new revision");
+        _lastCalledAt = context.Timestamp;
+        _lastChanges = changes;
+        Follow(OperationNotes.Read(notes));
+        if (trace is List<GrainCallTrace> calls)
+            Record(context, calls);
+    }
+
+    public void OnDiscarded(ReadOnlySpan<byte> operation, in OperationContext context)
+    {
+        if (!WorkScheduler.IsPoll(operation))
+            return;
+        Follow(new(OperationEffects.Polled | OperationEffects.RanScheduled | OperationEffects.ChangedOutbox, []));
+        var scheduler = new WorkScheduler(Values, Members, context);
+        if (scheduler.FindNext() is not { } work)
+            return;
+        LastDiscarded = $"{work.Path}.{work.Name}";
+        if (scheduler.Discard(work))
+            observer?.OnFailed(
+                $"The {work.Describe()} {LastDiscarded}",
+                new OperationRejectedException(
+                    "The replicas did not agree on its outcome, or could not finish it. It changed nothing, and is tried again later."
+                )
+            );
+    }
+
+    /// <summary>
+    /// Tells the reminder clock when work is due. Also purges entries of cleared collections, and requests another poll
+    /// while some are left. Clearing a large collection only hides its entries, and each batch with a poll deletes a
+    /// limited number of them.
+    /// </summary>
+    /// <remarks>
+    /// Silos delay their polls so that scheduled work takes only a fraction of the replicas' time. If every batch
+    /// purged, one large cleared collection would slow all calls. Purging runs no grain, so it needs no endorsement.
+    /// </remarks>
+    public void EndBatch()
+    {
+        if (_batchEffects.HasFlag(OperationEffects.ChangedOutbox))
+            OnOutboxChanged();
+
+        // Finding the next due work takes several scans, so that is done once for the whole batch.
+        if (_batchEffects.HasFlag(OperationEffects.Polled))
+        {
+            clock?.OnPolled(NextDue, hasRun: _batchEffects.HasFlag(OperationEffects.RanScheduled));
+            _store.Purge();
+        }
+        else if (_batchEffects.HasFlag(OperationEffects.Scheduled))
+        {
+            clock?.OnScheduled(NextDue);
+        }
+
+        if ((_batchEffects & (OperationEffects.Polled | OperationEffects.Scheduled)) != 0)
+            _oldestWork = new Reminders(Values).Oldest;
+        _batchEffects = OperationEffects.None;
+        if (_store.MayHaveHidden)
+            clock?.OnScheduled(_lastCalledAt.Microseconds);
+    }
+
+    public IReadOnlyCollection<string>? TakeChanged()
+    {
+        if (_changed.Count == 0 && !_hasAllChanged)
+            return [];
+        var changed = _hasAllChanged ? null : _changed;
+        (_changed, _hasAllChanged) = ([], false);
+        return changed;
+    }
+
+    public IEnumerable<GrainCallTrace> CallsIn(long sequence) =>
+        _recorded.Where(recorded => recorded.Sequence == sequence).SelectMany(static recorded => recorded.Calls);
+
+    private void OnOutboxChanged()
+    {
+        var outbox = new OutboxStore(Values);
+        (_waiting, _oldestRequest) = (outbox.Waiting, outbox.Oldest);
+        observer?.OnOutboxChanged();
+    }
+
+    private void Follow(OperationNotes notes)
+    {
+        WasLastPrivileged = notes.Effects.HasFlag(OperationEffects.Privileged);
+        if (_changed.Count > MaxChangedTopics)
+            (_changed, _hasAllChanged) = ([], true);
+        _changed.UnionWith(notes.Topics);
+        _batchEffects |= notes.Effects;
+    }
+
+    /// <summary>Keeps the calls of an executed operation for the operator.</summary>
+    private void Record(in OperationContext context, List<GrainCallTrace> calls)
+    {
+        var sequence = context.Sequence.Value;
+        _recorded.Enqueue((sequence, calls));
+        if (_recorded.Count > MaxRecordedOperations)
+            _recorded.Dequeue();
+        observer?.OnEnded(
+            new(sequence, context.Position, context.Timestamp.ToDateTimeOffset(), $"{context.Client}", calls)
+        );
+    }
+}

@@ -1,0 +1,326 @@
+using System.Buffers;
+using System.Collections.Immutable;
+using System.Text;
+using OrleansPbft.Client;
+using OrleansPbft.Core;
+using OrleansPbft.Services;
+
+namespace OrleansPbft.ReplicatedGrains;
+
+/// <summary>What calls see of the cluster beside the table of the grains.</summary>
+/// <param name="RoleAuthority">The clients that may give names and roles.</param>
+/// <param name="ListedClients">The clients that may use the cluster; null if all may.</param>
+/// <param name="MayHaveHidden">See <see cref="OrderedStore.MayHaveHidden"/>.</param>
+internal sealed record GrainSettings(
+    ImmutableArray<ClientId> RoleAuthority,
+    IClientList? ListedClients,
+    MemberKeys Members,
+    bool MayHaveHidden
+);
+
+/// <summary>
+/// Runs grain calls. Each call from outside, and each item of scheduled work, is one <see cref="GrainTransaction"/> with
+/// one outcome. Between two calls the runner keeps only the snapshot's writes, and caches that change no result.
+/// </summary>
+/// <param name="getSettings">Is asked once for each snapshot.</param>
+internal sealed class GrainRunner(GrainClasses classes, ProtocolOptions options, Func<GrainSettings> getSettings)
+    : ICallRunner
+{
+    private static readonly byte[] True = [.. "true"u8];
+    private static readonly byte[] False = [.. "false"u8];
+
+    private readonly OrderedStore _store = new();
+    private readonly DecodedStateCache _decodedStates = new();
+    private readonly CallOutcome.Encoder _encoder = new();
+    private readonly ArrayBufferWriter<byte> _notes = new();
+    private GrainSettings _settings = getSettings();
+    private bool _hasFollowedClasses; // caches that ChangeFeed.FollowClasses has run on this snapshot
+
+    /// <summary>Receives each exception with which a call from outside fails.</summary>
+    public OperationFailureHandler? OnFailed { get; init; }
+
+    /// <summary>Is told of the failures that no client sees.</summary>
+    public IGrainServiceObserver? Observer { get; init; }
+
+    /// <summary>Is told when a poll begins.</summary>
+    public ReminderClock? Clock { get; init; }
+
+    private ServiceState Values => field ??= new(_store, GrainMeter.ChargeLoaded);
+
+    public void Open(StateTable snapshot)
+    {
+        _settings = getSettings();
+        _hasFollowedClasses = false;
+        Invariant.Require(_store.Restore(snapshot, _settings.MayHaveHidden), "the snapshot is a table of grains");
+    }
+
+    public TriedCall Run(ReadOnlySpan<byte> operation, in OperationContext context, ICallMonitor? monitor)
+    {
+        var ordered = new GrainOperation(context);
+        var call = new RunningCall(Values, ordered, monitor, operation.Length);
+        TriedCall tried;
+        try
+        {
+            tried = WorkScheduler.IsPoll(operation)
+                ? RunScheduled(call, ordered)
+                : RunOrdered(call, ordered, GrainCall.Decode(operation));
+        }
+        catch (Exception failure) when (!ReplicatedState.IsOfThisMachine(failure))
+        {
+            // The item of such a poll would stay first in its queue for ever. Without an outcome, it is postponed.
+            if (WorkScheduler.IsPoll(operation))
+                throw;
+            Values.RollbackTo(call.Start);
+            ordered.OnFailed(failure);
+            tried = _encoder.Encode(ResultOf(call, operation, failure), _store.State.Header, notes: [], changes: []);
+        }
+
+        return tried with
+        {
+            Work = call.Work + tried.Result.Data.Length,
+            Trace = ordered.Calls is [] ? null : ordered.Calls,
+        };
+    }
+
+    public AnsweredCall Query(ReadOnlySpan<byte> operation, ClientId client, ICallMonitor? monitor)
+    {
+        var call = new RunningCall(Values, ordered: null, monitor, operation.Length);
+        OperationResult result;
+        try
+        {
+            var query = GrainCall.Decode(operation);
+            if (!IsReadOnly(query))
+                throw new OperationRejectedException("The call is not read-only.");
+            result = Done(
+                query is { Grain: "", Call: nameof(GrainCall.Describe) }
+                    ? ServiceJson.Encode(classes.Contracts)
+                    : Execute(call, query, client)
+            );
+        }
+        catch (Exception failure)
+        {
+            result = ResultOf(call, operation, failure);
+        }
+
+        Values.RollbackTo(call.Start); // OnActivateAsync may have written, even in a read
+        return new(result, call.Work, call.Awaited);
+    }
+
+    /// <summary>Answers a built-in read for this replica's operator, to whom no rule of access applies.</summary>
+    /// <exception cref="OperationRejectedException">The call is malformed.</exception>
+    public ReadOnlyMemory<byte> Inspect(GrainCall query)
+    {
+        var call = new RunningCall(Values, ordered: null, monitor: null, bytes: 0);
+        try
+        {
+            return Execute(call, query, caller: null);
+        }
+        finally
+        {
+            Values.RollbackTo(call.Start);
+        }
+    }
+
+    private TriedCall RunOrdered(RunningCall call, GrainOperation ordered, GrainCall request)
+    {
+        // Any client may poll, and the ledger keeps each poll that runs something. With padding, that client could fill
+        // the ledger.
+        if (request is { Grain: "", Call: nameof(GrainCall.Remind) })
+            throw new OperationRejectedException(
+                $"Send Remind exactly as {Encoding.UTF8.GetString(GrainCall.Remind.Encode())}."
+            );
+
+        // The result of an ordered call enters the reply cache, which is replicated state. The result of Describe
+        // differs between silos during an upgrade.
+        if (request is { Grain: "", Call: nameof(GrainCall.Describe) })
+            throw new OperationRejectedException(
+                "The replicas did not agree in time on which grains there are. Try again."
+            );
+
+        var size = Values.Size;
+        var result = Execute(call, request, ordered.Context.Client);
+
+        // An outbox answer is exempt from the quota, because its request was accepted earlier.
+        if (request is not { Grain: "", Call: nameof(GrainCall.Answer) })
+            StateQuota.Require(ordered.Context, size, Values.Size);
+        var tried = Complete(call, ordered, result, (new(request.Grain, request.Key), request.Call));
+        if (ordered.NestedFailure is var (nested, caught))
+            Observer?.OnFailed($"The nested call {nested}", caught);
+        return tried;
+    }
+
+    /// <summary>Runs the next due item. Any client may poll, so only the observer learns of the item's failure.</summary>
+    private TriedCall RunScheduled(RunningCall call, GrainOperation ordered)
+    {
+        const OperationEffects Ran =
+            OperationEffects.Polled | OperationEffects.RanScheduled | OperationEffects.Privileged;
+        Clock?.OnPollBegan();
+        var scheduler = new WorkScheduler(Values, _settings.Members, ordered.Context);
+        if (scheduler.FindNext() is not { } due)
+        {
+            var hasRun = scheduler.TryEndOrphan();
+            ordered.Effects = hasRun ? Ran | OperationEffects.ChangedOutbox : OperationEffects.Polled;
+            var tried = Complete(call, ordered, hasRun ? True : False, name: default);
+            return tried with { IsIdle = tried.Changes is [] };
+        }
+
+        var work = scheduler.Take(due);
+        var taken = Values.Save();
+        var effects = ordered.Effects = work is OutboxCallback ? Ran | OperationEffects.ChangedOutbox : Ran;
+        try
+        {
+            if ((work as Reminder)?.AfterSuccess(ordered.Context.Timestamp) is { } next)
+                new Reminders(Values).Set(next);
+            var size = Values.Size;
+            InTransaction(call, caller: null, transaction => transaction.Run(work));
+            if (work is Reminder) // all other work was accepted earlier, so it is exempt from the quota
+                StateQuota.Require(ordered.Context, size, Values.Size);
+            return Complete(call, ordered, True, (work.Path, work.Name));
+        }
+        catch (OperationRejectedException failure)
+        {
+            Values.RollbackTo(taken);
+            call.Steps += GrainPrices.StepsPerFailure;
+            scheduler.Fail(work, ordered.OnFailed(failure));
+            Observer?.OnFailed($"The {work.Describe()} {work.Path}.{work.Name}", failure);
+            return Complete(call, new(ordered.Context) { Effects = effects }, True, (work.Path, work.Name));
+        }
+    }
+
+    private ReadOnlyMemory<byte> Execute(RunningCall call, GrainCall request, ClientId? caller)
+    {
+        if (request.Id is not null && IsReadOnly(request))
+            throw new OperationRejectedException("A call id is for calls that change a grain. Call without one.");
+        return InTransaction(call, caller, transaction =>
+        {
+            transaction.SignIn(request.User); // the user is checked even if a stored result is returned
+            return request.Id is null
+                ? Dispatch(call, request, transaction)
+                : new IdempotencyStore(Values, call.Ordered!.Context).GetOrRun(request, () =>
+                    Dispatch(call, request, transaction)
+                );
+        });
+    }
+
+    private ReadOnlyMemory<byte> Dispatch(RunningCall call, GrainCall request, GrainTransaction transaction)
+    {
+        var revision = Values.Revision;
+        var builtIn = request.Grain.Length == 0 ? new BuiltInCalls(transaction, _settings.RoleAuthority) : null;
+        var result = builtIn is null
+            ? transaction.Run(request)
+            : builtIn.Run(request, isOrdered: call.Ordered is not null);
+        call.Awaited = builtIn?.Awaited;
+        if (Values.Revision != revision)
+            call.Ordered?.Effects |= OperationEffects.Privileged;
+        return result;
+    }
+
+    /// <summary>Runs code with the full limits of one call.</summary>
+    /// <exception cref="OperationRejectedException">
+    /// The transaction failed. The message ends with the serialized details of the exception.
+    /// </exception>
+    private ReadOnlyMemory<byte> InTransaction(
+        RunningCall call,
+        ClientId? caller,
+        Func<GrainTransaction, ReadOnlyMemory<byte>> run
+    )
+    {
+        _decodedStates.BeginTransaction();
+        var budget = new CallBudget();
+        using var scope = ExecutionScope.Enter();
+        using var transaction = new GrainTransaction(classes, Values, call.Ordered, caller, budget, _settings.Members)
+        {
+            ListedClients = _settings.ListedClients,
+            Monitor = call.Monitor,
+            DecodedStates = _decodedStates,
+        };
+        try
+        {
+            var result = run(transaction);
+            if (call.Ordered is not null && classes.Fed.Length > 0)
+                new ChangeFeed(Values, classes).Charge(call.Start);
+            scope.ThrowIfEscaped();
+            return result;
+        }
+        catch (Exception failure) when (!ReplicatedState.IsOfThisMachine(failure))
+        {
+            if (budget.Failure is not null)
+                GrainMeter.Use(new()); // the budget is used up, but writing the exception takes steps
+            throw GrainFailure.ToRejection(failure, suffix: budget.Advice);
+        }
+        finally
+        {
+            call.Steps += budget.Steps;
+        }
+    }
+
+    /// <summary>Encodes the outcome of a call from its writes.</summary>
+    /// <exception cref="OperationRejectedException">The outcome is too large.</exception>
+    private TriedCall Complete(
+        RunningCall call,
+        GrainOperation ordered,
+        ReadOnlyMemory<byte> result,
+        (GrainPath Grain, string Method) name
+    )
+    {
+        if (!_hasFollowedClasses)
+            new ChangeFeed(Values, classes).FollowClasses(ordered);
+        if (classes.Fed.Length > 0)
+            new ChangeFeed(Values, classes).Record(ordered, call.Start);
+        _notes.ResetWrittenCount();
+        ordered.Notes.Write(_notes);
+        var tried = _encoder.Encode(
+            Done(result),
+            _store.State.Header,
+            _notes.WrittenSpan,
+            Values.ChangesSince(call.Start)
+        );
+        if (tried.Outcome.Length > options.MaxOutcomeBytes)
+            throw new OperationRejectedException(
+                $"{name.Grain}.{name.Method} writes too much. Its changes take {tried.Outcome.Length} bytes, and may take {options.MaxOutcomeBytes}. "
+                    + "Nothing changed. Spread the work over several calls, or have MaxBatchBytes raised."
+            );
+        _hasFollowedClasses = true;
+        return tried;
+    }
+
+    private OperationResult Done(ReadOnlyMemory<byte> result) =>
+        result.Length <= options.MaxResultDataBytes
+            ? new(OperationStatus.Done, result)
+            : throw new ResultTooLargeException(
+                $"The result has {result.Length} bytes, and may have {options.MaxResultDataBytes}."
+            );
+
+    private OperationResult ResultOf(RunningCall call, ReadOnlySpan<byte> operation, Exception failure)
+    {
+        call.Steps += GrainPrices.StepsPerFailure;
+        if (failure is not ResultTooLargeException)
+            OnFailed?.Invoke(operation, failure);
+        return OperationRunner.ResultOf(failure, options);
+    }
+
+    private bool IsReadOnly(GrainCall call) =>
+        call.Grain.Length == 0 || classes.Find(call.Grain)?.Find(call.Call)?.Method.IsReadOnly == true;
+
+    /// <summary>What the runner knows of one call while it runs.</summary>
+    /// <param name="ordered">Null for a read that is not ordered.</param>
+    /// <param name="bytes">The size of the encoded call.</param>
+    private sealed class RunningCall(ServiceState state, GrainOperation? ordered, ICallMonitor? monitor, int bytes)
+    {
+        private readonly long _costAtStart = state.Cost;
+
+        public Savepoint Start { get; } = state.Save();
+
+        public GrainOperation? Ordered => ordered;
+
+        public ICallMonitor? Monitor => monitor;
+
+        /// <inheritdoc cref="BuiltInCalls.Awaited"/>
+        public string[]? Awaited { get; set; }
+
+        public long Steps { get; set; } = GrainPrices.StepsPerOperation + (GrainPrices.StepsPerOperationByte * bytes);
+
+        /// <summary>The steps with the accesses to rows. These never fail the call, and only delay later calls.</summary>
+        public long Work => Steps + ((state.Cost - _costAtStart) / GrainPrices.RowBytesPerStep);
+    }
+}
