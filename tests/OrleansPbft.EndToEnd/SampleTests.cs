@@ -42,7 +42,7 @@ public sealed class SampleTests
         var id = diagnosis.Split("(not-agreed)")[1].Split("UTC, trace ")[1].Split(')')[0];
         var trace = await Federation.RunAsync("trace", id, "--endpoint", address);
         Assert.Matches(
-            "(?s)Branch.Open; a request was not agreed.*draft.*endorsement.*differing.*' here",
+            "(?s)Branch.Open; a call failed without effect.*draft.*endorsement.*differing.*' here",
             trace.Output
         );
 

@@ -61,7 +61,7 @@ internal static class PbftTelemetry
     /// <summary>OpenTelemetry's standard attribute for the type of an error.</summary>
     public const string ErrorType = "error.type";
 
-    /// <summary>The grain types and methods of a request on which the replicas did not agree, without keys.</summary>
+    /// <summary>The grain type and method of a call that has no agreed outcome, without its key.</summary>
     public const string Call = "pbft.call";
 
     /// <summary>The source of clients' spans.</summary>

@@ -18,8 +18,7 @@ internal sealed class ReplicaObserver : ILoopObserver
 
     private readonly ReplicaId _id;
     private readonly Replica _machine;
-    private readonly ClusterSize _cluster;
-    private readonly int _checkpointInterval;
+    private readonly ProtocolOptions _options;
     private readonly ActivitySource _source;
     private readonly ReplicaTimelines _timelines;
     private readonly ReplicaEvents? _events;
@@ -54,8 +53,7 @@ internal sealed class ReplicaObserver : ILoopObserver
     {
         _id = id;
         _machine = machine;
-        _cluster = options.Cluster;
-        _checkpointInterval = options.CheckpointInterval;
+        _options = options;
         _source = PbftTelemetry.SourceOf(id);
         _timelines = history.TimelinesOf(id);
         _events = history.EventsOf(id);
@@ -117,7 +115,7 @@ internal sealed class ReplicaObserver : ILoopObserver
         if (_recovered is not { } recovered)
             return;
         _recovered = null;
-        _log.Began(_id, _machine.View, _cluster.PrimaryOf(_machine.View), _machine.LastExecuted);
+        _log.Began(_id, _machine.View, _options.Cluster.PrimaryOf(_machine.View), _machine.LastExecuted);
         if (_machine.LastExecuted > default(SequenceNumber))
             _maintenance.OnRecovered(
                 recovered.Began,
@@ -206,6 +204,7 @@ internal sealed class ReplicaObserver : ILoopObserver
             or ProtocolEventKind.Endorsed:
                 return;
             case ProtocolEventKind.NotAgreed
+            or ProtocolEventKind.NotFinished
             or ProtocolEventKind.OutcomesDiffer
             or ProtocolEventKind.Outvoted
             or ProtocolEventKind.CallAbandoned:
@@ -306,14 +305,17 @@ internal sealed class ReplicaObserver : ILoopObserver
         // The pre-prepare phase begins with a message of another process, which makes its span a consumer.
         var kind = what.Kind == ProtocolEventKind.PrePrepared ? ActivityKind.Consumer : ActivityKind.Internal;
         var isExecution = what.Kind == ProtocolEventKind.Executed;
-        SlotSpans.Write(_id, name, kind, phase, notAgreed: isExecution ? FindNotAgreed(what.Batch) : null);
+        SlotSpans.Write(_id, name, kind, phase, failure: isExecution ? FindFailure(what.Batch) : null);
         if (isExecution)
             WriteTrialSpans(what.Sequence);
     }
 
-    private static string? FindNotAgreed(Batch? batch) =>
+    private (string Method, OperationStatus Status)? FindFailure(Batch? batch) =>
         batch?.Outcome is { FailsNext: true } agreed && batch.Locate(agreed.Outcomes.Length) is var (request, index)
-            ? GrainCall.NameIn(request.Operations[index].Span, withKey: false) ?? "an operation"
+            ? (
+                GrainCall.NameIn(request.Operations[index].Span, withKey: false) ?? "an operation",
+                agreed.StatusOfFailure(_options)
+            )
             : null;
 
     /// <summary>
@@ -365,7 +367,7 @@ internal sealed class ReplicaObserver : ILoopObserver
     {
         _metrics.OnExecuted(_id.Index, what.Requests);
         _requests.OnExecuted(what.Batch);
-        if (what.Sequence.Value % _checkpointInterval == 0)
+        if (what.Sequence.Value % _options.CheckpointInterval == 0)
             _timelines.OnCheckpointTaken(what.Sequence, now);
     }
 

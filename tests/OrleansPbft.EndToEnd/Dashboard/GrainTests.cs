@@ -42,7 +42,7 @@ public sealed class GrainTests(BrowserFixture browser)
         await Expect(notAgreed).ToContainTextAsync("' here and '");
         await Expect(page.Locator("#call-problems")).ToContainTextAsync("was outvoted on Clerk/clerk.CloseDay");
         await notAgreed.GetByRole(AriaRole.Button).ClickAsync();
-        await Expect(page.Locator("#trace-title")).ToContainTextAsync("Branch.Open; a request was not agreed");
+        await Expect(page.Locator("#trace-title")).ToContainTextAsync("Branch.Open; a call failed without effect");
         await Expect(dashboard.Arrows("draft")).ToHaveCountAsync(3);
         await Expect(dashboard.Diagram.Locator(".message[data-mark=differing]").Nth(1)).ToBeAttachedAsync();
         await DashboardPage.SaveAsync(page, "not-agreed.png");

@@ -184,7 +184,7 @@ internal sealed class SlotDiagram
     /// </summary>
     private string Called => GrainCall.NameIn(Batch!.Operation, withKey: false) is { } name ? $": {name}" : "";
 
-    private string Failure => Batch is { Trial.HasFailure: true } ? "; a request was not agreed" : "";
+    private string Failure => Batch is { Trial.HasFailure: true } ? "; a call failed without effect" : "";
 
     private static string? SampledTraceOf(string? traceParent) =>
         ActivityContext.TryParse(traceParent, null, out var trace)

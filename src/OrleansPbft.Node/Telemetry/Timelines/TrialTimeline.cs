@@ -32,7 +32,7 @@ internal sealed class TrialTimeline(int replicas)
     /// <summary>True if the replica's last trial was of the draft that was ordered.</summary>
     public bool IsOfOrderedDraft => BeganAt != 0 && _triedDraft == OrderedDraft;
 
-    /// <summary>True if a request of the batch fails, because the replicas did not agree on it.</summary>
+    /// <summary>True if a call of the batch fails, because the replicas differed or could not finish it.</summary>
     public bool HasFailure => OrderedDraft != 0 && _acceptedChain == 0;
 
     /// <summary>The first bytes of an endorsement's last digest, which covers all its outcomes.</summary>

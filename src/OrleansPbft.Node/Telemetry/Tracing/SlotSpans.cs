@@ -11,7 +11,7 @@ internal static class SlotSpans
 {
     /// <summary>Writes a span; returns null if nobody records it.</summary>
     /// <param name="name">One of <see cref="SpanNames"/>.</param>
-    /// <param name="notAgreed">A request on which the replicas did not agree. It makes the span an error.</param>
+    /// <param name="failure">A call that has no agreed outcome. It makes the span an error.</param>
     public static Activity? Write(
         ReplicaId replica,
         string name,
@@ -20,7 +20,7 @@ internal static class SlotSpans
         ActivityLink[]? links = null,
         string grain = GrainNames.Replica,
         string? operation = null,
-        string? notAgreed = null
+        (string Method, OperationStatus Status)? failure = null
     )
     {
         var span = Spans.Begin(
@@ -40,8 +40,8 @@ internal static class SlotSpans
         span.SetTag(PbftTelemetry.Sequence, phase.Sequence);
         span.SetTag(PbftTelemetry.BatchSize, phase.BatchSize);
         span.SetTag(PbftTelemetry.Digest, DigestStart.Show(phase.Digest));
-        if (notAgreed is not null)
-            MarkNotAgreed(span, notAgreed);
+        if (failure is var (method, status))
+            MarkFailed(span, method, status);
         Spans.End(span, new Instant(phase.Ended).ToDateTimeOffset());
         return span;
     }
@@ -73,10 +73,11 @@ internal static class SlotSpans
         }
     }
 
-    private static void MarkNotAgreed(Activity span, string method)
+    private static void MarkFailed(Activity span, string method, OperationStatus status)
     {
         var call = CallProblem.Sanitize(method);
-        span.SetStatus(ActivityStatusCode.Error, $"The replicas did not agree on {call}.");
-        span.SetTag(PbftTelemetry.ErrorType, nameof(OperationStatus.NotAgreed)).SetTag(PbftTelemetry.Call, call);
+        var problem = status == OperationStatus.NotAgreed ? "did not agree on" : "could not finish";
+        span.SetStatus(ActivityStatusCode.Error, $"The replicas {problem} {call}.");
+        span.SetTag(PbftTelemetry.ErrorType, status.ToString()).SetTag(PbftTelemetry.Call, call);
     }
 }

@@ -3,6 +3,7 @@ using Microsoft.Extensions.Diagnostics.Metrics.Testing;
 using OrleansPbft.Admin;
 using OrleansPbft.Client;
 using OrleansPbft.Core;
+using OrleansPbft.Security.Tests;
 
 namespace OrleansPbft.Node.Tests.Telemetry;
 
@@ -111,23 +112,39 @@ public sealed class GrainCallTests : IDisposable
         );
     }
 
-    [Fact]
-    public void A_flood_of_failures_is_counted_whole_and_logged_in_part()
+    [Theory]
+    [InlineData("a b c", "NotAgreed", "The replicas did not agree on Shop.Order.")]
+    [InlineData("a - -", "NotFinished", "The replicas could not finish Shop.Order.")]
+    public void A_span_has_the_status_that_the_caller_gets(string endorsed, string error, string description)
     {
+        using var keys = new TestKeys();
+        Order(PeerMessages.Endorsed(keys, Draft, "-", failsNext: true, endorsed));
+
+        var span = Assert.Single(_replica.Spans, static span => span.Status == ActivityStatusCode.Error);
+        Assert.Equal((error, description), (span.GetTagItem("error.type") as string, span.StatusDescription));
+    }
+
+    [Theory]
+    [InlineData(true)]
+    [InlineData(false)]
+    public void A_flood_of_failures_is_counted_whole_and_logged_in_part(bool isFinished)
+    {
+        var failure = isFinished ? ProtocolEventKind.NotAgreed : ProtocolEventKind.NotFinished;
+        var verb = isFinished ? "on" : "finish";
         using var problems = new MetricCollector<long>(_replica.Metrics.Meter, "pbft.call.problems");
-        Report(ProtocolEventKind.NotAgreed, Second, new("a call from the journal", null));
+        Report(failure, Second, new("a call from the journal", null));
         _replica.Observer.OnPerformed();
 
         for (var i = 0; i < 100; i++)
-            Report(ProtocolEventKind.NotAgreed, Second, new("B/b.Bad", null));
+            Report(failure, Second, new("B/b.Bad", null));
         Report(ProtocolEventKind.OutcomesDiffer, Second, new("B/b.Bad", "a difference"));
-        Report(ProtocolEventKind.NotAgreed, 11 * Second, new("B/b.Bad", null));
+        Report(failure, 11 * Second, new("B/b.Bad", null));
 
         Assert.Equal(101, problems.GetMeasurementSnapshot().Count);
         Assert.Equal(5, _replica.Logged.Length);
         var events = _replica.History.NewestEvents(200);
-        Assert.Contains("on B/b.Bad at n 1", events[0].Text, StringComparison.Ordinal);
-        Assert.Matches("on B/b.Bad .* 97 more", events[4].Text);
+        Assert.Contains($"{verb} B/b.Bad at n 1", events[0].Text, StringComparison.Ordinal);
+        Assert.Matches($"{verb} B/b.Bad .* 97 more", events[4].Text);
     }
 
     [Fact]
