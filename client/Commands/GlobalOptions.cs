@@ -44,6 +44,9 @@ internal sealed class GlobalOptions
     /// <summary>Whether to answer in JSON.</summary>
     public bool IsJson(ParseResult parse) => ValueOf(parse, _json);
 
+    /// <summary>Whether this command line, or the one that opened the prompt, has --endpoint.</summary>
+    public bool HasEndpoint(ParseResult parse) => ValueOf(parse, _endpoint) is not null;
+
     /// <summary>Gets the cluster that the command line or the settings name, and the key file to use there.</summary>
     /// <exception cref="UsageException">There are both an address and a folder, or the address is invalid.</exception>
     public ClusterTarget TargetOf(ParseResult parse) => ClusterOf(parse) with { KeyPath = ValueOf(parse, _key) };

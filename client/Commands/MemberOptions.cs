@@ -83,10 +83,14 @@ internal sealed class MemberOptions(CommandContext context, Command command, boo
 
     /// <summary>
     /// Gets the HTTP address of the member's own silo, from --endpoint or else from the settings in the member's
-    /// folder.
+    /// folder. --folder overrides the console's default address, which may be that of another member's silo.
     /// </summary>
     public Uri SiloOf(ParseResult parse) =>
-        context.Options.TargetOf(parse).Endpoint
+        (
+            parse.GetValue(_folder) is null || context.Options.HasEndpoint(parse)
+                ? context.Options.TargetOf(parse).Endpoint
+                : null
+        )
         ?? EndpointIn(FolderOf(parse))
         ?? throw new UsageException(
             $"{Path.GetFullPath(Path.Combine(FolderOf(parse), ConfigFolder.Settings))} does not say where the silo listens. Give its address with --endpoint."

@@ -38,6 +38,23 @@ public sealed class FederationOptionTests : IDisposable
         Assert.Contains("client.pem", keyless.Errors, StringComparison.Ordinal);
     }
 
+    [Theory]
+    [InlineData("grains quarantine end A.Pay", "http://127.0.0.1:8")]
+    [InlineData("grains outbox list", "http://127.0.0.1:8")]
+    [InlineData("grains quarantine end A.Pay --endpoint http://127.0.0.1:1", "http://127.0.0.1:1")]
+    public async Task A_members_folder_selects_its_silo_unless_an_endpoint_is_given(string line, string silo)
+    {
+        await InitAsync();
+
+        var run = await ConsoleRun.OfAsync([
+            .. line.Split(' '),
+            "--folder",
+            Path.Combine(_directory, "cluster", "replica-2"),
+        ]);
+
+        Assert.Contains($"No cluster answers at {silo}.", run.Errors, StringComparison.Ordinal);
+    }
+
     /// <summary>The console refuses to use its key if others can read the file.</summary>
     [Fact]
     [UnsupportedOSPlatform("windows")]
@@ -89,5 +106,14 @@ public sealed class FederationOptionTests : IDisposable
 
     // Nothing listens on ports below 10 here.
     private Task<ConsoleRun> InitAsync() =>
-        ConsoleRun.OfAsync("keys", "init", "--out", Path.Combine(_directory, "cluster"), "--port", "2");
+        ConsoleRun.OfAsync(
+            "keys",
+            "init",
+            "--out",
+            Path.Combine(_directory, "cluster"),
+            "--port",
+            "2",
+            "--http-port",
+            "6"
+        );
 }
