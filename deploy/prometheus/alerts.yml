@@ -215,15 +215,15 @@ groups:
           severity: warning
         annotations:
           summary: The state of cluster {{ $labels.pbft_cluster }} takes {{ $value | humanizePercentage }} of its quota.
-          remedy: Delete something. Or make sure that each disk has room, and raise MaxStateMiB (docs/guides/storage.md).
+          remedy: Delete keys, or call a grain method with [AllowWhenFull] that frees space. Or make sure that each disk has room, and raise MaxStateMiB (docs/guides/storage.md).
 
       - alert: PbftStateFull
         expr: max by (job, pbft_cluster) (pbft_state_size_bytes / pbft_state_quota_bytes) >= 1
         labels:
           severity: critical
         annotations:
-          summary: The state of cluster {{ $labels.pbft_cluster }} has reached its quota, so calls that would make it larger are refused.
-          remedy: Delete something. Or make sure that each disk has room, and raise MaxStateMiB (docs/guides/storage.md).
+          summary: The state of cluster {{ $labels.pbft_cluster }} has reached its quota, so most writes are refused.
+          remedy: Delete keys, or call a grain method with [AllowWhenFull] that frees space. Or make sure that each disk has room, and raise MaxStateMiB (docs/guides/storage.md).
 
       # The replica repairs its state by itself, but the cause remains. So this lasts until a restart or the next epoch.
       - alert: PbftStateDamaged

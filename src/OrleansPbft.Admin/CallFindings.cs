@@ -47,8 +47,10 @@ internal static class CallFindings
             _ => ($"{replicas} could not finish {problem.Call}", AbandonedRemedy),
         };
         var trace = problem.Sequence > 0 ? $", trace n{problem.Sequence}" : "";
-        var cause = problem.Cause is { } known
-            ? $"Replica {witness} says: {known}"
+        var cause =
+            problem.Cause is { } known ? $"Replica {witness} says: {known}"
+            : problem.Kind == CallProblemDocument.NotFinished
+                ? "Each replica that could not finish it reports it as 'abandoned'."
             : "Each silo tells only its own operator what it knows of the cause, in its log and with 'pbft doctor --endpoint'.";
         return new(
             problem.Kind,

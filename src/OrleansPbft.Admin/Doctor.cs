@@ -141,10 +141,10 @@ internal static class Doctor
                 Invariant($"The state takes {storage.SizeBytes >> 20:N0} of {storage.QuotaBytes >> 20:N0} MiB. ")
                     + (
                         storage.SizeBytes >= storage.QuotaBytes
-                            ? "It is full: calls that would make it larger are refused."
-                            : "Once it is full, calls that would make it larger will be refused."
+                            ? "It is full: most writes are refused."
+                            : "Once it is full, most writes will be refused."
                     ),
-                "Delete something. Or make sure that each disk has room, and raise MaxStateMiB (docs/guides/storage.md)."
+                "Delete keys, or call a grain method with [AllowWhenFull] that frees space. Or make sure that each disk has room, and raise MaxStateMiB."
             );
         }
 

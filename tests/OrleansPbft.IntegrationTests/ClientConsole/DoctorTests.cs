@@ -85,7 +85,7 @@ public sealed class DoctorTests
     [Theory]
     [InlineData(799, null)]
     [InlineData(800, "The state takes 800 of 1,000 MiB. Once it is full")]
-    [InlineData(1001, "The state takes 1,001 of 1,000 MiB. It is full")]
+    [InlineData(1001, "The state takes 1,001 of 1,000 MiB. It is full: most writes are refused")]
     public void A_state_near_its_quota_is_reported_once_for_the_cluster(long mebibytes, string? cause)
     {
         // The replicas are never at quite the same batch.
@@ -406,6 +406,25 @@ public sealed class DoctorTests
         );
 
         Assert.Equal(isFinished, result.Text.Contains("deterministic", StringComparison.Ordinal));
+    }
+
+    [Fact]
+    public void An_operator_who_gets_the_cause_of_an_unfinished_call_is_not_sent_elsewhere()
+    {
+        var abandoned = new CallProblemDocument
+        {
+            Kind = CallProblemDocument.Abandoned,
+            Call = "A/a.Pay",
+            Cause = "It hangs.",
+            Sequence = 5,
+            At = default,
+        };
+        var failed = abandoned with { Kind = CallProblemDocument.NotFinished, Cause = null };
+
+        var result = ExamineHealth(health => health with { CallProblems = [failed, abandoned] });
+
+        Assert.Contains("It hangs.", result.Text, StringComparison.Ordinal);
+        Assert.DoesNotContain("--endpoint", result.Text, StringComparison.Ordinal);
     }
 
     private static ReplicaStatusDocument Healthy(int id) =>
