@@ -1,6 +1,8 @@
 using System.Diagnostics;
 using Microsoft.Extensions.DependencyInjection;
 using Orleans.Concurrency;
+using OrleansPbft.Core;
+using OrleansPbft.Services;
 
 namespace OrleansPbft.ReplicatedGrains.Tests;
 
@@ -82,12 +84,51 @@ public sealed class RuntimeInvariantTests
     [Fact]
     public void A_one_way_call_that_is_too_large_to_store_holds_up_no_other_work()
     {
-        Assert.Equal("false", $"{Call(nameof(IInvariantGrain.TrySend), Services.ServiceState.MaxBytes / 2)}");
+        Assert.Equal("false", $"{Call(nameof(IInvariantGrain.TrySend), ServiceState.MaxBytes / 2)}");
         Assert.Equal("true", $"{Call(nameof(IInvariantGrain.TrySend), 1)}");
 
         _grains.RunScheduled();
 
         Assert.Equal("1", $"{Call(nameof(IInvariantGrain.CountQueued))}");
+    }
+
+    /// <summary>Work is postponed after ordering, where an exception would halt every replica.</summary>
+    [Fact]
+    [Trait("Category", "Long")]
+    public void The_largest_one_way_call_that_is_accepted_can_be_postponed()
+    {
+        var now = Instant.Of(new DateTimeOffset(2030, 1, 1, 0, 0, 0, TimeSpan.Zero));
+        var state = _grains.Service.Values;
+        var scheduled = new Reminders(state);
+        var empty = state.Save();
+        var length = ServiceState.MaxBytes - 4096;
+        for (var step = 2048; step > 0; step /= 2)
+        {
+            if (Record.Exception(() => scheduled.Add(CallWith(length + step))) is not OperationRejectedException)
+                length += step;
+            state.RollbackTo(empty);
+        }
+
+        scheduled.Add(CallWith(length));
+        for (var hours = 0; hours < 3; hours++)
+            _grains.Service.Applier.OnDiscarded(
+                Client.GrainCall.Remind.Encode(),
+                new(default, now.Plus(TimeSpan.FromHours(hours)), new(hours + 1), position: 0, seed: 0)
+            );
+
+        Assert.Equal(2, Assert.Single(scheduled.All).Postponements);
+
+        OneWayCall CallWith(int chars) =>
+            new(
+                "Grain",
+                "a",
+                "Receive",
+                now.Microseconds,
+                default,
+                "Grain/b",
+                Caller: null,
+                [new(StoredRecords.Encode(new string('x', chars)))]
+            );
     }
 
     private OperationResult Call(string method, params object[] arguments) =>

@@ -266,6 +266,12 @@ internal sealed class Reminders(ServiceState state)
 
     private const string Channels = ByTime + "channel/";
 
+    /// <summary>
+    /// The size limit of work that is not postponed. Postponing enlarges a record, and must not fail, because it happens
+    /// after ordering.
+    /// </summary>
+    private const int MaxNewBytes = ServiceState.MaxBytes - 1024;
+
     public FairQueue Lanes { get; } = new(state);
 
     /// <summary>True if the last poll began with a suspect lane, so that the next poll begins with other work.</summary>
@@ -305,10 +311,15 @@ internal sealed class Reminders(ServiceState state)
     public void Set(Reminder reminder) => Add(reminder);
 
     /// <param name="now">The agreed time. It is needed only if the work is overdue, so that it jumps no queue.</param>
+    /// <exception cref="OperationRejectedException">The work is too large. Nothing has changed.</exception>
     public void Add(ScheduledWork work, Instant now = default)
     {
         // Encoding can fail, and the grain may catch that and go on. So it comes before the first write.
         var stored = state.Encode(work);
+        if (work.Postponements == 0 && stored.Length > MaxNewBytes)
+            throw new OperationRejectedException(
+                $"The {work.Describe()} {work.Grain}.{work.Name} takes {stored.Length} bytes, and the limit is {MaxNewBytes}. Let the receiver fetch the data."
+            );
         if (work is Reminder)
         {
             Cancel(work.Path, work.Name);
