@@ -489,6 +489,7 @@ internal sealed class Replica : IReplicaState
                 _checkpointer.OnStateRestored(restored.Snapshot);
                 _donor.OnStateRestored();
                 _jobs.DiscardResult();
+                _endorser.OnStateRestored();
                 _agreement.Resume();
                 _viewChanger.Resume();
                 _synchronizer.ResetBackOff();

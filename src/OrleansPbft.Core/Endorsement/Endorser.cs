@@ -96,6 +96,12 @@ internal sealed class Endorser(ReplicaContext context, ReplicatedState state, Se
             Emit(Effect.Send(draft.Sender, LastTrial.Endorsement));
     }
 
+    /// <summary>
+    /// Forgets the last trial, whose rows may come from a wrong state. Its outcomes may be the agreed ones all the same,
+    /// because they have only deltas.
+    /// </summary>
+    public void OnStateRestored() => LastTrial = null;
+
     /// <summary>Reports where an executed batch differs from our own trial.</summary>
     public void OnExecuted(ReplicaEvent.BatchExecuted executed)
     {

@@ -553,10 +553,11 @@ internal sealed class ReplicatedState
             using var measured = new WorkloadScope(scheduler, WorkloadOf(request), isOwnProposal ? request : null);
             context = context with { Client = request.Id.Client };
             var reply = Admission.FindAnswer(request, LastTimestamp, view, self);
-            if (reply is not null && calls.HasOutcome(context.Position))
+            if (reply is not null && calls.IsSettled(context.Position))
             {
                 // The request was admitted when it was tried, but is not admitted now. Only a recovery that left out
-                // requests can cause that. Later outcomes rely on this request's writes, so they are dropped too.
+                // requests can cause that. Later outcomes rely on this request's writes, or on the work that its failure
+                // has postponed, so they are dropped too.
                 _sessions.OutcomeChain = BatchOutcome.ChainOf(agreed!.Base, agreed.Outcomes.Take(context.Position));
                 (agreed, calls) = (null, SettledCalls.None);
             }

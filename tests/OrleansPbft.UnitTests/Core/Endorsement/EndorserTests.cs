@@ -197,9 +197,72 @@ public sealed class EndorserTests : DraftTestBase
         Assert.Empty(_backup.Replies);
     }
 
+    /// <summary>A recovery that lacks earlier requests may refuse a request whose failure had changed rows.</summary>
+    [Theory]
+    [InlineData(true)]
+    [InlineData(false)]
+    public void A_failure_extends_the_chain_of_outcomes_only_if_its_request_is_executed(bool isInWindow)
+    {
+        var trial = Try(DraftOf(1, Call(isInWindow ? 1 : _backup.Options.SessionWindow + 1)), self: 2);
+
+        _backup.Execute(ProposalOf(trial with { Calls = default }, failsNext: true));
+
+        Assert.Equal(isInWindow, _backup.State.OutcomeChain != trial.Endorsement.Base);
+    }
+
+    /// <summary>An outcome has only deltas, so a trial on a wrong row can have the agreed outcome.</summary>
+    [Fact]
+    public void A_repaired_replica_takes_no_rows_from_a_trial_on_its_wrong_state()
+    {
+        var cluster = new ClusterUnderTest(createSecond: static _ => new AppendingService());
+        var afterCheckpoint = cluster[2].Options.CheckpointInterval + 1;
+        Execute(1);
+        ((AppendingService)cluster[2].State.EndorsedService).Corrupt();
+        cluster[2].State.TakeSnapshot(); // commits the wrong row
+        cluster.Drop(MessageKind.Checkpoint, to: 2);
+        for (var number = 2; number <= afterCheckpoint; number++)
+            Execute(number);
+        Assert.Equal(afterCheckpoint, LastTrialOf(cluster[2]).Endorsement.Sequence.Value);
+        Assert.NotEqual(cluster[0].State.ComputeDigest(), cluster[2].State.ComputeDigest());
+
+        cluster.AllowAll();
+        cluster.Pass(TimeSpan.FromSeconds(10));
+
+        cluster.AssertAllAt(afterCheckpoint, 0, 1, 2, 3);
+
+        void Execute(int sequence)
+        {
+            SendToAll(DraftOf(sequence, Call(sequence)));
+            SendToAll(ProposalOf(LastTrialOf(cluster[1])));
+        }
+
+        void SendToAll(IPeerMessage message)
+        {
+            for (var replica = 0; replica < cluster.Members.Length; replica++)
+                cluster.Send(from: 0, replica, message);
+            cluster.Settle();
+        }
+    }
+
     private static OperationStatus StatusOf(Reply reply)
     {
         Assert.True(OperationResults.TryRead(reply.Results, out var results));
         return Assert.Single(results).Status;
+    }
+
+    private sealed class AppendingService() : FakeEndorsedService("Appending/1")
+    {
+        private static ReadOnlySpan<byte> Key => "log"u8;
+
+        public void Corrupt() => State.Set(Key, [1, .. Query(State, [])[1..]]);
+
+        protected override byte[] Run(StateTable table, ReadOnlySpan<byte> operation, in OperationContext context)
+        {
+            table.Set(Key, [.. Query(table, operation), .. operation]);
+            return [];
+        }
+
+        protected override byte[] Query(StateTable table, ReadOnlySpan<byte> operation) =>
+            table.Get(Key)?.Value.ToArray() ?? new byte[100];
     }
 }
