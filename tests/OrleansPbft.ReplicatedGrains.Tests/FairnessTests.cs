@@ -39,7 +39,14 @@ public sealed class FairnessTests : LogbookRig
         Submit(Flooder, 100, static i => Later($"fickle {i}", "call"));
         Submit(Other, 400, static _ => Later("a", "call"));
 
-        Poll(1 + (2 * 3));
+        var schedule = new PollSchedule(Grains.Clock);
+        for (var polls = 0; polls < 1 + (2 * 3); polls++)
+        {
+            var items = schedule.CountItems(Grains.Service.Options);
+            schedule.OnPolled(
+                Grains.Submit(ExecutedGrains.Authority, Enumerable.Repeat(GrainCall.Remind.Encode(), items))
+            );
+        }
 
         Assert.Equal(3 * WorkScheduler.MaxPollItems, CountLines("a"));
     }

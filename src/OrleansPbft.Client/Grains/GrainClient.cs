@@ -65,15 +65,8 @@ internal sealed class GrainClient(IPbftClient client) : IGrainCaller
     }
 
     /// <summary>Has the cluster run up to so many due items of scheduled work.</summary>
-    /// <returns>How many items have had their turn.</returns>
-    public async Task<int> PollAsync(int items, CancellationToken cancellationToken)
-    {
-        var outcome = await _service.SubmitAsync(
-            [.. Enumerable.Repeat(GrainCall.Remind.Encode(), items)],
-            cancellationToken
-        );
-        return outcome.Results.Count(static result => result.Status != OperationStatus.NotExecuted);
-    }
+    public Task<BundleOutcome> PollAsync(int items, CancellationToken cancellationToken) =>
+        _service.SubmitAsync([.. Enumerable.Repeat(GrainCall.Remind.Encode(), items)], cancellationToken);
 
     /// <summary>
     /// Splits the reason for a refusal into the message and the JSON of the exception's details, if any.

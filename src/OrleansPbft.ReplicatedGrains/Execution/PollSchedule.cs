@@ -66,6 +66,14 @@ internal sealed class PollSchedule(ReminderClock clock)
         return Math.Min(most, _lastItems < Math.Min(most, MinItems) ? MinItems : WorkScheduler.MaxPollItems);
     }
 
-    /// <param name="items">How many items have had their turn.</param>
-    public void OnPolled(int items) => _lastItems = items;
+    /// <remarks>
+    /// An item that fails without an outcome ends its poll, and may hide a backlog. So such a poll counts as full.
+    /// Otherwise a lane that keeps failing would leave the other lanes only the small polls.
+    /// </remarks>
+    public void OnPolled(IReadOnlyList<OperationResult> results) =>
+        _lastItems = results.Any(static result =>
+            result.Status is OperationStatus.NotAgreed or OperationStatus.NotFinished
+        )
+            ? results.Count
+            : results.Count(static result => result.Status != OperationStatus.NotExecuted);
 }

@@ -62,7 +62,8 @@ internal sealed class GrainsBackgroundService(
             try
             {
                 var items = schedule.CountItems(epochs.Cluster.Options);
-                schedule.OnPolled(await client.PollAsync(items, stop)); // the replicas log work that fails
+                var outcome = await client.PollAsync(items, stop); // the replicas log work that fails
+                schedule.OnPolled(outcome.Results);
                 // Pause before the next poll. The reminder may still appear due, because this silo's replica may not
                 // have executed the poll yet, or the batches' timestamps may lag behind this silo's clock.
                 await Task.WhenAny(changed, Task.Delay(TimeLimits.PollStagger, time, stop));

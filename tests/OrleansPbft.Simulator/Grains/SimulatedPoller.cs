@@ -38,7 +38,7 @@ internal sealed class SimulatedPoller(EpochRun run, SimulatedSilo silo, EpochCli
         var items = _schedule.CountItems(replica.File.Current.Options);
         client.Call(GrainCall.Service, [.. Enumerable.Repeat(GrainCall.Remind.Encode(), items)], (results, sequence) =>
         {
-            _schedule.OnPolled(results.Count(static result => !AccountCalls.MustResend(result)));
+            _schedule.OnPolled(results);
             _pause = (changed, run.Time.Now.Plus(TimeLimits.PollStagger));
             foreach (var result in results.Where(static result => !AccountCalls.MustResend(result)))
             {
