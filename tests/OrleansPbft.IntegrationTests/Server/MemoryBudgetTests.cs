@@ -6,9 +6,6 @@ using OrleansPbft.Tests;
 
 namespace OrleansPbft.Server.Tests;
 
-/// <summary>These tests run while no others do, because one of them measures the heap.</summary>
-[CollectionDefinition(nameof(MemoryBudgetTests), DisableParallelization = true)]
-[Collection(nameof(MemoryBudgetTests))]
 public sealed class MemoryBudgetTests
 {
     private static readonly ProtocolOptions Defaults = new() { Cluster = new(4) };
@@ -70,12 +67,11 @@ public sealed class MemoryBudgetTests
             written.Record(session, new(Defaults.SessionWindow - 1, new(1), default, new byte[1000]));
         }
 
-        var before = GC.GetTotalMemory(forceFullCollection: true);
         var restored = SessionTable.From(written.State, Defaults)!;
-        var bytes = GC.GetTotalMemory(forceFullCollection: true) - before;
+        var bytes = ObjectGraph.BytesOf(restored, except: written.State);
 
         Assert.Equal(written.Count, restored.Count);
-        Assert.True(bytes <= Sessions * MemoryBudget.SessionBytes, $"A session takes {bytes / Sessions} bytes.");
+        Assert.InRange(bytes / Sessions, MemoryBudget.SessionBytes / 2, MemoryBudget.SessionBytes);
     }
 
     private static string Read(string file) =>
