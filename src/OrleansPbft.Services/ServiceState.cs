@@ -1,5 +1,6 @@
 using System.Buffers;
 using System.Text;
+using System.Text.Unicode;
 using OrleansPbft.Core;
 
 namespace OrleansPbft.Services;
@@ -27,6 +28,8 @@ internal sealed class ServiceState(OrderedStore store, Action<long>? onUnseenByt
     // which cannot follow a complete character, so the part's key never matches the prefix of a longer key.
     private const byte FirstPartByte = 0x7F;
 
+    private const int ShortKeyBytes = 128;
+
     private long _recordCost;
 
     /// <summary>
@@ -37,7 +40,7 @@ internal sealed class ServiceState(OrderedStore store, Action<long>? onUnseenByt
 
     public bool Contains(string key)
     {
-        var entry = store.Find(BytesOf(key));
+        var entry = Find(key);
         onUnseenBytes?.Invoke(entry?.Value.Length ?? 0);
         return entry is not null;
     }
@@ -48,7 +51,7 @@ internal sealed class ServiceState(OrderedStore store, Action<long>? onUnseenByt
     /// <summary>
     /// Deletes a value with all its parts. Returns false if there is no value at <paramref name="key"/>.
     /// </summary>
-    public bool Delete(string key) => DeleteParts(BytesOf(key), 0);
+    public bool Delete(string key) => DeleteParts(BytesOf(key, stackalloc byte[ShortKeyBytes]), 0);
 
     /// <summary>Enumerates the keys with a prefix, and their values. The state must not change meanwhile.</summary>
     /// <param name="from">The inclusive lower bound, without the prefix.</param>
@@ -115,14 +118,14 @@ internal sealed class ServiceState(OrderedStore store, Action<long>? onUnseenByt
     /// <summary>The value at <paramref name="key"/> as it is stored; null if there is none.</summary>
     /// <remarks>The code avoids a plain <c>null</c>, which would convert to an empty memory.</remarks>
     public ReadOnlyMemory<byte>? FindBytes(string key) =>
-        store.Find(BytesOf(key)) is { } entry ? ValueOf(entry) : default(ReadOnlyMemory<byte>?);
+        Find(key) is { } entry ? ValueOf(entry) : default(ReadOnlyMemory<byte>?);
 
     /// <exception cref="OperationRejectedException">The value is too large, or the key is not Unicode.</exception>
     public void PutBytes(string key, ReadOnlySpan<byte> value)
     {
         if (value.Length > MaxBytes)
             throw new OperationRejectedException($"The value at {key} takes more than {MaxBytes} bytes.");
-        var bytes = BytesOf(key);
+        var bytes = BytesOf(key, stackalloc byte[ShortKeyBytes]);
         var (part, mayHaveMore) = (0, false);
         do
         {
@@ -177,8 +180,16 @@ internal sealed class ServiceState(OrderedStore store, Action<long>? onUnseenByt
         return Encoding.UTF8.GetBytes(key);
     }
 
-    private static byte[] PartKey(byte[] key, int part) =>
-        part == 0 ? key : [FurtherPart, .. key, (byte)(FirstPartByte + part)];
+    /// <summary>Encodes a key in the buffer if it fits, and otherwise in a new array.</summary>
+    private static ReadOnlySpan<byte> BytesOf(string key, Span<byte> buffer) =>
+        Utf8.FromUtf16(key, buffer, out _, out var length, replaceInvalidSequences: false) == System.Buffers.OperationStatus.Done
+            ? buffer[..length]
+            : BytesOf(key);
+
+    private static ReadOnlySpan<byte> PartKey(ReadOnlySpan<byte> key, int part) =>
+        part == 0 ? key : (byte[])[FurtherPart, .. key, (byte)(FirstPartByte + part)];
+
+    private Row? Find(string key) => store.Find(BytesOf(key, stackalloc byte[ShortKeyBytes]));
 
     private ReadOnlyMemory<byte> ValueOf(Row first)
     {
@@ -192,7 +203,7 @@ internal sealed class ServiceState(OrderedStore store, Action<long>? onUnseenByt
     }
 
     /// <returns>The size that the part had before.</returns>
-    private int PutPart(byte[] key, ReadOnlySpan<byte> value)
+    private int PutPart(ReadOnlySpan<byte> key, ReadOnlySpan<byte> value)
     {
         var before = store.Find(key);
         if (before?.Value.Span.SequenceEqual(value) != true)
@@ -200,7 +211,7 @@ internal sealed class ServiceState(OrderedStore store, Action<long>? onUnseenByt
         return before?.Value.Length ?? 0;
     }
 
-    private bool DeleteParts(byte[] key, int from)
+    private bool DeleteParts(ReadOnlySpan<byte> key, int from)
     {
         var (part, size) = (from, store.Size);
 

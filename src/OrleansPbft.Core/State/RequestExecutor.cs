@@ -88,7 +88,7 @@ internal sealed class RequestExecutor(
         var outcome = CallOutcome.Read(calls.Outcomes[context.Position], maxRows: own is null ? int.MaxValue : 0);
         var changes = own?.Changes ?? outcome.Expand(table);
         foreach (var change in changes)
-            table.Apply(change.After);
+            table.Replace(change);
         table.Header = [.. outcome.Header.Span];
         state.Rebase(table);
         applier.OnApplied(context, changes, outcome.Notes, own?.Trace);

@@ -10,6 +10,7 @@ internal readonly record struct TableSavepoint(int Writes, ImmutableArray<byte> 
 /// <remarks>
 /// <para>A look-up passes these layers from the top, and ends at the first that knows the key:</para>
 /// <list type="number">
+/// <item><see cref="RecentRows"/>: the results of the last few look-ups.</item>
 /// <item><see cref="WriteSet"/>: this table's uncommitted writes. Only these can be undone.</item>
 /// <item><see cref="TableBuffer"/>: the writes of the batches that were executed since the last checkpoint.</item>
 /// <item><see cref="RowCache"/>: the recently used rows of that checkpoint.</item>
@@ -33,6 +34,7 @@ internal sealed class StateTable
     private EmptyRanges _empty = EmptyRanges.None; // runs of removals in _writes that scans can skip
     private readonly TableLease? _lease;
     private long _insertions;
+    private RecentRows _recent;
 
     /// <summary>Starts empty.</summary>
     public StateTable() { }
@@ -117,12 +119,7 @@ internal sealed class StateTable
     public RowChange[] ChangesSince(TableSavepoint savepoint) => _writes.ChangesSince(savepoint.Writes);
 
     /// <summary>The entry at a key, without a copy.</summary>
-    public Row? Get(ReadOnlySpan<byte> key) =>
-        Visit(
-            key.Length > Row.MaxKeyBytes ? null
-            : _writes.Find(key) is { } change ? change.Result
-            : _committed?.Get(key, _lease)
-        );
+    public Row? Get(ReadOnlySpan<byte> key) => Visit(key.Length > Row.MaxKeyBytes ? null : Find(key));
 
     /// <summary>Sets or removes a row, and returns what was at its key before.</summary>
     public Row? Apply(Row change)
@@ -197,7 +194,7 @@ internal sealed class StateTable
     public void CommitTo(TableBuffer buffer)
     {
         foreach (var change in ChangesTo(buffer))
-            buffer.Apply(change.After);
+            buffer.Replace(change);
         buffer.Header = _header;
         Rebase(buffer);
     }
@@ -221,11 +218,22 @@ internal sealed class StateTable
     public void Rebase(TableBuffer committed)
     {
         _writes.Clear();
+        _recent = default;
         _empty = EmptyRanges.None;
         _committed = committed;
         _header = committed.Header;
         Count = committed.Count;
         Size = committed.Size;
+    }
+
+    private Row? Find(ReadOnlySpan<byte> key)
+    {
+        if (_recent.Find(key) is { } recent)
+            return recent.Result;
+        var row = _writes.Find(key) ?? _committed?.Find(key, _lease);
+        if (row is { } found)
+            _recent.Add(found);
+        return row?.Result;
     }
 
     private Row? Visit(Row? row)
@@ -236,6 +244,7 @@ internal sealed class StateTable
 
     private void OnReplaced(Row row, Row by)
     {
+        _recent.Update(by);
         if (row.IsRemoval && !by.IsRemoval)
         {
             _empty = _empty.SplitAt(by.KeySpan);

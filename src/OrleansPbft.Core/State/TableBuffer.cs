@@ -21,7 +21,6 @@ internal sealed class TableBuffer
     private ChangedRows _changed = new(); // in the current checkpoint interval
     private ChangedRows _sealed = new(); // in the previous interval, until its checkpoint is computed
     private StateSnapshot _checkpoint;
-    private Row? _lastRead; // a service looks a key up several times in a row when it writes that key
     private EmptyRanges _empty = EmptyRanges.None; // because of removals that are still in memory
 
     /// <param name="cacheBytes">About how much memory unchanged rows may take.</param>
@@ -61,14 +60,15 @@ internal sealed class TableBuffer
     public ulong ChangesChecksum { get; private set; }
 
     /// <inheritdoc cref="IRowReader.Get"/>
-    public Row? Get(ReadOnlySpan<byte> key, TableLease? lease = null)
+    public Row? Get(ReadOnlySpan<byte> key) => Find(key, lease: null).Result;
+
+    /// <summary>Like <see cref="Get"/>, but a removal stands for an absent row.</summary>
+    public Row Find(ReadOnlySpan<byte> key, TableLease? lease)
     {
         lock (_reading)
         {
             lease?.RequireValid();
-            if (_lastRead is not { } row || !key.SequenceEqual(row.KeySpan))
-                _lastRead = row = _changed.Find(key) ?? GetUnchanged(key);
-            return row.Result;
+            return _changed.Find(key) ?? GetUnchanged(key);
         }
     }
 
@@ -105,22 +105,27 @@ internal sealed class TableBuffer
     /// <inheritdoc cref="IRowReader.Get"/>
     public void Apply(Row change, bool isOfChangeSet = false)
     {
-        var earlier = _changed.Find(change.KeySpan);
-        var before = earlier ?? GetUnchanged(change.KeySpan);
-        if (!isOfChangeSet && change.IsSameAs(before))
-            return;
+        var before = _changed.Find(change.KeySpan) ?? GetUnchanged(change.KeySpan);
+        if (isOfChangeSet || !change.IsSameAs(before))
+            Replace(new(before, change));
+    }
+
+    /// <summary>Sets or removes a row whose current value the caller has read from this table. No row is loaded.</summary>
+    public void Replace(RowChange change)
+    {
+        var after = change.After;
+        var earlier = _changed.Set(change.Before, after);
+        var before = earlier ?? change.Before;
         if (earlier is null)
             ChangedWeight += before.Size;
         else
             ChangedWeight -= before.Encoded.Length + StateRange.RowWeight;
 
-        if (before.IsRemoval && !change.IsRemoval)
-            _empty = _empty.SplitAt(change.KeySpan).Evict(out _);
-        _changed.Set(before, change);
-        _lastRead = null;
-        (Count, Size) = (Count + change.Count - before.Count, Size + change.Size - before.Size);
-        ChangedWeight += change.Encoded.Length + StateRange.RowWeight;
-        ChangesChecksum = (ChangesChecksum + Crc32C.Of(change.Encoded) + 1) * 0x9E3779B97F4A7C15;
+        if (before.IsRemoval && !after.IsRemoval)
+            _empty = _empty.SplitAt(after.KeySpan).Evict(out _);
+        (Count, Size) = (Count + after.Count - before.Count, Size + after.Size - before.Size);
+        ChangedWeight += after.Encoded.Length + StateRange.RowWeight;
+        ChangesChecksum = (ChangesChecksum + Crc32C.Of(after.Encoded) + 1) * 0x9E3779B97F4A7C15;
     }
 
     /// <summary>Returns this interval's changes, without the rows that were both added and removed in it.</summary>
@@ -209,13 +214,17 @@ internal sealed class TableBuffer
         public Row? Find(ReadOnlySpan<byte> key) =>
             Count > 0 && _rows.GetAlternateLookup<ReadOnlySpan<byte>>().TryGetValue(key, out var row) ? row : null;
 
-        public void Set(Row before, Row after)
+        /// <returns>The key's previous change in this interval; null if this is the first.</returns>
+        public Row? Set(Row before, Row after)
         {
-            CollectionsMarshal.GetValueRefOrAddDefault(_rows, before, out var wasChanged) = after;
+            ref var current = ref CollectionsMarshal.GetValueRefOrAddDefault(_rows, before, out var wasChanged);
+            var earlier = current;
+            current = after;
             if (wasChanged)
-                return;
+                return earlier;
             _unsorted.Enqueue(before);
             SortAllBut(MaxUnsorted);
+            return null;
         }
 
         public void Clear()
