@@ -29,7 +29,7 @@ internal static class LedgerReport
             () => WriteAsync(without, 1024)
         );
 
-        await using var client = await PbftClient.ConnectAsync(with.ClientFolder);
+        await using var client = await PbftClient.ConnectAsync(new() { Folder = with.ClientFolder });
         await TimeCallsAsync(client, withReceipt: true, 1000);
         await PrintAsync(
             "ms of a lone write, with its receipt and without",
@@ -54,8 +54,8 @@ internal static class LedgerReport
             large = new(Checkout.Current, 1, 7620);
         await small.StartAsync("--option", "LedgerMiB=2");
         await large.StartAsync("--option", "LedgerMiB=4096");
-        await using PbftClient ofSmall = await PbftClient.ConnectAsync(small.ClientFolder),
-            ofLarge = await PbftClient.ConnectAsync(large.ClientFolder);
+        await using PbftClient ofSmall = await PbftClient.ConnectAsync(new() { Folder = small.ClientFolder }),
+            ofLarge = await PbftClient.ConnectAsync(new() { Folder = large.ClientFolder });
         await AppendAsync(ofSmall, 2000);
         for (var millions = 1; millions <= 10; millions++)
         {

@@ -17,8 +17,8 @@ internal static class QueueReport
         using MeasuredCluster usedCluster = new(Checkout.Current, 1, 7600) { HasOrderedKeys = true },
             newCluster = new(Checkout.Current, 1, 7620) { HasOrderedKeys = true };
         await Task.WhenAll(usedCluster.StartAsync(), newCluster.StartAsync());
-        await using var usedQueue = await PbftClient.ConnectAsync(usedCluster.ClientFolder);
-        await using var newQueue = await PbftClient.ConnectAsync(newCluster.ClientFolder);
+        await using var usedQueue = await PbftClient.ConnectAsync(new() { Folder = usedCluster.ClientFolder });
+        await using var newQueue = await PbftClient.ConnectAsync(new() { Folder = newCluster.ClientFolder });
         foreach (var queue in new[] { usedQueue, newQueue })
             await ChangeAsync(queue, Deleted, BundleSize, Put);
         await ComparePairsAsync("while both are new");

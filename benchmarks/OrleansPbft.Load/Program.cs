@@ -61,7 +61,7 @@ static byte[] RandomValue()
 
 static async Task<Store> ConnectAsync(string where)
 {
-    var client = await PbftClient.ConnectAsync(where, new() { RequestTimeout = TimeSpan.FromMinutes(2) });
+    var client = await LoadClient.ConnectAsync(where);
     var store = new KeyValueClient(client);
     return new(
         async (key, value) => (await store.PutAsync(key, value)).Result.Version > 0,

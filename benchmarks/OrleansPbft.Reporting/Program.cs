@@ -8,7 +8,7 @@ using OrleansPbft.Reporting;
 if (args is not [var folder])
     return PbftHost.Run(args);
 
-await using var client = await PbftClient.ConnectAsync(folder, new() { RequestTimeout = TimeSpan.FromMinutes(2) });
+await using var client = await LoadClient.ConnectAsync(folder);
 var sales = 0;
 Dictionary<WorkloadKind, ProjectionPosition> starts = [];
 while (await Console.In.ReadLineAsync() is { } line)

@@ -27,8 +27,8 @@ builder.UseOrleansClient(orleans =>
 using var host = builder.Build();
 await host.StartAsync();
 
-using var key = KeyPair.Create();
-await using (var client = await host.Services.GetRequiredService<IClusterClient>().CreatePbftClientAsync(key))
+var throughOrleans = new PbftClientOptions().UseOrleans(host.Services.GetRequiredService<IClusterClient>());
+await using (var client = await PbftClient.ConnectAsync(throughOrleans))
 {
     var answer = await new KeyValueClient(client).IncrementAsync("visits");
     Console.WriteLine($"visits = {Encoding.UTF8.GetString(answer.Result.Value.Span)}");

@@ -20,9 +20,9 @@ public interface IShelfGrain : IGrainWithStringKey
 /// <summary>
 /// Keeps the number in the PBFT cluster. So it is right although one of the silos may lie, and it survives any of them.
 /// </summary>
-public sealed class ShelfGrain(IGrainFactory grains) : Grain, IShelfGrain
+public sealed class ShelfGrain(IPbftClient client) : Grain, IShelfGrain
 {
-    private readonly KeyValueClient _store = new(grains.GetPbftClient("warehouse"));
+    private readonly KeyValueClient _store = new(client);
 
     /// <inheritdoc/>
     public async Task<long> Add(long count)

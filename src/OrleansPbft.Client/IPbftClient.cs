@@ -8,9 +8,6 @@ namespace OrleansPbft;
 /// </summary>
 public interface IPbftClient
 {
-    /// <summary>True if the client's signing key, and so the client's id, may change between two calls.</summary>
-    internal bool HasTransientKey => false;
-
     /// <summary>
     /// The innermost client, which signs the requests. A client that wraps no other client returns itself.
     /// </summary>

@@ -20,7 +20,7 @@ namespace OrleansPbft;
 /// </remarks>
 /// <example>
 /// <code>
-/// await using var client = await PbftClient.ConnectAsync("http://127.0.0.1:5080");
+/// await using var client = await PbftClient.ConnectAsync(new() { Endpoint = "http://127.0.0.1:5080" });
 /// var store = new KeyValueClient(client);
 /// await store.PutAsync("greeting", "hello"u8.ToArray());
 /// Console.WriteLine(await store.GetAsync("greeting")); // hello
@@ -40,8 +40,8 @@ public sealed class PbftClient : IPbftClient, IAsyncDisposable
     private volatile ClientContext _context;
     private EpochRoute _route;
 
-    // Set only by ConnectAsync. The client then owns the connection and the key pair, and disposes of both.
-    private ClusterConnection? _ownConnection;
+    // Set only by ConnectAsync. The client then disposes of this, and of its connection.
+    private ClientSetup? _ownSetup;
     private int _isDisposed;
 
     /// <param name="keyPair">The key of the client. Not disposed with the client.</param>
@@ -85,28 +85,15 @@ public sealed class PbftClient : IPbftClient, IAsyncDisposable
         follower.Add(Enter);
     }
 
-    /// <summary>
-    /// Creates a client for the cluster at an address, or for the federation (independent silos with one replica each)
-    /// that a folder describes.
-    /// </summary>
+    /// <summary>Creates a client. In a web server or a silo, call <c>AddPbftClient</c> with the same options.</summary>
     /// <remarks>
-    /// With an address, the client trusts that silo to name the replicas' public keys. With a folder, the keys come
-    /// from the cluster file in the folder, and no replica is contacted before the first call.
+    /// With a <see cref="PbftClientOptions.Folder"/> or a <see cref="PbftClientOptions.Cluster"/>, nobody is contacted
+    /// before the first call. Otherwise a silo is asked for the replicas' keys.
     /// </remarks>
-    /// <param name="where">
-    /// The address of a silo, such as http://127.0.0.1:5080, or the comma-separated addresses of several silos of one
-    /// Orleans cluster. For a federation, the path of the client folder that <c>pbft keys init</c> or <c>pbft keys
-    /// client</c> created.
-    /// </param>
-    /// <param name="options">
-    /// The client's options, or null for the defaults. Without <see cref="PbftClientOptions.KeyFile"/>, the client uses
-    /// the key in the folder, or a new key if <paramref name="where"/> is an address.
-    /// </param>
+    /// <param name="options">Where the cluster is, and optionally the client's key and limits.</param>
     /// <param name="cancellationToken">Cancels the wait for the silo.</param>
-    /// <returns>A client that owns its connection and its key. Dispose of the client to release both.</returns>
-    /// <exception cref="ArgumentException">
-    /// <paramref name="where"/> is neither an address nor a client folder, or the options are invalid.
-    /// </exception>
+    /// <returns>A client that has its own connection. Dispose of the client to close it.</returns>
+    /// <exception cref="ArgumentException">The options are invalid, or do not say where the cluster is.</exception>
     /// <exception cref="PbftConnectionException">
     /// No silo answers at the address, or the response does not describe a cluster.
     /// </exception>
@@ -119,31 +106,21 @@ public sealed class PbftClient : IPbftClient, IAsyncDisposable
     /// <example>
     /// A key file gives the client the same id in every run:
     /// <code>
-    /// var options = new PbftClientOptions { KeyFile = "client.key" };
-    /// await using var client = await PbftClient.ConnectAsync("http://127.0.0.1:5080", options);
+    /// var options = new PbftClientOptions { Endpoint = "http://127.0.0.1:5080", KeyFile = "client.key" };
+    /// await using var client = await PbftClient.ConnectAsync(options);
     /// </code>
     /// </example>
-    public static async Task<PbftClient> ConnectAsync(
-        string where,
-        PbftClientOptions? options = null,
-        CancellationToken cancellationToken = default
-    )
+    public static async Task<PbftClient> ConnectAsync(PbftClientOptions options, CancellationToken cancellationToken = default)
     {
-        var target = ClusterTarget.Parse(where) with { KeyPath = options?.KeyFile };
-        var keys = target.CreateKeys();
-        ClusterConnection? connection = null;
+        var setup = new ClientSetup(options);
         try
         {
-            connection = target.Connect(await target.DescribeAsync(cancellationToken), keys);
-            var client = connection.CreateClient(keys, options is null ? null : options with { KeyFile = null });
-            client._ownConnection = connection;
-            return client;
+            var follower = await setup.ConnectAsync(host: null, cancellationToken);
+            return new(follower, setup.Key, setup.Options, time: null) { _ownSetup = setup };
         }
         catch
         {
-            if (connection is not null)
-                await connection.DisposeAsync();
-            keys.Dispose();
+            setup.Dispose();
             throw;
         }
     }
@@ -425,10 +402,10 @@ public sealed class PbftClient : IPbftClient, IAsyncDisposable
         await _reads.DisposeAsync();
         _polls.Dispose();
         _route.Mailboxes.Return(_keyPair);
-        if (_ownConnection is null)
+        if (_ownSetup is null)
             return;
-        await _ownConnection.DisposeAsync();
-        _keyPair.Dispose();
+        await _follower.DisposeAsync();
+        _ownSetup.Dispose();
     }
 
     /// <summary>Switches to the replicas of a new epoch, and sends the unanswered requests to those replicas.</summary>

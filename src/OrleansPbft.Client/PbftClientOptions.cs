@@ -3,20 +3,46 @@ using OrleansPbft.Core;
 
 namespace OrleansPbft;
 
-/// <summary>The key file, time-outs and limits of a <see cref="PbftClient"/>.</summary>
-/// <remarks>Creating a client with invalid options throws an <see cref="ArgumentException"/>.</remarks>
+/// <summary>Everything that configures a <see cref="PbftClient"/>: where the cluster is, the key, and the limits.</summary>
+/// <remarks>
+/// <see cref="PbftClient.ConnectAsync"/> and <c>AddPbftClient</c> take these options. Set <see cref="Endpoint"/> or
+/// <see cref="Folder"/>, or call <c>UseOrleans</c>. A client copies its options, so later changes do not affect it.
+/// </remarks>
 public sealed record PbftClientOptions
 {
+    /// <summary>
+    /// The HTTP address of a silo that relays to all replicas, such as http://127.0.0.1:5080, or the comma-separated
+    /// addresses of several silos of one Orleans cluster. If one stops answering, the client fails over to the next.
+    /// </summary>
+    /// <value>Null by default. Without <see cref="Cluster"/>, the silo is trusted to name the replicas' keys.</value>
+    public string? Endpoint { get; set; }
+
+    /// <summary>
+    /// The client folder that <c>pbft keys init</c> or <c>pbft keys client</c> has created. It has the client's key,
+    /// and the cluster file with the replicas' keys and addresses. A federation needs this option.
+    /// </summary>
+    /// <value>Null by default. The client updates the cluster file when the members change, if it may write there.</value>
+    public string? Folder { get; set; }
+
+    /// <summary>The replicas and their keys, from a source that you trust, for a client without a folder.</summary>
+    /// <value>Null by default, to ask a silo.</value>
+    public ClusterInfo? Cluster { get; set; }
+
     /// <summary>
     /// The file with the client's private key, so that the client has the same <see cref="PbftClient.Id"/> in every
     /// run. If the file is missing, it is created with a new key, and only its owner can read it.
     /// </summary>
     /// <value>
-    /// Null by default. The client then uses the key in the folder that is passed to
-    /// <see cref="PbftClient.ConnectAsync"/>, or a new key if the address of a silo is passed. Only that method accepts
-    /// this option. Methods that take a key as an argument require null.
+    /// Null by default. Without this and <see cref="Key"/>, the client uses the key in the <see cref="Folder"/>.
+    /// Without that too, <see cref="PbftClient.ConnectAsync"/> makes a new key, and <c>AddPbftClient</c> fails.
     /// </value>
-    public string? KeyFile { get; init; }
+    public string? KeyFile { get; set; }
+
+    /// <summary>The client's private key, instead of a <see cref="KeyFile"/>. The client does not dispose of it.</summary>
+    public KeyPair? Key { get; set; }
+
+    /// <summary>The time-outs and limits of the client's sockets. They do not apply with <c>UseOrleans</c>.</summary>
+    public WebSocketTransportOptions Transport { get; set; } = new();
 
     /// <summary>
     /// The time limit for a whole call, including the wait in the client's queue and all retransmissions.
@@ -25,7 +51,7 @@ public sealed record PbftClientOptions
     /// 20 s by default. The value must be above 0 and at most 1 h, or <see cref="Timeout.InfiniteTimeSpan"/> for no
     /// limit. A call can pass its own time-out instead. The default outlasts a grain call that hangs.
     /// </value>
-    public TimeSpan RequestTimeout { get; init; } = TimeLimits.Client;
+    public TimeSpan RequestTimeout { get; set; } = TimeLimits.Client;
 
     /// <summary>
     /// How long the client initially waits for f + 1 matching replies before it retransmits a request to all replicas.
@@ -36,11 +62,11 @@ public sealed record PbftClientOptions
     /// 500 ms by default. The value must be above 0, and should be far below the replicas' request time-out. A lost
     /// message then causes no view change, and the backups soon learn of requests that a silent primary ignores.
     /// </value>
-    public TimeSpan RetransmitAfter { get; init; } = TimeSpan.FromMilliseconds(500);
+    public TimeSpan RetransmitAfter { get; set; } = TimeSpan.FromMilliseconds(500);
 
     /// <summary>The upper limit of the exponential backoff between retransmissions of a request.</summary>
     /// <value>8 s by default. The value must be at least <see cref="RetransmitAfter"/> and at most 1 h.</value>
-    public TimeSpan MaxRetransmitAfter { get; init; } = TimeSpan.FromSeconds(8);
+    public TimeSpan MaxRetransmitAfter { get; set; } = TimeSpan.FromSeconds(8);
 
     /// <summary>
     /// Whether the client combines concurrent calls into one signed request. While two requests are unanswered, further
@@ -51,14 +77,17 @@ public sealed record PbftClientOptions
     /// True by default. If false, each call gets its own request, and up to <c>SessionWindow</c> requests (default 64)
     /// are in flight. That is faster for large operations on a network with high latency.
     /// </value>
-    public bool SharesRequests { get; init; } = true;
+    public bool SharesRequests { get; set; } = true;
 
     /// <summary>
     /// How many ordered calls may wait in the client's queue and, separately, how many queries may be pending. A
     /// further call fails at once with a <see cref="PbftBusyException"/>.
     /// </summary>
     /// <value>16,384 by default; 1 or more.</value>
-    public int MaxWaitingCalls { get; init; } = 16_384;
+    public int MaxWaitingCalls { get; set; } = 16_384;
+
+    /// <summary>Reaches the replicas through Orleans; null for the client's own sockets.</summary>
+    internal IClusterGateway? Gateway { get; set; }
 
     /// <summary>An optional observer of every request that is sent and every reply that arrives.</summary>
     internal IClientObserver? Observer { get; init; }
@@ -90,10 +119,10 @@ public sealed record PbftClientOptions
             $"MaxRetransmitAfter ({MaxRetransmitAfter}) must be at least RetransmitAfter ({RetransmitAfter}), and at most 1 h."
         );
         Require(MaxWaitingCalls >= 1, $"MaxWaitingCalls ({MaxWaitingCalls}) must be 1 or more.");
-        Require(
-            KeyFile is null,
-            "KeyFile works only with PbftClient.ConnectAsync. Leave it out, and pass KeyFile.LoadOrCreate(path) as the key."
-        );
+        Require(Key is null || KeyFile is null, "Set either Key or KeyFile, and not both.");
+        Require(Endpoint is null || Folder is null, "Set either Endpoint or Folder, and not both.");
+        Require(Endpoint is null || Gateway is null, "With UseOrleans, leave Endpoint out.");
+        Require(Cluster is null || Folder is null, "The Folder describes the cluster, so leave Cluster out.");
         return problems;
 
         void Require(bool holds, string problem)

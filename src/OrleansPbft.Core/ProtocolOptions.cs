@@ -22,7 +22,7 @@ public sealed record ProtocolOptions
 
     /// <summary>The number of batches between two checkpoints (the paper's K).</summary>
     /// <value>128 by default; 1 to 65,536, and at most half of <see cref="LogWindow"/>.</value>
-    public int CheckpointInterval { get; init; } = 128;
+    public int CheckpointInterval { get; set; } = 128;
 
     /// <summary>
     /// For how many sequence numbers beyond the last stable checkpoint a replica votes (the paper's L).
@@ -31,31 +31,31 @@ public sealed record ProtocolOptions
     /// 256 by default; at most 16,384. It is at least twice <see cref="CheckpointInterval"/>, so that the primary need
     /// not pause while a checkpoint becomes stable.
     /// </value>
-    public int LogWindow { get; init; } = 256;
+    public int LogWindow { get; set; } = 256;
 
     /// <summary>The most requests in one batch.</summary>
     /// <value>512 by default; 1 to 65,535.</value>
-    public int MaxBatchSize { get; init; } = 512;
+    public int MaxBatchSize { get; set; } = 512;
 
     /// <summary>
     /// The most bytes of the requests in one batch. A single request always fits. The changes of a grain call may take
     /// three quarters of this size.
     /// </summary>
     /// <value>1 MiB by default; <see cref="MaxRequestBytes"/> to 128 MiB.</value>
-    public int MaxBatchBytes { get; init; } = 1 << 20;
+    public int MaxBatchBytes { get; set; } = 1 << 20;
 
     /// <summary>
     /// How long the primary waits, at most, for a batch to fill. It waits that long only while the requests of many
     /// clients stream in.
     /// </summary>
     /// <value>25 ms by default; 0 to 1 s.</value>
-    public TimeSpan MaxBatchDelay { get; init; } = TimeSpan.FromMilliseconds(25);
+    public TimeSpan MaxBatchDelay { get; set; } = TimeSpan.FromMilliseconds(25);
 
     /// <summary>
     /// How many proposals may be outstanding (proposed and not yet executed) before the primary waits.
     /// </summary>
     /// <value>4 by default; 1 to <see cref="LogWindow"/>.</value>
-    public int Pipeline { get; init; } = 4;
+    public int Pipeline { get; set; } = 4;
 
     /// <summary>
     /// The most client sessions that the cluster remembers at a time. A session is a numbered series of one client's
@@ -67,25 +67,25 @@ public sealed record ProtocolOptions
     /// share. Beyond these limits, a request that needs a new session waits until an old session is forgotten.
     /// </remarks>
     /// <value>262,144 by default; 1 to 1,000,000.</value>
-    public int MaxSessions { get; init; } = 262_144;
+    public int MaxSessions { get; set; } = 262_144;
 
     /// <summary>How many requests of one session may be in flight, and how many of its results are kept.</summary>
     /// <value>64 by default; 1 to 1,024.</value>
-    public int SessionWindow { get; init; } = 64;
+    public int SessionWindow { get; set; } = 64;
 
     /// <summary>The most bytes of results kept for one session. Beyond this, the oldest are dropped.</summary>
     /// <value>
     /// 1 MiB by default. At least twice <see cref="MaxResultBytes"/>, and at most 256 MiB.
     /// </value>
-    public int MaxSessionReplyBytes { get; init; } = 1 << 20;
+    public int MaxSessionReplyBytes { get; set; } = 1 << 20;
 
     /// <summary>The most operations in one request.</summary>
     /// <value>1,024 by default; 1 to 65,535.</value>
-    public int MaxOperationsPerRequest { get; init; } = 1024;
+    public int MaxOperationsPerRequest { get; set; } = 1024;
 
     /// <summary>The most bytes of one request, including its header and signature.</summary>
     /// <value>256 KiB by default; 1 KiB to 64 MiB.</value>
-    public int MaxRequestBytes { get; init; } = 256 << 10;
+    public int MaxRequestBytes { get; set; } = 256 << 10;
 
     /// <summary>
     /// The most bytes of one operation's result, with its header. A request begins no further operation once its results
@@ -95,7 +95,7 @@ public sealed record ProtocolOptions
     /// 128 KiB by default; 1 KiB to 64 MiB. It must leave 5 bytes for each of <see cref="MaxOperationsPerRequest"/>
     /// results, plus 4 bytes, or 12 with a ledger.
     /// </value>
-    public int MaxResultBytes { get; init; } = 128 << 10;
+    public int MaxResultBytes { get; set; } = 128 << 10;
 
     /// <summary>
     /// The quota of the state, in MiB of keys and values, plus 14 bytes for each key. Once all services together have
@@ -103,7 +103,7 @@ public sealed record ProtocolOptions
     /// methods. The quota is checked when a batch begins, so one batch may exceed it.
     /// </summary>
     /// <value>8,192 by default; 1 or more.</value>
-    public int MaxStateMiB { get; init; } = 8192;
+    public int MaxStateMiB { get; set; } = 8192;
 
     /// <summary>
     /// How many MiB of the ledger each replica retains (docs/guides/receipts.md). The ledger is a tamper-evident log
@@ -111,7 +111,7 @@ public sealed record ProtocolOptions
     /// turned on or off after the cluster was founded.
     /// </summary>
     /// <value>0 by default, for no ledger; or 1 or more.</value>
-    public int LedgerMiB { get; init; }
+    public int LedgerMiB { get; set; }
 
     /// <summary>
     /// The version of the messages, records and results that the cluster uses (docs/reference/compatibility.md). Until
@@ -119,39 +119,39 @@ public sealed record ProtocolOptions
     /// rolled back.
     /// </summary>
     /// <value>By default the newest that this build has, which is 1.</value>
-    public int FormatVersion { get; init; } = FormatVersions.Newest;
+    public int FormatVersion { get; set; } = FormatVersions.Newest;
 
     /// <summary>How many requests may wait at one replica before it answers Busy.</summary>
     /// <value>4,096 by default; 1 to 1,000,000.</value>
-    public int MaxPendingRequests { get; init; } = 4096;
+    public int MaxPendingRequests { get; set; } = 4096;
 
     /// <summary>The most bytes of requests that may wait at one replica before it answers Busy.</summary>
     /// <value>16 MiB by default; at least <see cref="MaxRequestBytes"/>.</value>
-    public int MaxPendingBytes { get; init; } = 16 << 20;
+    public int MaxPendingBytes { get; set; } = 16 << 20;
 
     /// <summary>How long a Busy answer tells the client to wait.</summary>
     /// <value>50 ms by default; above 0, and at most 1 min.</value>
-    public TimeSpan BusyRetryAfter { get; init; } = TimeSpan.FromMilliseconds(50);
+    public TimeSpan BusyRetryAfter { get; set; } = TimeSpan.FromMilliseconds(50);
 
     /// <summary>
     /// How long a replica lets a request wait, with nothing at all being executed, before it suspects the primary.
     /// </summary>
     /// <value>2 s by default; above <see cref="MaxBatchDelay"/>, and at most 1 h.</value>
-    public TimeSpan RequestTimeout { get; init; } = TimeSpan.FromSeconds(2);
+    public TimeSpan RequestTimeout { get; set; } = TimeSpan.FromSeconds(2);
 
     /// <summary>
     /// The shortest time that a replica with unfinished work waits for progress before it asks its peers to resend lost
     /// messages. The wait grows while batches are slow or nothing is executed, up to 16 times this value.
     /// </summary>
     /// <value>250 ms by default; above 0, and at most 1 min.</value>
-    public TimeSpan StatusInterval { get; init; } = TimeSpan.FromMilliseconds(250);
+    public TimeSpan StatusInterval { get; set; } = TimeSpan.FromMilliseconds(250);
 
     /// <summary>
     /// How soon an idle replica broadcasts its progress, so that a replica that missed the last messages notices. The
     /// interval doubles while the replica stays idle, up to 16 times this value.
     /// </summary>
     /// <value>1 s by default; <see cref="StatusInterval"/> to 1 h.</value>
-    public TimeSpan HeartbeatInterval { get; init; } = TimeSpan.FromSeconds(1);
+    public TimeSpan HeartbeatInterval { get; set; } = TimeSpan.FromSeconds(1);
 
     /// <summary>
     /// How long the primary may be completely silent, while a request waits, before a backup suspects it. A primary
@@ -159,21 +159,21 @@ public sealed record ProtocolOptions
     /// every view without progress.
     /// </summary>
     /// <value>750 ms by default; 30 ms to 1 h.</value>
-    public TimeSpan SilenceTimeout { get; init; } = TimeSpan.FromMilliseconds(750);
+    public TimeSpan SilenceTimeout { get; set; } = TimeSpan.FromMilliseconds(750);
 
     /// <summary>
     /// How long a replica waits for a new view to begin and make progress, once a quorum has left the old view. The
     /// time-out doubles with every view without progress, and progress resets it.
     /// </summary>
     /// <value>2 s by default; above 0, and at most <see cref="MaxViewChangeTimeout"/>.</value>
-    public TimeSpan ViewChangeTimeout { get; init; } = TimeSpan.FromSeconds(2);
+    public TimeSpan ViewChangeTimeout { get; set; } = TimeSpan.FromSeconds(2);
 
     /// <summary>
     /// The limit up to which <see cref="ViewChangeTimeout"/> doubles. After any outage, the cluster commits again
     /// within twice this time once the network works.
     /// </summary>
     /// <value>30 s by default; <see cref="ViewChangeTimeout"/> to 1 h.</value>
-    public TimeSpan MaxViewChangeTimeout { get; init; } = TimeSpan.FromSeconds(30);
+    public TimeSpan MaxViewChangeTimeout { get; set; } = TimeSpan.FromSeconds(30);
 
     /// <summary>How long a primary leads a busy cluster before the next replica takes over (ADR 0042).</summary>
     /// <remarks>
@@ -181,11 +181,11 @@ public sealed record ProtocolOptions
     /// term begins again, so an idle cluster keeps its primary. Use at least 100 times the latency between replicas.
     /// </remarks>
     /// <value>5 s by default; 100 ms to 1 day.</value>
-    public TimeSpan PrimaryTerm { get; init; } = TimeSpan.FromSeconds(5);
+    public TimeSpan PrimaryTerm { get; set; } = TimeSpan.FromSeconds(5);
 
     /// <summary>How far a proposed timestamp may be from a backup's clock, in either direction.</summary>
     /// <value>30 s by default; above 0.</value>
-    public TimeSpan MaxTimestampSkew { get; init; } = TimeSpan.FromSeconds(30);
+    public TimeSpan MaxTimestampSkew { get; set; } = TimeSpan.FromSeconds(30);
 
     /// <summary>
     /// A <see cref="StateRange"/> is split when its <see cref="StateRange.Weight"/> (bytes plus a fixed cost for each

@@ -34,7 +34,7 @@ public static class ProjectionServiceCollectionExtensions
     /// <example>
     /// <code>
     /// builder.Services.AddPbftProjection&lt;Reports&gt;(
-    ///     _ =&gt; PbftClient.ConnectAsync("http://127.0.0.1:5080", new() { KeyFile = "reports.pem" }),
+    ///     _ =&gt; PbftClient.ConnectAsync(new() { Endpoint = "http://127.0.0.1:5080", KeyFile = "reports.pem" }),
     ///     projection =&gt; projection.From&lt;IShop&gt;()
     ///         .MapState("state", (string key, ShopState shop) =&gt; new ShopRow { City = shop.City }));
     /// </code>

@@ -1,11 +1,12 @@
 using Microsoft.Extensions.Hosting;
+using Microsoft.Extensions.Options;
 using OrleansPbft;
 using OrleansPbft.Client;
 using OrleansPbft.ReplicatedGrains;
 
 namespace Microsoft.Extensions.DependencyInjection;
 
-/// <summary>Makes a web server or another host a client of a cluster (docs/guides/scale-out.md).</summary>
+/// <summary>Makes a web server or another host a client of a cluster.</summary>
 public static class PbftClientServiceCollectionExtensions
 {
     /// <summary>
@@ -15,62 +16,66 @@ public static class PbftClientServiceCollectionExtensions
     /// <remarks>
     /// With a folder, the host starts even if the cluster is down. With an address, the host's start fails with a
     /// <see cref="PbftConnectionException"/> unless a silo answers. That silo is trusted to name the replicas' keys.
+    /// Invalid options or files fail the start with the exceptions of <see cref="PbftClient.ConnectAsync"/>.
     /// </remarks>
     /// <param name="services">The host's services. In a silo, call <c>silo.AddPbftClient</c> instead.</param>
-    /// <param name="where">
-    /// The client folder of a federation (independent silos with one replica each), or the comma-separated addresses of
-    /// silos, as for <see cref="PbftClient.ConnectAsync"/>.
+    /// <param name="configure">
+    /// Sets the options, which must name a key or a folder. <c>Configure&lt;PbftClientOptions&gt;</c> sets them too.
     /// </param>
-    /// <param name="options">The client's options. An address needs a <see cref="PbftClientOptions.KeyFile"/>.</param>
     /// <returns>The first argument, for chaining.</returns>
-    /// <exception cref="ArgumentException">The folder, the address or an option is missing or invalid.</exception>
     /// <exception cref="InvalidOperationException">A client is registered already.</exception>
-    /// <exception cref="IOException">The key file cannot be read or created.</exception>
-    /// <exception cref="System.Security.Cryptography.CryptographicException">
-    /// Users other than the owner can read the key file, or the file contains no key.
-    /// </exception>
     /// <example>
     /// <code>
-    /// builder.Services.AddPbftClient("cluster/client");
+    /// builder.Services.AddPbftClient(client => client.Folder = "cluster/client");
     /// var app = builder.Build();
     /// app.MapGet("/balance", (PbftClient client) => client.GetGrain&lt;IAccount&gt;("alice").GetBalance());
     /// app.MapHealthChecks("/ready");
     /// </code>
     /// </example>
-    public static IServiceCollection AddPbftClient(
-        this IServiceCollection services,
-        string where,
-        PbftClientOptions? options = null
-    )
+    public static IServiceCollection AddPbftClient(this IServiceCollection services, Action<PbftClientOptions>? configure = null)
     {
         ArgumentNullException.ThrowIfNull(services);
-        var registration = ClientRegistration.Load(where, options);
-        services.AddApplicationClient(registration, _ => registration.Connect());
+        services.AddApplicationClient(configure);
         return services.AddSingleton<IPbftClient>(static provider => provider.GetRequiredService<PbftClient>());
     }
 
     /// <summary>Adds what web servers and silos have in common. The caller adds an <see cref="IPbftClient"/>.</summary>
     internal static void AddApplicationClient(
         this IServiceCollection services,
-        ClientRegistration registration,
-        Func<IServiceProvider, EpochFollower> connect
+        Action<PbftClientOptions>? configure
     )
     {
-        if (services.Any(static service => service.ServiceType == typeof(ClientRegistration)))
+        if (services.Any(static service => service.ServiceType == typeof(ClientSetup)))
         {
             throw new InvalidOperationException(
                 "This host has a PBFT client already. For another key or cluster, use PbftClient.ConnectAsync."
             );
         }
 
-        services.AddSingleton(registration).AddHostedService<ConnectOnStart>();
-        services.AddSingleton(provider => new ApplicationConnection(
-            registration,
-            connect(provider),
-            provider.GetService<ICallIdGuard>()
-        ));
+        if (configure is not null)
+            services.Configure(configure);
+        services.AddOptions().AddSingleton(LoadSetup).AddSingleton(Connect).AddHostedService<ConnectOnStart>();
         services.AddSingleton(static provider => provider.GetRequiredService<ApplicationConnection>().CreateClient());
         services.AddHealthChecks().AddCheck<ClientHealthCheck>("pbft-client", failureStatus: null, tags: ["ready"]);
+    }
+
+    private static ClientSetup LoadSetup(IServiceProvider host)
+    {
+        var options = host.GetRequiredService<IOptions<PbftClientOptions>>().Value;
+        return options is { Key: null, KeyFile: null, Folder: null }
+            ? throw new ArgumentException(
+                "Set PbftClientOptions.Folder, or else KeyFile or Key, and give all processes of the application that key. "
+                    + "Otherwise each would have a new key, and a call that is repeated with its id would execute again."
+            )
+            : new(options with { SharesKey = true });
+    }
+
+    // Dependency injection cannot await. The host runs this code once, while it starts.
+    private static ApplicationConnection Connect(IServiceProvider host)
+    {
+        var setup = host.GetRequiredService<ClientSetup>();
+        var follower = Task.Run(() => setup.ConnectAsync(host, CancellationToken.None)).GetAwaiter().GetResult();
+        return new(setup, follower, host.GetService<ICallIdGuard>());
     }
 
     /// <summary>Makes a wrong address or cluster file fail the host's start instead of the first request.</summary>

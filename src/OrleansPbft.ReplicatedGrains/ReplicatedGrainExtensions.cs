@@ -23,10 +23,6 @@ public static class ReplicatedGrainExtensions
     /// </param>
     /// <returns>A reference to the grain. Nothing is sent until a method is called.</returns>
     /// <exception cref="ArgumentNullException">The client or the key is null.</exception>
-    /// <exception cref="NotSupportedException">
-    /// A call id is given, and the client is hosted by a grain (<c>GetPbftClient</c>). Such a client's signing key can
-    /// change between calls, and the replicas recognize a repeated id only from the same key.
-    /// </exception>
     /// <typeparam name="TGrain">The grain's interface.</typeparam>
     /// <example>
     /// <code>
@@ -91,15 +87,12 @@ public static class ReplicatedGrainExtensions
     /// <param name="callId">
     /// An idempotency key of 1 to 200 characters, as in <see cref="GetGrain{TGrain}(IPbftClient, string, string)"/>. An
     /// id is scoped to the key that signs the call. For a reference from Orleans that is the application's key from
-    /// <c>AddPbftClient</c> or <c>AddPbftOrleansClient</c>, or else the silo's key. Ids are refused if another silo
+    /// <c>AddPbftClient</c>, or else the silo's key. Ids are refused if another silo
     /// could sign a retry with another key, in calls between replicated grains, and in read-only calls.
     /// </param>
     /// <typeparam name="TGrain">The grain's interface.</typeparam>
     /// <returns>A new reference to the same grain, whose calls carry the id.</returns>
     /// <exception cref="ArgumentNullException">The grain or the id is null.</exception>
-    /// <exception cref="NotSupportedException">
-    /// The reference belongs to a client from <c>GetPbftClient</c>, whose signing key can change between calls.
-    /// </exception>
     public static TGrain WithCallId<TGrain>(this TGrain grain, string callId)
         where TGrain : class, IReplicatedGrain
     {

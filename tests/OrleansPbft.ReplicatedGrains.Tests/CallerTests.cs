@@ -244,10 +244,7 @@ public sealed class CallerTests
             add: static silo => silo.AddPbftEndpoints("http://127.0.0.1:0")
         );
         var orleans = silo.Services.GetRequiredService<IClusterClient>();
-        await using var web = await orleans.CreatePbftClientAsync(
-            key,
-            options: new() { RequestTimeout = SafetyNet.Limit }
-        );
+        await using var web = await PbftClient.ConnectAsync(new PbftClientOptions { Key = key, RequestTimeout = SafetyNet.Limit }.UseOrleans(orleans));
         await web.SetRolesAsync(silo.Services.GetRequiredService<CallerKey>().Keys.ClientId, "silo", [], Cancelled);
         await web.SetRolesAsync(web.Id, "web", ["admin"], Cancelled);
         await web.AllowUsersAsync(web.Id, Grant, Cancelled);
@@ -255,7 +252,7 @@ public sealed class CallerTests
         RequestContext.Set("user", AdaName);
         Assert.Equal("silo by silo []", await orleans.GetGrain<IWitness>("a").Who());
         Assert.Equal("silo by silo []", await orleans.GetGrain<IWitness>("a").WithCallId("id").Who());
-        Assert.Equal(" by  []", await orleans.GetPbftClient("web").GetGrain<IWitness>("a").Who());
+        Assert.Equal("silo by silo []", await silo.Services.GetRequiredService<IPbftClient>().GetGrain<IWitness>("a").Who());
         var who = ExecutedGrains.CallOf<Witness>(nameof(IWitness.Who));
         Assert.Equal("silo by silo []", await PostAsync(who, "answer"));
         Assert.Contains(

@@ -22,7 +22,7 @@ public sealed class HostTests
         var kettle = grains.GetGrain<IKettle>("kitchen");
 
         Assert.Equal(2, await kettle.Fill(2));
-        Assert.Equal(5, await grains.GetPbftClient("Ada").GetGrain<IKettle>("kitchen").Fill(3));
+        Assert.Equal(5, await silo.Services.GetRequiredService<IPbftClient>().GetGrain<IKettle>("kitchen").Fill(3));
         Assert.Equal(5, await kettle.Litres());
         Assert.Equal("Too full.", (await Assert.ThrowsAsync<PbftOperationException>(() => kettle.Fill(9))).Message);
         Assert.Equal(5, await grains.GetGrain<ICook>("Bob").Look());
@@ -139,7 +139,7 @@ public sealed class HostTests
         var grains = silo.Services.GetRequiredService<IGrainFactory>();
         var oven = isThroughOrleans
             ? grains.GetGrain<IOven>("kitchen")
-            : grains.GetPbftClient("Ada").GetGrain<IOven>("kitchen");
+            : silo.Services.GetRequiredService<IPbftClient>().GetGrain<IOven>("kitchen");
         using var cancel = new CancellationTokenSource();
 
         var call = oven.Bake(cancel.Token);

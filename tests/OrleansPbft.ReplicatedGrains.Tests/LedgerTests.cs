@@ -100,10 +100,10 @@ public sealed class LedgerTests(LedgerTests.Office office) : IClassFixture<Ledge
         await using var cluster = builder.Build();
         await cluster.DeployAsync(TestContext.Current.CancellationToken);
         using var key = KeyPair.Create();
-        await using var own = await cluster.Client.CreatePbftClientAsync(key);
+        await using var own = await PbftClient.ConnectAsync(new PbftClientOptions { Key = key }.UseOrleans(cluster.Client));
 
         await cluster.Client.GetGrain<IDeed>("mill").Assign("through orleans");
-        foreach (var (client, owner) in new[] { (cluster.Client.GetPbftClient("a"), "a"), (own, "b") })
+        foreach (var (client, owner) in new[] { (cluster.Silos[0].ServiceProvider.GetRequiredService<IPbftClient>(), "a"), (own, "b") })
         {
             var call = client.WithReceipt();
             await call.GetGrain<IDeed>("mill").Assign(owner);
@@ -253,9 +253,8 @@ public sealed class LedgerTests(LedgerTests.Office office) : IClassFixture<Ledge
             await Auditor.SetRolesAsync(Auditor.Id, "auditor", ["auditor"], Cancelled);
 
             Task<PbftClient> ConnectAsync(string name) =>
-                _silo
-                    .Services.GetRequiredService<IClusterClient>()
-                    .CreatePbftClientAsync(TestMembers.Key(name), options: new() { RequestTimeout = SafetyNet.Limit });
+                PbftClient.ConnectAsync(new PbftClientOptions { Key = TestMembers.Key(name), RequestTimeout = SafetyNet.Limit }.UseOrleans(_silo
+                    .Services.GetRequiredService<IClusterClient>()));
         }
 
         public async ValueTask DisposeAsync()

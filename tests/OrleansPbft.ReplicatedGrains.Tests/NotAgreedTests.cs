@@ -232,10 +232,7 @@ public sealed class NotAgreedTests : LogbookRig
         );
         await using var cluster = builder.Build();
         await cluster.DeployAsync(Cancelled);
-        await using var client = await cluster.Client.CreatePbftClientAsync(
-            key,
-            options: new() { RequestTimeout = SafetyNet.Limit }
-        );
+        await using var client = await PbftClient.ConnectAsync(new PbftClientOptions { Key = key, RequestTimeout = SafetyNet.Limit }.UseOrleans(cluster.Client));
         await client.SetRolesAsync(client.Id, "web", [], Cancelled);
         await new GrainClient(client).AskAsync(
             GrainCall.AllowUsers($"{client.Id}", new("bank", [])),
@@ -250,7 +247,7 @@ public sealed class NotAgreedTests : LogbookRig
         await AssertWritesAsync("client", name => client.GetGrain<ILogbook>(name));
         await AssertWritesAsync("user with ids", name => user.GetGrain<ILogbook>(name, callId: $"{Guid.NewGuid()}"));
         await AssertWritesAsync("forwarder", name => cluster.Client.GetGrain<ILogbook>(name));
-        await AssertWritesAsync("client grain", name => cluster.Client.GetPbftClient("Ada").GetGrain<ILogbook>(name));
+        await AssertWritesAsync("client grain", name => cluster.Silos[0].ServiceProvider.GetRequiredService<IPbftClient>().GetGrain<ILogbook>(name));
 
         var logbook = client.GetGrain<ILogbook>("read");
         await logbook.Note("line");

@@ -28,7 +28,7 @@ public sealed class OrleansModelTests
             )
         );
         var orleans = silo.Services.GetRequiredService<IGrainFactory>();
-        var client = orleans.GetPbftClient("a");
+        var client = silo.Services.GetRequiredService<IPbftClient>();
 
         await UseEverythingAsync(orleans);
 

@@ -60,7 +60,7 @@ public sealed class ReplayTests : IDisposable
             await HostTests.EventuallyAsync(kettle.HasBoiled);
 
             // The grain's class decides who may read its entries and its history.
-            var ledger = GrainsOf(silo).GetPbftClient("Ada").For(ILedger.ServiceName);
+            var ledger = silo.Services.GetRequiredService<IPbftClient>().For(ILedger.ServiceName);
             var history = new ReadHistory(GrainCall.Service, "Kettle/kitchen", long.MaxValue, 9).Encode();
             var read = await ledger.SubmitAsync([new ReadEntry(0, 0).Encode(), history], Cancelled);
             var mixed = await ledger.SubmitAsync([new ReadLedgerRange().Encode(), history], Cancelled);

@@ -34,8 +34,7 @@ public sealed class SiloWithoutReplicaTests
         });
 
         Assert.Contains(MissingLine, refusal.Message, StringComparison.Ordinal);
-        Assert.Contains("silo.AddPbftOrleansClient(folder)", refusal.Message, StringComparison.Ordinal);
-        Assert.Contains("silo.AddPbftClient(folder)", refusal.Message, StringComparison.Ordinal);
+        Assert.Contains("silo.AddPbftClient(...)", refusal.Message, StringComparison.Ordinal);
         Assert.Contains("silo.WithoutPbftReplica()", refusal.Message, StringComparison.Ordinal);
     }
 
@@ -48,7 +47,6 @@ public sealed class SiloWithoutReplicaTests
         Func<Task>[] calls =
         [
             () => grains.GetGrain<IArchive>("a").Shred(), // needs a role, and collections in its constructor
-            () => new KeyValueClient(grains.GetPbftClient("a")).IncrementAsync("a", cancellationToken: Cancelled),
             () => grains.GetGrain<IGatewayGrain>(0).Describe(),
         ];
 

@@ -49,7 +49,7 @@ public sealed class SilosTests : IDisposable
 
         var refusal = await Assert.ThrowsAsync<PbftOperationException>(() => kettle.WithCallId("a").Fill(1));
 
-        Assert.Contains("Add silo.AddPbftOrleansClient(folder)", refusal.Message, StringComparison.Ordinal);
+        Assert.Contains("Add silo.AddPbftClient(...)", refusal.Message, StringComparison.Ordinal);
         Assert.Equal(1, await kettle.Fill(1));
     }
 

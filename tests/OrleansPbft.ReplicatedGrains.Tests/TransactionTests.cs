@@ -130,17 +130,6 @@ public sealed class TransactionTests
     }
 
     [Fact]
-    public async Task A_client_whose_key_does_not_last_refuses_call_ids()
-    {
-        using var silo = await HostTests.StartAsync(typeof(Kettle));
-        var client = silo.Services.GetRequiredService<IGrainFactory>().GetPbftClient("Ada");
-
-        Assert.Throws<NotSupportedException>(() => client.GetGrain<IKettle>("kitchen", callId: "a"));
-        Assert.Throws<NotSupportedException>(() => client.GetGrain<IKettle>("kitchen").WithCallId("a"));
-        await silo.StopAsync(Cancelled);
-    }
-
-    [Fact]
     public async Task The_silo_logs_a_failed_call_once_with_its_stack()
     {
         using var log = new CapturedLog();
@@ -273,7 +262,7 @@ public sealed class TransactionTests
         public Task<int> Fill(bool throughClient) =>
             (
                 throughClient
-                    ? GrainFactory.GetPbftClient("a").GetGrain<IKettle>("kitchen")
+                    ? ServiceProvider.GetRequiredService<IPbftClient>().GetGrain<IKettle>("kitchen")
                     : GrainFactory.GetGrain<IKettle>("kitchen")
             ).Fill(2);
 

@@ -9,14 +9,7 @@ namespace OrleansPbft;
 /// replicas or, in a federation (independent silos with one replica each), to every replica. The connection follows
 /// membership changes automatically. Thread-safe.
 /// </summary>
-/// <example>
-/// <code>
-/// await using var connection = await ClusterConnection.ConnectAsync(new Uri("http://127.0.0.1:5080"));
-/// using var key = KeyFile.LoadOrCreate("alice.key");
-/// await using var client = connection.CreateClient(key);
-/// </code>
-/// </example>
-public sealed class ClusterConnection : IAsyncDisposable
+internal sealed class ClusterConnection : IAsyncDisposable
 {
     private readonly EpochFollower _follower;
     private readonly TimeProvider? _time;
@@ -118,9 +111,7 @@ public sealed class ClusterConnection : IAsyncDisposable
 
     /// <summary>Creates a client that sends its requests over this connection.</summary>
     /// <param name="keyPair">The client's signing key. The caller disposes of the key after the client.</param>
-    /// <param name="options">
-    /// The client's options, in which <see cref="PbftClientOptions.KeyFile"/> must be null.
-    /// </param>
+    /// <param name="options">Only the time-outs and limits are used.</param>
     /// <returns>The client. Disposing of the client leaves this connection open.</returns>
     /// <exception cref="ArgumentException">
     /// The options are invalid, or this is a connection to a federation that was made for another key.

@@ -26,6 +26,8 @@ internal sealed record ClusterTarget
     /// <summary>The client's key file, which is created if it is missing; null for the default key.</summary>
     public string? KeyPath { get; init; }
 
+    public string ClusterPath => Path.Combine(Folder!, ConfigFolder.Cluster);
+
     /// <summary>A short display name: the silo's host and port, or the folder.</summary>
     public string Name => Endpoint?.Authority ?? Folder!;
 
@@ -33,22 +35,26 @@ internal sealed record ClusterTarget
 
     public static ClusterTarget Federation(string folder) => new() { Folder = folder };
 
-    /// <summary>Parses a comma-separated list of silo addresses, or the path of a client folder.</summary>
-    /// <exception cref="ArgumentException">The text is neither a list of addresses nor such a folder.</exception>
-    public static ClusterTarget Parse(string where)
+    /// <summary>Returns the target that the options name; null if they have neither an endpoint nor a folder.</summary>
+    /// <exception cref="ArgumentException">The endpoint or the folder is invalid.</exception>
+    public static ClusterTarget? Of(PbftClientOptions options)
     {
-        ArgumentException.ThrowIfNullOrWhiteSpace(where);
-        if (File.Exists(Path.Combine(where, ConfigFolder.Cluster)))
-            return Federation(where);
-        var silos = where.Split(',', StringSplitOptions.TrimEntries);
-        return silos.All(static silo =>
-            Uri.TryCreate(silo, UriKind.Absolute, out var uri) && uri.Scheme is "http" or "https"
-        )
-            ? Silo([.. silos.Select(static silo => new Uri(silo))])
+        if (options.Folder is not { } folder)
+            return options.Endpoint is { } silos ? Silo([.. silos.Split(',').Select(ParseSilo)]) : null;
+        return File.Exists(Path.Combine(folder, ConfigFolder.Cluster))
+            ? Federation(folder)
             : throw new ArgumentException(
-                $"'{where}' is neither the address of a silo, such as http://127.0.0.1:5080, nor a folder with a {ConfigFolder.Cluster}.",
-                nameof(where)
+                $"The Folder '{folder}' has no {ConfigFolder.Cluster}. '{LaunchCommands.Console} keys client' makes such a folder.",
+                nameof(options)
             );
+
+        static Uri ParseSilo(string address) =>
+            Uri.TryCreate(address.Trim(), UriKind.Absolute, out var uri) && uri.Scheme is "http" or "https"
+                ? uri
+                : throw new ArgumentException(
+                    $"The Endpoint '{address}' is no address such as http://127.0.0.1:5080. For a client folder, set Folder instead.",
+                    nameof(options)
+                );
     }
 
     /// <summary>
@@ -91,10 +97,10 @@ internal sealed record ClusterTarget
 
     /// <summary>Makes a connection for clients with this key.</summary>
     /// <param name="keys">The result of <see cref="CreateKeys"/>. Only a federation needs it.</param>
-    public ClusterConnection Connect(ClusterInfo cluster, KeyPair? keys, SignatureVerifier? verifier = null) =>
+    public ClusterConnection Connect(ClusterInfo cluster, KeyPair? keys, SignatureVerifier? verifier = null, WebSocketTransportOptions? transport = null) =>
         Endpoint is not null
-            ? new(Endpoint, cluster, new() { OtherSilos = Silos[1..] }, verifier)
-            : new(cluster.History ?? LoadFile(), keys!, verifier: verifier, path: ClusterPath);
+            ? new(Endpoint, cluster, (transport ?? new()) with { OtherSilos = Silos[1..] }, verifier)
+            : new(cluster.History ?? LoadFile(), keys!, transport, verifier, path: ClusterPath);
 
     /// <summary>Asks one silo after another, until one answers.</summary>
     public async Task<T> AskAnyAsync<T>(Func<Uri, CancellationToken, Task<T>> ask, CancellationToken cancellationToken)
@@ -128,5 +134,4 @@ internal sealed record ClusterTarget
 
     public ClusterFile LoadFile() => ClusterFile.LoadOwn(ClusterPath);
 
-    private string ClusterPath => Path.Combine(Folder!, ConfigFolder.Cluster);
 }

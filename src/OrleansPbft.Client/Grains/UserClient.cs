@@ -14,8 +14,6 @@ namespace OrleansPbft.Client;
 internal sealed class UserClient(IPbftClient server, GrainUser user, string serviceName = GrainCall.Service)
     : IPbftClient
 {
-    bool IPbftClient.HasTransientKey => server.HasTransientKey;
-
     IPbftClient IPbftClient.Signer => server.Signer;
 
     private IPbftClient Grains =>

@@ -40,8 +40,6 @@ public sealed class ReceiptClient : IPbftClient
     /// <summary>True if the last operation got an answer.</summary>
     internal bool IsAnswered => _last.Value is not null;
 
-    bool IPbftClient.HasTransientKey => _client.HasTransientKey;
-
     IPbftClient IPbftClient.Signer => _client.Signer;
 
     /// <summary>Gets the receipt of the last operation.</summary>

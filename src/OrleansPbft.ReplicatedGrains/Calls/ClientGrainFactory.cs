@@ -17,9 +17,6 @@ internal sealed class ClientGrainFactory(IPbftClient client) : GrainFactoryBase
 
     private ObserverDispatcher Observers => Hosts.GetValue(client.Signer, signer => new(signer, Log));
 
-    /// <summary>True if the client's signing key, and so the client's id, may change between two calls.</summary>
-    public bool HasTransientKey => client.HasTransientKey;
-
     /// <summary>Sends a call, and turns the answer into the grain's result or exception.</summary>
     /// <param name="observers">
     /// The dispatcher of the signing client's observers; null if the method takes no observers.

@@ -1,4 +1,5 @@
 using Microsoft.Extensions.Diagnostics.HealthChecks;
+using OrleansPbft.Client;
 using OrleansPbft.Core;
 using OrleansPbft.Services;
 
@@ -7,8 +8,9 @@ namespace OrleansPbft.ReplicatedGrains;
 /// <summary>Checks that a quorum of replicas answers the application's client.</summary>
 internal sealed class ClientHealthCheck(
     IPbftClient client,
+    IServiceProvider host,
     ApplicationConnection connection,
-    ClientRegistration registration
+    ClientSetup setup
 ) : IHealthCheck
 {
     public async Task<HealthCheckResult> CheckHealthAsync(
@@ -27,10 +29,10 @@ internal sealed class ClientHealthCheck(
                     .QueryAsync([new ReadMember(configuration.Members[0].Name).Encode()], cancellationToken);
             }
             // A cluster without a configuration runs all replicas in one process, so that process is asked.
-            else if ((await registration.Target.DescribeAsync(cancellationToken)).Id != cluster.Id)
+            else if ((await setup.AskSiloAsync(host, cancellationToken)).Id != cluster.Id)
             {
                 return HealthCheckResult.Unhealthy(
-                    $"{registration.Target.Name} now serves another cluster. Restart this application."
+                    $"{setup.Target?.Name ?? "The silo"} now serves another cluster. Restart this application."
                 );
             }
 

@@ -45,11 +45,6 @@ internal class GrainProxy : DispatchProxy, IGrainBase
     /// <summary>Returns a copy of this reference whose calls carry an idempotency key.</summary>
     public GrainProxy With(string callId)
     {
-        if (_factory is ClientGrainFactory { HasTransientKey: true })
-            throw new NotSupportedException(
-                "A call id belongs to the key that signs the call, and a client from GetPbftClient gets a new key whenever Orleans activates it. "
-                    + "Use grains.GetGrain<T>(key).WithCallId(id), an injected IPbftClient, or a key of your own: orleans.CreatePbftClientAsync(key)."
-            );
         var copy = (GrainProxy)MemberwiseClone();
         copy._callId = callId;
         return copy;

@@ -17,7 +17,7 @@ internal sealed class RefusingGrainActivator(GrainClassMap classes, IServiceProv
             shared.SetComponent<IGrainActivator>(this);
     }
 
-    // The exception type matters. A PBFT client that connects through Orleans (CreatePbftClientAsync) reacts to an
+    // The exception type matters. A PBFT client that connects through Orleans (UseOrleans) reacts to an
     // OrleansException by trying another gateway grain, which may be on a silo that has a replica.
     public object CreateInstance(IGrainContext context) =>
         throw new OrleansException(

@@ -18,7 +18,7 @@ internal sealed class RequiresReplicaAttribute : Attribute, IGrainPropertiesProv
     /// <summary>The sentences in error messages that name the missing line.</summary>
     public const string Advice =
         "In UseOrleans, add silo.AddPbftReplica(folder), silo.AddPbftFederationMember(folder) or silo.AddPbftLocalCluster(), from the package OrleansPbft.Server. "
-        + "To use replicas on other silos of this Orleans cluster, add silo.AddPbftOrleansClient(folder). To use a federation, add silo.AddPbftClient(folder).";
+        + "To use replicas elsewhere, add silo.AddPbftClient(...).";
 
     /// <summary>The grain property that marks such a class in the cluster's manifest.</summary>
     public const string Property = "pbft-requires-replica";

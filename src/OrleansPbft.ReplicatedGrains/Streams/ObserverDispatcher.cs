@@ -47,10 +47,6 @@ internal sealed partial class ObserverDispatcher(
     /// </param>
     public TObserver Add<TObserver>(IGrainObserver observer, ValueReader reader)
     {
-        if (client.HasTransientKey)
-            throw new NotSupportedException(
-                "An observer belongs to a key, and that of GetPbftClient does not last. Use the silo's IGrainFactory."
-            );
         if (observer is not TObserver || !typeof(TObserver).IsInterface)
             throw new ArgumentException(
                 $"The object must implement {typeof(TObserver).Name}, and that must be an interface.",

@@ -33,7 +33,7 @@ public sealed class KeyPair : IDisposable
     }
 
     /// <summary>The public key.</summary>
-    public PublicKey PublicKey { get; }
+    internal PublicKey PublicKey { get; }
 
     /// <summary>The id of the client that has this key.</summary>
     public ClientId ClientId => PublicKey.ClientId;

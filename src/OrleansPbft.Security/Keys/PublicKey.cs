@@ -10,7 +10,7 @@ namespace OrleansPbft;
 /// A P-256 public key: its coordinates X ‖ Y, big-endian, 64 bytes. Compared by value. It need not be a point of the
 /// curve.
 /// </summary>
-public readonly struct PublicKey : IEquatable<PublicKey>
+internal readonly struct PublicKey : IEquatable<PublicKey>
 {
     /// <summary>Length in bytes.</summary>
     internal const int Bytes = EnvelopeEncoding.KeyBytes;

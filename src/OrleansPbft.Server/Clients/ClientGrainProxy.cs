@@ -8,20 +8,18 @@ namespace OrleansPbft.Server;
 /// <param name="stopped">Once this is cancelled, calls fail at once, because a stopping silo activates no grains.</param>
 internal sealed class ClientGrainProxy(
     IClientGrain grain,
-    InProcess<KeyPair>? siloKey = null,
+    KeyPair? siloKey = null,
     string? serviceName = null,
     CancellationToken stopped = default
 ) : IPbftClient
 {
-    bool IPbftClient.HasTransientKey => siloKey is null;
-
     /// <summary>
     /// Reports an exception of Orleans or of a call filter as a <see cref="PbftConnectionException"/>. The silo's
     /// background work, such as reminders, retries after that exception, but ends after an unknown exception.
     /// </summary>
     public bool WrapsCallFailures { get; init; }
 
-    /// <summary>Gets a client grain whose key cannot collide with a name that was passed to GetPbftClient.</summary>
+    /// <summary>Gets a client grain that nobody else uses.</summary>
     public static IClientGrain NewGrain(IGrainFactory grains, string name) =>
         grains.GetGrain<IClientGrain>($"{name}-{Guid.NewGuid():N}");
 
@@ -31,12 +29,12 @@ internal sealed class ClientGrainProxy(
     public Task<BundleOutcome> SubmitAsync(
         IReadOnlyList<ReadOnlyMemory<byte>> operations,
         CancellationToken cancellationToken
-    ) => CallAsync(static (grain, call) => grain.Submit(call), MakeCall(operations, cancellationToken));
+    ) => CallAsync(static async (grain, call) => (await grain.Submit(call)).Value, MakeCall(operations, cancellationToken));
 
     public Task<BundleOutcome> QueryAsync(
         IReadOnlyList<ReadOnlyMemory<byte>> operations,
         CancellationToken cancellationToken
-    ) => CallAsync(static (grain, call) => grain.Query(call), MakeCall(operations, cancellationToken));
+    ) => CallAsync(static async (grain, call) => (await grain.Query(call)).Value, MakeCall(operations, cancellationToken));
 
     Task IPbftClient.WaitAsync(ReadOnlyMemory<byte> operation, CancellationToken cancellationToken) =>
         CallAsync(
@@ -68,18 +66,17 @@ internal sealed class ClientGrainProxy(
         return new(serviceName, [.. operations], Spans.CallersTraceParent(), siloKey)
         {
             Cancellation = cancellationToken,
-            IsFromThisSilo = true,
         };
     }
 
     /// <summary>Calls the grain, and translates Orleans' exceptions into the exceptions of the PBFT client.</summary>
-    private async Task<T> CallAsync<T>(Func<IClientGrain, ClientCall, Task<T>> send, ClientCall call)
+    private async Task<T> CallAsync<T>(Func<IClientGrain, InProcess<ClientCall>, Task<T>> send, ClientCall call)
     {
         if (stopped.IsCancellationRequested)
             throw new PbftConnectionException(GrainTransport.Stopping, mayHaveExecuted: false);
         try
         {
-            return await send(grain, call).WaitAsync(call.Cancellation);
+            return await send(grain, new(call)).WaitAsync(call.Cancellation);
         }
         catch (TimeoutException late)
         {

@@ -44,7 +44,7 @@ internal sealed class GrainConnector(
     public IPbftClient OpenSession(string name, KeyPair? key = null) =>
         new ClientGrainProxy(
             ClientGrainProxy.NewGrain(grains, name),
-            key is null ? null : new(key),
+            key,
             stopped: nodes.Stopped
         )
         {

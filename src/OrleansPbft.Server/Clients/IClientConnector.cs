@@ -12,9 +12,6 @@ namespace OrleansPbft.Server;
 /// </remarks>
 internal interface IClientConnector
 {
-    /// <summary>False if Orleans clients and other silos must not use this silo's client grains.</summary>
-    bool ServesOtherProcesses => true;
-
     /// <summary>Makes the client of a <see cref="ClientGrain"/>. The grain disposes of the result.</summary>
     /// <param name="key">
     /// Signs the requests, and is not disposed with the client; null for a new key. Silos that share no Orleans cluster

@@ -1,20 +1,23 @@
 using Orleans.Metadata;
+using OrleansPbft.Client;
 using OrleansPbft.ReplicatedGrains;
 using OrleansPbft.Security;
 
 namespace OrleansPbft.Server;
 
 /// <summary>Says that this silo belongs to an application whose silos all sign their calls with one key.</summary>
-/// <param name="HasReplicasInOrleansCluster">False if the silo has its own sockets to a cluster outside.</param>
-internal sealed record SiloApplication(ClientRegistration Client, bool HasReplicasInOrleansCluster)
-    : IGrainPropertiesProvider
+internal sealed record SiloApplication(ClientSetup Client) : IGrainPropertiesProvider
 {
     /// <summary>The grain property with which a silo publishes the id of that key in Orleans' manifest.</summary>
     public const string KeyProperty = "pbft-application-key";
 
-    private readonly PublicKey? _nextKey = KeyFile.PublicKeyIn(
-        ConfigFolder.NextOf(Client.Target.KeyPath ?? Path.Combine(Client.Target.Folder!, ConfigFolder.ClientKey))
-    );
+    private readonly PublicKey? _nextKey = Client.KeyPath is { } path ? KeyFile.PublicKeyIn(ConfigFolder.NextOf(path)) : null;
+
+    /// <summary>False if the silo is a client of a cluster outside.</summary>
+    public bool HasReplicasInOrleansCluster => Client.Options.Gateway is OrleansGateway { IsOfHost: true };
+
+    /// <summary>Completes when the silo can make grain calls.</summary>
+    public TaskCompletionSource Started { get; } = new(TaskCreationOptions.RunContinuationsAsynchronously);
 
     public string KeyId { get; } = $"{Client.Key.ClientId}";
 

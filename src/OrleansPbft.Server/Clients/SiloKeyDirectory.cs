@@ -5,12 +5,14 @@ using OrleansPbft.Client;
 namespace OrleansPbft.Server;
 
 /// <summary>Knows with which key each active silo signs its calls of replicated grains. Thread-safe.</summary>
+/// <param name="epochs">Null on a silo without a replica.</param>
 /// <param name="application">Null if this silo signs with a key of its own.</param>
 internal sealed class SiloKeyDirectory(
     IClusterManifestProvider manifests,
     IClusterMembershipService membership,
     ILocalSiloDetails self,
-    SiloApplication? application = null
+    CurrentEpoch? epochs = null,
+ SiloApplication? application = null
 ) : ICallIdGuard
 {
     private readonly ConditionalWeakTable<GrainManifest, string> _keys = [];
@@ -32,13 +34,15 @@ internal sealed class SiloKeyDirectory(
             "A call id belongs to the key that signs the call. A repeated call may reach another silo, which has another key and would execute it again. "
                 + (
                     advice
-                    ?? "Add silo.AddPbftOrleansClient(folder) with the same client folder to every silo, also to those with a replica."
+                    ?? "Add silo.AddPbftClient(...) with UseOrleans() and the same client folder to every silo, also to those with a replica."
                 )
         );
 
     public void RequireOneKey()
     {
-        if (FindWithOtherKey() is { } other)
+        if (application is null && epochs is { Value.OnOtherSilos.IsEmpty: false })
+ throw RefuseCallId();
+ if (FindWithOtherKey() is { } other)
             throw RefuseCallId(
                 application is null ? null : $"Give this silo and the silo {other.Endpoint} the same client key."
             );

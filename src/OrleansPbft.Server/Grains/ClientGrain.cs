@@ -34,8 +34,7 @@ internal sealed class ClientGrain(IClientConnector cluster) : Grain, IClientGrai
     );
 
     // Two PBFT clients, each with its pending requests. One signs with this activation's temporary key, and the other
-    // with the silo's persistent key. Callers from other processes cannot pass the silo's key, so they always use
-    // _withOwnKey.
+    // with the silo's persistent key. 
     private ConnectedClient? _withOwnKey;
     private ConnectedClient? _withSiloKey;
 
@@ -45,22 +44,26 @@ internal sealed class ClientGrain(IClientConnector cluster) : Grain, IClientGrai
         return Task.CompletedTask;
     }
 
-    public Task<BundleOutcome> Submit(ClientCall call)
+    public async Task<InProcess<BundleOutcome>> Submit(InProcess<ClientCall> call)
     {
-        using var caller = Spans.Adopt(call.TraceParent); // SubmitAsync reads this span before its first await
-        return ClientFor(call).SubmitAsync(call.Operations, call.Cancellation);
+        Task<BundleOutcome> agreed;
+        using (Spans.Adopt(call.Value.TraceParent)) // SubmitAsync reads this span before its first await
+            agreed = ClientFor(call.Value).SubmitAsync(call.Value.Operations, call.Value.Cancellation);
+        return new(await agreed);
     }
 
-    public Task<BundleOutcome> Query(ClientCall call)
+    public async Task<InProcess<BundleOutcome>> Query(InProcess<ClientCall> call)
     {
-        using var caller = Spans.Adopt(call.TraceParent);
-        return ClientFor(call).QueryAsync(call.Operations, call.Cancellation);
+        Task<BundleOutcome> agreed;
+        using (Spans.Adopt(call.Value.TraceParent))
+            agreed = ClientFor(call.Value).QueryAsync(call.Value.Operations, call.Value.Cancellation);
+        return new(await agreed);
     }
 
-    public Task Wait(ClientCall call) => ClientFor(call).WaitAsync(call.Operations.Single(), call.Cancellation);
+    public Task Wait(InProcess<ClientCall> call) => ClientFor(call.Value).WaitAsync(call.Value.Operations.Single(), call.Value.Cancellation);
 
-    public async Task<string> GetReceipt(ClientCall call, long ledgerIndex) =>
-        (await ClientFor(call).GetReceiptAsync(ledgerIndex, call.Cancellation)).ToString();
+    public async Task<string> GetReceipt(InProcess<ClientCall> call, long ledgerIndex) =>
+        (await ClientFor(call.Value).GetReceiptAsync(ledgerIndex, call.Value.Cancellation)).ToString();
 
     public Task Relay(InProcess<RelayedRequest> request)
     {
@@ -110,15 +113,7 @@ internal sealed class ClientGrain(IClientConnector cluster) : Grain, IClientGrai
     private IPbftClient ClientFor(ClientCall call)
     {
         call.HasArrived = true;
-        if (!call.IsFromThisSilo && !cluster.ServesOtherProcesses)
-        {
-            throw new UnauthorizedAccessException(
-                "On this silo, GetPbftClient signs with the application's key, so it serves no other process. "
-                    + "Give that process a client of its own with AddPbftClient."
-            );
-        }
-
-        var connected = call.SiloKey?.Value is { } siloKey
+        var connected = call.SiloKey is { } siloKey
             ? _withSiloKey ??= cluster.Connect(siloKey, _mailbox.Writer)
             : _withOwnKey ??= cluster.Connect(key: null, _mailbox.Writer);
         return call.Service is null ? connected.Client : connected.Client.For(call.Service);

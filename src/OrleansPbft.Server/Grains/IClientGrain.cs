@@ -8,7 +8,7 @@ namespace OrleansPbft.Server;
 /// key is a session name that the caller chooses freely. Each silo has its own activation for a name.
 /// </summary>
 /// <remarks>
-/// <see cref="PbftClientGrainExtensions.GetPbftClient"/> wraps the grain in an <see cref="IPbftClient"/>. Several
+/// <see cref="ClientGrainProxy"/> wraps the grain in an <see cref="IPbftClient"/>. Several
 /// callers can use the grain at the same time.
 /// </remarks>
 [Alias("OrleansPbft.IClientGrain")]
@@ -23,7 +23,7 @@ internal interface IClientGrain : IGrainWithStringKey
     /// </exception>
     /// <exception cref="ArgumentException">There are no operations, too many, or they are too long.</exception>
     [Alias("Submit")]
-    Task<BundleOutcome> Submit(ClientCall call);
+    Task<InProcess<BundleOutcome>> Submit(InProcess<ClientCall> call);
 
     /// <summary>
     /// Executes read-only operations, which all see the same state of the service. They go through the three phases
@@ -31,14 +31,14 @@ internal interface IClientGrain : IGrainWithStringKey
     /// </summary>
     /// <inheritdoc cref="Submit"/>
     [Alias("Query")]
-    Task<BundleOutcome> Query(ClientCall call);
+    Task<InProcess<BundleOutcome>> Query(InProcess<ClientCall> call);
 
     /// <summary>
     /// Sends a long-polling read, and completes when the read is answered or after 10 s at most. The call must have
     /// exactly one operation.
     /// </summary>
     [Alias("Wait")]
-    Task Wait(ClientCall call);
+    Task Wait(InProcess<ClientCall> call);
 
     /// <summary>
     /// Gets the text of a receipt: a quorum's signed proof that the ledger (the log of executed operations) has an
@@ -47,7 +47,7 @@ internal interface IClientGrain : IGrainWithStringKey
     /// <exception cref="PbftException">There is no receipt; the type says why.</exception>
     /// <exception cref="NotSupportedException">The cluster keeps no ledger.</exception>
     [Alias("GetReceipt")]
-    Task<string> GetReceipt(ClientCall call, long ledgerIndex);
+    Task<string> GetReceipt(InProcess<ClientCall> call, long ledgerIndex);
 
     /// <summary>Sends a request that an outside client has signed, and collects the replies for that client's connection.</summary>
     [Alias("Relay")]
@@ -71,27 +71,18 @@ internal interface IClientGrain : IGrainWithStringKey
 /// <param name="SiloKey">
 /// The silo's persistent client key, to sign the request with; null to use the activation's own key.
 /// </param>
-[GenerateSerializer]
-[Immutable]
-[Alias("OrleansPbft.ClientCall")]
 internal sealed record ClientCall(
     string? Service,
     ImmutableArray<ReadOnlyMemory<byte>> Operations,
     string? TraceParent = null,
-    InProcess<KeyPair>? SiloKey = null
+    KeyPair? SiloKey = null
 )
 {
-    /// <summary>Cancels the call. The token is not serialized, so it works only for callers in the same silo.</summary>
-    [field: NonSerialized]
     public CancellationToken Cancellation { get; init; }
 
-    /// <summary>Set by the grain. Within one silo, the caller sees from this whether a call filter refused the call.</summary>
-    [field: NonSerialized]
+    /// <summary>Set by the grain. The caller sees from this whether a call filter refused the call.</summary>
     public bool HasArrived { get; set; }
 
-    /// <summary>Set by the caller, and never serialized. So the grain sees false for a call from another process.</summary>
-    [field: NonSerialized]
-    public bool IsFromThisSilo { get; init; }
 }
 
 /// <summary>An authenticated request of an outside client, for one replica.</summary>

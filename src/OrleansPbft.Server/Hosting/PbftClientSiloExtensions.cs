@@ -12,7 +12,7 @@ using OrleansPbft.Services;
 
 namespace Orleans.Hosting;
 
-/// <summary>Lets any number of silos use the replicas (docs/guides/scale-out.md).</summary>
+/// <summary>Lets any number of silos use the replicas.</summary>
 /// <remarks>
 /// All silos of an application sign with one key, so a call id holds at each of them. Their grains call replicated
 /// grains through <see cref="IGrainFactory"/>, and can inject an <see cref="IPbftClient"/>. The silo accepts a result
@@ -21,84 +21,48 @@ namespace Orleans.Hosting;
 /// </remarks>
 public static class PbftClientSiloExtensions
 {
-    /// <summary>Makes a silo without a replica a client of replicas outside its Orleans cluster.</summary>
-    /// <param name="builder">The silo's builder.</param>
-    /// <param name="where">
-    /// The client folder of a federation (independent silos with one replica each), or the comma-separated addresses of
-    /// silos, as for <see cref="PbftClient.ConnectAsync"/>. With addresses, one must answer when the host starts.
-    /// </param>
-    /// <param name="options">The client's options. An address needs a <see cref="PbftClientOptions.KeyFile"/>.</param>
-    /// <returns>The same builder, for chaining.</returns>
-    /// <exception cref="ArgumentException">The folder, the address or an option is missing or invalid.</exception>
-    /// <exception cref="InvalidOperationException">The silo has a replica or a client already.</exception>
-    /// <exception cref="IOException">The key file cannot be read or created.</exception>
-    /// <exception cref="System.Security.Cryptography.CryptographicException">
-    /// Users other than the owner can read the key file, or the file contains no key.
-    /// </exception>
-    /// <example><code>silo.UseRedisClustering("redis:6379").AddPbftClient("cluster/client");</code></example>
-    public static ISiloBuilder AddPbftClient(this ISiloBuilder builder, string where, PbftClientOptions? options = null)
-    {
-        if (builder.FindRegistered<ClusterKind>() is { } replicas)
-            throw NotAfter(nameof(AddPbftClient), replicas);
-        var client = ClientRegistration.Load(where, options);
-        builder.Services.AddApplication(new(client, HasReplicasInOrleansCluster: false), _ => client.Connect());
-        builder.Services.AddSiloWithoutReplica();
-        return builder;
-    }
-
     /// <summary>
-    /// Makes a silo a client of the replicas in its own Orleans cluster. Call this on every silo. On a silo with a
-    /// replica, call it after <c>AddPbftReplica</c>.
+    /// Makes a silo a client of the replicas. If those are in the silo's own Orleans cluster, call this on every silo,
+    /// with <see cref="PbftClientOptionsExtensions.UseOrleans"/>, and after any <c>AddPbftReplica</c>.
     /// </summary>
+    /// <remarks>
+    /// Invalid options or files fail the host's start with the exceptions of <see cref="PbftClient.ConnectAsync"/>.
+    /// </remarks>
     /// <param name="builder">The silo's builder.</param>
-    /// <param name="folder">
-    /// A client folder from <c>pbft keys init</c> or <c>pbft keys client</c>. All silos need copies of the same folder.
+    /// <param name="configure">
+    /// Sets the options, which must name the same key on all silos. <c>Configure&lt;PbftClientOptions&gt;</c> sets them too.
     /// </param>
-    /// <param name="options">The client's options; null for the defaults.</param>
     /// <returns>The same builder, for chaining.</returns>
-    /// <exception cref="ArgumentException">
-    /// An option is invalid, or the folder is missing, belongs to a federation, or is not of this silo's cluster.
-    /// </exception>
     /// <exception cref="InvalidOperationException">
     /// The silo has a client already, runs a local cluster, or is a member of a federation.
     /// </exception>
-    /// <exception cref="InvalidDataException">The cluster file in the folder is invalid.</exception>
-    /// <exception cref="IOException">A file cannot be read.</exception>
-    /// <exception cref="System.Security.Cryptography.CryptographicException">
-    /// Users other than the owner can read the key file, or the file contains no key.
-    /// </exception>
-    /// <example><code>silo.UseRedisClustering("redis:6379").AddPbftOrleansClient("cluster/client");</code></example>
-    public static ISiloBuilder AddPbftOrleansClient(
-        this ISiloBuilder builder,
-        string folder,
-        PbftClientOptions? options = null
-    )
+    /// <example>
+    /// <code>silo.UseRedisClustering("redis:6379").AddPbftClient(client => client.Folder = "cluster/client");</code>
+    /// </example>
+    public static ISiloBuilder AddPbftClient(this ISiloBuilder builder, Action<PbftClientOptions>? configure = null)
     {
         var replicas = builder.FindRegistered<ClusterKind>();
         if (replicas is { Method: not nameof(PbftSiloBuilderExtensions.AddPbftReplica) })
-            throw NotAfter(nameof(AddPbftOrleansClient), replicas);
-        var path = Path.Combine(folder, ConfigFolder.Cluster);
-        var file = LoadClusterFile(folder, path, replicas?.Folder);
-        var started = new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously);
-        builder.Services.AddApplication(
-            new(ClientRegistration.Load(folder, options), HasReplicasInOrleansCluster: true),
-            provider => ConnectThroughGateways(provider, file, path, started.Task)
-        );
-        builder.AddStartupTask((_, _) => Task.FromResult(started.TrySetResult()));
-        if (replicas is not null)
-            return builder;
-
-        builder.Services.AddSiloWithoutReplica();
-        builder.Services.TryAddSingleton<ReplicaSilos>();
-        builder.Services.AddHostedService<PredecessorCleanup>();
-        builder.Services.AddSingleton<IPlacementStrategyResolver, GatewayPlacement.Resolver>();
-        builder.Services.AddPlacementDirector<GatewayPlacement, GatewayPlacement.Director>();
-
-        // A client follows changes of the members even while it is idle. UseReplicaTls needs their keys.
-        return builder.AddStartupTask(
-            static (provider, _) => Task.FromResult(provider.GetRequiredService<PbftClient>())
-        );
+            throw new InvalidOperationException(
+                $"AddPbftClient cannot follow {replicas.Method}. Such a silo is alone in its Orleans cluster, and its grains can inject an IPbftClient without that line."
+            );
+        builder.Services.AddApplicationClient(configure);
+        builder.Services.AddInjectedClient();
+        builder.Services.AddSingleton(provider => LoadApplication(provider.GetRequiredService<ClientSetup>(), replicas?.Folder));
+        builder.Services.AddSingleton<IGrainPropertiesProvider>(static provider => provider.GetRequiredService<SiloApplication>());
+        if (replicas is null)
+            builder.Services.AddSiloWithoutReplica();
+        return builder.AddStartupTask((provider, _) =>
+        {
+            provider.GetRequiredService<SiloApplication>().Started.SetResult();
+            // A client follows changes of the members even while it is idle. UseReplicaTls needs their keys.
+            return replicas is null ? Task.FromResult(provider.GetRequiredService<PbftClient>()) : Task.CompletedTask;
+        });
     }
+
+    /// <summary>True if an earlier line of the silo's set-up has called <see cref="AddPbftClient"/>.</summary>
+    internal static bool IsClient(this ISiloBuilder builder) =>
+        builder.Services.Any(static service => service.ServiceType == typeof(SiloApplication));
 
     /// <summary>Finds a service that an earlier line of the silo's set-up has registered as an instance.</summary>
     internal static T? FindRegistered<T>(this ISiloBuilder builder)
@@ -109,27 +73,22 @@ public static class PbftClientSiloExtensions
         return (T?)registration?.ImplementationInstance;
     }
 
-    /// <summary>Registers the <see cref="IPbftClient"/> that grains inject. It signs with a lasting key.</summary>
-    internal static void AddInjectedClient(this IServiceCollection services, Func<IServiceProvider, KeyPair> key) =>
-        services.TryAddSingleton<IPbftClient>(provider => new ClientGrainProxy(
+    /// <summary>
+    /// Registers the <see cref="IPbftClient"/> that grains inject. It signs with the same key as calls through Orleans.
+    /// </summary>
+    internal static void AddInjectedClient(this IServiceCollection services) =>
+        services.TryAddSingleton<IPbftClient>(static provider => new ClientGrainProxy(
             ClientGrainProxy.NewGrain(provider.GetRequiredService<IGrainFactory>(), "injected"),
-            new(key(provider))
+            provider.GetService<SiloApplication>()?.Client.Key ?? provider.GetRequiredService<CallerKey>().Keys
         ));
-
-    private static void AddApplication(
-        this IServiceCollection services,
-        SiloApplication application,
-        Func<IServiceProvider, EpochFollower> connect
-    )
-    {
-        services.AddApplicationClient(application.Client, connect);
-        services.AddInjectedClient(_ => application.Client.Key);
-        services.AddSingleton(application).AddSingleton<IGrainPropertiesProvider>(application);
-    }
 
     private static void AddSiloWithoutReplica(this IServiceCollection services)
     {
         services.TryAddSingleton(TimeProvider.System);
+        services.TryAddSingleton<ReplicaSilos>();
+        services.AddHostedService<PredecessorCleanup>();
+        services.AddSingleton<IPlacementStrategyResolver, GatewayPlacement.Resolver>();
+        services.AddPlacementDirector<GatewayPlacement, GatewayPlacement.Director>();
         services.AddSingleton<IClientConnector, ClientSiloConnector>();
         services.AddSingleton<IGrainDirectoryResolver, ReplicaDirectory>();
         services.AddSingleton(static provider => new GrainClient(
@@ -145,53 +104,22 @@ public static class PbftClientSiloExtensions
         );
     }
 
-    private static ClusterFile LoadClusterFile(string folder, string path, ReplicaFolder? member)
+    /// <param name="member">The folder of this silo's replica; null if it has none.</param>
+    private static SiloApplication LoadApplication(ClientSetup client, ReplicaFolder? member)
     {
-        if (!File.Exists(path))
-            throw Invalid(
-                $"has no {ConfigFolder.Cluster}. '{LaunchCommands.Console} keys client' makes such a folder."
-            );
-        var file = ClusterFile.LoadOwn(path);
-        if (file.Current.Access == AccessMode.Listed)
-            throw Invalid("belongs to a federation. Use AddPbftClient instead.");
-        if (member is not null && member.File.Id != file.Id)
-            throw Invalid($"belongs to the cluster {file.Id}, but this silo's replica to {member.File.Id}.");
-        return file;
-
-        ArgumentException Invalid(string problem) => new($"The client folder '{folder}' {problem}", nameof(folder));
-    }
-
-    private static EpochFollower ConnectThroughGateways(
-        IServiceProvider provider,
-        ClusterFile file,
-        string path,
-        Task started
-    )
-    {
-        var grains = provider.GetRequiredService<IGrainFactory>();
-        var silos = provider.GetRequiredService<ReplicaSilos>();
-        var connection = new EpochFollower(
-            new(file),
-            (follower, epoch) =>
-                new GatewayTransport(grains, epoch.Cluster.All, TimeProvider.System, follower)
-                {
-                    Started = started,
-                    HasGateway = () => !silos.Active.IsEmpty,
-                },
-            new(new()),
-            time: null
-        )
+        var application = new SiloApplication(client);
+        if (!application.HasReplicasInOrleansCluster)
         {
-            // If the file cannot be saved, the next start fetches and verifies the new configurations again.
-            OnFollowed = epoch => epoch.History?.TryUpdate(path),
-        };
-        provider.GetService<CurrentEpoch>()?.Subscribe(connection);
-        return connection;
+            return member is null
+                ? application
+                : throw new ArgumentException("This silo has a replica, so call UseOrleans() on its client's options.");
+        }
+
+        var cluster = client.LoadCluster()
+            ?? throw new ArgumentException("A silo that calls UseOrleans() must set PbftClientOptions.Folder.");
+        return member is null || member.File.Id == cluster.Id
+            ? application
+            : throw new ArgumentException($"The client belongs to the cluster {cluster.Id}, but this silo's replica to {member.File.Id}.");
     }
 
-    private static InvalidOperationException NotAfter(string method, ClusterKind replicas) =>
-        new(
-            $"{method} cannot follow {replicas.Method}. After AddPbftReplica, call AddPbftOrleansClient. "
-                + "A local cluster or a federation's member is alone in its Orleans cluster, and needs neither line."
-        );
 }

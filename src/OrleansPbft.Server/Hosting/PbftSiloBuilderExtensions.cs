@@ -64,7 +64,6 @@ public static class PbftSiloBuilderExtensions
             );
         });
         builder.Services.TryAddSingleton<LocalJournals>();
-        builder.Services.AddInjectedClient(static provider => provider.GetRequiredService<CallerKey>().Keys);
         builder.Services.AddSingleton<INodeProvider, LocalNodeProvider>();
         builder.Services.AddGrainTransport();
         builder.Services.AddSingleton<ILifecycleParticipant<ISiloLifecycle>, SingleSiloCheck>();
@@ -145,29 +144,27 @@ public static class PbftSiloBuilderExtensions
     /// <summary>
     /// Secures the connections between the silos of an Orleans cluster with TLS. A silo with a replica
     /// authenticates itself with its member's identity key, and any other silo with the application's key from
-    /// <c>AddPbftOrleansClient</c> or <c>AddPbftClient</c>. No other key is admitted.
+    /// <c>AddPbftClient</c>. No other key is admitted.
     /// </summary>
     /// <returns>The same builder, for chaining.</returns>
     /// <exception cref="ArgumentNullException"><paramref name="builder"/> is null.</exception>
     /// <exception cref="InvalidOperationException">
-    /// Neither <see cref="AddPbftReplica"/> nor one of those two methods was called before.
+    /// Neither <see cref="AddPbftReplica"/> nor that method was called before.
     /// </exception>
     public static ISiloBuilder UseReplicaTls(this ISiloBuilder builder)
     {
         if (builder.FindRegistered<ClusterKind>() is { Method: nameof(AddPbftReplica), Folder: { } folder })
             return builder.UseReplicaTls(folder, folder.PathOf(ConfigFolder.Cluster));
-        var application = builder.FindRegistered<SiloApplication>()
-            ?? throw new InvalidOperationException(
+        if (!builder.IsClient())
+ throw new InvalidOperationException(
                 "UseReplicaTls secures the silos of an Orleans cluster. Call AddPbftReplica(folder) before it. "
-                    + "On a silo without a replica, call AddPbftOrleansClient or AddPbftClient before it."
+                    + "On a silo without a replica, call AddPbftClient before it."
             );
-        var certificate = application.Client.Key.Certificate;
 
         // The members of a cluster outside are other organisations, and must not join the application's silos.
         return builder.UseSiloTls(
-            () => certificate,
-            provider =>
-                application.HasReplicasInOrleansCluster
+            static provider => provider.GetRequiredService<SiloApplication>().Client.Key.Certificate,
+ static provider => provider.GetRequiredService<SiloApplication>().HasReplicasInOrleansCluster
                     ? provider.GetRequiredService<ApplicationConnection>().Cluster.Membership
                     : null
         );
@@ -299,7 +296,6 @@ public static class PbftSiloBuilderExtensions
     {
         builder.Choose(new FederationKind(nameof(AddPbftFederationMember), folder));
         builder.Services.AddFederation();
-        builder.Services.AddInjectedClient(static provider => provider.GetRequiredService<CallerKey>().Keys);
         builder.Services.AddMember(folder, configure);
         return builder;
     }
@@ -315,15 +311,15 @@ public static class PbftSiloBuilderExtensions
             );
         }
 
-        if (builder.FindRegistered<SiloApplication>() is not null)
+        if (builder.IsClient())
         {
             throw new InvalidOperationException(
                 $"{choice.Method} was called on a silo that is already set up as a client without a replica. "
-                    + "Call AddPbftReplica first, and AddPbftOrleansClient after it."
+                    + "Call AddPbftReplica first, and AddPbftClient after it."
             );
         }
 
-        builder.Services.AddSingleton(choice);
+        builder.Services.AddSingleton(choice).AddInjectedClient();
     }
 
     /// <summary>Reads a member's folder for an application's own silo, and applies its settings.</summary>
@@ -463,7 +459,7 @@ public static class PbftSiloBuilderExtensions
         );
         builder.Services.AddHostedService(static provider => provider.GetRequiredService<SharedClusterFile>());
         return builder.UseSiloTls(
-            () => folder.Certificate,
+            _ => folder.Certificate,
             static provider => provider.GetRequiredService<SiloEnvironment>().Epochs.Newest.Current.Membership
         );
     }
@@ -472,7 +468,7 @@ public static class PbftSiloBuilderExtensions
     /// <param name="members">Gets the newest members that this silo has heard of; null to admit no member.</param>
     private static ISiloBuilder UseSiloTls(
         this ISiloBuilder builder,
-        Func<X509Certificate2> own,
+        Func<IServiceProvider, X509Certificate2> own,
         Func<IServiceProvider, Membership?> members
     )
     {
@@ -483,7 +479,7 @@ public static class PbftSiloBuilderExtensions
         });
 
         TlsOptions TlsOf(IConnectionBuilder connections) =>
-            SiloTls.CreateOptions(own, key =>
+            SiloTls.CreateOptions(() => own(connections.ApplicationServices), key =>
                 connections.ApplicationServices.GetService<SiloApplication>()?.HasKey(key) == true
                 || members(connections.ApplicationServices)?.TryFind(key, out _) == true
             );

@@ -16,12 +16,13 @@ namespace OrleansPbft.Server;
 internal sealed class PredecessorCleanup(
     ILocalSiloDetails local,
     IOptions<EndpointOptions> endpoints,
-    IMembershipTable? table = null
+    IMembershipTable? table = null,
+    SiloApplication? application = null
 ) : LifecycleService
 {
     public override async Task StartingAsync(CancellationToken cancellationToken)
     {
-        if (table is null)
+        if (table is null || application is { HasReplicasInOrleansCluster: false })
             return;
         var read = await OpenAsync(table, cancellationToken);
         // A dead row counts too, because its silo may only be paused.

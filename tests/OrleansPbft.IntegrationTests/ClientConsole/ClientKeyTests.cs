@@ -18,11 +18,7 @@ public sealed class ClientKeyTests : IDisposable
         await cluster.StartAsync();
         var (first, second) = (Path.Combine(_directory, "first.pem"), Path.Combine(_directory, "second.pem"));
 
-        await using var client = await PbftClient.ConnectAsync(
-            cluster.Address,
-            new() { KeyFile = first },
-            TestContext.Current.CancellationToken
-        );
+        await using var client = await PbftClient.ConnectAsync(new() { Endpoint = cluster.Address, KeyFile = first }, TestContext.Current.CancellationToken);
         var id = await ConsoleRun.OfAsync("keys", "id", first);
         var put = await ConsoleRun.OfAsync("put", "a", "b", "--endpoint", cluster.Address, "--key", second);
 
@@ -34,7 +30,7 @@ public sealed class ClientKeyTests : IDisposable
         await using var session = new ConsoleSession(TextWriter.Null);
         foreach (var (path, expected) in new[] { (first, client.Id), (second, key.ClientId) })
         {
-            var target = ClusterTarget.Parse(cluster.Address) with { KeyPath = path };
+            var target = ClusterTarget.Silo(new Uri(cluster.Address)) with { KeyPath = path };
             var connected = await session.ConnectAsync(
                 target,
                 TimeSpan.FromMinutes(1),

@@ -52,7 +52,7 @@ public sealed class ReceiptClientTests(LedgerSilo silo) : IClassFixture<LedgerSi
     [Fact]
     public async Task The_client_grain_gives_the_receipt_of_each_operation_of_a_bundle()
     {
-        var call = silo.Grains.GetPbftClient("one").WithReceipt();
+        var call = silo.Grains.ClientOfGrain("one").WithReceipt();
 
         var outcome = await call.SubmitAsync([KeyValueOperation.Increment("bundled", 7), new byte[] { 99 }], Cancelled);
         var last = await silo.VerifyAsync($"{await call.GetReceiptAsync(Cancelled)}");
@@ -143,11 +143,7 @@ public sealed class ReceiptClientTests(LedgerSilo silo) : IClassFixture<LedgerSi
     public async Task Two_replicas_give_no_receipt_and_it_can_be_had_when_a_third_is_back()
     {
         var index = await silo.PutAsync("few", "signers");
-        await using var hasty = await PbftClient.ConnectAsync(
-            silo.Address,
-            new() { RequestTimeout = TimeSpan.FromMilliseconds(300) },
-            Cancelled
-        );
+        await using var hasty = await PbftClient.ConnectAsync(new() { Endpoint = silo.Address, RequestTimeout = TimeSpan.FromMilliseconds(300) }, Cancelled);
         await Task.WhenAll(silo.SetFaultAsync(2, "silent"), silo.SetFaultAsync(3, "silent"));
 
         var patient = silo.ProveAsync(index);

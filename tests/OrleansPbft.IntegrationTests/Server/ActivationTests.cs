@@ -99,7 +99,7 @@ public sealed class ActivationTests
         await using var mishaps = new Mishaps();
         calls.Handle = (name, call) =>
             name.StartsWith(grain, StringComparison.Ordinal) ? mishaps.HandleAsync(call) : call.Invoke();
-        var client = silo.Grains.GetPbftClient("load");
+        var client = silo.Grains.ClientOfGrain("load");
 
         var counts = new ConcurrentBag<long>();
         await Task.WhenAll(
@@ -159,7 +159,7 @@ public sealed class ActivationTests
 
         try
         {
-            var outcome = await silo.Grains.GetPbftClient("test").SubmitAsync([new byte[1]], cancelled);
+            var outcome = await silo.Grains.ClientOfGrain("test").SubmitAsync([new byte[1]], cancelled);
 
             Assert.Equal(1, BitConverter.ToInt64(outcome.Results[0].Data.Span));
         }

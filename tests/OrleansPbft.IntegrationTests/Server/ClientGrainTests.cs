@@ -12,7 +12,7 @@ public sealed class ClientGrainTests
     public async Task A_bundle_is_executed_and_accepted_at_f_plus_1_equal_replies()
     {
         await using var silo = await TestSilo.StartAsync();
-        var client = silo.Grains.GetPbftClient("one");
+        var client = silo.Grains.ClientOfGrain("one");
 
         var outcome = await client.SubmitAsync(
             [Operation, Operation, Operation],
@@ -35,7 +35,7 @@ public sealed class ClientGrainTests
         await using var silo = await TestSilo.StartAsync(configure: static options =>
             options.Protocol = options.Protocol with { SessionWindow = 8 }
         );
-        var client = silo.Grains.GetPbftClient("shared");
+        var client = silo.Grains.ClientOfGrain("shared");
 
         var outcomes = await Task.WhenAll(
             Enumerable.Range(0, 100).Select(_ => client.SubmitAsync([Operation], TestContext.Current.CancellationToken))
@@ -57,7 +57,7 @@ public sealed class ClientGrainTests
         await using var silo = await TestSilo.StartAsync(configure: static options =>
             options.ClientTimeout = TimeSpan.FromSeconds(2)
         );
-        var client = silo.Grains.GetPbftClient("one");
+        var client = silo.Grains.ClientOfGrain("one");
         var late = 0;
         await SubmitUntilAnsweredAsync();
 
@@ -94,7 +94,7 @@ public sealed class ClientGrainTests
     public async Task A_read_is_answered_by_a_quorum_without_being_ordered()
     {
         await using var silo = await TestSilo.StartAsync();
-        var client = silo.Grains.GetPbftClient("one");
+        var client = silo.Grains.ClientOfGrain("one");
         await client.SubmitAsync([Operation], TestContext.Current.CancellationToken);
         var before = 0L;
         var executed = 1L;
@@ -127,8 +127,8 @@ public sealed class ClientGrainTests
     public async Task A_read_sees_every_write_that_was_answered_before_it()
     {
         await using var silo = await TestSilo.StartAsync();
-        var writer = silo.Grains.GetPbftClient("writer");
-        var reader = silo.Grains.GetPbftClient("reader");
+        var writer = silo.Grains.ClientOfGrain("writer");
+        var reader = silo.Grains.ClientOfGrain("reader");
         var executed = 0;
         for (var i = 0; i < 200; i++)
         {
@@ -147,7 +147,7 @@ public sealed class ClientGrainTests
     public async Task A_read_needs_no_ordering_while_one_replica_is_silent()
     {
         await using var silo = await TestSilo.StartAsync();
-        var client = silo.Grains.GetPbftClient("one");
+        var client = silo.Grains.ClientOfGrain("one");
         await client.SubmitAsync([Operation], TestContext.Current.CancellationToken);
         silo.Peers.Silent = ReplicaSet.Empty.With(new(3));
 
@@ -165,7 +165,7 @@ public sealed class ClientGrainTests
         await using var silo = await TestSilo.StartAsync(configure: static options =>
             options.Protocol = options.Protocol with { MaxOperationsPerRequest = 2 }
         );
-        var client = silo.Grains.GetPbftClient("one");
+        var client = silo.Grains.ClientOfGrain("one");
 
         var none = await Assert.ThrowsAsync<ArgumentException>(() =>
             client.SubmitAsync([], TestContext.Current.CancellationToken)

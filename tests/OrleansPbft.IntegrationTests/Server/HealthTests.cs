@@ -57,7 +57,7 @@ public sealed class HealthTests
         );
 
         silo.Grains.GetGrain<IClientGrain>("breaker")
-            .Submit(new(null, [new byte[] { FragileService.Breaking }]))
+            .Submit(new(new(null, [new byte[] { FragileService.Breaking }])))
             .Ignore();
 
         await TestSilo.Eventually(async () =>
@@ -97,7 +97,7 @@ public sealed class HealthTests
         services!
             .GetRequiredService<IGrainFactory>()
             .GetGrain<IClientGrain>("breaker")
-            .Submit(new(null, [new byte[] { FragileService.Breaking }]))
+            .Submit(new(new(null, [new byte[] { FragileService.Breaking }])))
             .Ignore();
 
         Assert.Equal(OrleansPbft.Client.SiloExitCode.Failure, await running.InTime());

@@ -33,7 +33,7 @@ public sealed class MonitoringTests : IAsyncDisposable
     {
         await StartAsync(AnyPort, static silo => silo.AddPbftLocalCluster().AddPbftEndpoints(AnyPort));
         var ours = _silo!.Server;
-        var store = new KeyValueClient(_silo.Services.GetRequiredService<IGrainFactory>().GetPbftClient("caller"));
+        var store = new KeyValueClient(_silo.Services.GetRequiredService<IGrainFactory>().ClientOfGrain("caller"));
         await store.PutAsync("secret", "secret"u8.ToArray(), cancellationToken: Cancelled);
         _http.DefaultRequestHeaders.Host = "silo-0.pbft.svc.cluster.local";
         // This is the Accept header of Prometheus 3. Metric names must keep their underscores although it allows UTF-8.

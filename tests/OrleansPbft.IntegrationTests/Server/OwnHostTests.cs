@@ -57,7 +57,7 @@ public sealed class OwnHostTests : IAsyncDisposable
         using var stranger = await _http.PutAsJsonAsync($"{Ours(app)}/v1/kv/alice", payment, Cancelled);
         _http.DefaultRequestHeaders.Authorization = new("Bearer", Token);
         using var paid = await _http.PutAsJsonAsync($"{Ours(app)}/v1/kv/alice", payment, Cancelled);
-        await using var client = await PbftClient.ConnectAsync(Ours(app), cancellationToken: Cancelled);
+        await using var client = await PbftClient.ConnectAsync(new() { Endpoint = Ours(app) }, Cancelled);
 
         Assert.Equal(new("bob", 7), await own.Content.ReadFromJsonAsync<Entry>(Cancelled));
         Assert.False(own.Headers.Contains("Content-Security-Policy"));
@@ -78,7 +78,7 @@ public sealed class OwnHostTests : IAsyncDisposable
             silo.UseOneProcess().AddPbftLocalCluster().AddService<Dice>().AddPbftEndpoints("http://127.0.0.1:0")
         );
         _http.DefaultRequestHeaders.Authorization = new("Bearer", Token);
-        await using var client = await PbftClient.ConnectAsync(Ours(app), cancellationToken: Cancelled);
+        await using var client = await PbftClient.ConnectAsync(new() { Endpoint = Ours(app) }, Cancelled);
 
         using var store = await _http.GetAsync($"{Ours(app)}/v1/kv/a", Cancelled);
         var malformed = await client.SubmitAsync([new byte[] { 0xCF }], Cancelled);
@@ -200,11 +200,7 @@ public sealed class OwnHostTests : IAsyncDisposable
                     .AddPbftReplica(folder)
                     .AddPbftEndpoints()
         );
-        await using var client = await PbftClient.ConnectAsync(
-            Ours(apps[2]),
-            new() { RequestTimeout = SafetyNet.Limit },
-            Cancelled
-        );
+        await using var client = await PbftClient.ConnectAsync(new() { Endpoint = Ours(apps[2]), RequestTimeout = SafetyNet.Limit }, Cancelled);
 
         await Assert.ThrowsAsync<PbftFaultyClusterException>(() => client.SubmitAsync(Dice.OneThenRoll, Cancelled));
 

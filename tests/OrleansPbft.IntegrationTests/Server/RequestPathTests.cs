@@ -59,11 +59,11 @@ public sealed class RequestPathTests
         await AssertPathsAsync(orleans.Silos[0].ServiceProvider);
 
         using var key = KeyPair.Create();
-        var withKey = new ClientCall(null, [KeyValueOperation.Delete("a")], SiloKey: new(key));
+        var withKey = new ClientCall(null, [KeyValueOperation.Delete("a")], SiloKey: key);
         var round = new Node.LeaderRound(new(default, new() { Cluster = new(4) }), default, []);
         Task[] calls =
         [
-            orleans.Client.GetGrain<IClientGrain>("a").Submit(withKey),
+            orleans.Client.GetGrain<IClientGrain>("a").Submit(new(withKey)),
             orleans.Client.GetGrain<ILeaderGrain>(0).Order(new(round)),
         ];
         foreach (var call in calls)
@@ -109,7 +109,7 @@ public sealed class RequestPathTests
             return call.Invoke();
         };
 
-        await using (var client = await PbftClient.ConnectAsync(silo.Address, cancellationToken: Cancelled))
+        await using (var client = await PbftClient.ConnectAsync(new() { Endpoint = silo.Address }, Cancelled))
         {
             await client.SubmitAsync(KeyValueOperation.Increment("a"), Cancelled);
             var first = activation!;
@@ -192,7 +192,7 @@ public sealed class RequestPathTests
     private async Task AssertPathsAsync(IServiceProvider silo)
     {
         var address = silo.GetServices<IHostedService>().OfType<EndpointServer>().Single().Urls.First();
-        var ofGrain = silo.GetRequiredService<IGrainFactory>().GetPbftClient("a grain");
+        var ofGrain = silo.GetRequiredService<IGrainFactory>().ClientOfGrain("a grain");
         using var http = new HttpClient();
         await ofGrain.SubmitAsync([KeyValueOperation.Delete("a")], Cancelled); // the cluster has started
 

@@ -44,7 +44,7 @@ public sealed class RotationTests
         {
             for (var view = 0L; view < Rotations; )
             {
-                var outcome = await silo.Grains.GetPbftClient(client).SubmitAsync([Operation], timeout.Token);
+                var outcome = await silo.Grains.ClientOfGrain(client).SubmitAsync([Operation], timeout.Token);
                 counts.Add(BinaryPrimitives.ReadInt64LittleEndian(outcome.Results[0].Data.Span));
                 view = outcome.View.Number;
             }

@@ -55,7 +55,7 @@ public sealed class SilosTests : IAsyncLifetime
         {
             var silo = _orleans.Silos[i].ServiceProvider;
             var hosted = Assert.Single(silo.GetRequiredService<CurrentEpoch>().Cluster.Hosted);
-            var store = new KeyValueClient(silo.GetRequiredService<IGrainFactory>().GetPbftClient($"caller {i}"));
+            var store = new KeyValueClient(silo.GetRequiredService<IGrainFactory>().ClientOfGrain($"caller {i}"));
 
             var written = await store.PutAsync(
                 $"key {i}",
@@ -113,7 +113,7 @@ public sealed class SilosTests : IAsyncLifetime
         var refused = await Assert.ThrowsAnyAsync<Exception>(() => grains.GetGrain<IReplicaGrain>(3).GetStatus());
 
         Assert.Contains("The silo of r3 is not running", refused.ToString(), StringComparison.Ordinal);
-        await new KeyValueClient(grains.GetPbftClient("caller")).PutAsync(
+        await new KeyValueClient(grains.ClientOfGrain("caller")).PutAsync(
             "key",
             "value"u8.ToArray(),
             cancellationToken: TestContext.Current.CancellationToken
@@ -169,7 +169,7 @@ public sealed class SilosTests : IAsyncLifetime
     public async Task An_orleans_client_survives_the_loss_of_a_silo()
     {
         using var key = KeyPair.Create();
-        await using var client = await _orleans.Client.CreatePbftClientAsync(key);
+        await using var client = await PbftClient.ConnectAsync(new PbftClientOptions { Key = key }.UseOrleans(_orleans.Client));
         var store = new KeyValueClient(client);
         await store.IncrementAsync("visits", cancellationToken: TestContext.Current.CancellationToken);
 

@@ -78,14 +78,14 @@ public sealed class TelemetryTests
         await using var silo = await TestSilo.StartWithAsync(static silo =>
             silo.AddPbftLocalCluster(TestSilo.BePatient).AddPbftEndpoints(TestSilo.AnyPort)
         );
-        await using var outside = await PbftClient.ConnectAsync(silo.Address, cancellationToken: cancelled);
+        await using var outside = await PbftClient.ConnectAsync(new() { Endpoint = silo.Address }, cancelled);
         using var caller = Client.Spans.Adopt(
             $"00-{ActivityTraceId.CreateRandom()}-{ActivitySpanId.CreateRandom()}-01"
         )!;
         var spans = new ConcurrentQueue<Activity>();
         using var listener = Listen(caller.TraceId, spans);
 
-        await (isOutside ? outside : silo.Grains.GetPbftClient("a")).SubmitAsync(
+        await (isOutside ? outside : silo.Grains.ClientOfGrain("a")).SubmitAsync(
             [KeyValueOperation.Put("secret", [1])],
             cancelled
         );

@@ -33,7 +33,7 @@ public sealed class ScaleOutTests : IDisposable
         var viaHttp = replicas[1].Get<SiloClients>().Application.Client;
         Assert.Equal(1, await viaHttp.GetGrain<IBoxOffice>(BoxOffice.Main, callId: "first").Sell("first"));
         var late = await theatre.StartSiloAsync(theatre.Plan(key: Theatre.NextKey));
-        Assert.Equal("nobody", await late.Get<IGrainFactory>().GetPbftClient("a").GetGrain<IBoxOffice>("a").Buyer());
+        Assert.Equal("nobody", await late.Get<IPbftClient>().GetGrain<IBoxOffice>("a").Buyer());
         foreach (var silo in new[] { replicas[1], late })
         {
             Assert.True(await AdmitsAsync(silo, TestMembers.Key("b/identity")));
@@ -66,7 +66,6 @@ public sealed class ScaleOutTests : IDisposable
 
         // These clients never retransmit, so they would wait for ever for a reply that went to another server.
         var never = TimeSpan.FromHours(1);
-        var options = TheatreSilo.Options with { RetransmitAfter = never, MaxRetransmitAfter = never };
         List<IBoxOffice> offices = [];
         for (var i = 0; i < ReplyRouter.MaxSinks + 2; i++)
         {
@@ -75,7 +74,7 @@ public sealed class ScaleOutTests : IDisposable
                 replicas[0].Get<SiloEnvironment>().Epochs.Newest,
                 Theatre.Key
             );
-            var web = await theatre.StartAsync(host => host.Services.AddPbftClient(folder, options));
+            var web = await theatre.StartAsync(host => host.Services.AddPbftClient(TheatreSilo.ClientOf(folder)).Configure<PbftClientOptions>(client => client.RetransmitAfter = client.MaxRetransmitAfter = never));
             await BecomesHealthyAsync(web);
             offices.Add(web.Get<PbftClient>().GetGrain<IBoxOffice>("web"));
         }
@@ -88,7 +87,7 @@ public sealed class ScaleOutTests : IDisposable
 
         var stranger = theatre.MakeClientFolder(TestMembers.Key("stranger"));
         var unlisted = await HealthOfAsync(
-            await theatre.StartAsync(host => host.Services.AddPbftClient(stranger, TheatreSilo.Options))
+            await theatre.StartAsync(host => host.Services.AddPbftClient(TheatreSilo.ClientOf(stranger)))
         );
         Assert.IsType<PbftNotListedException>(unlisted.Exception);
 
@@ -96,13 +95,7 @@ public sealed class ScaleOutTests : IDisposable
 
         Assert.True(await AdmitsAsync(silos[1], Theatre.Key));
         Assert.False(await AdmitsAsync(silos[1], TestMembers.Key("b/identity")));
-        var (grains, serializer) = (silos[1].Get<IGrainFactory>(), silos[1].Get<Orleans.Serialization.Serializer>());
-        Assert.Equal("theatre", await grains.GetPbftClient("a").GetGrain<IBoxOffice>("a").Buyer());
-        var call = new ClientCall(GrainCall.Service, [GrainCall.WhoAmI.Encode()]) { IsFromThisSilo = true };
-        var fromOutside = serializer.Deserialize<ClientCall>(serializer.SerializeToArray(call))!;
-        await Assert.ThrowsAsync<UnauthorizedAccessException>(() =>
-            grains.GetGrain<IClientGrain>("a").Query(fromOutside)
-        );
+        Assert.Equal("theatre", await silos[1].Get<IPbftClient>().GetGrain<IBoxOffice>("a").Buyer());
     }
 
     [Fact]
@@ -111,7 +104,9 @@ public sealed class ScaleOutTests : IDisposable
         var address = $"http://127.0.0.1:{TestPorts.Reserve()}";
         using var silo = await HostTests.StartAsync(typeof(Kettle), add: local => local.AddPbftEndpoints(address));
         var builder = Host.CreateEmptyApplicationBuilder(new());
-        builder.Services.AddPbftClient(address, new() { KeyFile = Path.Combine(_folders.FullName, "web.pem") });
+builder.Configuration["Pbft:Client:Endpoint"] = address;
+builder.Services.AddPbftClient(client => client.KeyFile = Path.Combine(_folders.FullName, "web.pem"));
+builder.Services.Configure<PbftClientOptions>(builder.Configuration.GetSection("Pbft:Client"));
         using var web = builder.Build();
         await web.StartAsync(Cancelled);
 
@@ -126,12 +121,11 @@ public sealed class ScaleOutTests : IDisposable
     public async Task A_silo_that_finds_no_replica_starts_and_says_so()
     {
         var folder = Theatre.MakeClientFolder(_folders, TestMembers.Found(service: "Grains"), Theatre.Key);
-        var options = new PbftClientOptions { RequestTimeout = TimeSpan.FromMilliseconds(200) };
         using var host = await TestHost.StartSiloAsync(silo =>
         {
             HostTests.AddGrain(
                 silo.UseMembershipFile(Path.Combine(folder, "silos.json"), "alone", TestPorts.Reserve(), gatewayPort: 0)
-                    .AddPbftOrleansClient(folder, options),
+                    .AddPbftClient(TheatreSilo.ClientOf(folder, usesOrleans: true)).Configure<PbftClientOptions>(static client => client.RequestTimeout = TimeSpan.FromMilliseconds(200)),
                 typeof(Kettle)
             );
             silo.Services.AddHealthChecks().AddPbft();
@@ -153,21 +147,28 @@ public sealed class ScaleOutTests : IDisposable
         var foreign = Theatre.MakeClientFolder(_folders, TestMembers.Found(service: "Grains"), Theatre.Key);
         var listed = Theatre.MakeClientFolder(_folders, TestMembers.Found(isListed: true), Theatre.Key);
 
-        Refuses("has no cluster.json", silo => silo.AddPbftOrleansClient(_folders.FullName));
-        Refuses("Use AddPbftClient instead", silo => silo.AddPbftOrleansClient(listed));
-        Refuses("belongs to the cluster", silo => silo.AddPbftReplica(member).AddPbftOrleansClient(foreign));
-        Refuses("call AddPbftOrleansClient", silo => silo.AddPbftReplica(member).AddPbftClient(client));
-        Refuses("Call AddPbftReplica first", silo => silo.AddPbftOrleansClient(client).AddPbftReplica(member));
-        Refuses("needs neither line", silo => silo.AddPbftLocalCluster().AddPbftOrleansClient(client));
-        Refuses("has a PBFT client already", silo => silo.AddPbftClient(listed).Services.AddPbftClient(listed));
-        Refuses("set PbftClientOptions.KeyFile", static silo => silo.AddPbftClient("http://127.0.0.1:5080"));
+        Refuses("has no cluster.json", silo => silo.AddPbftClient(Inside(_folders.FullName)));
+        Refuses("leave UseOrleans out", silo => silo.AddPbftClient(Inside(listed)));
+        Refuses("belongs to the cluster", silo => silo.AddPbftReplica(member).AddPbftClient(Inside(foreign)));
+        Refuses("call UseOrleans()", silo => silo.AddPbftReplica(member).AddPbftClient(TheatreSilo.ClientOf(client)));
+        Refuses("must set PbftClientOptions.Folder", static silo => silo.AddPbftClient(static options => options.UseOrleans().Key = Theatre.Key));
+        Refuses("Call AddPbftReplica first", silo => silo.AddPbftClient().AddPbftReplica(member));
+        Refuses("without that line", static silo => silo.AddPbftLocalCluster().AddPbftClient());
+        Refuses("has a PBFT client already", static silo => silo.AddPbftClient().Services.AddPbftClient());
+        Refuses("or else KeyFile", static silo => silo.AddPbftClient(static options => options.Endpoint = "http://127.0.0.1:5080"));
 
-        static void Refuses(string advice, Action<ISiloBuilder> configure) =>
-            Assert.Contains(
-                advice,
-                Assert.ThrowsAny<SystemException>(() => TestHost.BuildSilo(configure)).Message,
-                StringComparison.Ordinal
-            );
+        static Action<PbftClientOptions> Inside(string folder) => TheatreSilo.ClientOf(folder, usesOrleans: true);
+
+        static void Refuses(string advice, Action<ISiloBuilder> configure)
+        {
+            var refusal = Assert.ThrowsAny<SystemException>(() =>
+            {
+                using var host = TestHost.BuildSilo(configure);
+                host.Get<SiloApplication>();
+                host.Get<ApplicationConnection>();
+            });
+            Assert.Contains(advice, refusal.Message, StringComparison.Ordinal);
+        }
     }
 
     public void Dispose() => _folders.Delete(recursive: true);

@@ -20,8 +20,14 @@ internal sealed record TheatreSilo(int RedisPort, int Port, string Client, strin
 {
     public const string Argument = "--silo";
 
-    /// <summary>The longest time-out that fits into Orleans' own, because all silos share the test's processors.</summary>
-    public static PbftClientOptions Options { get; } = new() { RequestTimeout = TimeSpan.FromSeconds(29) };
+    public static Action<PbftClientOptions> ClientOf(string folder, bool usesOrleans = false) =>
+        client =>
+        {
+            client.Folder = folder;
+            client.RequestTimeout = SafetyNet.Limit;
+            if (usesOrleans)
+                client.UseOrleans();
+        };
 
     /// <summary>Runs the silo until this process's standard input is closed.</summary>
     public async Task RunAsync()
@@ -56,10 +62,7 @@ internal sealed record TheatreSilo(int RedisPort, int Port, string Client, strin
             silo.Services.AddSingleton<TicketRoll>();
         }
 
-        if (UsesFederation)
-            silo.AddPbftClient(Client, Options);
-        else
-            silo.AddPbftOrleansClient(Client, Options);
+        silo.AddPbftClient(ClientOf(Client, usesOrleans: !UsesFederation));
         HostTests.AddGrain(silo.UseReplicaTls().AddPbftStreams(BoxOffice.Sales), typeof(BoxOffice));
     }
 }

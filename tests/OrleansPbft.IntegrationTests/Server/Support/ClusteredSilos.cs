@@ -25,7 +25,7 @@ internal sealed class ClusteredSilos(Action<ISiloBuilder> clustering) : IAsyncDi
 
     public static async Task<int> IncrementAsync(IHost silo)
     {
-        var store = new KeyValueClient(silo.Services.GetRequiredService<IGrainFactory>().GetPbftClient("caller"));
+        var store = new KeyValueClient(silo.Services.GetRequiredService<IGrainFactory>().ClientOfGrain("caller"));
         var written = await store.IncrementAsync("visits", cancellationToken: TestContext.Current.CancellationToken);
         return int.Parse(written.Result.Value.Span, CultureInfo.InvariantCulture);
     }

@@ -26,4 +26,4 @@ await File.WriteAllTextAsync("cluster.json", teller.Cluster.ToJson());
 Console.WriteLine($"\nThe receipt deposit.tlog-proof proves this:\n{receipt.Verify(teller.Cluster)}");
 
 Task<PbftClient> ConnectAsync(string keyFile) =>
-    PbftClient.ConnectAsync(settings["Pbft:Client:Endpoint"]!, new() { KeyFile = keyFile });
+    PbftClient.ConnectAsync(new() { Endpoint = settings["Pbft:Client:Endpoint"], KeyFile = keyFile });

@@ -1,0 +1,83 @@
+using System.Text;
+using OrleansPbft.Client;
+using OrleansPbft.Security;
+using OrleansPbft.Services;
+
+namespace OrleansPbft.Server;
+
+/// <summary>Connects a client to the <see cref="GatewayGrain"/>s, through an Orleans client or a silo.</summary>
+/// <param name="given">Null to use the Orleans of the client's host.</param>
+internal sealed class OrleansGateway(IClusterClient? given) : IClusterGateway
+{
+    // Orleans may route a call to a silo that has just died, and takes half a minute to notice. So a failed call is
+    // retried this often with other grain keys, which probably reach other silos.
+    private const int GatewaysAsked = 16;
+
+    private static readonly TimeSpan DescribeTimeout = TimeSpan.FromSeconds(2);
+
+    /// <summary>True if the replicas are in the Orleans cluster of the client's own host.</summary>
+    public bool IsOfHost => given is null;
+
+    public async Task<ClusterInfo> DescribeAsync(IServiceProvider? host, CancellationToken cancellationToken)
+    {
+        var json = await AskAnyAsync(OrleansOf(host), static gateway => gateway.Describe()).WaitAsync(cancellationToken);
+        return ClusterInfo.TryParse(Encoding.UTF8.GetBytes(json), out var cluster, out var problem)
+            ? cluster
+            : throw new PbftConnectionException($"The silo's answer does not describe a cluster: {problem}", mayHaveExecuted: false);
+    }
+
+    public EpochFollower Connect(ClusterInfo cluster, ClientSetup setup, IServiceProvider? host)
+    {
+        if (cluster.Configuration?.Access == AccessMode.Listed)
+            throw new ArgumentException($"The cluster {cluster.Id} is a federation, so leave UseOrleans out.");
+        var orleans = OrleansOf(host);
+        var silo = IsOfHost ? host!.GetService<SiloApplication>() : null;
+        var silos = silo is null ? null : host!.GetRequiredService<ReplicaSilos>();
+        var connection = new EpochFollower(
+            cluster,
+            (follower, epoch) =>
+                new GatewayTransport(orleans, epoch.Cluster.All, TimeProvider.System, follower)
+                {
+                    Started = silo?.Started.Task ?? Task.CompletedTask,
+                    HasGateway = () => silos?.Active.IsEmpty != true,
+                },
+            new(new()),
+            time: null
+        )
+        {
+            Sources = [(from, _) => GetEpochsAsync(orleans, from)],
+            OnFollowed = setup.OnFollowed,
+        };
+        if (silo is not null)
+            host!.GetService<CurrentEpoch>()?.Subscribe(connection);
+        return connection;
+    }
+
+    private IGrainFactory OrleansOf(IServiceProvider? host) =>
+        given
+        ?? host?.GetService<IGrainFactory>()
+        ?? throw new ArgumentException("This client has no host with Orleans. Pass an IClusterClient to UseOrleans.");
+
+    private static async Task<EpochCertificate[]> GetEpochsAsync(IGrainFactory orleans, long from) =>
+        EpochCertificate.DecodePage(await AskAnyAsync(orleans, gateway => gateway.GetEpochs(from)));
+
+    private static async Task<T> AskAnyAsync<T>(IGrainFactory orleans, Func<IGatewayGrain, Task<T>> ask)
+    {
+        for (var gateway = 0; ; gateway++)
+        {
+            try
+            {
+                return await ask(orleans.GetGrain<IGatewayGrain>(gateway)).WaitAsync(DescribeTimeout);
+            }
+            catch (Exception failure) when (failure is OrleansException or TimeoutException)
+            {
+                if (gateway == GatewaysAsked)
+                    throw new PbftConnectionException(
+                        $"No silo says which cluster it serves: {failure.Message}",
+                        mayHaveExecuted: false,
+                        failure
+                    );
+            }
+        }
+    }
+}
