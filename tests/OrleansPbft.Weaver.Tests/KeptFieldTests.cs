@@ -158,6 +158,29 @@ public sealed class KeptFieldTests : IDisposable
         );
 
     [Fact]
+    public void A_type_argument_of_a_base_class_counts_only_if_a_field_holds_it() =>
+        _project.Check(
+            """
+            public sealed class Order { public int Cents; }
+            public abstract class Rule<T> { public abstract bool Allows(T value); }
+            public sealed class OrderRule : Rule<Order> { public override bool Allows(Order value) => true; }
+            public abstract class Holder<TKey, TValue> { public readonly ImmutableArray<TValue> Values = []; }
+            public abstract class Middle<T> : Holder<int, T>;
+            public sealed class Orders : Middle<Order>;
+            public sealed class Counts : Holder<Order, int>;
+            public class Sample : ReplicatedGrain<Order>
+            {
+                static readonly OrderRule Rule = new();
+                static readonly Orders Orders = new();
+                static readonly Counts Counts = new();
+                bool A() => Rule.Allows(State);
+                void B() => State = Orders.Values[0]; // PBFT010 PBFT015
+                int C() => Counts.Values[0];
+            }
+            """
+        );
+
+    [Fact]
     public void A_record_is_compared_by_reference_if_one_of_its_members_is() =>
         _project.Check(
             """

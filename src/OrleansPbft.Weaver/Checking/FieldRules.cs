@@ -219,7 +219,7 @@ internal sealed class FieldRules(TypeHierarchy types)
         : !type.IsDelegate()
             && (
                 type.BaseType.Resolve()?.Module.IsTrusted() == true
-                || type.BaseType.TypeArguments().All(argument => IsImmutable(argument, assumed))
+                || TypeHierarchy.HeldArgumentsOf(type.BaseType, []).All(argument => IsImmutable(argument, assumed))
             )
             && type.InstanceFields()
                 .All(field => (field.IsInitOnly || type.IsValueType) && IsImmutable(field.FieldType, assumed));

@@ -70,7 +70,7 @@ internal sealed class TypeHierarchy(ModuleDefinition project)
                 {
                     var fields = owner.InstanceFields().Where(static field => !field.IsNotSerialized);
                     var parts = fields.Select(static field => field.FieldType);
-                    foreach (var part in parts.Concat(owner.BaseType.TypeArguments()))
+                    foreach (var part in parts.Concat(HeldArgumentsOf(owner.BaseType, [])))
                         pending.Push(part);
                 }
             }
@@ -105,6 +105,34 @@ internal sealed class TypeHierarchy(ModuleDefinition project)
     public static bool Overrides(MethodDefinition method, MethodDefinition slot) =>
         method.Overrides.Any(explicitly => explicitly.Resolve() == slot)
         || (method.IsVirtual && method.Name == slot.Name && method.Parameters.Count == slot.Parameters.Count);
+
+    /// <summary>The type arguments whose values an object keeps. A validator or a comparer of orders keeps no order.</summary>
+    /// <param name="enclosing">The types that are being examined, so that recursion ends.</param>
+    public static IEnumerable<TypeReference> HeldArgumentsOf(TypeReference type, TypeDefinition[] enclosing)
+    {
+        if (type is not GenericInstanceType || type.Resolve() is not { } definition || enclosing.Contains(definition))
+            return [];
+        // Reference assemblies do not show their fields.
+        if (definition.Module.IsPlatform())
+            return definition.IsDelegate() || definition.PlainName().EndsWith("Comparer", StringComparison.Ordinal)
+                ? []
+                : type.TypeArguments();
+        var held = definition
+            .InstanceFields()
+            .Select(static field => field.FieldType)
+            .Append(definition.BaseType)
+            .SelectMany(PositionsIn);
+        return held.Distinct().Select(position => type.TypeArguments()[position]);
+
+        IEnumerable<int> PositionsIn(TypeReference? part) =>
+            part switch
+            {
+                GenericParameter parameter => [parameter.Position],
+                GenericInstanceType => HeldArgumentsOf(part, [.. enclosing, definition]).SelectMany(PositionsIn),
+                TypeSpecification specification => PositionsIn(specification.ElementType),
+                _ => [],
+            };
+    }
 
     private List<ModuleDefinition> FindModules()
     {

@@ -32,7 +32,11 @@ public enum ClaimAction
 [GenerateSerializer]
 public readonly record struct ClaimId(Guid Value);
 
-public sealed record Report(string Plate, string Peril, LocalDate Occurred, decimal Amount, string Email);
+public sealed record Report(string Plate, string Peril, LocalDate Occurred, decimal Amount, string Email)
+{
+    /// <summary>A list is compared by reference. The build must see that the static validator holds no report.</summary>
+    public List<string> Witnesses { get; } = [];
+}
 
 public sealed class Claim(Report report, NodaTime.Instant reported, LocalDate due)
 {
