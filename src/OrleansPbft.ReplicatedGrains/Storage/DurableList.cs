@@ -50,8 +50,7 @@ internal sealed class DurableList<T>(GrainActivation activation, GrainFacet face
 
     public void CopyTo(T[] array, int arrayIndex) => this.CopyInto(array, arrayIndex);
 
-    public IEnumerable<T> Enumerate(bool isDescending) =>
-        isDescending ? Unchanged(ByIndex(step: -1)) : ByIndex(step: 1);
+    public IEnumerable<T> Enumerate(bool isDescending) => Unchanged(ByIndex(step: isDescending ? -1 : 1));
 
     private IEnumerable<T> ByIndex(int step)
     {

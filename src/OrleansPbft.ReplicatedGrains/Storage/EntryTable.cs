@@ -16,6 +16,7 @@ internal abstract class EntryTable(GrainActivation activation, GrainFacet facet)
     private readonly SortedDictionary<string, TrackedValue> _loaded = new(StringComparer.Ordinal);
     private CollectionHeader? _header;
     private string? _prefix;
+    private int _version; // counts additions and removals
 
     public int Count => Header.Count;
 
@@ -30,6 +31,7 @@ internal abstract class EntryTable(GrainActivation activation, GrainFacet facet)
         }
         set
         {
+            _version++;
             _prefix = value.Id == _header?.Id && value.Count > 0 ? _prefix : null;
             _header = value.Count == 0 ? default(CollectionHeader) : value;
             if (value.Count == 0)
@@ -73,18 +75,18 @@ internal abstract class EntryTable(GrainActivation activation, GrainFacet facet)
     }
 
     /// <summary>
-    /// Throws if the collection's header changes during the enumeration. LINQ's <c>Reverse</c> works on a copy, but a
-    /// durable list or queue is read backwards in place, so a change would silently give other results.
+    /// Throws if an entry is added or removed during the enumeration. The collection is read in place, also backwards, so
+    /// such a change would silently skip or repeat elements.
     /// </summary>
     protected IEnumerable<T> Unchanged<T>(IEnumerable<T> elements)
     {
-        var before = Header;
+        var before = _version;
         foreach (var element in elements)
         {
             yield return element;
-            if (Header != before)
+            if (_version != before)
                 throw CreateException(static name => new InvalidOperationException(
-                    $"{name} has changed while it was read from its end. Call ToList() first."
+                    $"{name} has changed while it was enumerated. Call ToList() first."
                 ));
         }
     }
