@@ -22,6 +22,10 @@ internal static class ImportCommand
             $"The {ConfigFolder.Member} of a founder, from 'keys member'. Give one for each."
         );
         var output = command.AddRequired<DirectoryInfo>("--out", "folder", "The new folder for document and state.");
+        var allowsDefaults = command.AddFlag(
+            "--allow-defaults",
+            "Accept values that lack members, which then get their defaults."
+        );
         var clients = KeysCommand.AddClients(command, "--client");
         var founding = new FoundingOptions(command);
         return context.WithAction(command, async (parse, cancelled) =>
@@ -38,6 +42,7 @@ internal static class ImportCommand
             var task = new OfflineTask(new(Backup: null, [], [], Until: null), IsRecovery: false)
             {
                 Import = source.FullName,
+                AllowsDefaults = parse.GetValue(allowsDefaults),
             };
             var report = (await silo.RunAsync(parse.GetRequiredValue(build), task, context.Io, cancelled)).Report;
             var file = ClusterFile.Load(silo.PathOf(ConfigFolder.Cluster), allowsUnsigned: true);

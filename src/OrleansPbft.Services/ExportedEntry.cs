@@ -60,7 +60,7 @@ internal readonly record struct ExportedEntry(string Service, Row Entry)
                 isOfGrain
                 && (key is [ServiceState.FurtherPart, ..] || (!isJson && value.Length == ServiceState.PartBytes));
             if (isOfGrain && !isFragment)
-                value = StoredForm.FromJson(value);
+                value = StoredForm.FromExport(value);
             // A grain's value of up to ServiceState.MaxBytes is split into several rows, so it need not fit in one row.
             Row.RequireFit(key, value.Length <= ServiceState.MaxBytes ? [] : value);
             if (
@@ -110,7 +110,7 @@ internal readonly record struct ExportedEntry(string Service, Row Entry)
         // The values of the key-value store are bytes, even if they look like JSON.
         if (
             !Service.StartsWith(nameof(KeyValueStore), StringComparison.Ordinal)
-            && TryParse(Service == GrainsTable ? StoredForm.TryToJson(Entry.Value) : Entry.Value.Span) is { } value
+            && TryParse(Service == GrainsTable ? StoredForm.TryToExport(Entry.Value) : Entry.Value.Span) is { } value
         )
         {
             json.WritePropertyName("json");

@@ -1,5 +1,6 @@
 using System.Buffers;
 using System.Buffers.Text;
+using System.Text;
 using System.Text.Encodings.Web;
 using System.Text.Json;
 using System.Text.Unicode;
@@ -8,8 +9,8 @@ using MessagePack;
 namespace OrleansPbft.Services;
 
 /// <summary>
-/// The subset of MessagePack in which grains' data is stored (docs/reference/stored-format.md). It has exactly the
-/// values of JSON, so the two convert into each other without loss, and without the application's classes.
+/// The subset of MessagePack in which grains' data is stored (docs/reference/stored-format.md). It has the values
+/// of JSON, and bytes. So it converts to JSON and back without the application's classes.
 /// </summary>
 internal static class StoredForm
 {
@@ -28,6 +29,16 @@ internal static class StoredForm
     private static readonly SearchValues<byte> InTimesAndBase64 = SearchValues.Create(
         "+-./:=0123456789ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz"u8
     );
+
+    private enum JsonStyle
+    {
+        Plain,
+        WithoutLabels,
+        Export,
+    }
+
+    /// <summary>The only key of an object that stands for bytes in an export.</summary>
+    private static ReadOnlySpan<byte> BytesKey => "$base64"u8;
 
     /// <summary>True for the exceptions with which MessagePack's reader and this class refuse bytes.</summary>
     public static bool IsDamage(Exception failure) =>
@@ -48,45 +59,20 @@ internal static class StoredForm
     /// <summary>Converts one JSON value.</summary>
     /// <exception cref="JsonException">The text is not JSON.</exception>
     /// <exception cref="InvalidOperationException">An escape stands for half a surrogate pair.</exception>
-    public static void FromJson(ReadOnlySpan<byte> json, IBufferWriter<byte> stored)
-    {
-        var reader = new Utf8JsonReader(json);
-        var writer = new MessagePackWriter(stored);
-        List<int>? counts = null;
-        for (var containers = 0; reader.Read(); )
-        {
-            switch (reader.TokenType)
-            {
-                case JsonTokenType.StartObject:
-                    writer.WriteMapHeader((counts ??= CountChildren(json))[containers++]);
-                    break;
-                case JsonTokenType.StartArray:
-                    writer.WriteArrayHeader((counts ??= CountChildren(json))[containers++]);
-                    break;
-                case JsonTokenType.String or JsonTokenType.PropertyName when reader.ValueIsEscaped:
-                    writer.Write(reader.GetString());
-                    break;
-                case JsonTokenType.String or JsonTokenType.PropertyName:
-                    writer.WriteString(reader.ValueSpan);
-                    break;
-                case JsonTokenType.Number:
-                    WriteNumber(ref writer, reader.ValueSpan);
-                    break;
-                case JsonTokenType.True or JsonTokenType.False:
-                    writer.Write(reader.GetBoolean());
-                    break;
-                case JsonTokenType.Null:
-                    writer.WriteNil();
-                    break;
-                default:
-                    break; // MessagePack does not mark the end of a map or an array
-            }
-        }
+    public static void FromJson(ReadOnlySpan<byte> json, IBufferWriter<byte> stored) =>
+        Convert(json, stored, JsonStyle.Plain);
 
-        writer.Flush();
+    /// <summary>The inverse of <see cref="TryToExport"/>.</summary>
+    /// <inheritdoc cref="FromJson(ReadOnlySpan{byte}, IBufferWriter{byte})" path="/exception"/>
+    /// <exception cref="FormatException">Bytes are not in Base64.</exception>
+    public static byte[] FromExport(ReadOnlySpan<byte> json)
+    {
+        using var buffer = MessagePackBuffer.Rent();
+        Convert(json, buffer.Bytes, JsonStyle.Export);
+        return buffer.Bytes.WrittenSpan.ToArray();
     }
 
-    /// <summary>Converts one stored value to JSON.</summary>
+    /// <summary>Converts one stored value to JSON. Bytes become a string in Base64.</summary>
     /// <param name="dropsLabels">True to leave only the names in the keys of a message.</param>
     /// <exception cref="InvalidDataException">The bytes are not one stored value.</exception>
     public static byte[] ToJson(ReadOnlyMemory<byte> stored, bool dropsLabels = false) =>
@@ -94,20 +80,18 @@ internal static class StoredForm
 
     /// <summary>Like <see cref="ToJson"/>, but returns null if the bytes are not one stored value,
     /// or if the JSON exceeds <paramref name="maxBytes"/>.</summary>
-    public static byte[]? TryToJson(ReadOnlyMemory<byte> stored, bool dropsLabels = false, int maxBytes = int.MaxValue)
-    {
-        using var buffer = JsonBuffer.Rent();
-        var reader = new MessagePackReader(stored);
-        try
-        {
-            WriteJson(ref reader, buffer.Writer, dropsLabels, maxBytes);
-            return reader.End ? buffer.Written.ToArray() : null;
-        }
-        catch (Exception failure) when (IsDamage(failure))
-        {
-            return null;
-        }
-    }
+    public static byte[]? TryToJson(
+        ReadOnlyMemory<byte> stored,
+        bool dropsLabels = false,
+        int maxBytes = int.MaxValue
+    ) => TryConvert(stored, dropsLabels ? JsonStyle.WithoutLabels : JsonStyle.Plain, maxBytes);
+
+    /// <summary>
+    /// Like <see cref="TryToJson"/>, but writes bytes as <c>{"$base64":"AP8="}</c>, so that an import can tell them from
+    /// text. A key such as <c>$base64</c> or <c>$$base64</c> gets one more dollar sign.
+    /// </summary>
+    public static byte[]? TryToExport(ReadOnlyMemory<byte> stored) =>
+        TryConvert(stored, JsonStyle.Export, int.MaxValue);
 
     /// <summary>Writes a number, which is given in the syntax of JSON.</summary>
     public static void WriteNumber(ref MessagePackWriter writer, ReadOnlySpan<byte> text)
@@ -143,6 +127,9 @@ internal static class StoredForm
     /// <summary>Reads a string without checking its UTF-8.</summary>
     public static ReadOnlySpan<byte> ReadUtf8(scoped ref MessagePackReader reader) =>
         reader.TryReadStringSpan(out var text) ? text : throw Damaged();
+
+    public static ReadOnlySpan<byte> ReadBytes(scoped ref MessagePackReader reader) =>
+        (reader.ReadBytes() ?? throw Damaged()).FirstSpan;
 
     /// <summary>Skips a value of any depth, without recursion.</summary>
     public static void Skip(ref MessagePackReader reader)
@@ -180,6 +167,81 @@ internal static class StoredForm
 
     public static MessagePackSerializationException Damaged() => new("The bytes are not in the stored form.");
 
+    private static void Convert(ReadOnlySpan<byte> json, IBufferWriter<byte> stored, JsonStyle style)
+    {
+        var reader = new Utf8JsonReader(json);
+        var writer = new MessagePackWriter(stored);
+        List<int>? counts = null;
+        for (var containers = 0; reader.Read(); )
+        {
+            switch (reader.TokenType)
+            {
+                case JsonTokenType.StartObject:
+                    var count = (counts ??= CountChildren(json))[containers++];
+                    if (style == JsonStyle.Export && count == 1 && TryReadBytes(ref reader) is { } bytes)
+                        writer.Write(bytes);
+                    else
+                        writer.WriteMapHeader(count);
+                    break;
+                case JsonTokenType.StartArray:
+                    writer.WriteArrayHeader((counts ??= CountChildren(json))[containers++]);
+                    break;
+                case JsonTokenType.PropertyName when style == JsonStyle.Export:
+                    var key = reader.ValueIsEscaped ? Encoding.UTF8.GetBytes(reader.GetString()!) : reader.ValueSpan;
+                    writer.WriteString(key.Length > BytesKey.Length && IsLikeBytesKey(key) ? key[1..] : key);
+                    break;
+                case JsonTokenType.String or JsonTokenType.PropertyName when reader.ValueIsEscaped:
+                    writer.Write(reader.GetString());
+                    break;
+                case JsonTokenType.String or JsonTokenType.PropertyName:
+                    writer.WriteString(reader.ValueSpan);
+                    break;
+                case JsonTokenType.Number:
+                    WriteNumber(ref writer, reader.ValueSpan);
+                    break;
+                case JsonTokenType.True or JsonTokenType.False:
+                    writer.Write(reader.GetBoolean());
+                    break;
+                case JsonTokenType.Null:
+                    writer.WriteNil();
+                    break;
+                default:
+                    break; // MessagePack does not mark the end of a map or an array
+            }
+        }
+
+        writer.Flush();
+    }
+
+    private static byte[]? TryConvert(ReadOnlyMemory<byte> stored, JsonStyle style, int maxBytes)
+    {
+        using var buffer = JsonBuffer.Rent();
+        var reader = new MessagePackReader(stored);
+        try
+        {
+            WriteJson(ref reader, buffer.Writer, style, maxBytes);
+            return reader.End ? buffer.Written.ToArray() : null;
+        }
+        catch (Exception failure) when (IsDamage(failure))
+        {
+            return null;
+        }
+    }
+
+    private static bool IsLikeBytesKey(ReadOnlySpan<byte> key) =>
+        key.EndsWith(BytesKey) && !key[..^BytesKey.Length].ContainsAnyExcept((byte)'$');
+
+    /// <summary>Reads the first member of an object if that has the <see cref="BytesKey"/>; otherwise returns null.</summary>
+    private static byte[]? TryReadBytes(scoped ref Utf8JsonReader reader)
+    {
+        var ahead = reader;
+        if (!ahead.Read() || !ahead.ValueTextEquals(BytesKey))
+            return null;
+        reader.Read();
+        reader.Read();
+        return reader.GetBytesFromBase64();
+    }
+
     private static int EndOfDigits(ReadOnlySpan<byte> text, int at)
     {
         while (at < text.Length && char.IsAsciiDigit((char)text[at]))
@@ -207,7 +269,7 @@ internal static class StoredForm
         return counts;
     }
 
-    private static void WriteJson(ref MessagePackReader reader, Utf8JsonWriter json, bool dropsLabels, int maxBytes)
+    private static void WriteJson(ref MessagePackReader reader, Utf8JsonWriter json, JsonStyle style, int maxBytes)
     {
         switch (reader.NextMessagePackType)
         {
@@ -216,8 +278,10 @@ internal static class StoredForm
                 for (var left = reader.ReadMapHeader(); left > 0; left--)
                 {
                     var key = RequireUtf8(ReadUtf8(ref reader));
-                    json.WritePropertyName(dropsLabels ? WithoutLabel(key) : key);
-                    WriteJson(ref reader, json, dropsLabels, maxBytes);
+                    if (style == JsonStyle.Export && IsLikeBytesKey(key))
+                        key = (byte[])[(byte)'$', .. key];
+                    json.WritePropertyName(style == JsonStyle.WithoutLabels ? WithoutLabel(key) : key);
+                    WriteJson(ref reader, json, style, maxBytes);
                 }
 
                 json.WriteEndObject();
@@ -225,11 +289,19 @@ internal static class StoredForm
             case MessagePackType.Array when json.CurrentDepth < MaxDepth:
                 json.WriteStartArray();
                 for (var left = reader.ReadArrayHeader(); left > 0; left--)
-                    WriteJson(ref reader, json, dropsLabels, maxBytes);
+                    WriteJson(ref reader, json, style, maxBytes);
                 json.WriteEndArray();
                 break;
             case MessagePackType.String:
                 WriteJsonString(json, RequireUtf8(ReadUtf8(ref reader)));
+                break;
+            case MessagePackType.Binary when style == JsonStyle.Export:
+                json.WriteStartObject();
+                json.WriteBase64String(BytesKey, ReadBytes(ref reader));
+                json.WriteEndObject();
+                break;
+            case MessagePackType.Binary:
+                json.WriteBase64StringValue(ReadBytes(ref reader));
                 break;
             case MessagePackType.Integer when reader.NextCode == MessagePackCode.UInt64:
                 json.WriteNumberValue(reader.ReadUInt64());

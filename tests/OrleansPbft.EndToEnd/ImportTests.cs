@@ -118,7 +118,7 @@ public sealed class ImportTests
     }
 
     private static string LineOf(int part) =>
-        $$$$$"""{"service":"ReplicatedGrains/5","key":"Certificate/{{{{{part}}}}}","json":{"state":{"entry":{"part":"Part {{{{{part}}}}}","issuer":"the old register","issuedAt":"2020-01-01T00:00:00+00:00","validUntil":"2030-12-31"}}}}""";
+        $$$$$"""{"service":"ReplicatedGrains/5","key":"Certificate/{{{{{part}}}}}","json":{"state":{"entry":{"part":"Part {{{{{part}}}}}","issuer":"the old register","issuedAt":"2020-01-01T00:00:00+00:00","validUntil":"2030-12-31","revoked":null}}}}""";
 
     private static async Task RunAsync(params string[] arguments)
     {

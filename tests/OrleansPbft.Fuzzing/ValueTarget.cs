@@ -49,7 +49,7 @@ internal sealed class ValueTarget : ITarget
         }
 
         Assert.Equal(bytes, Write(reader.Copy(_codec, reader.ReadStored(_codec, bytes, use, "It"), "It")));
-        Assert.Equal(bytes, StoredForm.FromJson(StoredForm.ToJson(bytes)));
+        Assert.Equal(bytes, StoredForm.FromExport(StoredForm.TryToExport(bytes)));
         return true;
 
         byte[] Write(object? value) => ValueWriter.Encode(_codec, value, use, "It");

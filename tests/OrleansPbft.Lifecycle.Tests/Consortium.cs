@@ -148,7 +148,8 @@ internal sealed class Consortium : IAsyncDisposable
     {
         var lines = NewPath("export.jsonl");
         await RunAsync("backup", "export", await BackUpAsync(), "--out", lines);
-        await FoundAgainAsync(["cluster", "import", "--from", lines, .. FoundingOptions]);
+        // A value that was not written since an upgrade lacks the new members.
+        await FoundAgainAsync(["cluster", "import", "--from", lines, "--allow-defaults", .. FoundingOptions]);
     }
 
     public async ValueTask DisposeAsync()

@@ -44,7 +44,7 @@ public sealed class CodecPropertyTests
         foreach (var use in (ValueUse[])[ValueUse.State, ValueUse.Message])
         {
             var bytes = ValueWriter.Encode(old, value, use, "It");
-            Assert.Equal(bytes, StoredForm.FromJson(StoredForm.ToJson(bytes))); // an import gives the same bytes
+            Assert.Equal(bytes, StoredForm.FromExport(StoredForm.TryToExport(bytes))); // an import gives the same bytes
             AssertJson(json.Old, ValueWriter.ToJson(old, Reader.ReadStored(old, bytes, use, "It"), "It"));
             AssertJson(json.New, ValueWriter.ToJson(next, Reader.ReadStored(next, bytes, use, "It"), "It"));
             if (use == ValueUse.Message)

@@ -15,7 +15,8 @@ namespace OrleansPbft.ReplicatedGrains.Tests;
 public sealed class ImportTests : IDisposable
 {
     private const string Service = $"\"service\":\"{ReplicatedGrainService.TableName}\"";
-    private const string Good = $$$$"""{{{{{Service}}}},"key":"Larder/a","json":{"state":{"label":"top"}}}""";
+    private const string Good =
+        $$$$"""{{{{{Service}}}},"key":"Larder/a","json":{"state":{"label":"top","changes":0}}}""";
 
     private static readonly Type[] Grains =
     [
@@ -88,7 +89,7 @@ public sealed class ImportTests : IDisposable
     public void The_fragments_in_which_rc1_has_exported_a_large_value_are_joined()
     {
         const int Cut = Services.ServiceState.PartBytes;
-        var json = $$$"""{"state":{"label":"{{{new string('x', 200_000)}}}"}}""";
+        var json = $$$"""{"state":{"label":"{{{new string('x', 200_000)}}}","changes":0}}""";
         var service = ReplicatedGrainService.TableName;
         var first = JsonSerializer.Serialize(
             new
@@ -182,7 +183,7 @@ public sealed class ImportTests : IDisposable
         await File.WriteAllTextAsync(_file, line, TestContext.Current.CancellationToken);
         var grains = new ReplicatedGrainTester(typeof(OrderDesk));
 
-        grains.Import(Export(ImportFile(_file, [typeof(OrderDesk)])));
+        grains.Import(Export(CreateImport([typeof(OrderDesk)]).Run(_file, allowsDefaults: true).State));
 
         var order = await grains.GetGrain<IOrderDesk>("a").Load();
         Assert.Equal(new DateTimeOffset(2020, 1, 1, 0, 0, 0, TimeSpan.Zero), order!.Placed);
@@ -208,7 +209,10 @@ public sealed class ImportTests : IDisposable
     }
 
     /// <summary>Imports a file as <c>pbft cluster import</c> does.</summary>
-    internal static StateSnapshot ImportFile(string path, Type[] grains, params IReplicatedService[] otherServices)
+    internal static StateSnapshot ImportFile(string path, Type[] grains, params IReplicatedService[] otherServices) =>
+        CreateImport(grains, otherServices).Run(path).State;
+
+    internal static StateImport CreateImport(Type[] grains, params IReplicatedService[] otherServices)
     {
         var classes = new GrainClasses(grains, new ServiceCollection().BuildServiceProvider());
         var empty = new ReplicatedState(
@@ -219,8 +223,6 @@ public sealed class ImportTests : IDisposable
             [new ReplicatedGrainService(classes), .. otherServices]
         );
         return new StateImport(empty, new ServiceCollection().AddSingleton(classes).BuildServiceProvider(), static _ =>
-        { })
-            .Run(path)
-            .State;
+        { });
     }
 }

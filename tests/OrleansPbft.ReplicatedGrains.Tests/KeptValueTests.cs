@@ -23,6 +23,9 @@ public sealed class KeptValueTests
         Keeps(double.NaN, "\"NaN\"");
         Keeps(12.50m, "12.50");
         Keeps(FileShare.Read | FileShare.Delete, "\"Read, Delete\"");
+        Keeps(FileAccess.ReadWrite, "\"Read, Write\"");
+        Keeps(FileShare.None, "\"None\"");
+        Keeps((FileAccess)(-1), "\"-1\"");
         Keeps((Colour)7, "\"7\"");
         Keeps((true, "a"), """{"item1":true,"item2":"a"}""");
         Keeps(
@@ -148,7 +151,7 @@ public sealed class KeptValueTests
             ValueWriter.ToElement(Codecs.Of<Order>(), child, "It")
         );
 
-        Assert.Contains("keep the parent's key instead", refusal.Message, StringComparison.Ordinal);
+        Assert.Contains("Keep it in one place and its key elsewhere", refusal.Message, StringComparison.Ordinal);
     }
 
     [Fact]

@@ -26,6 +26,45 @@ public sealed class StoredFormTests
     }
 
     [Fact]
+    public void Bytes_are_stored_as_bytes_and_are_Base64_in_json()
+    {
+        byte[] value = [0xFB, 0xFF];
+
+        Assert.Equal("C402FBFF", Convert.ToHexString(Encode(value)));
+        Assert.Equal("\"+/8=\""u8, StoredForm.ToJson(Encode(value)));
+        Assert.Equal(value, Decode<byte[]>(StoredForm.FromJson("\"+/8=\""u8)));
+    }
+
+    [Fact]
+    public void An_export_tells_bytes_from_a_dictionary_that_looks_like_them()
+    {
+        (byte[], Dictionary<string, string>[]) value = (
+            [0xFB],
+            [new() { ["$base64"] = "" }, new() { ["$$base64"] = "" }]
+        );
+        var json = """{"item1":{"$base64":"+w=="},"item2":[{"$$base64":""},{"$$$base64":""}]}"""u8;
+
+        Assert.Equal(json, StoredForm.TryToExport(Encode(value))!);
+        Assert.Equal(Encode(value), StoredForm.FromExport(json));
+    }
+
+    [Fact]
+    public void A_name_for_several_flags_can_gain_a_flag_without_changing_stored_values() =>
+        Assert.Equal(NewRights.Read | NewRights.Write, Decode<NewRights>(Encode(OldRights.All)));
+
+    /// <summary>The gap below a power of two is half as wide as the gap above it.</summary>
+    [Fact]
+    public void Each_power_of_two_is_read_back_exactly()
+    {
+        var exact = Reader with { IsExact = true };
+        for (var value = double.Epsilon; double.IsFinite(value); value *= 2)
+        {
+            Assert.Equal(value, exact.ReadStored(Codecs.Of<double>(), Encode(value), ValueUse.State, "It"));
+            Assert.Equal((float)value, Decode<float>(Encode((float)value)));
+        }
+    }
+
+    [Fact]
     public void A_state_has_ids_and_a_message_has_names_too()
     {
         var line = new Line { Count = 300, Price = 9.95m };
@@ -140,6 +179,23 @@ public sealed class StoredFormTests
     private static object? Decode<T>(byte[] bytes) => Reader.ReadStored(Codecs.Of<T>(), bytes, ValueUse.State, "It");
 
     private sealed record Link(Link? Next, int Value = 0);
+
+    [Flags]
+    private enum OldRights : sbyte
+    {
+        Read = 1,
+        Write = -128,
+        All = Read | Write,
+    }
+
+    [Flags]
+    private enum NewRights
+    {
+        Read = 1,
+        Write = 2,
+        Approve = 4,
+        All = Read | Write | Approve,
+    }
 
     private enum Grade
     {

@@ -18,11 +18,11 @@ public sealed class StoredRecordTests
     }
 
     [Fact]
-    public async Task JsonIgnore_drops_a_member_neither_from_arguments_nor_from_states()
+    public async Task A_member_that_is_not_serialized_does_not_arrive()
     {
         await _grain.Exchange(new("alice", "secret"));
 
-        Assert.Equal(new("alice", "secret"), await _grain.Exchange(new("bob", "")));
+        Assert.Equal(new("alice", Token: null), await _grain.Exchange(new("bob", "")));
     }
 
     [Fact]
@@ -43,7 +43,7 @@ public sealed class StoredRecordTests
     public void A_record_has_value_equality_if_all_members_have_or_it_defines_its_own(Type type, bool expected) =>
         Assert.Equal(expected, ValueEquality.HoldsFor(type));
 
-    public sealed record Login(string Name, [property: JsonIgnore] string Token);
+    public sealed record Login(string Name, [property: JsonIgnore] [field: NonSerialized] string? Token);
 
     public sealed record Plan(ImmutableArray<string> Features);
 

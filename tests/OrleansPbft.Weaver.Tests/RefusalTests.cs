@@ -359,7 +359,7 @@ public sealed class RefusalTests : IDisposable
         _project.Check(
             """
             public sealed record Order(string Item) { public DateTimeOffset Placed { get; init; } = DateTimeOffset.Now; } // PBFT001
-            public struct Stamp { long _at; public Stamp(int unused = 0) => _at = DateTime.Now.Ticks; } // PBFT001
+            public struct Stamp { long _at; public Stamp() => _at = DateTime.Now.Ticks; } // PBFT001
             public sealed class Scan { string _text; public Scan(string path) => _text = System.IO.File.ReadAllText(path); }
             public interface IShop : IReplicatedGrain, IGrainWithStringKey { Task Place(Order order, Stamp stamp, Scan scan); }
             public class Sample : ReplicatedGrain, IShop { public async Task Place(Order order, Stamp stamp, Scan scan) { } }
@@ -453,6 +453,12 @@ public sealed class RefusalTests : IDisposable
                 public Task Call() => Task.CompletedTask;
             }
             public class Right : ReplicatedGrain, IRight { public Task Call() => Task.Delay(1); } // PBFT003
+            public interface IHooked : IReplicatedGrain, IGrainWithStringKey;
+            public interface IHiding : IReplicatedGrain, IGrainWithStringKey { Task Call(Profile profile); }
+            public class Cache { [System.Runtime.Serialization.OnDeserialized] void Fill(System.Runtime.Serialization.StreamingContext context) { } }
+            public class Profile { [System.Text.Json.Serialization.JsonIgnore] public bool IsAdmin { get; private set; } }
+            public class Hooked : ReplicatedGrain<Cache>, IHooked { Task Call() => Task.CompletedTask; } // PBFT013
+            public class Hiding : ReplicatedGrain, IHiding { public Task Call(Profile profile) => Task.CompletedTask; } // PBFT013
             """
         );
     }

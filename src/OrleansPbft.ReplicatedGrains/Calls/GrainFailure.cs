@@ -9,7 +9,7 @@ using OrleansPbft.Core;
 namespace OrleansPbft.ReplicatedGrains;
 
 /// <summary>
-/// Carries a grain's exception to the caller: its type, its message, and the serializable fields that the application
+/// Carries a grain's exception to the caller: its type, its message, and the fields that the application
 /// has declared. The stack trace and the inner exception are left out, because they differ between replicas.
 /// </summary>
 internal static class GrainFailure
@@ -17,6 +17,7 @@ internal static class GrainFailure
     private const int MaxMessageChars = 4000;
 
     private static readonly ConditionalWeakTable<Type, FieldsCodec> Fields = [];
+    private static readonly ConditionalWeakTable<Type, FieldInfo[]> DeclaredFields = [];
     private static readonly ConstructorInfo Initialize = typeof(Exception).GetConstructor([
         typeof(string),
         typeof(Exception),
@@ -28,13 +29,14 @@ internal static class GrainFailure
     ])!;
 
     /// <summary>Makes an exception of the same type and with the same fields, but with this message.</summary>
-    /// <returns>
-    /// The copy, with the original as its inner exception; an <see cref="OperationRejectedException"/> if the original
-    /// cannot be serialized.
-    /// </returns>
-    public static Exception Copy(Exception original, string message, ValueReader reader) =>
-        Describe(original) is { } details
-            ? Create(original.GetType(), details, message, original, reader)
+    /// <remarks>
+    /// The copy takes over the objects in the fields, so that a calling grain can catch it whatever they hold. No state
+    /// shares those objects, because nothing of the activation that has thrown is saved.
+    /// </remarks>
+    /// <returns>The copy, with the original as its inner exception.</returns>
+    public static Exception Copy(Exception original, string message) =>
+        CanRebuild(original)
+            ? Create(original, ParameterOf(original), message, inner: original)
             : new OperationRejectedException(message, original);
 
     /// <summary>
@@ -45,9 +47,7 @@ internal static class GrainFailure
     {
         try
         {
-            var message = Shorten(failure.Message).Replace(GrainClient.DetailsSeparator, ' ') + suffix;
-            if (Describe(failure) is { } details)
-                message += GrainClient.DetailsSeparator + JsonSerializer.Serialize(details, GrainClient.Json);
+            var message = WithoutSeparator(failure.Message) + suffix + Describe(failure);
             var cause = failure;
             while (cause.InnerException is { } inner)
                 cause = inner;
@@ -98,11 +98,13 @@ internal static class GrainFailure
     public static Exception? Rebuild(PbftOperationException refusal, ValueReader reader, string? grainStack = null)
     {
         // Loading the type is safe: f + 1 replicas, and so at least one correct replica, have sent this name.
+        // If this program's class has a field that was not sent, the reader returns PartialFields instead.
         var typed =
             refusal.Details is { } details
             && Type.GetType(details.Type) is { IsAbstract: false } type
             && type.IsAssignableTo(typeof(Exception))
-                ? Create(type, details, refusal.Message, refusal, reader)
+            && reader.ReadAll(FieldsOf(type), details.Fields, "The exception") is Exception complete
+                ? Create(complete, details.Parameter, refusal.Message, refusal)
                 : null;
         return grainStack is null
             ? typed
@@ -112,57 +114,71 @@ internal static class GrainFailure
             );
     }
 
-    private static Exception Create(
-        Type type,
-        ExceptionDetails details,
-        string message,
-        Exception inner,
-        ValueReader reader
-    )
+    /// <param name="source">Has the type and the fields for the new exception.</param>
+    private static Exception Create(Exception source, string? parameterName, string message, Exception inner)
     {
         // An overridden Message or a parameter name adds text that the received message already contains. A trial
         // exception with a placeholder reveals that text, which is then stripped so that it does not appear twice.
         const string Placeholder = "\u0001";
-        var fields = reader.ReadAll(FieldsOf(type), details.Fields, "The exception")!;
+        var fields = DeclaredFields.GetValue(source.GetType(), static type =>
+            [
+                .. Member
+                    .Of(type, TypeNames.IsOfPlatform)
+                    .Where(static member => !member.IsIgnored)
+                    .Select(static member => member.Field),
+            ]
+        );
         return
-            Create(Placeholder, details.Parameter).Message?.Split(Placeholder) is [var before, var after]
+            Create(Placeholder, parameterName).Message?.Split(Placeholder) is [var before, var after]
             && message.Length >= before.Length + after.Length
             && message.StartsWith(before, StringComparison.Ordinal)
             && message.EndsWith(after, StringComparison.Ordinal)
-            ? Create(message[before.Length..^after.Length], details.Parameter)
+            ? Create(message[before.Length..^after.Length], parameterName)
             : Create(message, parameter: null);
 
         Exception Create(string text, string? parameter)
         {
-            var exception = (Exception)RuntimeHelpers.GetUninitializedObject(type);
+            var exception = (Exception)RuntimeHelpers.GetUninitializedObject(source.GetType());
             if (exception is ArgumentException)
                 InitializeArgument.Invoke(exception, [text, parameter, inner]);
             else
                 Initialize.Invoke(exception, [text, inner]);
-            FieldsOf(type).Assign(exception, fields);
+            foreach (var field in fields)
+                field.SetValue(exception, field.GetValue(source));
             return exception;
         }
     }
 
-    private static ExceptionDetails? Describe(Exception failure)
+    /// <summary>False for the exceptions that compose their messages from private fields of .NET.</summary>
+    private static bool CanRebuild(Exception failure) =>
+        failure is not (AggregateException or TypeInitializationException);
+
+    private static string? ParameterOf(Exception failure) =>
+        failure is ArgumentException { ParamName: { } parameter } ? Shorten(parameter) : null;
+
+    private static string WithoutSeparator(string text) => Shorten(text).Replace(GrainClient.DetailsSeparator, ' ');
+
+    /// <summary>Returns the end of a rejection: the exception's details, or the reason why they cannot be sent.</summary>
+    private static string Describe(Exception failure)
     {
         var type = failure.GetType();
-        // An OperationRejectedException reaches the client as a plain refusal, so its message is enough.
-        // AggregateException and TypeInitializationException cannot be rebuilt, because they compose their messages
-        // from private fields of .NET, which are not sent.
-        if (
-            failure is OperationRejectedException or AggregateException or TypeInitializationException
-            || type.IsGenericType
-        )
-            return null;
-        var fields = FieldsOf(type);
-        if (Codecs.Walk("", fields).Any(static part => part.Codec.Problem is not null))
-            return null;
-        var name = $"{type.FullName}, {type.Assembly.GetName().Name}";
-        return new(name, ValueWriter.ToElement(fields, failure, "The exception"))
+        // An OperationRejectedException reaches the client as a plain refusal, so its message is enough. The name of a
+        // generic type has the versions of assemblies, which may differ between replicas.
+        if (failure is OperationRejectedException || !CanRebuild(failure) || type.IsGenericType)
+            return "";
+        try
         {
-            Parameter = failure is ArgumentException { ParamName: { } parameter } ? Shorten(parameter) : null,
-        };
+            var fields = ValueWriter.ToElement(FieldsOf(type), failure, "The exception");
+            var details = new ExceptionDetails($"{type.FullName}, {type.Assembly.GetName().Name}", fields)
+            {
+                Parameter = ParameterOf(failure),
+            };
+            return GrainClient.DetailsSeparator + JsonSerializer.Serialize(details, GrainClient.Json);
+        }
+        catch (OperationRejectedException refusal)
+        {
+            return " " + WithoutSeparator(refusal.Message);
+        }
     }
 
     private static FieldsCodec FieldsOf(Type type) => Fields.GetValue(type, static type =>

@@ -22,6 +22,7 @@ internal sealed class GrainMethod
     private readonly bool[] _isNeverNull;
     private readonly bool _takesToken;
     private StrongBox<bool>? _takesObservers; // another thread could see half of a bool?
+    private StrongBox<bool>? _canShare;
 
     private GrainMethod(MethodInfo method)
     {
@@ -152,16 +153,23 @@ internal sealed class GrainMethod
     {
         ServiceState.RequireUnicode(grain.Key, "The key of a grain");
         ServiceState.RequireUnicode(id ?? "", "The id of a call");
+        var owners = CreateOwners();
         var written = new JsonElement[_arguments.Length];
         for (var i = 0; i < written.Length; i++)
-            written[i] = ValueWriter.ToElement(_arguments[i], arguments[i], "An argument");
+            written[i] = ValueWriter.ToElement(_arguments[i], arguments[i], "An argument", owners);
         return new(grain.Name, grain.Key, Name, written, id);
     }
 
     /// <summary>Encodes the arguments of a call that is stored to run later.</summary>
-    /// <exception cref="OperationRejectedException">An argument cannot be serialized.</exception>
-    public Payload[] StoreArguments(object?[]? arguments) =>
-        [.. _arguments.Select((codec, i) => ValueWriter.ToPayload(codec, arguments![i], "An argument"))];
+    /// <inheritdoc cref="CopyArguments" path="/exception"/>
+    public Payload[] StoreArguments(object?[]? arguments)
+    {
+        var owners = CreateOwners();
+        var stored = new Payload[_arguments.Length];
+        for (var i = 0; i < stored.Length; i++)
+            stored[i] = ValueWriter.ToPayload(_arguments[i], ArgumentAt(arguments!, i), "An argument", owners);
+        return stored;
+    }
 
     /// <summary>Deserializes the arguments of a call. Trailing optional arguments may be omitted.</summary>
     /// <exception cref="OperationRejectedException">The arguments do not match the method's parameters.</exception>
@@ -241,9 +249,16 @@ internal sealed class GrainMethod
     public object?[] CopyArguments(object?[] arguments, ValueReader reader)
     {
         var values = new object?[arguments.Length];
+        var owners = CreateOwners();
         for (var i = 0; i < _parameters.Length; i++)
-            values[i] = reader.Copy(_arguments[i], arguments[i], "An argument")
-                ?? (_isNeverNull[i] ? throw Refuse(i, new("is null.")) : null);
+        {
+            var argument = ArgumentAt(arguments, i);
+            if (owners is null)
+                values[i] = reader.Copy(_arguments[i], argument, "An argument");
+            else if (!ValueCopier.TryCopy(_arguments[i], argument, isSnapshot: false, out values[i], owners))
+                return ReadArguments(StoreArguments(arguments), reader); // the writer must see all arguments
+        }
+
         if (_takesToken)
             values[^1] = CancellationToken.None;
         return values;
@@ -267,7 +282,7 @@ internal sealed class GrainMethod
     /// Returns a parameter's default value in the parameter's type. Reflection reports null for the <c>default</c> of a
     /// struct, and a plain number for a nullable enum.
     /// </summary>
-    private static object? DefaultOf(ParameterInfo parameter) =>
+    public static object? DefaultOf(ParameterInfo parameter) =>
         Nullable.GetUnderlyingType(parameter.ParameterType) is { } inner
             ? (
                 inner.IsEnum && parameter.DefaultValue is { } number
@@ -276,6 +291,12 @@ internal sealed class GrainMethod
             )
             : parameter.DefaultValue
                 ?? (parameter.ParameterType.IsValueType ? Activator.CreateInstance(parameter.ParameterType) : null);
+
+    /// <summary>Returns null if the arguments cannot hold an object twice.</summary>
+    private ObjectOwners? CreateOwners() => (_canShare ??= new(ObjectOwners.CanShare(_arguments))).Value ? new() : null;
+
+    private object? ArgumentAt(object?[] arguments, int index) =>
+        arguments[index] ?? (_isNeverNull[index] ? throw Refuse(index, new("is null.")) : null);
 
     private OperationRejectedException Refuse(int argument, CodecException mismatch) =>
         new($"The method is {Contract}, and {_parameters[argument].Name}{mismatch.Path} {mismatch.Message}");

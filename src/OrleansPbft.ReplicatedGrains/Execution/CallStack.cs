@@ -15,6 +15,7 @@ internal sealed class CallStack(GrainTransaction transaction, CallBudget budget,
     private readonly List<Invocation> _running = [];
     private readonly List<GrainActivation> _reentered = []; // grains that a reentrant call may have changed in memory
     private CallCost _recorded; // the total cost of the calls that have ended
+    private int _writingCalls; // how many calls that are not read-only have returned
 
     /// <summary>The grain whose code runs; null if none does.</summary>
     public GrainPath? Running => _running is [.., var last] ? last.Path : null;
@@ -153,12 +154,17 @@ internal sealed class CallStack(GrainTransaction transaction, CallBudget budget,
     private GrainActivation Activate(Invocation call)
     {
         var (outerReadOnly, reads) = (ReadOnlyMethod, transaction.EnvironmentReads);
+        var writingCalls = _writingCalls;
         ReadOnlyMethod = null; // OnActivateAsync may write, even during a read-only call
         var grain = call.Grain = new(transaction, call.Class, call.Path);
         if (grain.NeedsActivation)
             Await(call, ((IGrainBase)grain.Instance).OnActivateAsync(CancellationToken.None));
         grain.Instance.OnCallEnding();
         ReadOnlyMethod = outerReadOnly;
+        // What the activation got by changing another grain, such as a serial number, is like a random value: running
+        // it again gives another. So even a read-only call must be ordered, and then saves both grains.
+        if (_writingCalls != writingCalls)
+            _ = transaction.Ordered;
         transaction.OnLoaded(reads);
         return grain;
     }
@@ -199,6 +205,7 @@ internal sealed class CallStack(GrainTransaction transaction, CallBudget budget,
 
         call.Complete(Await(call, call.Invoke(grain.Instance)));
         grain.Instance.OnCallEnding();
+        _writingCalls++;
     }
 
     private void Read(Invocation call, GrainActivation grain)
@@ -250,6 +257,6 @@ internal sealed class CallStack(GrainTransaction transaction, CallBudget budget,
         var message = isDeterministic
             ? GrainFailure.Shorten(GrainFailure.MessageOf(problem)).ReplaceLineEndings("\n")
             : $"{what} failed with {problem.GetType().Name}.";
-        return MarkDeterministic(GrainFailure.Copy(problem, message, transaction.Reader));
+        return MarkDeterministic(GrainFailure.Copy(problem, message));
     }
 }

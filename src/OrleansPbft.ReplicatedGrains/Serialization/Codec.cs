@@ -15,6 +15,8 @@ internal abstract class Codec(Type type)
     /// <summary>What reading any value is charged, as bytes of memory.</summary>
     public const int TokenBytes = 16;
 
+    private StrongBox<bool>? _canShare; // another thread could see half of a bool?
+
     public Type Type { get; } = type;
 
     /// <summary>The memory that reading a value takes, without its members, elements and characters.</summary>
@@ -32,8 +34,11 @@ internal abstract class Codec(Type type)
     /// <summary>String or Number if every value is one, and so can be a property name; otherwise Undefined.</summary>
     public virtual JsonValueKind Token => JsonValueKind.Undefined;
 
-    /// <summary>True if a state may hold each value in only one place.</summary>
+    /// <summary>True if its objects can change or are compared by reference, so that each may be in only one place.</summary>
     public virtual bool IsOwned => false;
+
+    /// <inheritdoc cref="ObjectOwners.CanShare"/>
+    public bool CanShare => (_canShare ??= new(ObjectOwners.CanShare([this]))).Value;
 
     /// <inheritdoc cref="Codec{T}.Write"/>
     public abstract void WriteObject(ref ValueEncoder encoder, object? value);
@@ -113,13 +118,10 @@ internal abstract class Codec<T>(Type? type = null) : Codec(type ?? typeof(T))
     }
 }
 
-/// <summary>Marks the codec of a type whose values cannot be kept.</summary>
-internal interface IUnsupportedCodec;
-
 /// <typeparam name="T">
 /// The type, or <see cref="object"/> for a type such as a pointer that is no type argument.
 /// </typeparam>
-internal sealed class UnsupportedCodec<T>(Type type, string remedy) : Codec<T>(type), IUnsupportedCodec
+internal sealed class UnsupportedCodec<T>(Type type, string remedy) : Codec<T>(type)
 {
     public override string Problem => $"is of the type {TypeNames.Describe(Type)}, which cannot be kept. {remedy}";
 

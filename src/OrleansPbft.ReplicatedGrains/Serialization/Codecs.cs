@@ -77,10 +77,10 @@ internal sealed class Codecs
 
     private readonly ConcurrentDictionary<Type, Codec> _codecs = new();
     private readonly Assembly _assembly;
-    private readonly bool _dropsMembers;
+    private readonly bool _dropsUntyped;
 
-    private Codecs(Assembly assembly, bool dropsMembers = false) =>
-        (_assembly, _dropsMembers) = (assembly, dropsMembers);
+    private Codecs(Assembly assembly, bool dropsUntyped = false) =>
+        (_assembly, _dropsUntyped) = (assembly, dropsUntyped);
 
     /// <summary>The codecs of this library's own records.</summary>
     public static Codecs ForRecords { get; } =
@@ -92,12 +92,15 @@ internal sealed class Codecs
     /// <summary>Gets the codecs that also know the derived types which this assembly declares.</summary>
     public static Codecs For(Assembly assembly) => ByAssembly.GetValue(assembly, static assembly => new(assembly));
 
-    /// <summary>Gets codecs that leave out the members whose types cannot be kept, so that the rest can be sent.</summary>
+    /// <summary>
+    /// Gets codecs that leave out members of the type <see cref="object"/>, and collections of it. Libraries such as
+    /// FluentValidation have those in their exceptions, where the application cannot mark them.
+    /// </summary>
     public static Codecs ForExceptions(Assembly assembly) =>
-        OfExceptions.GetValue(assembly, static assembly => new(assembly, dropsMembers: true));
+        OfExceptions.GetValue(assembly, static assembly => new(assembly, dropsUntyped: true));
 
     /// <summary>False for a member that is not written.</summary>
-    public bool Keeps(Member member) => !member.IsIgnored && (!_dropsMembers || CanKeep(member.Field.FieldType));
+    public bool Keeps(Member member) => !member.IsIgnored && !(_dropsUntyped && IsUntyped(member.Field.FieldType));
 
     /// <summary>The type, unless it is abstract, and those that are <see cref="DerivedFrom"/> it.</summary>
     public IEnumerable<Type> ClassesFor(Type type) =>
@@ -208,13 +211,13 @@ internal sealed class Codecs
             : Make(typeof(ObjectCodec<>), [type], this, null);
     }
 
-    /// <summary>It does not look into classes, which drop their own members.</summary>
-    private bool CanKeep(Type type) =>
-        type.IsArray ? CanKeep(type.GetElementType()!)
-        : !type.GenericTypeArguments.All(CanKeep) ? false
-        : TypeNames.IsOfPlatform(type) || type.Assembly.GetName().Name == NodaTimeCodec.Library
-            ? Of(type) is not IUnsupportedCodec
-        : FindRemedy(type) is null && !type.IsAbstract;
+    private static bool IsUntyped(Type type) =>
+        type == typeof(object)
+        || type == typeof(object[])
+        || (
+            type.GenericTypeArguments.Contains(typeof(object))
+            && Collections.ContainsKey(type.GetGenericTypeDefinition())
+        );
 
     /// <summary>Names the supported type that is closest to a generic type of .NET or Orleans; null for none.</summary>
     private static string? FindSubstitute(Type type) =>

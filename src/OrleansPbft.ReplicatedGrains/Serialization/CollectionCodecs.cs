@@ -46,6 +46,8 @@ internal abstract class CollectionCodec<TCollection, TKey>(Type created) : Codec
         && key != typeof(string)
         && key != typeof(Guid);
 
+    public sealed override bool IsOwned => !_isImmutable;
+
     /// <summary>The order of a sorted collection. Strings are ordinal, as they are everywhere in a grain.</summary>
     protected static IComparer<TKey> Order => OrdinalComparer<TKey>.Simplest;
 
@@ -91,8 +93,19 @@ internal abstract class CollectionCodec<TCollection, TKey>(Type created) : Codec
                 "has a comparer, which is not kept. Use the default comparer, and normalize the keys."
             );
         encoder.ReadingRunsCode |= _comparesObjects;
-        if (isStored && value is not Array { Length: 0 } && !(isSubstitute ? IsImmutable(actual) : _isImmutable))
+        if (
+            encoder.Owners is not null
+            && value is not Array { Length: 0 }
+            && !(isSubstitute ? IsImmutable(actual) : _isImmutable)
+        )
             encoder.Own(value, isWritable: !_isView);
+    }
+
+    /// <summary>Notes that a plain collection is copied.</summary>
+    protected void Own(ref ValueCopier copier, object value)
+    {
+        if (copier.Owners is not null && IsOwned && value is not Array { Length: 0 })
+            copier.Own(value, isWritable: !_isView);
     }
 
     private static bool IsImmutable(Type type) => !type.IsArray && type.Namespace == typeof(ImmutableList).Namespace;
@@ -229,6 +242,7 @@ internal sealed class SequenceCodec<TCollection, T>(Type created, Codecs codecs)
             return value;
         if (!IsPlain(items) || IsUnassigned(items) || !copier.TryEnter(Bytes + (items.Count() * _elementBytes)))
             return copier.GiveUp<TCollection>();
+        Own(ref copier, items);
         var (element, copies) = (Element, items.ToList());
         foreach (ref var item in CollectionsMarshal.AsSpan(copies))
             item = element.Copy(ref copier, item)!;
@@ -401,6 +415,7 @@ internal sealed class DictionaryCodec<TCollection, TKey, TValue>(Type created, C
             return null;
         if (!IsPlain(value) || !copier.TryEnter(Bytes + (value.Count() * _entryBytes)))
             return copier.GiveUp<TCollection>();
+        Own(ref copier, value);
         var copy = _create();
         foreach (var entry in value)
         {
@@ -493,6 +508,8 @@ internal sealed class MultidimensionalArrayCodec<TArray, T>(Codecs codecs) : Cod
     private Codec<List<int>> Lengths => field ??= codecs.Of<List<int>>();
 
     private Codec<List<T>> Elements => field ??= codecs.Of<List<T>>();
+
+    public override bool IsOwned => true;
 
     public override IEnumerable<(string Step, Codec Codec)> Children => [("", Elements)];
 

@@ -11,7 +11,7 @@ internal sealed class FieldsCodec(Type owner, MemberSet<object> members) : Codec
 {
     public MemberSet Members => members;
 
-    public override string? Problem => members.Problem;
+    public override string? Problem { get; } = members.Problem ?? ForeignSerialization.FindHookProblem(owner);
 
     public override IEnumerable<(string Step, Codec Codec)> Children => members.Children;
 
@@ -19,6 +19,8 @@ internal sealed class FieldsCodec(Type owner, MemberSet<object> members) : Codec
 
     public override void WriteValue(ref ValueEncoder encoder, object value)
     {
+        if (Problem is not null)
+            throw new CodecException(Problem);
         var partial = value as PartialFields;
         var holder = partial?.Holder ?? value;
         members.Write(ref encoder, ref holder, included: partial?.IsRead);

@@ -18,6 +18,9 @@ internal sealed record Member(FieldInfo Field, string Declared, string Name, str
 
     public string Step { get; } = "." + Name;
 
+    /// <summary>The attribute that hides the member from another serializer, such as JsonIgnore; null for none.</summary>
+    public string? IgnoreMark { get; private init; }
+
     /// <summary>Gives a name the empty label, if the name would otherwise be taken for a label in a message.</summary>
     public static string Escape(string name) =>
         name.StartsWith(StoredForm.LabelMark) ? $"{StoredForm.LabelMark}:{name}" : name;
@@ -84,7 +87,10 @@ internal sealed record Member(FieldInfo Field, string Declared, string Name, str
         )?.Name
             ?? declared;
         var isIgnored = field.IsDefined(typeof(NonSerializedAttribute));
-        return new(field, declared, name, id is null ? name : StoredNameOf(id.Id, level), isIgnored);
+        return new(field, declared, name, id is null ? name : StoredNameOf(id.Id, level), isIgnored)
+        {
+            IgnoreMark = ForeignSerialization.FindIgnoreMark(field) ?? ForeignSerialization.FindIgnoreMark(property),
+        };
     }
 
     /// <summary>As in Orleans, each class of a hierarchy has ids of its own.</summary>

@@ -33,6 +33,9 @@ internal abstract class MemberSet
             if (Retired.Contains(member.Name) || Retired.Contains(member.StoredName))
                 Problem =
                     $"has the member {member.Name}, and also retires its name or id. To keep its values, remove [Retired]. To begin empty, give the new member another name and id.";
+            if (member.IgnoreMark is { } mark)
+                Problem =
+                    $"has the member {member.Name} with [{mark}], but that member would be stored and sent. To do neither, add [field: NonSerialized]. To store it, remove [{mark}], and give clients a type without that member.";
         }
     }
 
@@ -118,8 +121,6 @@ internal sealed class MemberSet<T>(IEnumerable<Member> members, Codecs codecs, I
     /// <param name="included">Which members to write; null for all.</param>
     public void Write(ref ValueEncoder encoder, ref T owner, string? discriminator = null, bool[]? included = null)
     {
-        if (Problem is not null)
-            throw new CodecException(Problem);
         var keys = KeysFor(encoder.Use);
         encoder.Pack.WriteMapHeader((included?.AsSpan().Count(true) ?? keys.Length) + (discriminator is null ? 0 : 1));
         if (discriminator is not null)
@@ -185,9 +186,11 @@ internal sealed class MemberSet<T>(IEnumerable<Member> members, Codecs codecs, I
         }
 
         decoder.Leave();
-        if (isRead is null)
-            return next == keys.Length ? null : FlagFirst(next);
-        return isRead.AsSpan().Contains(false) ? isRead : null;
+        if (isRead is null ? next == keys.Length : !isRead.AsSpan().Contains(false))
+            return null;
+        isRead ??= FlagFirst(next);
+        decoder.Reader.Missing?.Add(Members, isRead);
+        return isRead;
     }
 
     /// <summary>
@@ -195,7 +198,7 @@ internal sealed class MemberSet<T>(IEnumerable<Member> members, Codecs codecs, I
     /// </summary>
     public T? Copy(ref ValueCopier copier, T original, T copy, long bytes)
     {
-        if (Problem is not null || !copier.TryEnter(bytes))
+        if (!copier.TryEnter(bytes))
             return copier.GiveUp<T>();
         Access.Copy(ref copier, ref original, ref copy);
         copier.Leave();

@@ -17,17 +17,20 @@ internal abstract class NumberCodec<T> : ScalarCodec<T>
 
     public override T Copy(ref ValueCopier copier, T value) => value;
 
-    public sealed override string Format(T value) => value.ToString(null, CultureInfo.InvariantCulture);
+    public sealed override string Format(T value) =>
+        Encoding.ASCII.GetString(Print(value, stackalloc byte[StoredForm.MaxScalarBytes]));
 
     public sealed override T Parse(ValueReader reader, string text) =>
         Encoding.UTF8.GetBytes(text) is var digits && StoredForm.IsNumber(digits)
             ? ParseNumber(reader, digits)
             : throw new CodecException("is not a number.");
 
-    protected static void WriteText(ref ValueEncoder encoder, T value)
+    protected void WriteText(ref ValueEncoder encoder, T value) => encoder.WriteNumber(Print(value, encoder.Scratch));
+
+    protected virtual Span<byte> Print(T value, Span<byte> room)
     {
-        value.TryFormat(encoder.Scratch, out var length, default, CultureInfo.InvariantCulture);
-        encoder.WriteNumber(encoder.Scratch[..length]);
+        value.TryFormat(room, out var length, default, CultureInfo.InvariantCulture);
+        return room[..length];
     }
 
     protected abstract bool TryParse(ReadOnlySpan<byte> text, out T value);
@@ -109,6 +112,16 @@ internal sealed class FloatCodec<T> : NumberCodec<T>
     }
 
     public override T ReadValue(ref ValueDecoder decoder) => ReadText(ref decoder);
+
+    /// <summary>The shortest digits of .NET give a neighbour for a few numbers, such as 2^-25. 17 digits never do.</summary>
+    protected override Span<byte> Print(T value, Span<byte> room)
+    {
+        var shortest = base.Print(value, room);
+        if (!T.IsFinite(value) || (TryParse(shortest, out var parsed) && parsed == value))
+            return shortest;
+        value.TryFormat(room, out var length, "G17", CultureInfo.InvariantCulture);
+        return room[..length];
+    }
 
     protected override T ParseQuoted(ValueReader reader, ValueUse use, ReadOnlySpan<byte> text) =>
         ValueDecoder.ToText(text) switch

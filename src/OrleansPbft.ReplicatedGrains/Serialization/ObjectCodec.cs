@@ -31,7 +31,8 @@ internal sealed class ObjectCodec<T> : Codec<T>, IObjectCodec
 {
     private readonly MemberSet<T> _members;
     private readonly Lazy<(string Name, IObjectCodec Codec)[]> _derived;
-    private readonly ConstructorInfo? _constructor;
+    private readonly Lazy<MemberDefaults?> _defaults;
+    private readonly Lazy<string?> _problem;
     private readonly bool _hasIgnored;
     private readonly bool _isAbstract;
     private readonly bool _isImmutable;
@@ -46,19 +47,14 @@ internal sealed class ObjectCodec<T> : Codec<T>, IObjectCodec
             codecs,
             Member.RetiredBy(type, static owner => owner == typeof(object))
         );
-        _hasIgnored = all.Length > _members.Members.Length;
+        _hasIgnored = all.Any(static member => member.IsIgnored);
         _isAbstract = type.IsAbstract;
         var isMutable = !type.IsValueType && _members.Members.Any(static member => !member.Field.IsInitOnly);
         var hasIdentity = !type.IsValueType && !TypeNames.IsOfPlatform(type) && !ValueEquality.HoldsFor(type);
         _isImmutable = type.IsDefined(typeof(ImmutableAttribute), inherit: false);
         IsOwned = !_isImmutable && (isMutable || hasIdentity);
-        _constructor = type.GetConstructors(Member.AnyInstance)
-            .Where(constructor =>
-                constructor.GetParameters().All(parameter => IndexOf(parameter) >= 0 || parameter.HasDefaultValue)
-            )
-            .OrderBy(static constructor => constructor.GetParameters().Length)
-            .ThenBy(static constructor => constructor.MetadataToken)
-            .FirstOrDefault();
+        _defaults = new(() => MemberDefaults.Of(type));
+        _problem = new(FindProblem);
         _derived = new(() =>
             [
                 .. (
@@ -78,19 +74,7 @@ internal sealed class ObjectCodec<T> : Codec<T>, IObjectCodec
 
     public override bool IsOwned { get; }
 
-    public override string? Problem =>
-        _members.Problem
-        ?? (HasMemberLikeDiscriminator ? MemberSet.DiscriminatorProblem : null)
-        ?? _derived
-            .Value.CountBy(static derived => derived.Name)
-            .Where(static derived => derived.Value > 1)
-            .Select(static derived => $"has two derived types {derived.Key}. Give one of them an [Alias].")
-            .FirstOrDefault()
-        ?? (
-            Type.IsAbstract && _derived.Value.Length == 0
-                ? $"is of the type {TypeNames.Describe(Type)}, of which no class is known. Use a class, or mark the field [NonSerialized] if it need not be kept."
-                : null
-        );
+    public override string? Problem => _problem.Value;
 
     public override IEnumerable<(string Step, Codec Codec)> Children =>
         _members.Children.Concat(_derived.Value.Select(static derived => ($" ({derived.Name})", (Codec)derived.Codec)));
@@ -103,16 +87,12 @@ internal sealed class ObjectCodec<T> : Codec<T>, IObjectCodec
     /// <summary>True if a reader would take a member of the declared type for the name of a derived type.</summary>
     private bool HasMemberLikeDiscriminator => _members.HasDiscriminator && _derived.Value.Length > 0;
 
-    private ConstructorInvoker Invoker => field ??= ConstructorInvoker.Create(_constructor!);
-
-    /// <summary>The constructor's parameters, each with the index of its member, or -1.</summary>
-    private (ParameterInfo Parameter, int Index)[] Parameters =>
-        field ??= Array.ConvertAll(_constructor!.GetParameters(), parameter => (parameter, IndexOf(parameter)));
+    private string ConstructorRemedy =>
+        $"Give {TypeNames.Describe(Type)} a constructor without parameters, which may be private.";
 
     public override void WriteValue(ref ValueEncoder encoder, T value)
     {
-        if (HasMemberLikeDiscriminator)
-            throw new CodecException(MemberSet.DiscriminatorProblem);
+        RequireSupported();
         if (IsDeclared(value))
             WriteMembers(ref encoder, value, discriminator: null);
         else if (FindDerived(value) is (var name, { } codec))
@@ -123,6 +103,7 @@ internal sealed class ObjectCodec<T> : Codec<T>, IObjectCodec
 
     public void WriteDerived(ref ValueEncoder encoder, object value, string discriminator)
     {
+        RequireSupported();
         encoder.RequireMemory(MemorySize.OfObject(Type));
         WriteMembers(ref encoder, (T)value, discriminator);
     }
@@ -145,8 +126,12 @@ internal sealed class ObjectCodec<T> : Codec<T>, IObjectCodec
     {
         if (value is null)
             return value;
+        if (Problem is not null)
+            return copier.GiveUp<T>();
         if (!IsDeclared(value))
             return FindDerived(value).Codec is { } codec ? (T?)codec.CopyObject(ref copier, value) : copier.GiveUp<T>();
+        if (IsOwned)
+            copier.Own(value);
         return _hasIgnored && !copier.IsSnapshot
             ? copier.GiveUp<T>()
             : _members.Copy(
@@ -172,6 +157,32 @@ internal sealed class ObjectCodec<T> : Codec<T>, IObjectCodec
 
     private static bool IsDeclared(T value) => typeof(T).IsValueType || value!.GetType() == typeof(T);
 
+    private string? FindProblem() =>
+        _members.Problem
+        ?? ForeignSerialization.FindHookProblem(Type)
+        ?? (
+            _hasIgnored && !_isAbstract && _defaults.Value is null
+                ? $"has a [NonSerialized] member, which nothing would initialize. {ConstructorRemedy}"
+                : null
+        )
+        ?? (HasMemberLikeDiscriminator ? MemberSet.DiscriminatorProblem : null)
+        ?? _derived
+            .Value.CountBy(static derived => derived.Name)
+            .Where(static derived => derived.Value > 1)
+            .Select(static derived => $"has two derived types {derived.Key}. Give one of them an [Alias].")
+            .FirstOrDefault()
+        ?? (
+            Type.IsAbstract && _derived.Value.Length == 0
+                ? $"is of the type {TypeNames.Describe(Type)}, of which no class is known. Use a class, or mark the field [NonSerialized] if it need not be kept."
+                : null
+        );
+
+    private void RequireSupported()
+    {
+        if (Problem is { } problem)
+            throw new CodecException(problem);
+    }
+
     private T CreateBlank() => typeof(T).IsValueType ? default! : (T)RuntimeHelpers.GetUninitializedObject(Type);
 
     private void WriteMembers(ref ValueEncoder encoder, T value, string? discriminator)
@@ -186,6 +197,7 @@ internal sealed class ObjectCodec<T> : Codec<T>, IObjectCodec
 
     private T ReadMembers(ref ValueDecoder decoder, bool isDerived)
     {
+        RequireSupported();
         var value = CreateBlank();
         var isRead = _members.Read(ref decoder, ref value, isDerived);
         return isRead is null && !_hasIgnored ? value : Construct(ref decoder, value, isRead);
@@ -241,20 +253,16 @@ internal sealed class ObjectCodec<T> : Codec<T>, IObjectCodec
                 $"has no member '{missing}' in the grain's class. Correct that name in {TypeNames.Describe(Type)}, or remove the member. A [JsonPropertyName] in the grain's class replaces the name. "
                     + "If the member is new, and a constructor or an initializer of its class reads the time, a random value or the caller, call the grain, so that it stores the member."
             );
-        if (_constructor is null)
-            return missing is null || typeof(T).IsValueType ? stored : throw Lacks(missing);
-        var arguments = Parameters is [] ? [] : new object?[Parameters.Length];
-        foreach (var (parameter, index) in Parameters)
+        var defaults = _defaults.Value;
+        for (var index = 0; index < isRead?.Length; index++)
         {
-            arguments[parameter.Position] =
-                index >= 0 && isRead?[index] != false ? _members.Members[index].Field.GetValue(stored)
-                : parameter.HasDefaultValue ? parameter.DefaultValue
-                : throw Lacks(_members.Members[index].Name);
+            if (!isRead[index] && defaults?.Has(_members.Members[index]) != true)
+                throw Lacks(_members.Members[index].Name, decoder.Use);
         }
 
         var reads = GrainTransaction.Current?.EnvironmentReads;
         decoder.IsConstructing = true;
-        var created = (T)Invoker.Invoke(arguments.AsSpan());
+        var created = defaults!.Create<T>();
         decoder.IsConstructing = false;
         if (isRead is not null && GrainTransaction.Current?.EnvironmentReads != reads)
             NoteKnown(decoder.Reader.KnownMembers, isRead);
@@ -279,13 +287,14 @@ internal sealed class ObjectCodec<T> : Codec<T>, IObjectCodec
             $"needs a {MemberSet.Discriminator} that is one of: {string.Join(", ", _derived.Value.Select(static derived => derived.Name))}."
         );
 
-    private static CodecException Lacks(string member) => new($"lacks the member '{member}', which has no default.");
-
-    private int IndexOf(ParameterInfo parameter) =>
-        Array.FindIndex(_members.Members, member =>
-            member.Declared == Member.Normalize(parameter.Name!)
-            && parameter.ParameterType.IsAssignableFrom(member.Field.FieldType)
+    /// <summary>A caller can send the member. For stored data, only the type can change.</summary>
+    private CodecException Lacks(string member, ValueUse use)
+    {
+        var needsConstructor = use != ValueUse.Json && _defaults.Value is null && !TypeNames.IsOfPlatform(Type);
+        return new(
+            $"lacks the member '{member}', which has no default.{(needsConstructor ? $" {ConstructorRemedy}" : "")}"
         );
+    }
 
     private string NameOf(Type derived) =>
         Type.GetCustomAttributes<JsonDerivedTypeAttribute>()

@@ -2,6 +2,7 @@ using System.Buffers.Text;
 using System.Globalization;
 using System.Numerics;
 using System.Reflection;
+using System.Runtime.CompilerServices;
 using System.Text;
 using System.Text.Json;
 using System.Text.Json.Serialization;
@@ -83,23 +84,23 @@ internal sealed class StringCodec : ScalarCodec<string>
     public override bool Matches(string? snapshot, string? value) => snapshot == value;
 }
 
-/// <summary>Base64 in a string, because an import could not tell bytes from text without the classes.</summary>
+/// <summary>Bytes. Those that come from JSON are a string in Base64.</summary>
 internal sealed class BytesCodec : Codec<byte[]>
 {
+    public override bool IsOwned => true;
+
     public override void WriteValue(ref ValueEncoder encoder, byte[] value)
     {
-        var length = Base64.GetMaxEncodedToUtf8Length(value.Length);
-        encoder.RequireSize(length);
-        encoder.Pack.WriteStringHeader(length);
-        if (length == 0)
-            return;
-        encoder.Own(value);
-        Base64.EncodeToUtf8(value, encoder.Pack.GetSpan(length), out _, out _);
-        encoder.Pack.Advance(length);
+        encoder.RequireSize(value.Length);
+        if (value.Length > 0)
+            encoder.Own(value);
+        encoder.Pack.Write(value);
     }
 
     public override byte[] ReadValue(ref ValueDecoder decoder)
     {
+        if (decoder.Next == MessagePackType.Binary)
+            return Clone(StoredForm.ReadBytes(ref decoder.Pack));
         Require(decoder.Next == MessagePackType.String);
         var text = decoder.ReadUtf8();
         Require(Base64.IsValid(text, out var length));
@@ -113,11 +114,21 @@ internal sealed class BytesCodec : Codec<byte[]>
         if (value is null || !copier.TryEnter(Bytes + value.Length))
             return null;
         copier.Leave();
-        return (byte[])value.Clone();
+        if (value.Length > 0)
+            copier.Own(value);
+        return Clone(value);
     }
 
     public override bool Matches(byte[]? snapshot, byte[]? value) =>
         snapshot is null == value is null && snapshot.AsSpan().SequenceEqual(value);
+
+    /// <summary>Makes a new array even if it is empty, so that a grain cannot tell a copy from a decoded value.</summary>
+    private static byte[] Clone(ReadOnlySpan<byte> bytes)
+    {
+        var copy = new byte[bytes.Length];
+        bytes.CopyTo(copy);
+        return copy;
+    }
 }
 
 internal sealed class CharCodec : ScalarCodec<char>
@@ -192,6 +203,7 @@ internal interface IEnumCodec
 }
 
 /// <summary>The names of the values, so that a new version can add and reorder them.</summary>
+/// <remarks>Flags are written by their single bits, because a new version may add a bit to a name such as All.</remarks>
 internal sealed class EnumCodec<T> : ScalarCodec<T>, IEnumCodec
     where T : struct, Enum
 {
@@ -217,7 +229,8 @@ internal sealed class EnumCodec<T> : ScalarCodec<T>, IEnumCodec
     {
         foreach (var (name, _, value) in _members)
         {
-            _names.TryAdd(value, name);
+            if (!_isFlags || BitOperations.PopCount(BitsOf(value)) <= 1)
+                _names.TryAdd(value, name);
             _values.TryAdd(name, value);
         }
     }
@@ -248,13 +261,25 @@ internal sealed class EnumCodec<T> : ScalarCodec<T>, IEnumCodec
     protected override bool AcceptsNumbers(in ValueDecoder decoder) =>
         !decoder.Reader.IsExact && decoder.Use != ValueUse.Json;
 
-    /// <summary>Writes flags or a number, unless a renamed member has the same text.</summary>
+    private static ulong BitsOf(T value) =>
+        Unsafe.SizeOf<T>() switch
+        {
+            sizeof(byte) => Unsafe.BitCast<T, byte>(value),
+            sizeof(ushort) => Unsafe.BitCast<T, ushort>(value),
+            sizeof(uint) => Unsafe.BitCast<T, uint>(value),
+            _ => Unsafe.BitCast<T, ulong>(value),
+        };
+
+    /// <summary>Writes flags if each bit has a name, or else a number, unless a renamed member has the same text.</summary>
     private string FormatUnnamed(T value)
     {
-        var text = string.Join(
-            ", ",
-            $"{value}".Split(", ").Select(flag => Array.Find(_members, member => member.Field == flag).Name ?? flag)
-        );
+        List<string?> flags = [];
+        for (var bits = _isFlags ? BitsOf(value) : 0; bits != 0; bits &= bits - 1)
+            flags.Add(_names.GetValueOrDefault((T)Enum.ToObject(Type, 1UL << BitOperations.TrailingZeroCount(bits))));
+        var text =
+            flags is [] || flags.Contains(null)
+                ? Convert.ToDecimal(value, CultureInfo.InvariantCulture).ToString(CultureInfo.InvariantCulture)
+                : string.Join(", ", flags);
         return Parse(new(References: null), text).Equals(value) ? text : throw Changed();
     }
 }

@@ -32,13 +32,23 @@ internal struct ValueCopier(bool isSnapshot)
     /// <summary>Supplies the objects for the copy of a stored value; null to make objects and share strings.</summary>
     public ObjectRecycler? Recycler { get; init; }
 
+    /// <summary>The objects that were copied; null if none can occur twice, or if the value need not be checked.</summary>
+    public ObjectOwners? Owners { get; private init; }
+
     /// <summary>About how many bytes the copy takes, with its strings.</summary>
     public readonly long Memory => _bytes + (sizeof(char) * _sharedChars) + (StringOverheadBytes * _strings);
 
     /// <summary>Copies a value, and charges the current call. Returns false if the value must be encoded.</summary>
-    public static bool TryCopy(Codec codec, object? value, bool isSnapshot, out object? copy)
+    /// <param name="owners">The objects of the values that are sent with this value, if those count.</param>
+    public static bool TryCopy(
+        Codec codec,
+        object? value,
+        bool isSnapshot,
+        out object? copy,
+        ObjectOwners? owners = null
+    )
     {
-        var copier = new ValueCopier(isSnapshot);
+        var copier = new ValueCopier(isSnapshot) { Owners = owners ?? (!isSnapshot && codec.CanShare ? new() : null) };
         copy = codec.CopyObject(ref copier, value);
         GrainMeter.Charge((double)(copier._bytes + copier._sharedChars) / GrainPrices.CopiedBytesPerStep);
         if (!isSnapshot)
@@ -56,6 +66,9 @@ internal struct ValueCopier(bool isSnapshot)
     }
 
     public void Leave() => _depth--;
+
+    /// <inheritdoc cref="ValueEncoder.Own"/>
+    public void Own(object value, bool isWritable = true) => HasGivenUp |= Owners?.TryAdd(value, isWritable) == false;
 
     /// <summary>Counts a string that the copy shares. Returns false if the copier has given up.</summary>
     [MethodImpl(MethodImplOptions.AggressiveInlining)]

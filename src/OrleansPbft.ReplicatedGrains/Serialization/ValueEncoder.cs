@@ -33,21 +33,21 @@ internal enum ValueUse
 }
 
 /// <summary>The output and the limits while one value is written.</summary>
-/// <param name="owners">For a state, the objects that the grain's states hold; otherwise null.</param>
+/// <param name="owners">The objects that were written; null if none can occur twice.</param>
 internal ref struct ValueEncoder(MessagePackBuffer buffer, ValueUse use, ObjectOwners? owners, ValueName what)
 {
     /// <summary>How deep a value may be. The JSON around an argument or a result has up to four more levels.</summary>
     public const int MaxDepth = ServiceJson.MaxDepth - 4;
 
     /// <summary>
-    /// How much memory reading a state may take. Imports and upgrades check this, so it is part of the stored format.
+    /// How much memory reading a value may take. Imports and upgrades check this, so it is part of the stored format.
     /// </summary>
     public const long MaxStateMemory = 32 << 20;
 
     public MessagePackWriter Pack = new(buffer.Bytes);
 
     private readonly long _maxBytes = use == ValueUse.Feed ? GrainPrices.MaxBytes : ServiceState.MaxBytes;
-    private long _memoryLeft = use == ValueUse.State ? MaxStateMemory : long.MaxValue;
+    private long _memoryLeft = IsChecked(use) ? MaxStateMemory : long.MaxValue;
     private long _leastBytes; // a lower bound, because the writer tells its position only when it is flushed
     private int _depth;
 
@@ -64,7 +64,7 @@ internal ref struct ValueEncoder(MessagePackBuffer buffer, ValueUse use, ObjectO
     public readonly long StateMemory => MaxStateMemory - _memoryLeft;
 
     /// <summary>
-    /// True if reading the value calls a constructor or compares objects, which may fail. Such a state is read once
+    /// True if reading the value calls a constructor or compares objects, which may fail. Such a value is read once
     /// before it is kept.
     /// </summary>
     public bool ReadingRunsCode { get; set; }
@@ -75,6 +75,9 @@ internal ref struct ValueEncoder(MessagePackBuffer buffer, ValueUse use, ObjectO
     public int ImmutableDepth { get; set; }
 
     private MessagePackBuffer Buffer { get; } = buffer;
+
+    /// <summary>False for the uses that only pass on values which were checked when the application handed them over.</summary>
+    public static bool IsChecked(ValueUse use) => use is not (ValueUse.Feed or ValueUse.Record);
 
     /// <summary>Flushes the writer, and returns the number of bytes so far.</summary>
     public int Flush()
@@ -150,7 +153,7 @@ internal ref struct ValueEncoder(MessagePackBuffer buffer, ValueUse use, ObjectO
         StoredForm.WriteNumber(ref Pack, text);
     }
 
-    /// <summary>Notes that the state holds an object that can change, or is compared by reference.</summary>
+    /// <summary>Notes that the value holds an object that can change, or is compared by reference.</summary>
     /// <param name="isWritable">False if the member's type lets nobody change the object.</param>
     public readonly void Own(object value, bool isWritable = true)
     {
@@ -162,7 +165,7 @@ internal ref struct ValueEncoder(MessagePackBuffer buffer, ValueUse use, ObjectO
         );
     }
 
-    /// <summary>Notes what reading will be charged, so that no state is stored that a call cannot load.</summary>
+    /// <summary>Notes what reading will be charged, so that no value is written that a call cannot load.</summary>
     [MethodImpl(MethodImplOptions.AggressiveInlining)]
     public void RequireMemory(long bytes)
     {
@@ -187,21 +190,4 @@ internal ref struct ValueEncoder(MessagePackBuffer buffer, ValueUse use, ObjectO
         new(
             $"{what} would take more than {MaxStateMemory} bytes of memory when it is read. Keep large collections in an IDurableDictionary or IDurableList."
         );
-}
-
-/// <summary>Detects mutable objects that are shared within one grain's states.</summary>
-internal sealed class ObjectOwners
-{
-    private Dictionary<object, bool> IsWritable => field ??= new(ReferenceEqualityComparer.Instance);
-
-    /// <summary>Makes room for the elements of a long list at once.</summary>
-    public void Expect(int objects)
-    {
-        if (objects > IsWritable.Count)
-            IsWritable.EnsureCapacity(IsWritable.Count + objects);
-    }
-
-    /// <summary>Returns false if a change through one member would be seen through another.</summary>
-    public bool TryAdd(object value, bool isWritable) =>
-        IsWritable.TryAdd(value, isWritable) || !(isWritable || IsWritable[value]);
 }

@@ -8,7 +8,7 @@ namespace OrleansPbft.ReplicatedGrains;
 internal static class ValueWriter
 {
     /// <summary>Writes a value in the stored form.</summary>
-    /// <param name="owners">For a state: the objects that the grain's other states hold, if those count.</param>
+    /// <param name="owners">The objects of the grain's other states or the call's other arguments, if those count.</param>
     /// <exception cref="OperationRejectedException">The value is too large, or cannot be kept.</exception>
     public static byte[] Encode(
         Codec codec,
@@ -30,15 +30,15 @@ internal static class ValueWriter
     )
     {
         using var buffer = MessagePackBuffer.Rent();
-        memory = Write(buffer, codec, value, use, what, use == ValueUse.State ? owners ?? new() : null);
+        memory = Write(buffer, codec, value, use, what, owners);
         return buffer.Bytes.WrittenSpan.ToArray();
     }
 
     /// <summary>Writes a value that is stored until its receiver reads it.</summary>
     /// <inheritdoc cref="Encode" path="/exception"/>
-    public static Payload ToPayload(Codec codec, object? value, in ValueName what)
+    public static Payload ToPayload(Codec codec, object? value, in ValueName what, ObjectOwners? owners = null)
     {
-        var bytes = Encode(codec, value, ValueUse.Message, what);
+        var bytes = Encode(codec, value, ValueUse.Message, what, owners);
         Costs.Text(bytes.Length);
         return new(bytes);
     }
@@ -55,10 +55,15 @@ internal static class ValueWriter
 
     /// <summary>Writes an argument or a result as JSON.</summary>
     /// <inheritdoc cref="Encode" path="/exception"/>
-    public static ReadOnlyMemory<byte> ToJson(Codec codec, object? value, in ValueName what)
+    public static ReadOnlyMemory<byte> ToJson(
+        Codec codec,
+        object? value,
+        in ValueName what,
+        ObjectOwners? owners = null
+    )
     {
         using var buffer = MessagePackBuffer.Rent();
-        Write(buffer, codec, value, ValueUse.Json, what, owners: null);
+        Write(buffer, codec, value, ValueUse.Json, what, owners);
         return ConvertToJson(buffer.Bytes.WrittenMemory, dropsLabels: false, what);
     }
 
@@ -73,9 +78,9 @@ internal static class ValueWriter
     }
 
     /// <inheritdoc cref="ToJson"/>
-    public static JsonElement ToElement(Codec codec, object? value, in ValueName what)
+    public static JsonElement ToElement(Codec codec, object? value, in ValueName what, ObjectOwners? owners = null)
     {
-        var json = ToJson(codec, value, what);
+        var json = ToJson(codec, value, what, owners);
         Costs.Text(json.Length);
         return JsonElement.Parse(json.Span);
     }
@@ -91,12 +96,14 @@ internal static class ValueWriter
         Dictionary<MemberSet, bool[]>? known = null
     )
     {
+        var isChecked = ValueEncoder.IsChecked(use);
+        owners ??= isChecked && codec.CanShare ? new() : null;
         var encoder = new ValueEncoder(buffer, use, owners, what) { KnownMembers = known };
         try
         {
             codec.WriteObject(ref encoder, value);
             encoder.Finish();
-            if (encoder is { Use: ValueUse.State, ReadingRunsCode: true })
+            if (isChecked && encoder.ReadingRunsCode)
                 GrainTransaction.Current?.Reader.Decode(codec, buffer.Bytes.WrittenMemory, use);
             return encoder.StateMemory;
         }

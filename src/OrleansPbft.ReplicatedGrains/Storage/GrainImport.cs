@@ -52,6 +52,9 @@ internal sealed class GrainImport(GrainClasses classes, OrderedStore store, Prot
     /// <summary>How many named clients were imported.</summary>
     public long Clients { get; private set; }
 
+    /// <summary>The members that the checked lines lack.</summary>
+    public MissingMembers Missing { get; } = new();
+
     /// <summary>The first pass: writes the key and value of one line to the store.</summary>
     /// <exception cref="InvalidDataException">The line cannot be imported.</exception>
     public void Write(ExportedEntry line)
@@ -111,9 +114,9 @@ internal sealed class GrainImport(GrainClasses classes, OrderedStore store, Prot
     {
         if (entry.KeySpan is [OrderedStore.HiddenMark, ..] or [ServiceState.FurtherPart, ..])
             return;
-        var key = KeyOf(entry);
+        var key = Missing.Key = KeyOf(entry);
         using var transaction = new GrainTransaction(classes, _state, operation: null, caller: null, budget: null);
-        var check = new StoredStateCheck(transaction, options, remedy: "");
+        var check = new StoredStateCheck(transaction, options, remedy: "", Missing);
         var problem =
             key.StartsWith(Reminders.ByTime, StringComparison.Ordinal)
                 ? check.FindLoss(StoredRecords.Decode<ScheduledWork>(entry.Value))
@@ -190,6 +193,8 @@ internal sealed class GrainImport(GrainClasses classes, OrderedStore store, Prot
         )
             return "its json must be an object with the grain's $fields, or its states by name.";
         Grains++;
+        if (record.Find(GrainRecord.Fields) is null && classes.Find(path.Name) is { } grain)
+            Missing.Add(grain.Fields.Members.Members, isRead: null);
         foreach (var (member, value) in record.Members.Where(static stored => stored.Name.EndsWith('/')))
         {
             var header = CollectionHeader.Parse(value);

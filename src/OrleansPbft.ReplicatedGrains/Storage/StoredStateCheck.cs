@@ -12,7 +12,8 @@ namespace OrleansPbft.ReplicatedGrains;
 internal sealed class StoredStateCheck(
     GrainTransaction transaction,
     ProtocolOptions? options,
-    string remedy = StoredStateCheck.Remedy
+    string remedy = StoredStateCheck.Remedy,
+    MissingMembers? missing = null
 )
 {
     public const string Remedy =
@@ -23,7 +24,7 @@ internal sealed class StoredStateCheck(
     /// <summary>A smaller value is not written back by the check, because that would double the check's time.</summary>
     private const int MinRewrittenBytes = 4 << 10;
 
-    private readonly ValueReader _reader = new(transaction, IsExact: true);
+    private readonly ValueReader _reader = new(transaction, IsExact: true) { Missing = missing };
     private readonly Dictionary<GrainClass, KnownTypes> _types = [];
 
     // A quarter of a call's limit is left for the call's own changes and its result.

@@ -32,7 +32,7 @@ internal sealed class OfflineTaskRunner(AddedServices services, IServiceProvider
                 return Identify();
             using var storage = new RecoveryStorage();
             if (task.Import is not null)
-                return Import(task.Import, directory, storage);
+                return Import(task.Import, task.AllowsDefaults, directory, storage);
             var recovery = new StateRecovery(task.Sources, storage);
             var file = RequireServices(recovery.Cluster);
             var program = services.ProgramOf(services.CreateApplication(ClusterOf(file)));
@@ -59,7 +59,7 @@ internal sealed class OfflineTaskRunner(AddedServices services, IServiceProvider
         return new(services.ProgramOf(selected).Identify().ToSettings(), [], []);
     }
 
-    private OfflineResult Import(string lines, string directory, RecoveryStorage storage)
+    private OfflineResult Import(string lines, bool allowsDefaults, string directory, RecoveryStorage storage)
     {
         var draft = RequireServices(
             ClusterFile.Load(Path.Combine(directory, ConfigFolder.Cluster), allowsUnsigned: true)
@@ -78,7 +78,7 @@ internal sealed class OfflineTaskRunner(AddedServices services, IServiceProvider
                 new FileStream(progress, FileMode.Create, FileAccess.Write, FileShare.ReadWrite)
             );
             line.Write($"[{new string('#', (int)(share * 30)), -30}] {(int)(share * 100)} %");
-        }).Run(lines);
+        }).Run(lines, allowsDefaults);
         var file = ClusterFile.Of(
             new ClusterConfiguration(
                 ConfigurationChanges.Of([

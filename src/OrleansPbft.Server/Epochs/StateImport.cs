@@ -24,13 +24,15 @@ internal sealed class StateImport(ReplicatedState empty, IServiceProvider servic
     private readonly Dictionary<string, (int Table, OrderedStore Store)> _stores = [];
     private GrainImport? _grains;
 
+    /// <param name="allowsDefaults">True to accept values that lack members, which then get their defaults.</param>
     /// <returns>The imported state, and the lines of a report for the operator.</returns>
     /// <exception cref="InvalidDataException">
-    /// A line cannot be imported, or the state reaches the cluster's size limit (<c>MaxStateMiB</c>).
+    /// A line cannot be imported, members are missing, or the state reaches the cluster's size limit (<c>MaxStateMiB</c>).
     /// </exception>
-    public (StateSnapshot State, string[] Report) Run(string path) => GrainStack.Run(() => Import(path));
+    public (StateSnapshot State, string[] Report) Run(string path, bool allowsDefaults = false) =>
+        GrainStack.Run(() => Import(path, allowsDefaults));
 
-    private (StateSnapshot State, string[] Report) Import(string path)
+    private (StateSnapshot State, string[] Report) Import(string path, bool allowsDefaults)
     {
         foreach (var (initial, table) in empty.Initial.OpenTables().Zip(_buffer.Tables))
             initial.CommitTo(table); // keeps the data that a new cluster begins with, such as its allowed clients
@@ -64,6 +66,11 @@ internal sealed class StateImport(ReplicatedState empty, IServiceProvider servic
         });
         _grains?.EndWriting(save: () => Save());
         Read(path, pass: 1, line => (IsOfGrains(line) ? _grains : null)?.Check(line.Entry));
+        var missing = _grains?.Missing.Describe() ?? [];
+        if (missing.Length > 0 && !allowsDefaults)
+            throw new InvalidDataException(
+                $"The lines lack members of the grains' classes. Add them, or pass --allow-defaults if their defaults are right.\n{string.Join('\n', missing)}"
+            );
         var (saved, options) = (Save(), empty.Options);
         if (saved.Header.Bytes >= options.MaxStateBytes)
             throw new InvalidDataException(
@@ -82,6 +89,7 @@ internal sealed class StateImport(ReplicatedState empty, IServiceProvider servic
                 FormattableString.Invariant(
                     $"It has read {lines:N0} lines, with {_grains?.Grains ?? 0:N0} grains, and the names and roles of {_grains?.Clients ?? 0:N0} clients."
                 ),
+                .. missing.Select(static member => $"{member} It gets its default."),
                 .. skipped == 0
                     ? Array.Empty<string>()
                     :

@@ -29,6 +29,9 @@ internal sealed record OfflineTask(RecoverySources Sources, bool IsRecovery)
     /// </summary>
     public string? Import { get; init; }
 
+    /// <summary>True if the imported values may lack members, which then get their defaults.</summary>
+    public bool AllowsDefaults { get; init; }
+
     /// <summary>True to read no data, and only report the program of the services that the executable selects.</summary>
     public bool OnlyIdentifies { get; init; }
 

@@ -112,19 +112,20 @@ internal sealed class ReachableCode(TypeHierarchy types)
     public void AddJsonType(TypeReference data, Origin origin) => AddReflected(data, IsCalledBySerializer, origin);
 
     /// <summary>
-    /// True for a constructor that the deserializer may run to get defaults for members that its input lacks. Each
-    /// required parameter of such a constructor is named like a field. Other constructors are checked only if a grain
-    /// calls them.
+    /// True for a constructor that the deserializer may run to get defaults for members that its input lacks: one
+    /// without parameters, or that of a positional record. Other constructors are checked only if a grain calls them.
     /// </summary>
-    private bool CanSupplyDefaults(MethodDefinition method) =>
+    private static bool CanSupplyDefaults(MethodDefinition method) =>
         method.Name == ".ctor"
-        && method.Parameters.All(parameter =>
-            parameter.IsOptional
-            || types
-                .ClassesOf(method.DeclaringType)
-                .SelectMany(static type => type.InstanceFields())
-                .Any(field => field.Name.Contains(parameter.Name.TrimStart('_'), StringComparison.OrdinalIgnoreCase))
+        && (
+            !method.HasParameters
+            || method.DeclaringType.Methods.Any(other =>
+                other.Name == "Deconstruct" && NamesOf(other).SequenceEqual(NamesOf(method))
+            )
         );
+
+    private static IEnumerable<string> NamesOf(MethodDefinition method) =>
+        method.Parameters.Select(static parameter => parameter.Name);
 
     private static bool IsCalledBySerializer(MethodDefinition method) =>
         !method.IsStatic

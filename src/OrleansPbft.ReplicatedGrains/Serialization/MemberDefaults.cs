@@ -1,0 +1,45 @@
+using System.Reflection;
+
+namespace OrleansPbft.ReplicatedGrains;
+
+/// <summary>
+/// Makes a new object of a type, from which a reader takes the members that its input lacks. The constructor never gets
+/// a value that was read, so it can neither change nor refuse one (ADR 0073).
+/// </summary>
+internal sealed class MemberDefaults
+{
+    private readonly ConstructorInvoker? _constructor; // null for a struct without constructors
+    private readonly object?[] _arguments;
+    private readonly HashSet<string> _required;
+
+    private MemberDefaults(ConstructorInfo? constructor)
+    {
+        var parameters = constructor?.GetParameters() ?? [];
+        _constructor = constructor is null ? null : ConstructorInvoker.Create(constructor);
+        _arguments = Array.ConvertAll(parameters, static parameter =>
+            parameter is { HasDefaultValue: true, DefaultValue: not null } ? GrainMethod.DefaultOf(parameter) : null
+        );
+        _required =
+        [
+            .. parameters
+                .Where(static parameter => !parameter.HasDefaultValue)
+                .Select(static parameter => Member.Normalize(parameter.Name!)),
+        ];
+    }
+
+    /// <summary>Returns null if the type has no constructor that works without real arguments.</summary>
+    public static MemberDefaults? Of(Type type)
+    {
+        if (type.IsAbstract)
+            return null;
+        var constructor = type.GetConstructor(Member.AnyInstance, []) ?? PositionalRecord.FindPlainConstructor(type);
+        return constructor is not null || (type.IsValueType && type.GetConstructors(Member.AnyInstance) is [])
+            ? new(constructor)
+            : null;
+    }
+
+    /// <summary>False for a record's parameter without a default value.</summary>
+    public bool Has(Member member) => !_required.Contains(member.Declared);
+
+    public T Create<T>() => _constructor is null ? default! : (T)_constructor.Invoke(_arguments.AsSpan());
+}
