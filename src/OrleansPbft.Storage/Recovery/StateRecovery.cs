@@ -87,9 +87,17 @@ internal sealed class StateRecovery
     /// <param name="createServices">
     /// Makes all services of an epoch. It is called only if there is something to execute.
     /// </param>
-    /// <exception cref="InvalidDataException">The sources contradict each other, or have no state.</exception>
+    /// <exception cref="InvalidDataException">The sources contradict each other, or lack a state or a skipped batch.</exception>
     public StateSnapshot Run(Func<ClusterConfiguration, IReplicatedService[]> createServices)
     {
+        foreach (var skipped in _sources.Skipped)
+        {
+            if (skipped < 1 || !_logs.Values.Any(log => FindBatch(log, new(skipped)) is not null))
+                throw new InvalidDataException(
+                    $"--skip {skipped} names no batch that this recovery would execute. Take the sequence number from the logs of the halted replicas, and give their journals."
+                );
+        }
+
         var (epoch, source, state) = FindBase();
         var start = state is null ? "the empty state" : $"the saved state at {state.Sequence} of {source}";
         _report.Add($"It starts from {start}, in epoch {epoch}.");

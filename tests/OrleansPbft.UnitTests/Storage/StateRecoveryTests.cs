@@ -118,6 +118,16 @@ public sealed partial class StateRecoveryTests : IDisposable
         Assert.DoesNotContain("No acknowledged call is lost", _report, StringComparison.Ordinal);
     }
 
+    [Theory]
+    [InlineData(-1, null)]
+    [InlineData(0, null)]
+    [InlineData(7, null)]
+    [InlineData(6, 5L)]
+    public void Skipping_a_number_that_no_batch_has_is_refused(long skipped, long? until) =>
+        AssertRefused($"--skip {skipped} names no batch", () =>
+            Run([Journal("a", Committed(1, 6))], Backup(4), skipped: [skipped], until: until)
+        );
+
     [Fact]
     public void Journals_that_have_committed_different_batches_are_used_only_before_them()
     {
