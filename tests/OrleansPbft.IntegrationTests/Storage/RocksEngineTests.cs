@@ -18,6 +18,25 @@ public sealed class RocksEngineTests : IDisposable
 
     public void Dispose() => _directory.Delete(recursive: true);
 
+    /// <summary>With max_open_files=-1, RocksDB reads a single file in a way that ignores deleted ranges.</summary>
+    [Fact]
+    public void A_read_only_database_does_not_return_the_rows_of_a_deleted_range()
+    {
+        using (var engine = Open())
+        {
+            engine.Write([new(0, Rows[..3])]);
+            using var earlier = engine.TakeSnapshot(); // keeps the deleted row in the file
+            engine.Write([new(0, [], new KeyRange(KeyOf(1), KeyOf(2)))]);
+            engine.Flush();
+        }
+
+        using var readOnly = Open(isReadOnly: true);
+        using var rows = readOnly.TakeSnapshot();
+
+        Assert.Single(Directory.GetFiles(State, "*.sst"));
+        Assert.Equal([true, false, true], Enumerable.Range(0, 3).Select(i => rows.Get(0, KeyOf(i)) is not null));
+    }
+
     /// <summary>Long runs of deletions become empty ranges, into which later writes put rows again.</summary>
     [Fact]
     public void Snapshots_show_what_the_model_had_through_writes_flushes_and_compactions()
