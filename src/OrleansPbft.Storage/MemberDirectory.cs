@@ -48,6 +48,7 @@ internal enum MemberStanding
 internal sealed class MemberDirectory : IDisposable
 {
     private const string RetiredFile = "retired";
+    private const string UpgradeCheckedFile = "upgrade-checked";
 
     /// <summary>
     /// The temporary name of the next epoch's cluster file, while that epoch's state and journal are being written.
@@ -98,6 +99,9 @@ internal sealed class MemberDirectory : IDisposable
 
     /// <summary>The directory of the current epoch's journal.</summary>
     public IJournalStorage Journal => JournalOf(_storage, Cluster.Current.Epoch);
+
+    /// <summary>True if the program of the current epoch has read the whole state once.</summary>
+    public bool IsUpgradeChecked => _storage.ReadText(UpgradeCheckedFile) == $"{Cluster.Current.Epoch}\n";
 
     public static IJournalStorage JournalOf(IJournalStorage storage, long epoch) =>
         storage.Subdirectory($"epoch-{epoch}");
@@ -278,6 +282,20 @@ internal sealed class MemberDirectory : IDisposable
         for (var epoch = 0L; epoch < Cluster.Current.Epoch; epoch++)
             JournalOf(_storage, epoch).DeleteAll();
         return true;
+    }
+
+    /// <summary>Sets <see cref="IsUpgradeChecked"/>. Returns false if the disk is full.</summary>
+    public bool TryMarkUpgradeChecked()
+    {
+        try
+        {
+            _storage.WriteText(UpgradeCheckedFile, $"{Cluster.Current.Epoch}\n");
+            return true;
+        }
+        catch (StorageFullException)
+        {
+            return false;
+        }
     }
 
     public void Dispose()

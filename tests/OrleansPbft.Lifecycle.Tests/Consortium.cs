@@ -112,7 +112,13 @@ internal sealed class Consortium : IAsyncDisposable
         await WaitForAllAsync(static silo => silo.WantsToExit, "exit for the upgrade");
         await StopAsync(_members);
         await StartAsync();
+        await WaitForAllAsync(
+            static silo => silo is { ChecksUpgrade: true, HasNotedUpgradeCheck: true },
+            "check the upgrade"
+        );
     }
+
+    public bool ChecksUpgrade(string member) => _silos[member].ChecksUpgrade;
 
     public async Task ReplaceAsync(string leaving, string joining)
     {

@@ -119,6 +119,7 @@ internal sealed class LifecycleRun : IAsyncDisposable
         _log($"Killed {string.Join(", ", victims)}.");
         _readers.Open(); // so that the readers meet the outage
         await Task.WhenAll(_workload.SellAsync(Model.ShopKeys[0]), _consortium.StartAsync());
+        Assert.DoesNotContain(victims, _consortium.ChecksUpgrade); // a restart does not read the whole state again
     }
 
     private async Task ReplaceAsync(string leaving)

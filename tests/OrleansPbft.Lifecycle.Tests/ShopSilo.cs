@@ -33,6 +33,16 @@ internal sealed class ShopSilo(IHost host) : IAsyncDisposable
         }
     }
 
+    public bool ChecksUpgrade => host.Services.GetRequiredService<SiloEnvironment>().Epochs.ChecksUpgrade;
+
+    public bool HasNotedUpgradeCheck =>
+        File.Exists(
+            Path.Combine(
+                host.Services.GetRequiredService<IOptions<PbftOptions>>().Value.JournalDirectory,
+                "upgrade-checked"
+            )
+        );
+
     public bool WantsToExit =>
         host.Services.GetRequiredService<IHostApplicationLifetime>().ApplicationStopping.IsCancellationRequested;
 

@@ -38,6 +38,7 @@ internal sealed class EpochManager(INodeEnvironment host, NodeScheduler schedule
     private TaskCompletionSource? _changed;
     private bool _hasOldJournals;
     private bool _isUpgradeUnchecked;
+    private Task<bool>? _upgradeCheck;
     private (long Epoch, int Working) _reportedWait;
     private long _reportedUnsupported;
 
@@ -63,6 +64,9 @@ internal sealed class EpochManager(INodeEnvironment host, NodeScheduler schedule
 
     /// <summary>The digest of this process's application code, in hexadecimal digits.</summary>
     public string ProgramDigest => field ??= ConfigurationChanges.Of(host.Program).Digest.ToHex();
+
+    /// <summary>True if this process checks, or has checked, that its epoch's new program reads the whole state.</summary>
+    public bool ChecksUpgrade => _isUpgradeUnchecked || _upgradeCheck is not null;
 
     /// <summary>Opens the member's directory, and enters its epoch.</summary>
     /// <param name="exchange">
@@ -226,9 +230,11 @@ internal sealed class EpochManager(INodeEnvironment host, NodeScheduler schedule
             host.Log.NoReplica(LogLevel.Information, file.Current.Epoch, inactive);
 
         _hasOldJournals = true;
+        _upgradeCheck = null;
         _isUpgradeUnchecked =
             file.Configurations is [.., { Program.IsEmpty: false } last, var current]
-            && last.DescribeDifference(current.Program) is not null;
+            && last.DescribeDifference(current.Program) is not null
+            && !_directory.IsUpgradeChecked;
     }
 
     private ReplicaHost CreateReplica(EpochContext cluster)
@@ -308,11 +314,8 @@ internal sealed class EpochManager(INodeEnvironment host, NodeScheduler schedule
             return;
         if (replica?.Loop.End is var (final, stable))
             Learn(current.With(ConfigurationService.Certify(current.Current, stable, final, _ofReplica.VotingKey!)));
-        if (_isUpgradeUnchecked && replica?.LeaseStableState() is { } lease)
-        {
-            _isUpgradeUnchecked = false;
-            host.CheckUpgrade(current.Current.Epoch, lease);
-        }
+        if (_isUpgradeUnchecked)
+            PollUpgradeCheck(current.Current.Epoch, replica);
 
         var hasState = _hasOldJournals && replica?.Inspect(static machine => machine.HasSavedState) == true;
         lock (_gate)
@@ -322,6 +325,17 @@ internal sealed class EpochManager(INodeEnvironment host, NodeScheduler schedule
         // would rely on records that a crash could lose.
         if (_newest.Current.Epoch > current.Current.Epoch && replica?.Loop.NeedsFlush != true)
             await HandOverAsync(_newest, replica);
+    }
+
+    /// <summary>A check that fails or is interrupted runs again after a restart, so that its findings are logged.</summary>
+    private void PollUpgradeCheck(long epoch, ReplicaHost? replica)
+    {
+        if (_upgradeCheck is null && replica?.LeaseStableState() is { } lease)
+            _upgradeCheck = host.CheckUpgradeAsync(epoch, lease);
+        if (_upgradeCheck is not { IsCompleted: true, Result: var hasPassed })
+            return;
+        lock (_gate)
+            _isUpgradeUnchecked = hasPassed && !_directory!.TryMarkUpgradeChecked();
     }
 
     private async Task HandOverAsync(ClusterFile newest, ReplicaHost? replica)

@@ -58,7 +58,8 @@ internal interface INodeEnvironment
     /// After an upgrade, checks that the new application code can read the initial state of its epoch. Disposes of
     /// <paramref name="lease"/>, which keeps that state readable.
     /// </summary>
-    void CheckUpgrade(long epoch, StateLease lease);
+    /// <returns>True if the check has ended, and found nothing. The task never fails.</returns>
+    Task<bool> CheckUpgradeAsync(long epoch, StateLease lease);
 
     /// <summary>Ends the process, because the cluster has switched to another build of the application.</summary>
     void StopForUpgrade();

@@ -191,18 +191,21 @@ internal sealed class SiloEnvironment : LifecycleService, INodeEnvironment, INod
     /// Before an upgrade, the members check that the new build can read the state. Data that was stored after that
     /// check may still be unreadable. Such data is only logged, because refusing the build now would halt the cluster.
     /// </remarks>
-    public void CheckUpgrade(long epoch, StateLease lease) =>
-        _ = Task.Run(() => // in the background, because the check reads the whole state
+    public Task<bool> CheckUpgradeAsync(long epoch, StateLease lease) =>
+        Task.Run(() => // in the background, because the check reads the whole state
         {
             using var held = lease;
             try
             {
-                foreach (var loss in Application.FindLosses(lease.State))
+                var losses = Application.FindLosses(lease.State);
+                foreach (var loss in losses)
                     Log.UpgradeCannotRead(epoch, loss);
+                return losses is [];
             }
             catch (Exception failure) // for example, the state was closed because the epoch or silo ended
             {
                 Log.UpgradeNotChecked(failure.Message);
+                return false;
             }
         });
 

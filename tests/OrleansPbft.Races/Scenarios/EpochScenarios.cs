@@ -105,7 +105,7 @@ internal static class EpochScenarios
         public void TryConnections(EpochContext cluster, ReplicaHost replica, KeyPair identity) =>
             throw new NotSupportedException();
 
-        public void CheckUpgrade(long epoch, StateLease lease) => throw new NotSupportedException();
+        public Task<bool> CheckUpgradeAsync(long epoch, StateLease lease) => throw new NotSupportedException();
 
         public void StopForUpgrade() => throw new NotSupportedException();
 

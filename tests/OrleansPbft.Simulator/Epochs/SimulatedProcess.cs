@@ -110,7 +110,7 @@ internal sealed class SimulatedProcess : INodeEnvironment, ILogger
         _silo.OnEntered(cluster.File!, left);
     }
 
-    public void CheckUpgrade(long epoch, StateLease lease) => throw NoUpgrades();
+    public Task<bool> CheckUpgradeAsync(long epoch, StateLease lease) => throw NoUpgrades();
 
     public void StopForUpgrade() => throw NoUpgrades();
 
