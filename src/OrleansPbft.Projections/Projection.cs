@@ -239,7 +239,7 @@ public sealed class Projection<TContext> : BackgroundService, IHealthCheck
             (stored, var isKept) = await FollowAsync(reader, stored, stop);
             if (!isKept)
             {
-                const string Reason = "the program was upgraded, or the changes that it has missed are no longer kept";
+                const string Reason = "a mapped type has changed, or the changes that it missed are no longer kept";
                 await BeginFillAsync(connection, stored, Reason, areRowsValid: true, stop);
                 return null;
             }

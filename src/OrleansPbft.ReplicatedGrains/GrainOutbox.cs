@@ -203,6 +203,8 @@ public sealed class GrainOutbox
         var data = ValueWriter.ToPayload(_grain.Class.Codecs.Of(type), request, "The request");
         foreach (var member in members)
             transaction.ChangeReminders(member.Length);
+        transaction.UseSchema(_grain.Class, MessageSlot.OfEvent(type));
+        transaction.UseSchema(_grain.Class, new(SchemaKind.Callback, name));
         var id = GrainEnvironment.NewGuid();
         new OutboxStore(transaction.State).Add(
             new(

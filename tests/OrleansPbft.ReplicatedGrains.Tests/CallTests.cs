@@ -73,9 +73,9 @@ public sealed class CallTests
         var service = CreateService();
 
         Apply(service, """{"grain":"Account","key":"a","call":"Deposit","args":[1]}"""u8);
-        Assert.Equal(1, service.State.Count);
+        Assert.Equal(["Account/a", "~schema/Account"], service.Values.Keys(""));
         Apply(service, """{"grain":"Account","key":"a","call":"Close","args":[]}"""u8);
-        Assert.Equal(0, service.State.Count);
+        Assert.Equal("~schema/Account"u8, Assert.Single(service.State.Rows).KeySpan);
     }
 
     [Theory]

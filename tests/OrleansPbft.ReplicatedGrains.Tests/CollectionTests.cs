@@ -109,7 +109,7 @@ public sealed class CollectionTests
 
         Apply(service, nameof(IShelf.Delete));
 
-        Assert.Equal(0, service.State.Count);
+        Assert.Equal("~schema/Shelf"u8, Assert.Single(service.State.Rows).KeySpan);
     }
 
     [Fact]

@@ -401,13 +401,9 @@ public sealed class FrozenTests : IDisposable
     private static IReplicatedService[] CreateServices(ClusterFile file)
     {
         var provider = new ServiceCollection().AddOptions().BuildServiceProvider();
-        // The log of changes names the program that has written it, and would begin anew for any other program.
-        var program = new ProgramIdentity([("Archive", file.Current.Program[$"{Setting.Program}code:Archive"])]);
         ServiceRegistration[] own =
         [
-            new(GrainCall.Service, _ => new ReplicatedGrainService(
-                new(Grains, provider) { Program = program.CodeDigest }
-            )),
+            new(GrainCall.Service, _ => new ReplicatedGrainService(new(Grains, provider))),
             new(nameof(KeyValueStore), static _ => new KeyValueStore()),
         ];
         var cluster = EpochContext.CreateMember(

@@ -90,7 +90,7 @@ public sealed class LargeCollectionTests
             Assert.InRange(grains.OutcomeBytes, 0, 200); // the purged keys are not sent
         }
 
-        Assert.Equal(1 + (4 * 3), grains.Service.State.Count);
+        Assert.Equal(2 + (4 * 3), grains.Service.State.Count); // with the record and the schema
         Assert.InRange(batches, 3, 10);
         Assert.Empty(
             StoredStateCheck.FindLosses(

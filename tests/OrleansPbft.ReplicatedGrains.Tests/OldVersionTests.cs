@@ -46,7 +46,7 @@ public sealed class OldVersionTests
         Assert.Equal(4, await Wallet.Add(1));
 
         Assert.Contains("""{"$fields":{"1":4}}""", _grains.Export());
-        Assert.DoesNotContain("coupons", _grains.Export());
+        Assert.DoesNotContain("coupons/", _grains.Export());
     }
 
     [Theory]

@@ -487,9 +487,11 @@ public sealed class ProjectionTests : IAsyncDisposable
 
     private ILarder Larder(string key) => _rig.Larder(key);
 
-    /// <summary>Makes the data look like that of another program, which expires the feed.</summary>
+    /// <summary>Makes the data look like that of a program that did not feed the larders.</summary>
     private void Upgrade() =>
-        _rig.Tester.Import(_rig.Tester.Export().Replace("Larder 0000", "Larder 1111", StringComparison.Ordinal));
+        _rig.Tester.Import(
+            _rig.Tester.Export().Replace("\"json\":[\"Larder\"", "\"json\":[\"Other\"", StringComparison.Ordinal)
+        );
 
     /// <summary>Runs something before each call that reads values.</summary>
     private sealed class InterruptedClient(IPbftClient inner, Func<Task> interrupt) : IPbftClient

@@ -92,7 +92,7 @@ public sealed class RenamedMemberTests
     }
 
     [Fact]
-    public async Task A_projection_is_filled_again_after_the_program_has_changed()
+    public async Task A_projection_is_filled_again_after_a_version_that_did_not_feed_its_class()
     {
         await Box.Send(1);
         var changes = new ChangeReader(_grains, ["Cashbox/$fields"]);
@@ -100,7 +100,7 @@ public sealed class RenamedMemberTests
         _grains.Import(_grains.Export());
         Assert.NotNull(await changes.ReadAsync(position, Cancelled));
 
-        Upgrade("Cashbox 0000", "Cashbox 1111");
+        Upgrade("(~feed.*)Cashbox", "$1Other");
 
         Assert.Null(await changes.ReadAsync(position, Cancelled));
     }

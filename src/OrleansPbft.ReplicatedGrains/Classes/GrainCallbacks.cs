@@ -1,5 +1,6 @@
 using System.Collections.Concurrent;
 using System.Reflection;
+using Orleans.Streams;
 
 namespace OrleansPbft.ReplicatedGrains;
 
@@ -35,6 +36,16 @@ internal sealed class GrainCallbacks(Type grain)
             : throw new OperationRejectedException(
                 $"{grain.Name} no longer has the callback {name}. Keep that method, with its name and parameters"
             );
+
+    /// <summary>Finds the type of the item or answer that a method takes; null if the method is no such callback.</summary>
+    public (Type Input, ParameterInfo Parameter)? FindInput(string name) =>
+        Find(name)?.GetParameters() switch
+        {
+            [var item, var token] when token.ParameterType == typeof(StreamSequenceToken) => (item.ParameterType, item),
+            [{ ParameterType: { GenericTypeArguments: [var answer] } type } result]
+                when type.GetGenericTypeDefinition() == typeof(OutboxResult<>) => (answer, result),
+            _ => null,
+        };
 
     public static Task Invoke(MethodInfo method, ReplicatedGrain instance, params object?[] arguments) =>
         (Task)method.Invoke(instance, BindingFlags.DoNotWrapExceptions, binder: null, arguments, culture: null)!;

@@ -95,6 +95,14 @@ internal sealed class GrainClass
 
     public GrainConstructor Constructor { get; }
 
+    public KnownTypes KnownTypes => field ??= new(this);
+
+    /// <summary>The key of the class's row in the <see cref="SchemaStore"/>.</summary>
+    public string SchemaKey => field ??= SchemaStore.Prefix + Name;
+
+    /// <summary>Caches the comparison with the row that a replica of this process has last seen.</summary>
+    public SchemaUpdate? LastSchemaUpdate { get; set; }
+
     /// <summary>The fields that are stored.</summary>
     public FieldsCodec Fields { get; }
 
@@ -191,6 +199,9 @@ internal sealed class GrainClass
     public bool AllowsSubscriber(GrainClass subscriber) =>
         _subscribers is not null && AccessRule.IsAmong(subscriber.Type, _subscribers.Subscribers);
 
+    public bool RetiresEvent(string name) =>
+        Type.GetCustomAttributes<RetiredEventAttribute>(inherit: true).Any(retired => retired.Name == name);
+
     public string DescribeRefusal(GrainData data, ClientId client) =>
         $"The client {client} may not read the {data} of {Name}. That needs [AllowRead(GrainData.{data})] on its class, and one of the roles that it names. With OwnerOnly, the client's name must be the key.";
 
@@ -200,8 +211,7 @@ internal sealed class GrainClass
             yield return type;
     }
 
-    private static bool IsOurs(Type type) =>
-        type == typeof(object) || type.Assembly == typeof(ReplicatedGrain).Assembly;
+    public static bool IsOurs(Type type) => type == typeof(object) || type.Assembly == typeof(ReplicatedGrain).Assembly;
 
     private OperationRejectedException NoSuchMethod(string method)
     {

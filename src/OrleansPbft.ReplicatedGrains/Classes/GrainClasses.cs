@@ -50,14 +50,6 @@ internal sealed class GrainClasses
     /// </summary>
     public string[] Fed { get; }
 
-    /// <summary>Identifies the application's code, if a class is fed. The host sets it before the first call.</summary>
-    public Digest Program { get; set; }
-
-    /// <summary>
-    /// The names in <see cref="Fed"/>, each with the <see cref="Program"/> that supplies its defaults.
-    /// </summary>
-    public string[] FedVersions => field ??= Array.ConvertAll(Fed, name => $"{name} {Program.ToHex()}");
-
     /// <summary>
     /// The names of the grain types whose code runs without limits, because the build did not insert the work counters
     /// of <see cref="GrainMeter"/> into their assembly.

@@ -36,6 +36,9 @@ internal sealed record GrainFacet(string Name, Codec Codec, Func<GrainActivation
     /// <summary>True for a queue, the only collection whose first index need not be 0.</summary>
     public bool IsQueue { get; private init; }
 
+    /// <summary>The constructor's parameter that injects it; null if a base class of this library has it.</summary>
+    public ParameterInfo? Parameter { get; private init; }
+
     /// <summary>The reason why this state or collection cannot be stored; null if it can.</summary>
     public string? Problem { get; private init; }
 
@@ -111,6 +114,7 @@ internal sealed record GrainFacet(string Name, Codec Codec, Func<GrainActivation
         GrainFacet Describe(Type storage, Type value, string attribute) =>
             new(declared ?? parameter.Name!, codecs.Of(value), CreatorOf(storage, arguments))
             {
+                Parameter = parameter,
                 Problem =
                     declared is null || declared.Contains('/', StringComparison.Ordinal) || declared.StartsWith('$')
                         ? $"needs a name under which it is stored, without / and $. Give it [{attribute}(\"{parameter.Name}\")]."

@@ -1,30 +1,30 @@
+using System.Collections.Concurrent;
 using System.Reflection;
+using System.Runtime.Loader;
 
 namespace OrleansPbft.ReplicatedGrains;
 
 /// <summary>
 /// Finds the class of a stored event, stream item or request, among the types that a grain's code can name.
+/// Thread-safe.
 /// </summary>
 internal sealed class KnownTypes(GrainClass grain)
 {
-    private readonly Dictionary<(string Name, string? Namespace), Type?> _events = [];
-    private readonly Dictionary<string, Type?> _items = [];
-    private readonly Dictionary<string, Type?> _requests = [];
+    private readonly ConcurrentDictionary<(string Name, string? Namespace), Type?> _events = [];
+    private readonly ConcurrentDictionary<string, Type?> _items = [];
+    private readonly ConcurrentDictionary<string, Type?> _requests = [];
 
-    private readonly Assembly[] _assemblies =
-    [
-        .. GrainClass
+    /// <summary>Loads a referenced assembly only when a search gets that far.</summary>
+    private IEnumerable<Assembly> Assemblies =>
+        GrainClass
             .AncestorsOf(grain.Type)
             .Select(static ancestor => ancestor.Assembly)
             .Where(static assembly => !TypeNames.IsOfPlatform(assembly) && assembly != typeof(ReplicatedGrain).Assembly)
-            .SelectMany(static assembly => assembly.GetReferencedAssemblies().Select(Assembly.Load).Prepend(assembly))
-            .Distinct(),
-    ];
+            .SelectMany(static assembly => LoadReferences(assembly).Prepend(assembly))
+            .Distinct();
 
     private IEnumerable<Type> OfApplication =>
-        _assemblies
-            .Where(static assembly => !TypeNames.IsOfPlatform(assembly))
-            .SelectMany(static assembly => assembly.GetTypes());
+        Assemblies.Where(static assembly => !TypeNames.IsOfPlatform(assembly)).SelectMany(LoadTypes);
 
     /// <summary>
     /// A type's <c>[Alias]</c>, or else its full name with its type arguments, and without assemblies.
@@ -39,7 +39,7 @@ internal sealed class KnownTypes(GrainClass grain)
     public Type? Find(StoredEvent published) =>
         published.Class is { } name
             ? Find(name)
-            : Cached(_events, (published.Name, published.Namespace), () =>
+            : _events.GetOrAdd((published.Name, published.Namespace), _ =>
                 OfApplication.FirstOrDefault(type => GrainEvent.IsOf(type, published.Name, published.Namespace))
             );
 
@@ -48,20 +48,58 @@ internal sealed class KnownTypes(GrainClass grain)
     {
         if (request.Class is { } name)
             return Find(name) is { } generic && OutboxHandler.NameOf(generic) == request.Name ? generic : null;
-        return Cached(_requests, request.Name, () =>
+        return _requests.GetOrAdd(request.Name, _ =>
             OfApplication.FirstOrDefault(type => OutboxHandler.NameOf(type) == request.Name)
         );
     }
 
-    private static Type? Cached<TKey>(Dictionary<TKey, Type?> found, TKey key, Func<Type?> find)
-        where TKey : notnull => found.TryGetValue(key, out var type) ? type : found[key] = find();
+    /// <summary>Finds a class by its <see cref="NameOf"/>; null if there is none, or if it is anonymous.</summary>
+    public Type? Find(string name) => _items.GetOrAdd(name, static (name, known) => known.Search(name), this);
 
-    private Type? Find(string name) =>
-        Cached(_items, name, () =>
-            Type.GetType(name, assemblyResolver: null, (_, part, _) => FindPlain(part)) ?? FindPlain(name)
-        );
+    public static IEnumerable<Assembly> LoadReferences(Assembly assembly)
+    {
+        var context = AssemblyLoadContext.GetLoadContext(assembly) ?? AssemblyLoadContext.Default;
+        return assembly.GetReferencedAssemblies().Select(TryLoad).OfType<Assembly>();
 
-    private Type? FindPlain(string name) =>
-        OfApplication.FirstOrDefault(type => TypeNames.AliasOf(type) == name)
-        ?? _assemblies.Select(assembly => assembly.GetType(name)).FirstOrDefault(static type => type is not null);
+        Assembly? TryLoad(AssemblyName name)
+        {
+            try
+            {
+                return context.LoadFromAssemblyName(name);
+            }
+            catch (FileNotFoundException)
+            {
+                return null; // an optional dependency that is not deployed, so it cannot run either
+            }
+        }
+    }
+
+    private static IEnumerable<Type> LoadTypes(Assembly assembly)
+    {
+        try
+        {
+            return assembly.GetTypes();
+        }
+        catch (ReflectionTypeLoadException incomplete)
+        {
+            return incomplete.Types.OfType<Type>(); // the others need a dependency that is not deployed
+        }
+    }
+
+    private Type? Search(string name) =>
+        name.Contains("<>", StringComparison.Ordinal) ? null
+        : name.EndsWith(']')
+            ? Type.GetType(name, assemblyResolver: null, (_, part, _) => FindPlain(part)) ?? FindPlain(name)
+        : FindPlain(name);
+
+    /// <summary>Searches for an alias only if it must, because that loads all types of the application.</summary>
+    private Type? FindPlain(string name)
+    {
+        var named = Assemblies
+            .Select(assembly => assembly.GetType(name))
+            .FirstOrDefault(static type => type is not null);
+        return named is not null && TypeNames.AliasOf(named) is null
+            ? named
+            : OfApplication.FirstOrDefault(type => TypeNames.AliasOf(type) == name) ?? named;
+    }
 }

@@ -23,6 +23,7 @@ internal sealed class GrainActivation
         Transaction = transaction;
         Class = grain;
         Path = path;
+        transaction.UseSchema(grain);
         _recordKey = path.ToString();
         Record = new(isBlank ? null : transaction.State.FindBytes(_recordKey));
         Exists = isBlank || Record.Members.Count > 0;

@@ -32,6 +32,9 @@ internal sealed class GrainOutcomeApplier(ReminderClock? clock, IGrainServiceObs
     /// <inheritdoc cref="OrderedStore.MayHaveHidden"/>
     public bool MayHaveHidden => _store.MayHaveHidden;
 
+    /// <summary>Counts how often the table was replaced.</summary>
+    public int Restores { get; private set; }
+
     /// <summary>The members to which grains can send outbox requests.</summary>
     public MemberKeys Members { get; set; } = MemberKeys.None;
 
@@ -62,6 +65,7 @@ internal sealed class GrainOutcomeApplier(ReminderClock? clock, IGrainServiceObs
     {
         if (!_store.Restore(state))
             return false;
+        Restores++;
         _hasAllChanged = true;
         _batchEffects = OperationEffects.None;
         OnOutboxChanged();

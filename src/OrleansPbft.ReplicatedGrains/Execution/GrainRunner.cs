@@ -11,11 +11,13 @@ namespace OrleansPbft.ReplicatedGrains;
 /// <param name="RoleAuthority">The clients that may give names and roles.</param>
 /// <param name="ListedClients">The clients that may use the cluster; null if all may.</param>
 /// <param name="MayHaveHidden">See <see cref="OrderedStore.MayHaveHidden"/>.</param>
+/// <param name="Restores">See <see cref="GrainOutcomeApplier.Restores"/>.</param>
 internal sealed record GrainSettings(
     ImmutableArray<ClientId> RoleAuthority,
     IClientList? ListedClients,
     MemberKeys Members,
-    bool MayHaveHidden
+    bool MayHaveHidden,
+    int Restores
 );
 
 /// <summary>
@@ -35,6 +37,10 @@ internal sealed class GrainRunner(GrainClasses classes, ProtocolOptions options,
     private readonly ArrayBufferWriter<byte> _notes = new();
     private GrainSettings _settings = getSettings();
     private bool _hasFollowedClasses; // caches that ChangeFeed.FollowClasses has run on this snapshot
+    private bool _isFirstCall; // of this snapshot, which then has only committed rows
+
+    // Only an earlier version commits an outdated schema. So once a table has none, it gets none until it is replaced.
+    private bool _mayHaveOutdatedSchemas = true;
 
     /// <summary>Receives each exception with which a call from outside fails.</summary>
     public OperationFailureHandler? OnFailed { get; init; }
@@ -47,15 +53,23 @@ internal sealed class GrainRunner(GrainClasses classes, ProtocolOptions options,
 
     private ServiceState Values => field ??= new(_store, GrainMeter.ChargeLoaded);
 
+    private SchemaStore Schemas => field ??= new(Values, classes);
+
     public void Open(StateTable snapshot)
     {
+        var restores = _settings.Restores;
         _settings = getSettings();
+        _mayHaveOutdatedSchemas |= _settings.Restores != restores;
+        _isFirstCall = true;
         _hasFollowedClasses = false;
         Invariant.Require(_store.Restore(snapshot, _settings.MayHaveHidden), "the snapshot is a table of grains");
     }
 
     public TriedCall Run(ReadOnlySpan<byte> operation, in OperationContext context, ICallMonitor? monitor)
     {
+        if (_isFirstCall && _mayHaveOutdatedSchemas)
+            _mayHaveOutdatedSchemas = Schemas.HasOutdated;
+        _isFirstCall = false;
         var ordered = new GrainOperation(context);
         var call = new RunningCall(Values, ordered, monitor, operation.Length);
         TriedCall tried;
@@ -96,6 +110,7 @@ internal sealed class GrainRunner(GrainClasses classes, ProtocolOptions options,
                     ? ServiceJson.Encode(classes.Contracts)
                     : Execute(call, query, client)
             );
+            RecordSchemas(call, ordered: null);
         }
         catch (Exception failure)
         {
@@ -180,6 +195,7 @@ internal sealed class GrainRunner(GrainClasses classes, ProtocolOptions options,
         catch (OperationRejectedException failure)
         {
             Values.RollbackTo(taken);
+            call.SchemaUses.Clear();
             call.Steps += GrainPrices.StepsPerFailure;
             scheduler.Fail(work, ordered.OnFailed(failure));
             Observer?.OnFailed($"The {work.Describe()} {work.Path}.{work.Name}", failure);
@@ -233,6 +249,7 @@ internal sealed class GrainRunner(GrainClasses classes, ProtocolOptions options,
             ListedClients = _settings.ListedClients,
             Monitor = call.Monitor,
             DecodedStates = _decodedStates,
+            SchemaUses = call.SchemaUses,
         };
         try
         {
@@ -267,14 +284,8 @@ internal sealed class GrainRunner(GrainClasses classes, ProtocolOptions options,
             new ChangeFeed(Values, classes).FollowClasses(ordered);
         if (classes.Fed.Length > 0)
             new ChangeFeed(Values, classes).Record(ordered, call.Start);
-        _notes.ResetWrittenCount();
-        ordered.Notes.Write(_notes);
-        var tried = _encoder.Encode(
-            Done(result),
-            _store.State.Header,
-            _notes.WrittenSpan,
-            Values.ChangesSince(call.Start)
-        );
+        RecordSchemas(call, ordered);
+        var tried = _mayHaveOutdatedSchemas ? EncodeWithSchemas(call, ordered, result) : Encode(call, ordered, result);
         if (tried.Outcome.Length > options.MaxOutcomeBytes)
             throw new OperationRejectedException(
                 $"{name.Grain}.{name.Method} writes too much. Its changes take {tried.Outcome.Length} bytes, and may take {options.MaxOutcomeBytes}. "
@@ -282,6 +293,36 @@ internal sealed class GrainRunner(GrainClasses classes, ProtocolOptions options,
             );
         _hasFollowedClasses = true;
         return tried;
+    }
+
+    private void RecordSchemas(RunningCall call, GrainOperation? ordered)
+    {
+        var cost = Values.Cost;
+        var hasWritten = ordered is not null && call.HasWritten;
+        foreach (var use in call.SchemaUses)
+            Schemas.Record(use, ordered, hasWritten);
+        call.WaiveCostSince(cost);
+    }
+
+    /// <summary>Lets an outcome that has room also update the schemas of other classes.</summary>
+    private TriedCall EncodeWithSchemas(RunningCall call, GrainOperation ordered, ReadOnlyMemory<byte> result)
+    {
+        var own = Values.Save();
+        var cost = Values.Cost;
+        Schemas.UpdateOutdated(ordered, options.MaxOutcomeBytes / 2);
+        call.WaiveCostSince(cost);
+        var tried = Encode(call, ordered, result);
+        if (tried.Outcome.Length <= options.MaxOutcomeBytes)
+            return tried;
+        Values.RollbackTo(own);
+        return Encode(call, ordered, result);
+    }
+
+    private TriedCall Encode(RunningCall call, GrainOperation ordered, ReadOnlyMemory<byte> result)
+    {
+        _notes.ResetWrittenCount();
+        ordered.Notes.Write(_notes);
+        return _encoder.Encode(Done(result), _store.State.Header, _notes.WrittenSpan, Values.ChangesSince(call.Start));
     }
 
     private OperationResult Done(ReadOnlyMemory<byte> result) =>
@@ -307,7 +348,12 @@ internal sealed class GrainRunner(GrainClasses classes, ProtocolOptions options,
     /// <param name="bytes">The size of the encoded call.</param>
     private sealed class RunningCall(ServiceState state, GrainOperation? ordered, ICallMonitor? monitor, int bytes)
     {
-        private readonly long _costAtStart = state.Cost;
+        private readonly long _revisionAtStart = state.Revision;
+        private long _costAtStart = state.Cost;
+
+        public bool HasWritten => state.Revision != _revisionAtStart;
+
+        public List<SchemaUse> SchemaUses { get; } = [];
 
         public Savepoint Start { get; } = state.Save();
 
@@ -322,5 +368,8 @@ internal sealed class GrainRunner(GrainClasses classes, ProtocolOptions options,
 
         /// <summary>The steps with the accesses to rows. These never fail the call, and only delay later calls.</summary>
         public long Work => Steps + ((state.Cost - _costAtStart) / GrainPrices.RowBytesPerStep);
+
+        /// <summary>Leaves the accesses since an earlier <see cref="ServiceState.Cost"/> out of <see cref="Work"/>.</summary>
+        public void WaiveCostSince(long cost) => _costAtStart += state.Cost - cost;
     }
 }

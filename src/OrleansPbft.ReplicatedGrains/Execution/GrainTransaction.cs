@@ -99,6 +99,9 @@ internal sealed class GrainTransaction : GrainFactoryBase, IDisposable
 
     public MemberKeys Members { get; }
 
+    /// <summary>Receives what <see cref="UseSchema"/> is told; null if the transaction stores nothing.</summary>
+    public List<SchemaUse>? SchemaUses { get; init; }
+
     /// <summary>By default a cache of this transaction alone, which therefore never has a hit.</summary>
     public DecodedStateCache DecodedStates
     {
@@ -200,6 +203,8 @@ internal sealed class GrainTransaction : GrainFactoryBase, IDisposable
         var invocation = new RootInvocation(grain, path, call);
         if (IsStateFull && !invocation.IsReadOnly && !invocation.Rule.IsAllowedWhenFull)
             throw StateIsFull();
+        if (call.Id is not null && invocation.Method.Result is not null)
+            UseSchema(grain, new(SchemaKind.Result, invocation.Method.Name));
         Announce(path, invocation.Name);
         _calls.Run(invocation);
         return invocation.Result;
@@ -355,10 +360,18 @@ internal sealed class GrainTransaction : GrainFactoryBase, IDisposable
         );
     }
 
+    /// <summary>Notes that the call relies on the schema of a class, or of one of its messages.</summary>
+    public void UseSchema(GrainClass grain, MessageSlot? slot = null)
+    {
+        if (SchemaUses?.Contains(new(grain, slot)) == false)
+            SchemaUses.Add(new(grain, slot));
+    }
+
     public void Publish(GrainActivation publisher, object @event)
     {
         var type = @event.GetType();
         var data = ValueWriter.ToPayload(publisher.Class.Codecs.Of(type), @event, "The event");
+        UseSchema(publisher.Class, MessageSlot.OfEvent(type));
         Append(
             publisher.Path.Name,
             new(default, default, publisher.Path.Key, GrainEvent.NameOf(type), data, GrainEvent.NamespaceOf(type))
@@ -441,6 +454,7 @@ internal sealed class GrainTransaction : GrainFactoryBase, IDisposable
         var (grain, key) = call.Path;
         ServiceState.RequireUnicode(key, "The key of a grain");
         var scheduled = ChangeReminders(key.Length);
+        UseSchema(Classes.Get(grain), new(SchemaKind.Call, call.Name));
         scheduled.Add(
             new OneWayCall(
                 grain,

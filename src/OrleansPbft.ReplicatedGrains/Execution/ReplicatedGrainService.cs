@@ -168,5 +168,6 @@ internal sealed class ReplicatedGrainService(
     private bool AllowsHistory(GrainClass grain, string key, ClientId reader) =>
         grain.AllowsRead(GrainData.History, new ClientDirectory(Values).Find(reader), key);
 
-    private GrainSettings GetSettings() => new(RoleAuthority, ListedClients, Members, _applier.MayHaveHidden);
+    private GrainSettings GetSettings() =>
+        new(RoleAuthority, ListedClients, Members, _applier.MayHaveHidden, _applier.Restores);
 }

@@ -20,6 +20,8 @@ internal sealed class MissingMembers
         }
     }
 
+    public bool Contains(Member member) => _missing.ContainsKey(member);
+
     /// <summary>Returns one sentence for each member.</summary>
     public string[] Describe() =>
         [

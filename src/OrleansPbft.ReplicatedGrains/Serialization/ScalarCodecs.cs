@@ -246,6 +246,7 @@ internal sealed class EnumCodec<T> : ScalarCodec<T>, IEnumCodec
 
     public override T Parse(ValueReader reader, string text)
     {
+        reader.CheckEnum?.Invoke(Type, text);
         if (_values.TryGetValue(text, out var value))
             return value;
         if (text is ['-' or (>= '0' and <= '9'), ..])

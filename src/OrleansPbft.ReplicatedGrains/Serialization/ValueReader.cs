@@ -20,6 +20,9 @@ internal sealed record ValueReader(IGrainReferenceFactory? References, bool IsEx
     [field: ThreadStatic]
     public static bool IsReadingFeed { get; private set; }
 
+    /// <summary>Sees each enum with its stored text, and may throw a <see cref="CodecException"/>.</summary>
+    public Action<Type, string>? CheckEnum { get; init; }
+
     /// <summary>For the arguments of a client, that client. They can have only its own observers.</summary>
     public ClientId? Signer { get; init; }
 

@@ -17,8 +17,8 @@ internal sealed class ChangeFeed(ServiceState state, GrainClasses classes)
 
     private readonly EventLog _log = new(state, EventLog.Changes);
 
-    /// <summary>False between an upgrade and the next <see cref="FollowClasses"/>.</summary>
-    public bool HasFollowedClasses => (state.Get<string[]>(ClassesKey) ?? []).SequenceEqual(classes.FedVersions);
+    /// <summary>False between a change of the fed classes and the next <see cref="FollowClasses"/>.</summary>
+    public bool HasFollowedClasses => (state.Get<string[]>(ClassesKey) ?? []).SequenceEqual(classes.Fed);
 
     /// <summary>
     /// Returns the grain whose record or collection entry is stored under this key; null for any other key.
@@ -27,17 +27,34 @@ internal sealed class ChangeFeed(ServiceState state, GrainClasses classes)
         location.StartsWith('~') ? CollectionHeader.OwnerOf(location) : GrainPath.Parse(location);
 
     /// <summary>
-    /// After an upgrade, marks all earlier positions in the feed as expired. Readers may have missed changes or new
-    /// defaults, and the expiry makes them copy all data again with <see cref="FeedQuery.Scan"/>.
+    /// Begins the feed, and invalidates each class that was not fed before, because its readers have missed changes.
     /// </summary>
     public void FollowClasses(GrainOperation operation)
     {
         if (HasFollowedClasses)
             return;
-        state.Put(ClassesKey, classes.FedVersions);
-        _log.Expire(operation.NextPosition());
-        operation.Topics.Add(EventLog.Changes);
+        var followed = state.Get<string[]>(ClassesKey);
+        state.Put(ClassesKey, classes.Fed);
+        if (followed is null)
+        {
+            _log.Expire(operation.NextPosition());
+            operation.Topics.Add(EventLog.Changes);
+            return;
+        }
+
+        foreach (var grain in classes.Fed.Except(followed).Select(classes.Get))
+            Invalidate(grain, grain.Facets.Select(static facet => facet.Member).Append(GrainRecord.Fields), operation);
     }
+
+    /// <summary>
+    /// Makes the readers of these members of a class's records copy all data again with <see cref="FeedQuery.Scan"/>.
+    /// Other readers skip these entries of the feed.
+    /// </summary>
+    public void Invalidate(GrainClass grain, IEnumerable<string> members, GrainOperation operation) =>
+        Append(members.Select(member => InvalidationOf(grain, member)), operation);
+
+    /// <summary>The key of an entry that <see cref="Invalidate"/> appends.</summary>
+    public static string InvalidationOf(GrainClass grain, string member) => $"{grain.SchemaKey}/{member}";
 
     /// <summary>
     /// Charges the running call's work budget for the feed entries that <see cref="Record"/> will later write for its
@@ -58,7 +75,12 @@ internal sealed class ChangeFeed(ServiceState state, GrainClasses classes)
     {
         var changes = state.ChangesSince(beforeCall);
         var cleared = ServiceState.DeletedPrefixesIn(changes).Select(static prefix => prefix.TrimEnd('/'));
-        foreach (var location in FedLocations(ServiceState.KeysIn(changes).Concat(cleared)))
+        Append(FedLocations(ServiceState.KeysIn(changes).Concat(cleared)), operation);
+    }
+
+    private void Append(IEnumerable<string> locations, GrainOperation operation)
+    {
+        foreach (var location in locations)
             _log.Append(
                 new(
                     operation.NextPosition(),

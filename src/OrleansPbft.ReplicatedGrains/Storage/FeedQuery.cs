@@ -47,9 +47,15 @@ internal sealed class FeedQuery(GrainTransaction transaction, FeedSource[] sourc
         where T : class
     {
         // An upgrade can change defaults without any write. Asking for the ordered operation makes the client repeat an
-        // unordered read as a request, which can then expire the feed.
+        // unordered read as a request, which can then invalidate the sources.
         if (new ChangeFeed(transaction.State, transaction.Classes) is { HasFollowedClasses: false } feed)
             feed.FollowClasses(transaction.Ordered);
+        foreach (var grain in sources.Select(static source => source.Grain).Distinct())
+            new SchemaStore(transaction.State, transaction.Classes).Record(
+                new(grain),
+                transaction.Kind == InvocationKind.Read ? null : transaction.Ordered,
+                hasWritten: false
+            );
         var isForeign =
             seen is { } position && !_log.Accepts(position) && _log.Read(key: null, seen, limit: 1).IsForeign;
         return new(_log.Latest, isForeign ? null : read(this));
@@ -64,6 +70,8 @@ internal sealed class FeedQuery(GrainTransaction transaction, FeedSource[] sourc
         HashSet<string> listed = [];
         foreach (var (changedAt, key) in _log.KeysAfter(position))
         {
+            if (Invalidates(key))
+                return new([], _log.Latest, IsExpired: true);
             if (Locate(key) is { } location && listed.Add(key))
             {
                 GrainMeter.Charge(GrainPrices.StepsPerLookup);
@@ -167,6 +175,10 @@ internal sealed class FeedQuery(GrainTransaction transaction, FeedSource[] sourc
 
         return null;
     }
+
+    private bool Invalidates(string key) =>
+        key.StartsWith(SchemaStore.Prefix, StringComparison.Ordinal)
+        && sources.Select(static source => ChangeFeed.InvalidationOf(source.Grain, source.Member)).Contains(key);
 
     private bool IsFull(MessagePackBuffer page) =>
         page.Bytes.WrittenCount >= PageBytes || _budget.Steps >= GrainPrices.MaxPageSteps;

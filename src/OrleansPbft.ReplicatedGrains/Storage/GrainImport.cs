@@ -43,6 +43,7 @@ internal sealed class GrainImport(GrainClasses classes, OrderedStore store, Prot
     private readonly List<string> _fragmented = [];
     private readonly SortedSet<string> _logs = new(StringComparer.Ordinal);
     private ulong _checksum; // of all lines
+    private Action<Type, string>? _checkEnum;
 
     /// <summary>How many events and stored results of idempotent calls were left out.</summary>
     public long LeftOut { get; private set; }
@@ -87,7 +88,8 @@ internal sealed class GrainImport(GrainClasses classes, OrderedStore store, Prot
 
     /// <summary>
     /// Deletes the leftover entries of cleared collections. A large collection is deleted gradually, so an export can
-    /// still contain such entries. Then converts the values that came in fragments, and begins the logs of events.
+    /// still contain such entries. Then converts the values that came in fragments, compares the schemas, and begins the
+    /// logs of events.
     /// </summary>
     /// <param name="save">Moves the written rows out of memory.</param>
     /// <inheritdoc cref="ExportedEntry.JoinFragments" path="/exception"/>
@@ -99,6 +101,11 @@ internal sealed class GrainImport(GrainClasses classes, OrderedStore store, Prot
             Array.ForEach(keys, key => ExportedEntry.JoinFragments(_state, key));
             save();
         }
+
+        var schemas = new SchemaStore(_state, classes);
+        if (schemas.FindConflicts().FirstOrDefault().Conflicts is { } conflicts)
+            throw new InvalidDataException($"These classes would misread the data. {conflicts}");
+        _checkEnum = schemas.CreateEnumCheck();
 
         // An empty log would accept the default position, although its events were left out. So each log begins at a
         // position that precedes all batches, and that no import of other lines has.
@@ -116,7 +123,7 @@ internal sealed class GrainImport(GrainClasses classes, OrderedStore store, Prot
             return;
         var key = Missing.Key = KeyOf(entry);
         using var transaction = new GrainTransaction(classes, _state, operation: null, caller: null, budget: null);
-        var check = new StoredStateCheck(transaction, options, remedy: "", Missing);
+        var check = new StoredStateCheck(transaction, options, _checkEnum, remedy: "", Missing);
         var problem =
             key.StartsWith(Reminders.ByTime, StringComparison.Ordinal)
                 ? check.FindLoss(StoredRecords.Decode<ScheduledWork>(entry.Value))
@@ -137,6 +144,9 @@ internal sealed class GrainImport(GrainClasses classes, OrderedStore store, Prot
         if (problem is not null)
             throw new InvalidDataException($"{key} cannot be read: {problem}");
     }
+
+    /// <summary>Records the schemas, after the second pass.</summary>
+    public void EndChecking() => new SchemaStore(_state, classes).RecordImported(Missing);
 
     private static string KeyOf(Row entry) =>
         Utf8.IsValid(entry.KeySpan)
@@ -178,6 +188,8 @@ internal sealed class GrainImport(GrainClasses classes, OrderedStore store, Prot
             throw new InvalidDataException(
                 "It is work that was under way. Export again once that has ended, use 'cluster recover', or delete the line to give it up."
             );
+        else if (Begins(SchemaStore.Prefix))
+            _state.Put(key, ServiceJson.Decode<string>(json));
         else if (History.Any(Begins))
             LeftOut++;
         else

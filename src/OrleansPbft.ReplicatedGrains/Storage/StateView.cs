@@ -34,6 +34,7 @@ internal sealed class StateView(GrainTransaction transaction)
     public byte[] ToJson(GrainClass grain, GrainPath path, ReadOnlyMemory<byte> stored)
     {
         transaction.Announce(path, nameof(GrainCall.GetState));
+        transaction.UseSchema(grain);
         List<(string Name, ReadOnlyMemory<byte> Bytes)> members = [];
         try
         {

@@ -1,5 +1,4 @@
 using System.Buffers;
-using System.Reflection;
 using OrleansPbft.Core;
 using OrleansPbft.Services;
 
@@ -9,9 +8,11 @@ namespace OrleansPbft.ReplicatedGrains;
 /// Checks that the current grain classes can read, without loss, the data that another version has stored (ADR 0039).
 /// </summary>
 /// <param name="options">The cluster's options; null for the defaults.</param>
+/// <param name="checkEnum">See <see cref="ValueReader.CheckEnum"/>.</param>
 internal sealed class StoredStateCheck(
     GrainTransaction transaction,
     ProtocolOptions? options,
+    Action<Type, string>? checkEnum,
     string remedy = StoredStateCheck.Remedy,
     MissingMembers? missing = null
 )
@@ -24,14 +25,13 @@ internal sealed class StoredStateCheck(
     /// <summary>A smaller value is not written back by the check, because that would double the check's time.</summary>
     private const int MinRewrittenBytes = 4 << 10;
 
-    private readonly ValueReader _reader = new(transaction, IsExact: true) { Missing = missing };
-    private readonly Dictionary<GrainClass, KnownTypes> _types = [];
+    private readonly ValueReader _reader = new(transaction, IsExact: true) { Missing = missing, CheckEnum = checkEnum };
 
     // A quarter of a call's limit is left for the call's own changes and its result.
     private readonly int _maxRewriteBytes = (options ?? new() { Cluster = new(4) }).MaxOutcomeBytes / 4 * 3;
 
-    /// <summary>Reads everything that is stored with these classes, without changing it.</summary>
-    /// <returns>One message for each grain type that would lose data, describing the first loss found.</returns>
+    /// <summary>Compares these classes with the stored schemas, and reads everything that is stored. Nothing changes.</summary>
+    /// <returns>One message for each grain type that would lose data, with its conflicts or else its first loss.</returns>
     public static IReadOnlyList<string> FindLosses(
         GrainClasses classes,
         StateTable saved,
@@ -52,11 +52,18 @@ internal sealed class StoredStateCheck(
             return ["The saved state is not one of replicated grains."];
         using var culture = CommonCulture.Enter();
         using var scan = new GrainTransaction(classes, values, operation: null, caller: null, budget: null);
-        var check = new StoredStateCheck(scan, options);
+        var schemas = new SchemaStore(values, classes);
+        var check = new StoredStateCheck(scan, options, schemas.CreateEnumCheck());
         var losses = new SortedDictionary<string, string>(StringComparer.Ordinal);
-        // A grain's record holds its fields and states. All other data, such as reminders, has keys that begin with a
-        // tilde.
-        foreach (var (key, bytes) in values.RangeBytes("").Where(static entry => !entry.Key.StartsWith('~')))
+        foreach (var (grain, conflicts) in schemas.FindConflicts())
+            losses.Add(grain, conflicts);
+        // A grain's record holds its fields and states. All other data, such as entries, has keys that begin with a
+        // tilde. Names that begin outside of ASCII come after those.
+        var records = values
+            .RangeBytes("")
+            .TakeWhile(static entry => entry.Key is not [>= '~', ..])
+            .Concat(values.RangeBytes("", from: $"{(char)('~' + 1)}"));
+        foreach (var (key, bytes) in records)
         {
             var path = GrainPath.Parse(key)!.Value;
             if (!losses.ContainsKey(path.Name) && check.FindLoss(path, new(bytes), readsEntries: true) is { } loss)
@@ -219,12 +226,12 @@ internal sealed class StoredStateCheck(
     private Type? TypeOf(GrainClass subscriber, StreamItem item) =>
         new Subscriptions(transaction.State).Find(StreamPath.Parse(item.Name), item.Path)?.OnNext is { } onNext
             ? subscriber.Callbacks.Get(onNext, parameters: 2).GetParameters()[0].ParameterType
-            : StreamDelivery.ObserverFor(subscriber, item)?.GenericTypeArguments[0];
+            : StreamDelivery.ObserverFor(subscriber, item.Type)?.GenericTypeArguments[0];
 
     private string? FindLoss(GrainClass grain, OutboxRequest request)
     {
         ReadAnswers(grain, request.Callback, request.Answers);
-        return TypesKnownTo(grain).Find(request) is { } type
+        return grain.KnownTypes.Find(request) is { } type
             ? Passes(_reader.ReadPayload(grain.Codecs.Of(type), request.Data, "that"))
             : $"its class is gone. If the class was renamed, give it [Alias(\"{request.Name}\")].";
     }
@@ -272,15 +279,11 @@ internal sealed class StoredStateCheck(
     /// <summary>Subscribers must still be able to read the events and stream items that are kept.</summary>
     private string? FindLoss(GrainClass grain, StoredEvent published)
     {
-        if (
-            grain
-                .Type.GetCustomAttributes<RetiredEventAttribute>(inherit: true)
-                .Any(retired => retired.Name == published.Name)
-        )
+        if (grain.RetiresEvent(published.Name))
             return null;
         var kind = published.Publisher is null ? "event" : "stream item";
         var retire = $"[RetiredEvent(\"{published.Name}\")] on {grain.Type.Name}";
-        if (TypesKnownTo(grain).Find(published) is not { } type)
+        if (grain.KnownTypes.Find(published) is not { } type)
         {
             if (published.Class is { } name)
                 return $"{grain.Name} has kept {kind}s of the class {name}, which is gone. Give a renamed class its old full name as an [Alias], or put {retire}.";
@@ -309,9 +312,6 @@ internal sealed class StoredStateCheck(
             return $"{failure.Message} Keep its members, or name them in [Retired] on that class. To give up these {kind}s, put {retire}.";
         }
     }
-
-    private KnownTypes TypesKnownTo(GrainClass grain) =>
-        _types.TryGetValue(grain, out var known) ? known : _types[grain] = new(grain);
 
     private object? ReadEntry(GrainFacet facet, ReadOnlyMemory<byte> bytes)
     {

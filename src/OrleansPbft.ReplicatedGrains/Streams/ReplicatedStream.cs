@@ -42,6 +42,7 @@ internal sealed class ReplicatedStream<T>(StreamPath path) : AsyncStream<T>(path
         var data = ValueWriter.ToPayload(grain.Class.Codecs.Of<T>(), item, "The item");
         // Steps that can fail come before the first write, because the grain may catch the exception and continue.
         var subscribers = new Subscriptions(transaction.State).SubscribersOf(Path, transaction.Classes);
+        transaction.UseSchema(grain.Class, MessageSlot.OfEvent(typeof(T)));
         var published = transaction.Append(
             Path.Log,
             new(default, default, Path.Key, type, data)
@@ -59,6 +60,8 @@ internal sealed class ReplicatedStream<T>(StreamPath path) : AsyncStream<T>(path
             var isExplicit = index < subscribers.Explicit.Length;
             if (isExplicit && index > 0)
                 continue;
+            if (!isExplicit)
+                transaction.UseSchema(transaction.Classes.Get(name));
             scheduled.Add(
                 new StreamItem(
                     name,
@@ -106,6 +109,8 @@ internal sealed class ReplicatedStream<T>(StreamPath path) : AsyncStream<T>(path
                 "No observer stays in memory. Pass the grain itself, or one of its methods."
             );
         grain.Transaction.ChangeReminders(Path.Key.Length);
+        if (subscription.OnNext is { } callback)
+            grain.Transaction.UseSchema(grain.Class, new(SchemaKind.Callback, callback));
         var subscriptions = new Subscriptions(grain.Transaction.State);
         var caller = grain.Transaction.StoredCaller;
         if ((isResumed || caller is null) && subscriptions.Find(Path, grain.Path) is { } earlier)

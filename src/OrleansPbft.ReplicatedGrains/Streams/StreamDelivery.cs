@@ -31,15 +31,18 @@ internal sealed class StreamDelivery(ReplicatedGrain instance, StreamItem item) 
     /// <summary>
     /// Finds the <see cref="IAsyncObserver{T}"/> of a class that gets an item; null if there is none.
     /// </summary>
-    public static Type? ObserverFor(GrainClass grain, StreamItem item)
+    public static Type? ObserverFor(GrainClass grain, string itemType)
     {
-        var observed = Array.FindAll(grain.Type.GetInterfaces(), static contract =>
-            contract.IsGenericType && contract.GetGenericTypeDefinition() == typeof(IAsyncObserver<>)
-        );
+        var observed = ObserversOf(grain);
         return observed is [var only]
             ? only
-            : Array.Find(observed, contract => TypeNames.Describe(contract.GenericTypeArguments[0]) == item.Type);
+            : Array.Find(observed, contract => TypeNames.Describe(contract.GenericTypeArguments[0]) == itemType);
     }
+
+    public static Type[] ObserversOf(GrainClass grain) =>
+        Array.FindAll(grain.Type.GetInterfaces(), static contract =>
+            contract.IsGenericType && contract.GetGenericTypeDefinition() == typeof(IAsyncObserver<>)
+        );
 
     public StreamSubscriptionHandle<T> Create<T>() =>
         new ReplicatedSubscription<T>(_stream, observer => _resumed = () => DeliverTo(observer));
@@ -75,7 +78,7 @@ internal sealed class StreamDelivery(ReplicatedGrain instance, StreamItem item) 
 
     private Task DeliverToGrain()
     {
-        var chosen = ObserverFor(_grain.Class, item)
+        var chosen = ObserverFor(_grain.Class, item.Type)
             ?? throw new OperationRejectedException(
                 $"{_grain.Path} has no observer for the stream {_stream}. Let its class implement IAsyncObserver<{item.Type}> or IStreamSubscriptionObserver."
             );

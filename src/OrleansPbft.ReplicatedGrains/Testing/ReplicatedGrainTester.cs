@@ -1,3 +1,4 @@
+using System.Runtime.CompilerServices;
 using System.Text;
 using System.Text.Json;
 using Microsoft.Extensions.DependencyInjection;
@@ -202,19 +203,54 @@ public sealed class ReplicatedGrainTester : IPbftClient, IFailureSource
     /// The state includes the reminders, the events, and the clients' names and roles.
     /// </summary>
     /// <param name="lines">The text of an <see cref="Export"/>, or of <c>pbft backup export</c>.</param>
-    /// <exception cref="InvalidDataException">A line is malformed, or these classes would lose a value. Nothing has changed.</exception>
+    /// <exception cref="InvalidDataException">A line is malformed, or these classes would lose or misread a value. Nothing has changed.</exception>
     /// <exception cref="ArgumentNullException"><paramref name="lines"/> is null.</exception>
     public void Import(string lines)
     {
         ArgumentNullException.ThrowIfNull(lines);
         lock (_gate)
         {
-            if (StoredStateCheck.FindLosses(_classes, _first.Parse(lines)) is [_, ..] losses)
+            var imported = _first.Parse(lines);
+            if (StoredStateCheck.FindLosses(_classes, imported) is [_, ..] losses)
                 throw new InvalidDataException(
                     $"An upgrade to these classes would be refused.\n{string.Join('\n', losses)}"
                 );
+            _sequence = Math.Max(_sequence, TestReplica.LastPublishedIn(imported));
             Run(GrainCall.WhoAmI.Encode(), Client, isOrdered: true, lines);
-            _sequence = Math.Max(_sequence, _first.LastPublished);
+        }
+    }
+
+    /// <summary>
+    /// Compares the grains with a schema file, which describes what their earlier versions have stored. If an upgrade
+    /// keeps all such data, the file is created or updated. Commit the file with the code.
+    /// </summary>
+    /// <remarks>
+    /// The class of an event, a stream item or an outbox request enters the file if a call of this tester has stored
+    /// one. From then on it is compared without any call.
+    /// </remarks>
+    /// <param name="path">The file. A relative path begins in the folder of the calling source file.</param>
+    /// <param name="sourceFile">The compiler supplies this.</param>
+    /// <exception cref="InvalidDataException">
+    /// An upgrade could lose or misread a value, or the file is malformed. The message names each member and a remedy.
+    /// The file is unchanged.
+    /// </exception>
+    /// <exception cref="IOException">The file cannot be read or written, or its folder does not exist.</exception>
+    /// <exception cref="ArgumentException"><paramref name="path"/> is null or empty.</exception>
+    /// <example>
+    /// <code>
+    /// new ReplicatedGrainTester(typeof(Account)).CheckSchema("grains.schema");
+    /// </code>
+    /// </example>
+    public void CheckSchema(string path, [CallerFilePath] string sourceFile = "")
+    {
+        ArgumentException.ThrowIfNullOrEmpty(path);
+        var file = Path.Combine(Path.GetDirectoryName(sourceFile) ?? "", path);
+        lock (_gate)
+        {
+            var recorded = File.Exists(file) ? File.ReadAllText(file).ReplaceLineEndings("\n") : "";
+            var current = GrainStack.Run(() => SchemaFile.Update(recorded, _classes, new(_first.Values, _classes)));
+            if (current != recorded)
+                File.WriteAllText(file, current);
         }
     }
 

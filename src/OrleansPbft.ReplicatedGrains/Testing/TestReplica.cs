@@ -63,15 +63,22 @@ internal sealed class TestReplica : IGrainServiceObserver
 
     public ProtocolOptions Options => _state.Options;
 
+    public ServiceState Values => _service.Values;
+
     public OutboxStore Outbox => new(_service.Values);
 
     /// <summary>The sequence number of the newest event.</summary>
-    public long LastPublished =>
-        EventLog
-            .PublishersIn(_service.Values)
-            .Select(grain => new EventLog(_service.Values, grain).Latest.Sequence)
+    public static long LastPublishedIn(StateTable table)
+    {
+        var store = new OrderedStore();
+        store.Restore(table);
+        var values = new ServiceState(store);
+        return EventLog
+            .PublishersIn(values)
+            .Select(log => new EventLog(values, log).Latest.Sequence)
             .DefaultIfEmpty()
             .Max();
+    }
 
     /// <summary>Builds the grains' replicated state from an export in JSON Lines.</summary>
     /// <exception cref="InvalidDataException">A line is malformed, or of another format.</exception>

@@ -71,6 +71,7 @@ internal sealed class StateImport(ReplicatedState empty, IServiceProvider servic
             throw new InvalidDataException(
                 $"The lines lack members of the grains' classes. Add them, or pass --allow-defaults if their defaults are right.\n{string.Join('\n', missing)}"
             );
+        _grains?.EndChecking();
         var (saved, options) = (Save(), empty.Options);
         if (saved.Header.Bytes >= options.MaxStateBytes)
             throw new InvalidDataException(

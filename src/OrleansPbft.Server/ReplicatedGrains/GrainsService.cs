@@ -77,21 +77,12 @@ internal static class GrainsService
             .GetRequiredService<IOptions<TypeManifestOptions>>()
             .Value.InterfaceImplementations.Where(GrainClassCheck.IsGrain);
 
-    private static GrainClasses CreateClasses(IServiceProvider provider)
-    {
-        var classes = new GrainClasses(TypesIn(provider), provider)
+    private static GrainClasses CreateClasses(IServiceProvider provider) =>
+        new(TypesIn(provider), provider)
         {
             Profiler = MethodMetrics.CreateProfiler(
                 provider.GetRequiredService<IMeterFactory>(),
                 provider.GetRequiredService<TimeProvider>()
             ),
         };
-        if (classes.Fed.Length > 0)
-        {
-            var program = new ApplicationProgram(provider, [new ReplicatedGrainService(classes)]).Identify();
-            classes.Program = program.CodeDigest;
-        }
-
-        return classes;
-    }
 }

@@ -1,5 +1,4 @@
 using System.Reflection;
-using System.Runtime.Loader;
 using System.Security.Cryptography;
 using System.Text;
 using Microsoft.Extensions.Options;
@@ -37,7 +36,9 @@ internal sealed class ApplicationProgram(IServiceProvider provider, IReplicatedS
         found.UnionWith(injected.SelectMany(AssembliesOf).Where(static assembly => !IsPlatform(assembly)));
         for (var next = new Queue<Assembly>(found); next.TryDequeue(out var assembly); )
         {
-            foreach (var used in LoadReferences(assembly).Where(used => !IsPlatform(used) && found.Add(used)))
+            foreach (
+                var used in KnownTypes.LoadReferences(assembly).Where(used => !IsPlatform(used) && found.Add(used))
+            )
                 next.Enqueue(used);
         }
 
@@ -159,24 +160,6 @@ internal sealed class ApplicationProgram(IServiceProvider provider, IReplicatedS
             $"the registration of {registrations.Key}",
             Convert.ToHexStringLower(SHA256.HashData(Encoding.UTF8.GetBytes(choice)))
         );
-    }
-
-    private static IEnumerable<Assembly> LoadReferences(Assembly assembly)
-    {
-        var context = AssemblyLoadContext.GetLoadContext(assembly) ?? AssemblyLoadContext.Default;
-        return assembly.GetReferencedAssemblies().Select(TryLoad).OfType<Assembly>();
-
-        Assembly? TryLoad(AssemblyName name)
-        {
-            try
-            {
-                return context.LoadFromAssemblyName(name);
-            }
-            catch (FileNotFoundException)
-            {
-                return null; // an optional dependency that is not deployed, so it cannot run either
-            }
-        }
     }
 
     private static bool IsPlatform(Assembly assembly) =>

@@ -21,9 +21,6 @@ internal sealed class ProgramIdentity
     /// <summary>True if the replicas run only services that come with the library.</summary>
     public bool IsEmpty => _digests.Count == 0;
 
-    /// <summary>The digest of the application's code, without the runtime.</summary>
-    public Digest CodeDigest => Digest.Of(Encoding.UTF8.GetBytes(ToString()));
-
     /// <summary>The properties of this process on which the results of application code depend.</summary>
     private (string Name, string Value)[] Runtime =>
         IsEmpty

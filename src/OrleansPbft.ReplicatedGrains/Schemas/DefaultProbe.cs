@@ -1,0 +1,87 @@
+using System.Text;
+using OrleansPbft.Core;
+using OrleansPbft.Services;
+
+namespace OrleansPbft.ReplicatedGrains;
+
+/// <summary>
+/// Finds the value that a member has in objects that were stored without it. That runs the constructor of its class in
+/// made-up calls, which are the same at every replica.
+/// </summary>
+/// <param name="owner">The codec of the class that has the member.</param>
+/// <param name="codec">The codec of the member's type.</param>
+internal sealed class DefaultProbe(Codec owner, Member member, Codec codec)
+{
+    /// <summary>Stands for a default that no call has needed yet, or whose constructor fails in a made-up call.</summary>
+    public const string Unknown = "unknown";
+
+    /// <summary>Stands for a default that depends on the time, on random numbers, on the caller or on the grain's key.</summary>
+    private const string Computed = "computed";
+
+    private const int Probes = 8;
+    private const int MaxJsonBytes = 1024;
+    private const long MicrosecondsBetweenProbes = 234_567_891_234_567; // changes each part of a date and a time
+
+    public Member Member => member;
+
+    /// <summary>False if an object that lacks the member cannot be read.</summary>
+    public bool Exists => owner is FieldsCodec || MemberDefaults.Of(owner.Type)?.Has(member) == true;
+
+    /// <summary>Returns the default as JSON, or its digest if that is long, or one of the constants above.</summary>
+    public string Evaluate(GrainClasses classes, GrainClass grain) =>
+        Enumerable
+            .Range(1, Probes)
+            .Select(number => Probe(classes, number, probe => member.Field.GetValue(Create(probe, grain, number))))
+            .Distinct()
+            .ToArray()
+            is [var constant]
+            ? constant
+            : Computed;
+
+    /// <summary>Reads the default that an earlier version has recorded, and writes it as the current type does.</summary>
+    public string Rewrite(GrainClasses classes, string recorded) =>
+        Probe(classes, number: 1, probe =>
+            probe.Reader.ReadStored(
+                codec,
+                StoredForm.FromJson(Encoding.UTF8.GetBytes(recorded)),
+                ValueUse.State,
+                member.Name
+            )
+        );
+
+    private object Create(GrainTransaction probe, GrainClass grain, int number)
+    {
+        if (owner is not FieldsCodec)
+            return MemberDefaults.Of(owner.Type)!.Create<object?>() ?? Activator.CreateInstance(owner.Type)!;
+        var key = grain.Interface.Normalize($"{number:D32}"); // valid as a string, an integer and a Guid
+        var blank = new GrainActivation(probe, grain, new(grain.Name, key), isBlank: true);
+        blank.Close();
+        return blank.Instance;
+    }
+
+    private string Probe(GrainClasses classes, int number, Func<GrainTransaction, object?> getValue)
+    {
+        var call = new OperationContext(
+            new((uint)number),
+            new(number * MicrosecondsBetweenProbes),
+            new(number),
+            0,
+            (uint)number
+        );
+        using var scope = ExecutionScope.Enter();
+        using var probe = new GrainTransaction(classes, new(new OrderedStore()), new(call), call.Client, new())
+        {
+            ClientInfo = new($"{call.Client}", $"caller-{number}", []),
+        };
+        try
+        {
+            var json = StoredForm.ToJson(ValueWriter.Encode(codec, getValue(probe), ValueUse.State, member.Name));
+            return json.Length <= MaxJsonBytes ? Encoding.UTF8.GetString(json) : $"sha256:{Digest.Of(json).ToHex()}";
+        }
+        // If the constructor fails for a real value too, reading that value reports it.
+        catch (Exception failure) when (!ReplicatedState.IsOfThisMachine(failure))
+        {
+            return Unknown;
+        }
+    }
+}

@@ -1,0 +1,275 @@
+using System.Reflection;
+using System.Runtime.CompilerServices;
+using Orleans.Streams;
+
+namespace OrleansPbft.ReplicatedGrains;
+
+/// <summary>
+/// A kind of message that a grain class stores: the arguments of a one-way method, the input of a callback or a stream
+/// observer, the kept result of a method, or a class of events, stream items or outbox requests.
+/// </summary>
+internal readonly record struct MessageSlot(SchemaKind Kind, string Key)
+{
+    public static MessageSlot OfEvent(Type type) => new(SchemaKind.Event, KnownTypes.NameOf(type));
+
+    public static IEnumerable<MessageSlot> In(SchemaLine? schema) =>
+        schema
+            ?.Children.Where(static line => line.IsMessage)
+            .Select(static line => new MessageSlot(line.Kind, line.Key))
+        ?? [];
+
+    /// <summary>Lists the slots that a class's signatures show. Only running its code shows the classes of events.</summary>
+    public static IEnumerable<MessageSlot> DeclaredBy(GrainClass grain) =>
+        grain
+            .Methods.Select(static entry => entry.Method)
+            .Where(static method => !method.IsReadOnly)
+            .Select(static method => new MessageSlot(
+                method.IsOneWay ? SchemaKind.Call : SchemaKind.Result,
+                method.Name
+            ))
+            .Concat(
+                GrainClass
+                    .AncestorsOf(grain.Type)
+                    .SelectMany(static ancestor => ancestor.GetMethods(Member.Own))
+                    .Where(method => grain.Callbacks.FindInput(method.Name) is not null)
+                    .Select(static method => new MessageSlot(SchemaKind.Callback, method.Name))
+            );
+}
+
+/// <summary>Describes what the current code of a grain class stores. It runs no code of the application.</summary>
+internal sealed class SchemaBuilder
+{
+    // A generic type can expand without end. Beyond these limits, a type has no definition.
+    private const int MaxTypes = 2000;
+    private const int MaxNameChars = 300;
+
+    private readonly GrainClass _grain;
+    private readonly OrderedDictionary<Codec, string> _names = [];
+
+    private SchemaBuilder(GrainClass grain) => _grain = grain;
+
+    /// <param name="slots">The messages to describe. Those that the class does not have are left out.</param>
+    public static SchemaLine Describe(GrainClass grain, IEnumerable<MessageSlot> slots) =>
+        new SchemaBuilder(grain).DescribeGrain(slots);
+
+    public static IEnumerable<SchemaLine> Sort(IEnumerable<SchemaLine> lines) =>
+        lines.OrderBy(static line => line.Kind).ThenBy(static line => line.Key, StringComparer.Ordinal);
+
+    /// <summary>The name of a class or an enum, which has none of the signs of a <see cref="SchemaType"/>.</summary>
+    private static string NameOf(Type type)
+    {
+        var name = TypeNames.Describe(type).Replace('<', '(').Replace('>', ')').Replace(',', ';').Replace('?', '*');
+        return (char.IsAsciiLetterLower(name[0]) ? "@" : "") + name.Replace(" ", "", StringComparison.Ordinal);
+    }
+
+    private static string? TupleNamesOf(ICustomAttributeProvider? declaration) =>
+        declaration?.GetCustomAttributes(typeof(TupleElementNamesAttribute), inherit: false)
+            is [TupleElementNamesAttribute tuple]
+            ? string.Join(',', tuple.TransformNames)
+            : null;
+
+    private static IEnumerable<SchemaLine> Retire(IEnumerable<string> keys) =>
+        keys.Distinct().Select(static key => new SchemaLine(SchemaKind.Retired, key));
+
+    private static SchemaLine DescribeEnum(Codec codec, string key)
+    {
+        var fields = codec
+            .Type.GetFields(BindingFlags.Public | BindingFlags.Static)
+            .OrderBy(static field => field.MetadataToken);
+        return new(codec.Type.IsDefined(typeof(FlagsAttribute)) ? SchemaKind.Flags : SchemaKind.Enum, key)
+        {
+            Children = [.. fields.Zip(((IEnumCodec)codec).Names, DescribeValue)],
+            Source = codec.Type,
+        };
+
+        SchemaLine DescribeValue(FieldInfo field, string name) =>
+            new(SchemaKind.Value, name)
+            {
+                Name = field.Name,
+                Number = FormattableString.Invariant($"{field.GetRawConstantValue()}"),
+                StoredAs = StoredRecords.Decode<string>(
+                    ValueWriter.Encode(codec, field.GetValue(null), ValueUse.Record, name)
+                ),
+            };
+    }
+
+    private SchemaLine DescribeGrain(IEnumerable<MessageSlot> slots)
+    {
+        var observed = StreamDelivery
+            .ObserversOf(_grain)
+            .Select(static observer => new MessageSlot(
+                SchemaKind.Observer,
+                TypeNames.Describe(observer.GenericTypeArguments[0])
+            ));
+        // Types with equal names are numbered as they are met, so the order must not depend on the caller.
+        List<SchemaLine> lines =
+        [
+            new(SchemaKind.Fields, GrainRecord.Fields) { Type = TypeOf(_grain.Fields) },
+            .. _grain.Facets.OrderBy(static facet => facet.Name, StringComparer.Ordinal).Select(DescribeFacet),
+            .. slots
+                .Union(observed)
+                .OrderBy(static slot => slot.Kind)
+                .ThenBy(static slot => slot.Key, StringComparer.Ordinal)
+                .Select(DescribeSlot)
+                .OfType<SchemaLine>(),
+            .. Retire(_grain.RetiredStates),
+        ];
+        for (var i = 0; i < _names.Count; i++)
+        {
+            var (codec, key) = _names.GetAt(i);
+            lines.Add(codec is IEnumCodec ? DescribeEnum(codec, key) : DescribeClass(codec, key));
+        }
+
+        return new(SchemaKind.Grain, _grain.Name)
+        {
+            Name = _grain.Interface.Type.Name,
+            Type = _grain.Interface.KeyType.ToLowerInvariant(),
+            Children = [.. Sort(lines)],
+        };
+    }
+
+    private SchemaLine DescribeFacet(GrainFacet facet)
+    {
+        var kind = facet switch
+        {
+            { IsCollection: false } => SchemaKind.State,
+            { IsQueue: true } => SchemaKind.Queue,
+            { KeyOfEntry: null } => SchemaKind.List,
+            { Parameter.ParameterType.GenericTypeArguments: [_] } => SchemaKind.Set,
+            _ => SchemaKind.Dictionary,
+        };
+        return Declare(kind, facet.Name, facet.Parameter?.Name, facet.Codec, facet.Parameter);
+    }
+
+    private SchemaLine? DescribeSlot(MessageSlot slot)
+    {
+        var (kind, key) = slot;
+        var method = _grain.Find(key)?.Method;
+        return kind switch
+        {
+            SchemaKind.Call when method is not null => new(kind, key)
+            {
+                Name = TypeNames.AliasOf(method.Info) is null ? key : method.Info.Name,
+                Children =
+                [
+                    .. method.Parameters.Select(
+                        (entry, position) =>
+                            Declare(
+                                SchemaKind.Parameter,
+                                $"{position}",
+                                entry.Parameter.Name,
+                                entry.Codec,
+                                entry.Parameter
+                            )
+                    ),
+                ],
+            },
+            SchemaKind.Result when method?.Result is { } result => Declare(
+                kind,
+                key,
+                key,
+                result,
+                method.Info.ReturnParameter
+            ),
+            SchemaKind.Callback when _grain.Callbacks.FindInput(key) is var (input, parameter) => Declare(
+                kind,
+                key,
+                key,
+                _grain.Codecs.Of(input),
+                parameter
+            ),
+            SchemaKind.Observer when StreamDelivery.ObserverFor(_grain, key)?.GenericTypeArguments is [var item] =>
+                Declare(kind, key, key, _grain.Codecs.Of(item)),
+            SchemaKind.Event when _grain.KnownTypes.Find(key) is { } type => Declare(
+                kind,
+                key,
+                TypeNames.Describe(type),
+                _grain.Codecs.Of(type)
+            ),
+            _ => null,
+        };
+    }
+
+    private SchemaLine DescribeClass(Codec codec, string key)
+    {
+        var members = (codec as IObjectCodec)?.Members ?? ((FieldsCodec)codec).Members;
+        string[] bases =
+        [
+            .. GrainClass
+                .AncestorsOf(codec.Type.BaseType)
+                .TakeWhile(static type => !GrainClass.IsOurs(type))
+                .Select(NameOf),
+        ];
+        return new(SchemaKind.Class, key)
+        {
+            Name = NameOf(codec.Type),
+            Bases = bases is [] ? null : string.Join(',', bases),
+            Children = [.. members.Members.Zip(members.Children, (member, child) => new SchemaLine(
+                        SchemaKind.Member,
+                        member.StoredName
+                    )
+                    {
+                        Name = member.Declared,
+                        Json = member.Name,
+                        Type = TypeOf(child.Codec),
+                        TupleNames = TupleNamesOf(member.Field),
+                        // An abstract class gets its defaults from each derived class.
+                        Source = codec.Type.IsAbstract ? null : new DefaultProbe(codec, member, child.Codec),
+                    }), .. Retire(members.Retired), .. ((codec as IObjectCodec)?.Derived ?? []).Select(derived => Declare(SchemaKind.Derived, derived.Name, NameOf(derived.Codec.Type), (Codec)derived.Codec))],
+        };
+    }
+
+    private SchemaLine Declare(
+        SchemaKind kind,
+        string key,
+        string? name,
+        Codec codec,
+        ParameterInfo? parameter = null
+    ) =>
+        new(kind, key)
+        {
+            Name = name ?? key,
+            Type = TypeOf(codec),
+            TupleNames = TupleNamesOf(parameter),
+            Source = parameter,
+        };
+
+    /// <summary>Returns the text of a <see cref="SchemaType"/>. Types that store the same values alike share one.</summary>
+    private string TypeOf(Codec codec)
+    {
+        var type = codec.Type;
+        if (
+            codec is IEnumCodec or FieldsCodec
+            || (codec is IObjectCodec && !(type.IsGenericType && TypeNames.IsOfPlatform(type)))
+        )
+            return Define(codec);
+        if (type.IsAssignableTo(typeof(IAddressable)))
+            return type.IsAssignableTo(typeof(IGrainObserver)) ? "observer" : "grain";
+        var name = type.Name.Split('`')[0];
+        var arguments = string.Join(',', codec.Children.Select(child => TypeOf(child.Codec)));
+        if (arguments is "")
+            return name == nameof(IAsyncStream<>) ? "stream" : name.ToLowerInvariant();
+        if (Nullable.GetUnderlyingType(type) is not null)
+            return arguments + "?";
+        var family =
+            type.IsArray ? (type.IsSZArray ? "list" : $"array{type.GetArrayRank()}")
+            : codec is IObjectCodec ? (name == nameof(KeyValuePair) ? "pair" : "tuple")
+            : type.GenericTypeArguments is [_, _] ? "map"
+            : name.EndsWith("Set", StringComparison.Ordinal) ? "set"
+            : name.EndsWith("Stack", StringComparison.Ordinal) ? "stack"
+            : "list";
+        return $"{family}<{arguments}>";
+    }
+
+    private string Define(Codec codec)
+    {
+        if (_names.TryGetValue(codec, out var key))
+            return key;
+        var name = key = NameOf(codec.Type);
+        if (name.Length > MaxNameChars || _names.Count == MaxTypes)
+            return "other";
+        for (var number = 2; _names.ContainsValue(key); number++)
+            key = $"{name}#{number}";
+        return _names[codec] = key;
+    }
+}

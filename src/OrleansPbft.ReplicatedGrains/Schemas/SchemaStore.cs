@@ -1,0 +1,193 @@
+using OrleansPbft.Services;
+
+namespace OrleansPbft.ReplicatedGrains;
+
+/// <summary>A call has loaded data of a grain class, or has stored a message for it.</summary>
+internal readonly record struct SchemaUse(GrainClass Grain, MessageSlot? Slot = null);
+
+/// <summary>The result of a <see cref="SchemaComparison"/> for one row, in the form in which calls need it.</summary>
+/// <param name="Before">The row; empty if there is none.</param>
+/// <param name="After">The row that replaces it.</param>
+/// <param name="Slots">The messages that <paramref name="After"/> describes.</param>
+/// <param name="Changed">The members of the grain's record whose schema has changed.</param>
+internal sealed record SchemaUpdate(
+    byte[] Before,
+    byte[] After,
+    HashSet<MessageSlot> Slots,
+    string[] Changed,
+    IReadOnlyList<string> Conflicts,
+    IReadOnlyList<EnumChange> Enums
+)
+{
+    public bool IsNeeded { get; } = !Before.AsSpan().SequenceEqual(After);
+}
+
+/// <summary>Keeps the schema of each grain type in the replicated state, beside the data that it describes.</summary>
+/// <remarks>
+/// A row is written in the outcome of a call, so a correct replica has computed it, and every copy of the state has it.
+/// </remarks>
+internal sealed class SchemaStore(ServiceState state, GrainClasses classes)
+{
+    public const string Prefix = "~schema/";
+
+    /// <summary>True if <see cref="UpdateOutdated"/> has something to do.</summary>
+    public bool HasOutdated => FindOutdated().Any();
+
+    private GrainClass[] Recorded =>
+        [
+            .. state
+                .Keys(Prefix)
+                .Join(classes.All, static name => name, static grain => grain.Name, static (_, grain) => grain),
+        ];
+
+    /// <summary>Returns the recorded schema of a class; null if there is none.</summary>
+    public SchemaLine? Find(GrainClass grain) => Decode(RowOf(grain));
+
+    /// <summary>Lists each grain type for which the current classes have <see cref="SchemaComparison.Conflicts"/>.</summary>
+    public IEnumerable<(string Grain, string Conflicts)> FindConflicts() =>
+        Recorded
+            .Select(grain => (grain.Name, Conflicts: string.Join(' ', GetUpdate(new(grain), RowOf(grain)).Conflicts)))
+            .Where(static found => found.Conflicts is not "");
+
+    /// <summary>Makes the <see cref="ValueReader.CheckEnum"/> for data that the recorded schemas describe.</summary>
+    public Action<Type, string> CreateEnumCheck()
+    {
+        var changes = Recorded
+            .SelectMany(grain => GetUpdate(new(grain), RowOf(grain)).Enums)
+            .ToLookup(static change => change.Type);
+        return (type, text) =>
+        {
+            foreach (var change in changes[type])
+                change.Check(text);
+        };
+    }
+
+    /// <summary>Makes sure that the recorded schema describes what a call has read or stored.</summary>
+    /// <param name="operation">Null for a read that is not ordered.</param>
+    /// <param name="hasWritten">False if the call has stored nothing, so that a class without a schema needs none.</param>
+    /// <exception cref="OperationRejectedException">The class conflicts with its schema, or the read must be ordered.</exception>
+    public void Record(SchemaUse use, GrainOperation? operation, bool hasWritten)
+    {
+        var row = RowOf(use.Grain);
+        if (row.IsEmpty && !hasWritten)
+            return;
+        var update = GetUpdate(use, row);
+        if (update.Conflicts is [var conflict, ..])
+            throw new OperationRejectedException($"This version of the grains would misread stored data. {conflict}");
+        if (update.IsNeeded)
+            Write(
+                use.Grain,
+                update,
+                operation ?? throw new OperationRejectedException("The first read after an upgrade must be ordered.")
+            );
+    }
+
+    /// <summary>Records the schema of each class that has imported grains.</summary>
+    /// <param name="missing">The members whose defaults the imported values rely on.</param>
+    public void RecordImported(MissingMembers missing)
+    {
+        foreach (var grain in classes.All.Where(grain => state.Keys($"{grain.Name}/").Any()))
+        {
+            var schema = new SchemaComparison(classes, grain, Find(grain), slots: []).Schema;
+            foreach (var line in schema.Children.SelectMany(static type => type.Children))
+            {
+                if (line.Source is DefaultProbe probe && missing.Contains(probe.Member))
+                    line.Default ??= probe.Evaluate(classes, grain);
+            }
+
+            state.Put(grain.SchemaKey, $"{schema}");
+        }
+    }
+
+    /// <summary>
+    /// After an upgrade, updates the schemas of classes that nobody has called yet. Otherwise the next version could not
+    /// tell a reused id from a renamed member. No code of the application runs, so no class can fail another's call.
+    /// </summary>
+    /// <param name="bytes">It stops after it has written so much.</param>
+    public void UpdateOutdated(GrainOperation operation, int bytes)
+    {
+        foreach (var (grain, update) in FindOutdated())
+        {
+            Write(grain, update, operation);
+            if ((bytes -= update.After.Length) <= 0)
+                return;
+        }
+    }
+
+    private static SchemaLine? Decode(ReadOnlyMemory<byte> row) =>
+        row.IsEmpty ? null
+        : SchemaLine.Parse(StoredRecords.Decode<string?>(row) ?? "") is [var schema] ? schema
+        : throw new InvalidDataException("The schema must describe exactly one grain.");
+
+    private static IEnumerable<(string Member, string Text)> PartsOf(SchemaLine schema) =>
+        schema
+            .Children.Where(static line => line.IsFacet || line.Kind == SchemaKind.Fields)
+            .Select(line =>
+                (
+                    line.Kind > SchemaKind.State ? CollectionHeader.MemberOf(line.Key) : line.Key,
+                    schema.PrintWithTypes(line)
+                )
+            );
+
+    private ReadOnlyMemory<byte> RowOf(GrainClass grain) => state.FindBytes(grain.SchemaKey).GetValueOrDefault();
+
+    private IEnumerable<(GrainClass Grain, SchemaUpdate Update)> FindOutdated() =>
+        Recorded
+            .Select(grain => (grain, Update: Compare(new(grain), RowOf(grain), evaluatesDefaults: false)))
+            .Where(static found => found.Update is { IsNeeded: true, Conflicts: [] });
+
+    private void Write(GrainClass grain, SchemaUpdate update, GrainOperation operation)
+    {
+        state.PutBytes(grain.SchemaKey, update.After);
+        if (grain.IsFed)
+            new ChangeFeed(state, classes).Invalidate(grain, update.Changed, operation);
+    }
+
+    private SchemaUpdate GetUpdate(SchemaUse use, ReadOnlyMemory<byte> row)
+    {
+        var grain = use.Grain;
+        if (grain.LastSchemaUpdate is not { } update || !row.Span.SequenceEqual(update.Before))
+            grain.LastSchemaUpdate = update = Compare(new(grain), row, evaluatesDefaults: true);
+        if (use.Slot is not { } slot || update.Slots.Contains(slot) || update.Conflicts is not [])
+            return update;
+        // No version can find the class of an anonymous event, so none can misread it.
+        return slot.Kind == SchemaKind.Event && grain.KnownTypes.Find(slot.Key) is null
+            ? update
+            : Compare(use, row, evaluatesDefaults: true);
+    }
+
+    private SchemaUpdate Compare(SchemaUse use, ReadOnlyMemory<byte> row, bool evaluatesDefaults)
+    {
+        var budget = GrainMeter.Use(null); // the charge of a call must not depend on whether this result is cached
+        try
+        {
+            var recorded = Decode(row);
+            var comparison = new SchemaComparison(
+                classes,
+                use.Grain,
+                recorded,
+                use.Slot is { } slot ? [slot] : [],
+                evaluatesDefaults
+            );
+            var schema = comparison.Schema;
+            return new(
+                row.ToArray(),
+                StoredRecords.Encode($"{schema}"),
+                [.. MessageSlot.In(schema)],
+                recorded is null
+                    ? []
+                    : [.. PartsOf(schema).Except(PartsOf(recorded)).Select(static part => part.Member)],
+                comparison.Conflicts,
+                comparison.Enums
+            );
+        }
+        catch (Exception malformed) when (malformed is InvalidDataException or OperationRejectedException)
+        {
+            return new(row.ToArray(), [], [], [], [$"{use.Grain.SchemaKey} cannot be used. {malformed.Message}"], []);
+        }
+        finally
+        {
+            GrainMeter.Use(budget);
+        }
+    }
+}

@@ -1,0 +1,56 @@
+namespace OrleansPbft.ReplicatedGrains;
+
+/// <summary>A type in a schema, such as <c>list&lt;Order&gt;</c> or <c>int64?</c>.</summary>
+/// <param name="Name">In lower case for a built-in type. Otherwise the key of a class or an enum in the schema.</param>
+internal sealed record SchemaType(string Name, string[] Arguments, bool IsNullable)
+{
+    /// <summary>For each type of number, the narrowest types that have all its values.</summary>
+    private static readonly Dictionary<string, string[]> Wider = new(StringComparer.Ordinal)
+    {
+        ["sbyte"] = ["int16"],
+        ["byte"] = ["int16", "uint16"],
+        ["int16"] = ["int32", "single"],
+        ["uint16"] = ["int32", "uint32", "single"],
+        ["int32"] = ["int64", "double"],
+        ["uint32"] = ["int64", "uint64", "double"],
+        ["int64"] = ["int128", "decimal"],
+        ["uint64"] = ["int128", "uint128", "decimal"],
+        ["int128"] = ["biginteger"],
+        ["uint128"] = ["biginteger"],
+        ["biginteger"] = [],
+        ["single"] = ["double"],
+        ["double"] = [],
+        ["decimal"] = [],
+    };
+
+    public bool IsNumber => Wider.ContainsKey(Name);
+
+    public static IEnumerable<string> NamesIn(string? text) => text?.Split('<', '>', ',', '?') ?? [];
+
+    public static SchemaType Parse(string text)
+    {
+        List<string> parts = [];
+        var (start, depth) = (0, 0);
+        for (var i = 0; i < text.Length; i++)
+        {
+            depth += text[i] == '<' ? 1 : 0;
+            if (depth == 1 && text[i] is '<' or ',' or '>')
+            {
+                parts.Add(text[start..i]);
+                start = i + 1;
+            }
+
+            depth -= text[i] == '>' ? 1 : 0;
+        }
+
+        return new(parts.FirstOrDefault(text.TrimEnd('?')), [.. parts.Skip(1)], text.EndsWith('?'));
+    }
+
+    /// <summary>True if another built-in type reads all values of this type as the same, given that its arguments do.</summary>
+    public bool FitsInto(SchemaType other) =>
+        Arguments.Length == other.Arguments.Length
+        && ((Name, other.Name) is ("char", "string") or ("set", "list") || Widens(Name, other.Name));
+
+    private static bool Widens(string from, string to) =>
+        from == to || Wider.GetValueOrDefault(from, []).Any(wider => Widens(wider, to));
+}

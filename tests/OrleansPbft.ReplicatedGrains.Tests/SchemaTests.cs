@@ -1,0 +1,559 @@
+using Microsoft.Extensions.DependencyInjection;
+using OrleansPbft.Client;
+using OrleansPbft.Core;
+using OrleansPbft.Testing;
+
+namespace OrleansPbft.ReplicatedGrains.Tests;
+
+/// <summary>An upgrade that would give stored bytes another meaning is refused, and each remedy keeps the value.</summary>
+public sealed partial class SchemaTests : IDisposable
+{
+    private static readonly Dictionary<string, Change> Conflicts = new()
+    {
+        ["swapped ids"] = new(
+            new Charge(3, 500),
+            typeof(SwappedIds),
+            ".fee was stored as '0'.*Id\\(0\\)",
+            typeof(Reordered),
+            "{'cents':500,'fee':3}"
+        ),
+        ["swapped names"] = new(
+            new Plain(3, 500),
+            typeof(SwappedNames),
+            ".fee was stored as 'fee'.*JsonPropertyName",
+            typeof(Charge),
+            "{'fee':3,'cents':500}"
+        ),
+        ["a base class"] = new(
+            new Balance(500),
+            typeof(AuditedBalance),
+            ".cents has an id.*as a member",
+            typeof(BalanceWithAudit),
+            "{'cents':500,'audit':null}"
+        ),
+        ["a base class and a new name"] = new(
+            new Balance(500),
+            typeof(AuditedTotal),
+            ".cents has an id.*base classes",
+            typeof(Total),
+            "{'sum':500}"
+        ),
+        ["an empty base class"] = new(
+            new Balance(500),
+            typeof(EntityBalance),
+            ".cents has an id.*base classes",
+            typeof(Total),
+            "{'sum':500}"
+        ),
+        ["a type that parses"] = new(
+            new Code<string>("007"),
+            typeof(Code<System.Numerics.BigInteger>),
+            ".value has changed from string to biginteger.*add a member",
+            typeof(MigratedCode),
+            "{'value':'007','number':null}"
+        ),
+        ["a time gets a zone"] = new(
+            new DateTime(2030, 1, 2),
+            typeof(DateTimeOffset),
+            " has changed from datetime to",
+            typeof(DateTime?),
+            "'2030-01-02T00:00:00'"
+        ),
+        ["a list becomes a stack"] = new(
+            new List<int> { 1, 2 },
+            typeof(Stack<int>),
+            " has changed from list<int32> to stack",
+            typeof(Queue<long>),
+            "[1,2]"
+        ),
+        ["a class becomes a map"] = new(
+            new Balance(500),
+            typeof(Dictionary<int, long>),
+            " has changed from Balance to map",
+            typeof(Total),
+            "{'sum':500}"
+        ),
+        ["deep in collections"] = new(
+            new Dictionary<int, Charge[]> { [1] = [new(3, 500)] },
+            typeof(Dictionary<int, SwappedIds[]>),
+            "\\[]\\[].fee was",
+            typeof(SortedDictionary<long, List<Reordered>>),
+            "{'1':[{'cents':500,'fee':3}]}"
+        ),
+        ["swapped elements of a tuple"] = new(
+            new Trip((1, 2)),
+            typeof(ReturnTrip),
+            ".stops has the element From.*Keep the order",
+            typeof(RenamedTrip),
+            "{'stops':{'item1':1,'item2':2}}"
+        ),
+        ["swapped enum names"] = new(
+            Vote.No,
+            typeof(SwappedVote),
+            "\\(Yes\\) would be read as No.*JsonStringEnumMemberName",
+            typeof(RenumberedVote),
+            "'No'"
+        ),
+        ["merged enum values"] = new(
+            Vote.No,
+            typeof(MergedVote),
+            "\\(No\\) would be merged with Yes.*Keep the numbers",
+            typeof(LongerVote),
+            "'No'"
+        ),
+        ["split enum values"] = new(
+            MergedVote.No,
+            typeof(Vote),
+            "\\(No\\) would be merged with Yes, or be split",
+            typeof(MergedVote?),
+            "'Yes'"
+        ),
+        ["a name for the unassigned value"] = new(
+            default(Vote),
+            typeof(VoteFromZero),
+            "\\(Yes\\) would be read wherever no value",
+            typeof(LongerVote),
+            "'0'"
+        ),
+        ["a flag that implies another"] = new(
+            Rights.Write,
+            typeof(ImpliedRights),
+            "\\(Write\\) would stand for other flags.*a new name",
+            typeof(MoreRights),
+            "'Write'"
+        ),
+        ["swapped derived classes"] = new(
+            new Code<Pet>(new Pet.Cat()),
+            typeof(Code<SwappedPet>),
+            ".value\\(Cat\\) would be read as Dog.*Alias",
+            typeof(Code<RenamedPet>),
+            "{'value':{'$type':'Cat'}}"
+        ),
+        ["declared as its base class"] = new(
+            new Pet.Cat(),
+            typeof(Pet),
+            " was declared as Cat",
+            typeof(RenamedPet.Kitten),
+            "{}"
+        ),
+    };
+
+    private static readonly Dictionary<string, Change> Risks = new()
+    {
+        ["a removed member"] = new(
+            new Charge(3, 500),
+            typeof(OnlyCents),
+            ".fee was stored as '0'.*Retired\\(0\\)",
+            typeof(RetiredFee),
+            "{'cents':500}"
+        ),
+        ["a renamed member"] = new(
+            new Code<int>(1),
+            typeof(Total),
+            ".value was stored as.*JsonPropertyName\\(\"value\"\\)",
+            typeof(RenamedCode),
+            "{'value':1}"
+        ),
+        ["no default"] = new(
+            new OnlyCents(500),
+            typeof(Charge),
+            ".fee has no default.*a default value",
+            typeof(FeeOfOne),
+            "{'cents':500,'fee':1}"
+        ),
+        ["a narrower number"] = new(
+            5_000_000_000,
+            typeof(int),
+            " has changed from int64 to int32",
+            typeof(decimal),
+            "5000000000"
+        ),
+        ["no null"] = new(
+            new Code<int?>(null),
+            typeof(Code<int>),
+            ".value has changed from int32\\? to",
+            typeof(Code<long?>),
+            "{'value':null}"
+        ),
+        ["a removed enum value"] = new(
+            LongerVote.Abstain,
+            typeof(Vote),
+            "\\(Abstain\\) is gone.*JsonStringEnumMemberName",
+            typeof(RenumberedVote),
+            "'Abstain'"
+        ),
+    };
+
+    private readonly string _file = Path.GetTempFileName();
+
+    public static TheoryData<string> Changes => [.. Conflicts.Keys, .. Risks.Keys];
+
+    private static CancellationToken Cancelled => TestContext.Current.CancellationToken;
+
+    public void Dispose() => File.Delete(_file);
+
+    [Theory, MemberData(nameof(Changes))]
+    public async Task The_file_and_the_upgrade_refuse_a_change_and_accept_its_remedy(string name)
+    {
+        var change = Conflicts.GetValueOrDefault(name) ?? Risks[name];
+        var old = await StoreAsync(change.Value);
+        old.CheckSchema(_file);
+        var (committed, problem) = (File.ReadAllText(_file), "Crate.state.value" + change.Problem);
+
+        AssertRefused(problem, () => TesterOf(change.Refused).CheckSchema(_file));
+        AssertRefused(Risks.ContainsKey(name) ? "Crate/a: " : problem, () => Upgrade(old, change.Refused));
+        Assert.Equal(committed, File.ReadAllText(_file));
+
+        TesterOf(change.Remedied).CheckSchema(_file);
+        Assert.Equal(change.Json, await ShowAsync(Upgrade(old, change.Remedied)));
+    }
+
+    [Fact]
+    public async Task A_narrower_type_is_accepted_if_all_stored_values_fit() =>
+        Assert.Equal("5", await ShowAsync(Upgrade(await StoreAsync(5L), typeof(int))));
+
+    [Fact]
+    public async Task An_enum_that_is_stored_as_a_number_keeps_its_numbers()
+    {
+        var old = await StoreAsync((Vote)4);
+
+        AssertRefused("stored as '4'.*RenumberedVote.No. Keep its number 2", () =>
+            Upgrade(old, typeof(RenumberedVote))
+        );
+        Assert.Equal("'4'", await ShowAsync(Upgrade(old, typeof(LongerVote))));
+    }
+
+    [Fact]
+    public async Task A_combination_may_grow_because_its_single_flags_are_stored() =>
+        Assert.Equal("'Read, Write'", await ShowAsync(Upgrade(await StoreAsync(Rights.All), typeof(WiderRights))));
+
+    [Fact]
+    public async Task A_combination_that_is_stored_by_name_gets_no_new_flag()
+    {
+        var lines = (await StoreAsync(Rights.Write)).Export().Replace("\"Write\"", "\"All\"", StringComparison.Ordinal);
+
+        AssertRefused("stored as 'All'.* Keep its number 3", () => TesterOf(typeof(WiderRights)).Import(lines));
+        TesterOf(typeof(MoreRights)).Import(lines);
+    }
+
+    [Theory]
+    [InlineData(typeof(ReusedId), "points")]
+    [InlineData(typeof(Charge), "fee")] // a downgrade
+    public async Task A_retired_id_does_not_come_back_even_if_nobody_has_called_the_class(Type third, string member)
+    {
+        var second = Upgrade(await StoreAsync(new Charge(3, 500)), typeof(RetiredFee));
+
+        AssertRefused($"{member} would get the discarded values of '0'. Keep .Retired", () => Upgrade(second, third));
+        Assert.Equal("{'cents':500,'points':0}", await ShowAsync(Upgrade(second, typeof(FreshId))));
+    }
+
+    [Fact]
+    public async Task A_name_from_before_the_id_stays_with_its_member()
+    {
+        var third = Upgrade(Upgrade(await StoreAsync(new Plain(3, 500)), typeof(Charge)), typeof(Reordered));
+
+        AssertRefused("fee was once stored as 'fee'", () => Upgrade(third, typeof(ReusedName)));
+        Assert.Equal("{'cents':500,'points':0}", await ShowAsync(Upgrade(third, typeof(FreshId))));
+    }
+
+    [Fact]
+    public async Task A_default_that_a_reader_has_seen_does_not_change()
+    {
+        var second = Upgrade(await StoreAsync(new OnlyCents(500)), typeof(FeeOfOne));
+        Assert.Equal("{'cents':500,'fee':1}", await ShowAsync(second));
+
+        AssertRefused("fee is 1 in the values that were stored without it, and would become 2", () =>
+            Upgrade(second, typeof(FeeOfTwo))
+        );
+        Assert.Equal("{'cents':500}", await ShowAsync(Upgrade(second, typeof(OnlyCents))));
+    }
+
+    [Fact]
+    public async Task The_default_of_a_member_that_all_values_have_may_change() =>
+        Assert.Equal(
+            "{'cents':500,'fee':1}",
+            await ShowAsync(Upgrade(await StoreAsync(new FeeOfOne(500)), typeof(FeeOfTwo)))
+        );
+
+    [Fact]
+    public async Task A_default_may_be_an_object_whose_class_grows()
+    {
+        var second = Upgrade(await StoreAsync(new Entity()), typeof(Initialized<Entity>));
+        Assert.Equal("{'value':{}}", await ShowAsync(second));
+
+        Assert.Equal("{'value':{'value':0}}", await ShowAsync(Upgrade(second, typeof(Initialized<Initialized<int>>))));
+    }
+
+    [Theory]
+    [InlineData(nameof(ICourier.Announce), "event Parcel<Charge>.content.fee was")]
+    [InlineData(nameof(ICourier.Stream), "event Charge.fee was")]
+    [InlineData(nameof(ICourier.Listen), "callback OnItem.fee was")]
+    [InlineData(nameof(ICourier.Inquire), "callback OnAnswer.fee was")]
+    [InlineData(nameof(ICourier.Order), "event Parcel<Charge>.content.fee was")]
+    public void The_types_of_messages_are_compared(string method, string problem)
+    {
+        var old = new ReplicatedGrainTester(ServicesFor(new Charge(3, 500)), typeof(Courier<Charge>));
+        old.Run(new("Courier", "a", method, []), isReadOnly: false);
+        old.CheckSchema(_file);
+        File.WriteAllText(_file, Rename(File.ReadAllText(_file)));
+        var next = new ReplicatedGrainTester(typeof(Courier<SwappedIds>));
+
+        AssertRefused(problem, () => next.Import(Rename(old.Export())));
+        AssertRefused("fee was stored as '0'", () => next.CheckSchema(_file));
+
+        // One assembly cannot have two versions of a class under one name.
+        static string Rename(string text) => text.Replace("+Charge", "+SwappedIds", StringComparison.Ordinal);
+    }
+
+    [Fact]
+    public async Task The_states_parameters_and_kept_results_of_a_grain_keep_their_places()
+    {
+        var old = new ReplicatedGrainTester(typeof(First.Teller));
+        await old.GetGrain<First.ITeller>("a").WithCallId("1").Send();
+        var remedied = new ReplicatedGrainTester(typeof(Remedied.Teller));
+
+        Assert.All(
+            [
+                "Teller.paid was injected as paid, which now gets 'owed'",
+                "Teller.notes was retired.*choose another name",
+                "call Pay\\(fee\\) has another position.*add a method",
+                "result Send has changed from string to guid.*add a method",
+            ],
+            problem =>
+                AssertRefused(problem, () => new ReplicatedGrainTester(typeof(Broken.Teller)).Import(old.Export()))
+        );
+        remedied.Import(old.Export());
+        remedied.RunReminders();
+
+        Assert.Equal(
+            "paid 3, owed 500 EUR, limit 9 of a, 0 memos",
+            await remedied.GetGrain<Remedied.ITeller>("a").Send()
+        );
+    }
+
+    [Theory]
+    [InlineData(
+        typeof(Keys<Vote>),
+        typeof(Keys<RenumberedVote>),
+        "keys\\[key]\\(Yes\\) is in the key",
+        typeof(Keys<LongerVote>)
+    )]
+    [InlineData(
+        typeof(Keys<Charge>),
+        typeof(Keys<Reordered>),
+        "Keep its members and their order",
+        typeof(Keys<ReusedId>)
+    )]
+    [InlineData(typeof(Keys<int>), typeof(Keys<decimal>), "from int32 to decimal", typeof(Keys<long>))]
+    [InlineData(typeof(Diary<Charge>), typeof(Diary<SwappedIds>), "\\$events.fee was stored", typeof(Diary<Reordered>))]
+    [InlineData(typeof(Keys<int>), typeof(First.Teller), "Rack is not among the tester's grains", typeof(Keys<int>))]
+    public void The_file_covers_keys_and_journals(Type first, Type refused, string problem, Type remedied)
+    {
+        new ReplicatedGrainTester(first).CheckSchema(_file);
+
+        AssertRefused(problem, () => new ReplicatedGrainTester(refused).CheckSchema(_file));
+        new ReplicatedGrainTester(remedied).CheckSchema(_file);
+    }
+
+    [Fact]
+    public async Task New_methods_can_replace_those_whose_signatures_must_stay()
+    {
+        var old = new ReplicatedGrainTester(typeof(First.Teller));
+        await old.GetGrain<First.ITeller>("a").WithCallId("1").Send();
+        old.CheckSchema(_file);
+        var next = new ReplicatedGrainTester(typeof(Replaced.Clerk));
+
+        next.CheckSchema(_file);
+        next.Import(old.Export());
+        next.RunReminders();
+
+        Assert.Equal("""{"$fields":{"net":497}}""", $"{await next.GetStateAsync<Replaced.IClerk>("a", Cancelled)}");
+    }
+
+    /// <summary>An edited file stands for the earlier version. Each remedy is to keep what that version had.</summary>
+    [Theory]
+    [InlineData("name=IClerk", "name=IRack", "Teller was IRack, whose data IClerk would get")]
+    [InlineData("IClerk type=string", "IClerk type=guid", "had keys of the type guid")]
+    [InlineData("name=PayFeeFirst", "name=PayCentsFirst", "call PayCentsFirst would be taken for PayFeeFirst")]
+    [InlineData("call PayCentsFirst", "call Refund", "call Refund is gone")]
+    [InlineData("parameter 1 name=fee", "parameter 2 name=tip", "tip. is gone")]
+    [InlineData("retired notes", "retired memos", "Teller.memos is gone")]
+    [InlineData("retired currency", "retired 7", "no longer retires '7'")]
+    [InlineData("dictionary keys", "queue keys", "Rack.keys was a queue")]
+    [InlineData("enum Vote", "flags Vote", "Keep .Flags. on Vote")]
+    [InlineData("retired _note", "member euros name=other type=int32", "would read both euros and other")]
+    [InlineData("retired profile", "event Bank.Lent name=Lent type=int32", "event Lent is gone")]
+    [InlineData("retired profile", "event OrleansPbft.ReplicatedGrains.Tests.Added", "Added was retired")]
+    public void The_file_reports_what_an_earlier_version_had(string now, string before, string problem)
+    {
+        var tester = new ReplicatedGrainTester(typeof(Replaced.Clerk), typeof(Keys<Vote>), typeof(Wallet));
+        tester.CheckSchema(_file);
+
+        File.WriteAllText(_file, File.ReadAllText(_file).Replace(now, before, StringComparison.Ordinal));
+
+        AssertRefused(problem, () => tester.CheckSchema(_file));
+    }
+
+    [Fact]
+    public void A_retired_event_keeps_its_name_reserved()
+    {
+        File.WriteAllText(_file, "grain Wallet type=string\n  event Bank.Spent name=Spent type=int32\n");
+
+        new ReplicatedGrainTester(typeof(Wallet)).CheckSchema(_file);
+
+        Assert.Contains("  event Bank.Spent name=Spent", File.ReadAllLines(_file));
+    }
+
+    [Fact]
+    public void The_file_is_stable_and_keeps_what_earlier_versions_rely_on()
+    {
+        const string Expected = """
+            # What the replicated grains store. A test updates this file. Commit it with the code.
+
+            grain Teller name=ITeller type=string
+              fields $fields type=Teller
+              list memos type=string
+              list owed type=int64
+              list paid type=int64
+              call Pay
+                parameter 0 name=fee type=int64
+                parameter 1 name=cents type=int64
+                parameter 2 name=currency type=string default=EUR
+              result Send type=string
+              retired notes
+              class Teller
+                member 0 name=currency type=string
+                  was currency
+                member 1 name=limit type=string default="limit%209"
+                member 2 name=owner type=string default=computed
+
+            """;
+        new ReplicatedGrainTester(typeof(First.Teller)).CheckSchema(_file);
+
+        for (var run = 0; run < 2; run++)
+        {
+            new ReplicatedGrainTester(typeof(Remedied.Teller)).CheckSchema(_file);
+            Assert.Equal(Expected, File.ReadAllText(_file), ignoreLineEndingDifferences: true);
+        }
+    }
+
+    [Theory]
+    [InlineData("<<<<<<< HEAD")]
+    [InlineData("      member a type=int32")]
+    [InlineData("  state a typo=int32")]
+    [InlineData("  value A number=x")]
+    public void A_malformed_file_is_refused_with_its_line(string line)
+    {
+        File.WriteAllText(_file, $"grain Crate\r\n{line}\r\n");
+
+        AssertRefused("Line 2 of the schema is malformed", () => TesterOf(typeof(int)).CheckSchema(_file));
+    }
+
+    [Fact]
+    public async Task A_version_that_nobody_has_checked_fails_only_the_calls_of_that_class_and_changes_nothing()
+    {
+        var lines = (await StoreAsync(new Charge(3, 500))).Export();
+        var classes = new GrainClasses(
+            [typeof(Crate<SwappedIds>), typeof(First.Teller)],
+            ServicesFor(new SwappedIds(1, 2))
+        );
+        var service = new ReplicatedGrainService(classes);
+        service.Restore(new TestReplica(classes).Parse(lines));
+        var context = new OperationContext(new(1), new(1), new(9), 0, 0);
+
+        Assert.All(
+            [
+                Assert.Throws<OperationRejectedException>(() =>
+                    service.Apply(new GrainCall("Crate", "a", "Fill", []).Encode(), context)
+                ),
+                Assert.Throws<OperationRejectedException>(() =>
+                    service.Query(GrainCall.GetState("Crate", "a").Encode())
+                ),
+            ],
+            static refusal => Assert.Contains("would misread stored data. Crate.state.value.fee", refusal.Message)
+        );
+        Assert.Equal(lines, TestReplica.Export(service.State));
+        service.Apply(new GrainCall("Teller", "a", "Send", []).Encode(), context);
+        Assert.Contains("fee was stored", Assert.Single(service.FindLosses(service.State)));
+    }
+
+    [Fact]
+    public async Task An_import_compares_the_exported_schema_and_records_one_for_lines_without_it()
+    {
+        var lines = (await StoreAsync(new Charge(3, 500))).Export().Split('\n');
+        File.WriteAllLines(_file, lines);
+        AssertRefused("fee was stored", () => ImportTests.ImportFile(_file, [typeof(Crate<SwappedIds>)]));
+
+        File.WriteAllLines(
+            _file,
+            lines.Where(static line => !line.Contains(SchemaStore.Prefix, StringComparison.Ordinal))
+        );
+        var imported = ImportTests.Export(ImportTests.ImportFile(_file, [typeof(Crate<Charge>)]));
+
+        AssertRefused("fee was stored", () => TesterOf(typeof(SwappedIds)).Import(imported));
+    }
+
+    [Fact]
+    public void A_default_that_an_import_has_relied_on_does_not_change()
+    {
+        File.WriteAllText(
+            _file,
+            $$"""{"service":"{{ReplicatedGrainService.TableName}}","key":"Crate/a","json":{"state":{"value":{"1":5} } } }"""
+        );
+
+        var imported = ImportTests.Export(
+            ImportTests.CreateImport([typeof(Crate<FeeOfOne>)]).Run(_file, allowsDefaults: true).State
+        );
+
+        AssertRefused("fee is 1 in the values", () => TesterOf(typeof(FeeOfTwo)).Import(imported));
+    }
+
+    [Theory]
+    [InlineData("Crate/state", typeof(FeeOfOne), true)]
+    [InlineData("Crate/state", typeof(OnlyCents), false)]
+    [InlineData("Crate/labels/", typeof(FeeOfOne), false)]
+    public async Task A_projection_is_filled_again_only_if_its_source_has_changed(
+        string source,
+        Type next,
+        bool isFilled
+    )
+    {
+        var old = await StoreAsync(new OnlyCents(500));
+        var position = await new ChangeReader(old, [source]).GetLatestAsync(Cancelled);
+
+        var reader = new ChangeReader(Upgrade(old, next), [source]);
+
+        Assert.Equal(isFilled, await reader.ReadAsync(position, Cancelled) is null);
+        Assert.NotNull(await reader.ReadAsync(await reader.GetLatestAsync(Cancelled), Cancelled));
+    }
+
+    private static void AssertRefused(string pattern, Action upgrade) =>
+        Assert.Matches(pattern, Assert.Throws<InvalidDataException>(upgrade).Message);
+
+    private static ServiceProvider ServicesFor(object? value) =>
+        new ServiceCollection().AddSingleton<Func<object?>>(() => value).BuildServiceProvider();
+
+    private static ReplicatedGrainTester TesterOf(Type type, object? value = null) =>
+        new(ServicesFor(value), typeof(Crate<>).MakeGenericType(type));
+
+    private static async Task<ReplicatedGrainTester> StoreAsync(object value)
+    {
+        var tester = TesterOf(value.GetType(), value);
+        await tester.GetGrain<ICrate>("a").Fill();
+        return tester;
+    }
+
+    private static ReplicatedGrainTester Upgrade(ReplicatedGrainTester old, Type type)
+    {
+        var next = TesterOf(type);
+        next.Import(old.Export());
+        return next;
+    }
+
+    private static async Task<string> ShowAsync(ReplicatedGrainTester tester) =>
+        $"{await tester.GetStateAsync<ICrate>("a", Cancelled)}"["""{"state":{"value":""".Length..^2].Replace('"', '\'');
+
+    /// <param name="Problem">A pattern for the refusal, after the path of the value.</param>
+    /// <param name="Json">The value as the remedied type reads it.</param>
+    private sealed record Change(object Value, Type Refused, string Problem, Type Remedied, string Json);
+}
