@@ -494,6 +494,18 @@ public sealed partial class SchemaTests : IDisposable
     }
 
     [Fact]
+    public async Task Exports_of_different_versions_cannot_be_joined()
+    {
+        var other = (await StoreAsync(new SwappedIds(3, 500)))
+            .Export()
+            .Replace("Crate/a", "Crate/b", StringComparison.Ordinal);
+
+        File.WriteAllText(_file, (await StoreAsync(new Charge(3, 500))).Export() + other);
+
+        AssertRefused("another ~schema/Crate", () => ImportTests.ImportFile(_file, [typeof(Crate<Charge>)]));
+    }
+
+    [Fact]
     public void A_default_that_an_import_has_relied_on_does_not_change()
     {
         File.WriteAllText(

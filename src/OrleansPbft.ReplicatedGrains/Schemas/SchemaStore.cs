@@ -82,6 +82,19 @@ internal sealed class SchemaStore(ServiceState state, GrainClasses classes)
             );
     }
 
+    /// <summary>Stores an exported row. Joined exports repeat it, and may differ in the messages, which are left out.</summary>
+    /// <exception cref="InvalidDataException">The schema is malformed, or contradicts an earlier one.</exception>
+    public void Import(string key, ReadOnlyMemory<byte> row)
+    {
+        var schema = Decode(row) ?? throw new InvalidDataException("The schema is empty.");
+        if (Decode(state.FindBytes(key).GetValueOrDefault()) is not { } earlier)
+            state.PutBytes(key, row.Span);
+        else if (!PartsOf(earlier).SequenceEqual(PartsOf(schema)))
+            throw new InvalidDataException(
+                $"An earlier line has another {key}. Export all data with one version of the grains."
+            );
+    }
+
     /// <summary>Records the schema of each class that has imported grains.</summary>
     /// <param name="missing">The members whose defaults the imported values rely on.</param>
     public void RecordImported(MissingMembers missing)

@@ -69,6 +69,8 @@ internal sealed class GrainImport(GrainClasses classes, OrderedStore store, Prot
             return; // derived data is rebuilt from the other lines
         if (entry.KeySpan is [OrderedStore.HiddenMark, _, ..])
             _hidden.Add(entry.KeySpan[1..].ToArray());
+        else if (text.StartsWith(SchemaStore.Prefix, StringComparison.Ordinal))
+            new SchemaStore(_state, classes).Import(text, entry.Value);
         else if (store.Find(entry.KeySpan) is not null)
             throw new InvalidDataException($"An earlier line has the same key, {text}.");
         else if (entry.KeySpan is [ServiceState.FurtherPart, _, ..])
@@ -188,8 +190,6 @@ internal sealed class GrainImport(GrainClasses classes, OrderedStore store, Prot
             throw new InvalidDataException(
                 "It is work that was under way. Export again once that has ended, use 'cluster recover', or delete the line to give it up."
             );
-        else if (Begins(SchemaStore.Prefix))
-            _state.Put(key, ServiceJson.Decode<string>(json));
         else if (History.Any(Begins))
             LeftOut++;
         else
