@@ -47,7 +47,11 @@ internal static class CallCommand
                 throw new UsageException(
                     $"{name} has {called}, which takes {called.Parameters.Length} arguments, not {words.Length}."
                 );
-            var args = words.Zip(called.Parameters, static (word, parameter) => Read(word, parameter.Type)).ToArray();
+            var args = words
+                .Zip(called.Parameters, static (word, parameter) =>
+                    GrainArgument.Of(parameter.Name, Read(word, parameter.Type))
+                )
+                .ToArray();
             var answer = await new GrainClient(context.Receipt.Track(grains.Client, parse)).AskAsync(
                 new(name, parse.GetRequiredValue(key)!, called.Name, args, parse.GetValue(id)),
                 called.IsReadOnly,

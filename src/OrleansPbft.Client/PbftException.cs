@@ -110,6 +110,32 @@ public sealed class PbftResultDroppedException(SequenceNumber sequence)
 }
 
 /// <summary>
+/// A grain call was executed, but this program cannot read its result, or an event, a stream item or an observer's call
+/// that it caused. Usually the replicas have another version of a type. Do not repeat the call, except with its call id.
+/// </summary>
+/// <param name="message">Names the part of the value that does not fit.</param>
+/// <param name="inner">The cause.</param>
+public sealed class PbftResultUnreadableException(string message, Exception? inner = null)
+    : PbftException("result-unreadable", message, mayHaveExecuted: true, inner)
+{
+    /// <param name="call">The subject of the message, such as <c>IAccount.Deposit</c>.</param>
+    internal static PbftResultUnreadableException Of(string call, Exception cause) =>
+        new(
+            $"{call} was executed, so do not repeat it. But what it sent does not fit this program. Update the program to the replicas' version. {cause.Message}",
+            cause
+        );
+}
+
+/// <summary>
+/// A call with this call id was executed, but for another grain or method, or with other arguments. The new call was
+/// not executed. <see cref="PbftException.MayHaveExecuted"/> is true, because the first call may have been an attempt
+/// at the same work, by another version of the program.
+/// </summary>
+/// <param name="message">Names the id.</param>
+public sealed class PbftCallIdConflictException(string message)
+    : PbftException("call-id-conflict", message, mayHaveExecuted: true);
+
+/// <summary>
 /// The replicated service refused the operation or failed, or the replicas did not agree on its outcome. Nothing
 /// changed.
 /// </summary>

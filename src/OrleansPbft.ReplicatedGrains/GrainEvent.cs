@@ -37,14 +37,14 @@ public sealed class GrainEvent
     /// </summary>
     /// <remarks>A class is identified by its <c>[Alias]</c>, or else by its namespace and name.</remarks>
     /// <returns>True if <paramref name="value"/> is the event; false if the event has another class.</returns>
-    /// <exception cref="OperationRejectedException">
+    /// <exception cref="PbftResultUnreadableException">
     /// The class matches, but the data does not fit it, for example because the class lacks a member.
     /// </exception>
     public bool TryGet<T>([NotNullWhen(true)] out T? value)
     {
         var codecs = Codecs.For(typeof(T).Assembly);
         var type = Array.Find(Candidates<T>.Types, candidate => IsOf(candidate, Name, _event.Namespace));
-        value = type is null ? default : (T)_reader.ReadPayload(codecs.Of(type), Payload.Of(_event), "The event")!;
+        value = type is null ? default : (T)Read(codecs.Of(type))!;
         return type is not null;
     }
 
@@ -61,6 +61,19 @@ public sealed class GrainEvent
 
     internal static bool IsOf(Type type, string name, string? @namespace) =>
         NameOf(type) == name && NamespaceOf(type) == @namespace;
+
+    /// <summary>Reads the value of an event or a stream item.</summary>
+    internal object? Read(Codec codec)
+    {
+        try
+        {
+            return _reader.ReadPayload(codec, Payload.Of(_event), Name);
+        }
+        catch (Exception failure) // reading may run the application's code, such as GetHashCode
+        {
+            throw PbftResultUnreadableException.Of($"The call that published at {Position}", failure);
+        }
+    }
 
     private static class Candidates<T>
     {

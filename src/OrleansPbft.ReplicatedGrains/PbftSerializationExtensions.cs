@@ -1,5 +1,5 @@
 using Microsoft.Extensions.DependencyInjection;
-using Microsoft.Extensions.DependencyInjection.Extensions;
+using Orleans.GrainReferences;
 using Orleans.Serialization;
 using Orleans.Serialization.Cloning;
 using Orleans.Serialization.Serializers;
@@ -7,13 +7,13 @@ using OrleansPbft.ReplicatedGrains;
 
 namespace OrleansPbft;
 
-/// <summary>Lets Orleans carry the values and exceptions of replicated grains.</summary>
+/// <summary>Lets Orleans carry the calls of replicated grains.</summary>
 public static class PbftSerializationExtensions
 {
     /// <summary>
-    /// Adds a fallback serializer for the argument and result types of replicated grains that Orleans cannot serialize,
-    /// such as NodaTime types and types without <c>[GenerateSerializer]</c>. Also lets Orleans send exceptions from any
-    /// namespace with their type and message.
+    /// Makes Orleans' references to replicated grains encode their calls as a <see cref="PbftClient"/> does. Silos refuse
+    /// the calls of an Orleans client that lacks this. Also lets ordinary grains pass on the exceptions of replicated
+    /// grains, and those of their values that Orleans cannot serialize.
     /// </summary>
     /// <remarks>
     /// Call this method for an Orleans client. The methods that set up a silo add the serializer themselves.
@@ -22,9 +22,26 @@ public static class PbftSerializationExtensions
     /// <exception cref="ArgumentNullException"><paramref name="services"/> is null.</exception>
     public static IServiceCollection AddPbftSerializer(this IServiceCollection services)
     {
-        services.TryAddEnumerable(ServiceDescriptor.Singleton<IGeneralizedCodec, OrleansFallbackCodec>());
-        services.TryAddEnumerable(ServiceDescriptor.Singleton<IGeneralizedCopier, OrleansFallbackCodec>());
-        services.TryAddEnumerable(ServiceDescriptor.Singleton<ITypeFilter, OrleansFallbackCodec>());
+        ArgumentNullException.ThrowIfNull(services);
+        if (services.Any(static service => service.ServiceType == typeof(OrleansReferences)))
+            return services;
+        services.AddSingleton<OrleansReferences>();
+
+        // Orleans takes the first provider, codec and converter that accept a type.
+        services.Insert(
+            0,
+            ServiceDescriptor.Singleton<IGrainReferenceActivatorProvider>(static provider =>
+                provider.GetRequiredService<OrleansReferences>()
+            )
+        );
+        services.Insert(0, ServiceDescriptor.Singleton<ISpecializableCodec, ProxyGuard>());
+        services.PostConfigure<OrleansJsonSerializerOptions>(static json =>
+            json.JsonSerializerSettings.Converters.Insert(0, new ProxyGuard.Converter())
+        );
+
+        services.AddSingleton<IGeneralizedCodec, OrleansFallbackCodec>();
+        services.AddSingleton<IGeneralizedCopier, OrleansFallbackCodec>();
+        services.AddSingleton<ITypeFilter, OrleansFallbackCodec>();
         return services.Configure<ExceptionSerializationOptions>(static exceptions =>
             exceptions.SupportedExceptionTypeFilter = static _ => true
         );

@@ -14,13 +14,6 @@ public static class ReplicatedGrainExtensions
     /// <summary>Gets a replicated grain.</summary>
     /// <param name="client">The client that signs the calls. The grain sees it as the caller.</param>
     /// <param name="key">The grain's key.</param>
-    /// <param name="callId">
-    /// An optional idempotency key of 1 to 200 characters, for one call that is not read-only. Every call through the
-    /// returned reference carries this id, so get a new reference for each call. If you do not know whether a call was
-    /// executed, repeat it with the same id: for one day, the replicas return the first result and do not execute the
-    /// call again. A different call with that id is refused. A call that failed has changed nothing, so repeating it
-    /// executes it again.
-    /// </param>
     /// <returns>A reference to the grain. Nothing is sent until a method is called.</returns>
     /// <exception cref="ArgumentNullException">The client or the key is null.</exception>
     /// <typeparam name="TGrain">The grain's interface.</typeparam>
@@ -31,12 +24,8 @@ public static class ReplicatedGrainExtensions
     /// Console.WriteLine(await account.GetBalance());
     /// </code>
     /// </example>
-    public static TGrain GetGrain<TGrain>(this IPbftClient client, string key, string? callId = null)
-        where TGrain : class, IReplicatedGrain
-    {
-        var grain = (TGrain)client.GetGrainFactory().GetGrain(typeof(TGrain), key);
-        return callId is null ? grain : grain.WithCallId(callId);
-    }
+    public static TGrain GetGrain<TGrain>(this IPbftClient client, string key)
+        where TGrain : class, IReplicatedGrain => (TGrain)client.GetGrainFactory().GetGrain(typeof(TGrain), key);
 
     /// <summary>Gets a replicated grain whose key is a number.</summary>
     /// <returns>A reference to the grain. Nothing is sent until a method is called.</returns>
@@ -81,23 +70,40 @@ public static class ReplicatedGrainExtensions
     /// Gives a call an id, so that it can be repeated safely:
     /// <c>grains.GetGrain&lt;IAccount&gt;("alice").WithCallId("invoice-4711").Deposit(100)</c>.
     /// </summary>
+    /// <remarks>
+    /// If you do not know whether a call was executed, repeat it with the same id. For one day, the replicas return the
+    /// first result and do not execute the call again. A different call with that id gets a
+    /// <see cref="PbftCallIdConflictException"/>. A call that failed has changed nothing, so repeating it executes it
+    /// again. Every call through the returned reference carries the id, so get a new reference for each call.
+    /// </remarks>
     /// <param name="grain">
     /// A reference from Orleans, from a client or from a <c>ReplicatedGrainTester</c>. This reference is not modified.
     /// </param>
     /// <param name="callId">
-    /// An idempotency key of 1 to 200 characters, as in <see cref="GetGrain{TGrain}(IPbftClient, string, string)"/>. An
-    /// id is scoped to the key that signs the call. For a reference from Orleans that is the application's key from
+    /// An idempotency key of 1 to 200 characters.
+    /// An id is scoped to the key that signs the call. For a reference from Orleans that is the application's key from
     /// <c>AddPbftClient</c>, or else the silo's key. Ids are refused if another silo
     /// could sign a retry with another key, in calls between replicated grains, and in read-only calls.
     /// </param>
     /// <typeparam name="TGrain">The grain's interface.</typeparam>
     /// <returns>A new reference to the same grain, whose calls carry the id.</returns>
     /// <exception cref="ArgumentNullException">The grain or the id is null.</exception>
+    /// <exception cref="NotSupportedException">
+    /// The reference belongs to an Orleans client without <c>AddPbftSerializer</c>, or is no grain reference.
+    /// </exception>
     public static TGrain WithCallId<TGrain>(this TGrain grain, string callId)
         where TGrain : class, IReplicatedGrain
     {
         ArgumentNullException.ThrowIfNull(grain);
         ArgumentNullException.ThrowIfNull(callId);
-        return grain is GrainProxy own ? (TGrain)(object)own.With(callId) : CallIdProxy.Create(grain, callId);
+        var proxy = grain switch
+        {
+            GrainProxy own => own,
+            OrleansReference reference => reference.ToProxy(),
+            _ => throw new NotSupportedException(
+                $"This {grain.GetType().Name} cannot send a call id. Get a reference from GetGrain. {OrleansReferences.Advice}"
+            ),
+        };
+        return (TGrain)(object)proxy.With(callId);
     }
 }

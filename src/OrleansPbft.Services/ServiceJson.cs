@@ -39,12 +39,15 @@ internal static class ServiceJson
         }
         catch (Exception problem) when (problem is JsonException or NotSupportedException)
         {
-            // The exception's own message may differ between runtimes, but all replicas must return the same.
-            throw new OperationRejectedException(
-                "The operation is not valid JSON for this service. Names are in camel case, none may be missing or unknown, and $type comes first."
-            );
+            throw Malformed();
         }
     }
+
+    /// <summary>Replaces a parser's exception, whose message may differ between the replicas' runtimes.</summary>
+    public static OperationRejectedException Malformed() =>
+        new(
+            "The operation is not valid JSON for this service. Names are in camel case, none may be missing or unknown, and $type comes first."
+        );
 
     private static JsonSerializerOptions CreateOptions()
     {

@@ -202,7 +202,7 @@ public sealed class LedgerTests
     {
         var proven = await RunAsync("ledger", "verify", receipt, trust, trusted);
         Assert.Equal(
-            $"Certificate[\"{part}\"].Issue(\"{part}\", \"2030-12-31\")",
+            $"Certificate[\"{part}\"].Issue(part: \"{part}\", validUntil: \"2030-12-31\")",
             proven.GetProperty("call").GetString()
         );
         return proven;

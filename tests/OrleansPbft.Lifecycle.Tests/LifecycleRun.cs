@@ -106,7 +106,7 @@ internal sealed class LifecycleRun : IAsyncDisposable
     private async Task UpgradeAsync()
     {
         await BeginWorkAsync();
-        await _consortium.UpgradeAsync();
+        await OldClient.OutliveAsync(_consortium.UpgradeAsync, Client.OpenSession());
         Model = Model with { Version = 2 };
         await _projector.StopAsync();
         await _projector.StartAsync(Model.Version, Client.OpenSession);

@@ -15,7 +15,7 @@ namespace OrleansPbft.Lifecycle.Tests;
 internal sealed class ShopSilo(IHost host) : IAsyncDisposable
 {
     // The assemblies have the same name. LoadFile gives version 1 a load context of its own.
-    private static readonly Assembly[] Versions =
+    public static readonly Assembly[] Versions =
     [
         Assembly.LoadFile(Path.GetFullPath(ProgramProcess.PathOf("Shops.V1"))),
         typeof(Shop).Assembly,

@@ -104,6 +104,18 @@ public sealed class CallTests
         """{"grain":"Account","key":"a","call":"Rename","args":[{"Name":"x"}]}""",
         "The method is Rename(Profile profile), and profile has no member 'Name', only: name, limit,"
     )]
+    [InlineData(
+        """{"grain":"Account","key":"a","call":"Deposit","args":{"cents":1,"cents":2}}""",
+        "The method is Deposit(Int64 cents): Int64, and cents is there twice."
+    )]
+    [InlineData(
+        """{"grain":"Account","key":"a","call":"Rename","args":[{"name":"x","name":"y"}]}""",
+        "The method is Rename(Profile profile), and profile has the member 'name' twice."
+    )]
+    [InlineData(
+        """{"grain":"","key":"","call":"Exists","args":{"key":"Account","grain":"a"}}""",
+        "Argument 1 of Exists is missing or malformed."
+    )]
     [InlineData("""{"grain":"","key":"a","call":"Deposit","args":[]}""", "The call names no grain.")]
     [InlineData(
         """{"grain":"Account","key":"a","call":"Deposit","args":[1],"type":"System.Object"}""",

@@ -199,9 +199,12 @@ public sealed class FrozenTests : IDisposable
         );
         var trusted = new ClusterInfo(cluster.Founding!); // so that the receipts must prove their epochs
 
+        var arguments = Repository.FrozenCandidates.Take(2).Contains(release)
+            ? "\"maps\", 2"
+            : "title: \"maps\", pages: 2";
         Assert.All(["first", "second"], key =>
             Assert.Contains(
-                $"""Archive["{key}"].File("maps", 2)""",
+                $"""Archive["{key}"].File({arguments})""",
                 $"{Receipt.Verify(File.ReadAllText(PathOf(release, $"{key}.tlog-proof")), trusted)}",
                 StringComparison.Ordinal
             )

@@ -19,6 +19,7 @@ public sealed class FuzzTests
         """{"grain":"Account","key":"alice","call":"Deposit","args":[100]}""",
         """{"grain":"Account","key":"alice","call":"Transfer","args":["bob",5],"id":"a"}""",
         """{"grain":"Account","key":"bob","call":"Rename","args":[{"name":"B","limit":1.5,"colour":"Red","tags":["x"],"scores":{"a":1},"born":"2000-01-01"}]}""",
+        """{"grain":"Account","key":"alice","call":"Transfer","args":{"cents":5,"to":"bob"},"id":"b"}""",
         """{"grain":"","key":"","call":"Remind","args":[]}""",
         """{"grain":"","key":"","call":"Describe","args":[]}""",
     ];
@@ -84,8 +85,8 @@ public sealed class FuzzTests
     }
 
     /// <summary>
-    /// Calls have a hand-written JSON reader and writer. These must match the serializer exactly, because the digest of
-    /// a call is part of the state.
+    /// Calls have a hand-written JSON reader and writer. These must accept what the serializer accepts, and keep its
+    /// meaning. The arguments pass as they are, so the serializer reads the output once more.
     /// </summary>
     [Fact]
     public void A_call_is_read_and_written_as_the_serializer_would()
@@ -107,8 +108,12 @@ public sealed class FuzzTests
             var call in all.Concat(Enumerable.Range(0, 20_000).Select(_ => Change(random.GetItems(all, 1)[0], random)))
         )
         {
-            var expected = Again<PlainCall>(call);
-            Assert.Equal(expected, Again<GrainCall>(call));
+            var expected = Again(() => call);
+            Assert.Equal(expected, Again(() => GrainCall.Decode(call).Encode()));
+            if (expected == ServiceJson.Malformed().Message && Record.Exception(() => GrainCall.Decode(call)) is null)
+                Assert.Contains(GrainCall.Decode(call).Args, static argument =>
+                    argument.Name is not null || argument.Json.Span.Contains((byte)'{')
+                ); // only the names in arguments are checked later
             if (expected.StartsWith('{'))
                 accepted++;
         }
@@ -116,12 +121,13 @@ public sealed class FuzzTests
         Assert.InRange(accepted, 100, 19_000);
     }
 
-    private static string Again<TCall>(byte[] call)
-        where TCall : class
+    private static string Again(Func<byte[]> call)
     {
         try
         {
-            var read = ServiceJson.DecodeOperation<TCall>(call);
+            var read = ServiceJson.DecodeOperation<PlainCall>(call());
+            if (read.Args.ValueKind is not (JsonValueKind.Array or JsonValueKind.Object))
+                throw ServiceJson.Malformed();
             try
             {
                 return Encoding.UTF8.GetString(ServiceJson.Encode(read));
@@ -171,7 +177,7 @@ public sealed class FuzzTests
         string Grain,
         string Key,
         string Call,
-        JsonElement[] Args,
+        JsonElement Args,
         [property: JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingNull)] string? Id = null
     );
 }

@@ -32,24 +32,6 @@ public sealed class HostTests
         await silo.StopAsync(TestContext.Current.CancellationToken);
     }
 
-    /// <summary>
-    /// The call goes through a gateway, so everything is serialized on the way, and the refusal on the way back.
-    /// </summary>
-    [Fact]
-    public async Task An_orleans_client_calls_a_replicated_grain()
-    {
-        var builder = Builder(1);
-        builder.ConfigureSilo(static (_, silo) => AddGrain(silo.AddPbftLocalCluster(), typeof(Kettle)));
-        await using var cluster = builder.Build();
-        await cluster.DeployAsync(TestContext.Current.CancellationToken);
-        var kettle = cluster.Client.GetGrain<IKettle>("kitchen");
-
-        Assert.Equal(2, await kettle.Fill(2));
-        Assert.Equal("Too full.", (await Assert.ThrowsAsync<PbftOperationException>(() => kettle.Fill(9))).Message);
-        Assert.Equal(2, await kettle.Litres());
-        Assert.Equal((3, 3), (await kettle.WithCallId("a").Fill(1), await kettle.WithCallId("a").Fill(1)));
-    }
-
     [Fact]
     [Trait("Category", "Long")]
     public async Task A_call_through_orleans_can_have_an_id_which_later_calls_do_not_inherit()
@@ -208,7 +190,7 @@ public sealed class HostTests
         );
     }
 
-    /// <summary>Begins a cluster whose client can carry <see cref="Reading"/>, which has no serializer.</summary>
+    /// <summary>Begins a cluster whose client can call replicated grains.</summary>
     internal static InProcessTestClusterBuilder Builder(short silos) =>
         new InProcessTestClusterBuilder(silos)
             .ConfigureHost(static host => host.Services.AddPbftSerializer())

@@ -23,8 +23,13 @@ public sealed class IdempotencyStoreTests
         Assert.Contains("or wait", Assert.Throws<OperationRejectedException>(() => Call("b")).Message);
 
         void Call(string id) =>
-            new IdempotencyStore(state, context).GetOrRun(GrainCall.LatestEvent("log") with { Id = id }, static () =>
-                "1"u8.ToArray()
+            new IdempotencyStore(state, context).GetOrRun(
+                GrainCall.LatestEvent("log") with
+                {
+                    Id = id,
+                },
+                method: null,
+                static () => "1"u8.ToArray()
             );
     }
 }

@@ -119,7 +119,7 @@ public sealed class LargeCollectionTests
             "Depot",
             key,
             method,
-            Array.ConvertAll(arguments, static one => JsonSerializer.SerializeToElement(one))
+            [.. arguments.Select(static argument => JsonSerializer.SerializeToElement(argument))]
         );
         var tried = _service.Apply(call.Encode(), new() { IsStateFull = isFull });
         return ($"{tried.Result}", (int)tried.Work);

@@ -24,13 +24,13 @@ public sealed class LedgerTests(LedgerTests.Office office) : IClassFixture<Ledge
         var deed = call.GetGrain<IDeed>("mill");
 
         await deed.Assign("Zoë + Ann");
-        Assert.Equal("""Deed["mill"].Assign("Zoë + Ann") -> 1""", await ProveAsync());
+        Assert.Equal("""Deed["mill"].Assign(owner: "Zoë + Ann") -> 1""", await ProveAsync());
         await deed.Owner();
         Assert.Equal("Deed[\"mill\"].Owner() -> \"Zoë + Ann\"", await ProveAsync());
         await Assert.ThrowsAsync<InvalidOperationException>(() => deed.Assign(""));
-        Assert.Equal("Deed[\"mill\"].Assign(\"\") -> rejected: \"A deed needs an owner.\"", await ProveAsync());
+        Assert.Equal("Deed[\"mill\"].Assign(owner: \"\") -> rejected: \"A deed needs an owner.\"", await ProveAsync());
         await deed.WithCallId("sale").Assign("bob");
-        Assert.Equal("""Deed["mill"].Assign("bob") with the id "sale" -> 2""", await ProveAsync());
+        Assert.Equal("""Deed["mill"].Assign(owner: "bob") with the id "sale" -> 2""", await ProveAsync());
 
         async Task<string> ProveAsync()
         {
@@ -108,13 +108,13 @@ public sealed class LedgerTests(LedgerTests.Office office) : IClassFixture<Ledge
             var call = client.WithReceipt();
             await call.GetGrain<IDeed>("mill").Assign(owner);
             var proven = (await call.GetReceiptAsync(Cancelled)).Verify(own.Cluster);
-            Assert.Equal($"Deed[\"mill\"].Assign(\"{owner}\")", proven.Entry.Call!.OperationText);
+            Assert.Equal($"Deed[\"mill\"].Assign(owner: \"{owner}\")", proven.Entry.Call!.OperationText);
             await Assert.ThrowsAsync<PbftOperationException>(() => client.GetReceiptAsync(1_000_000, Cancelled));
         }
 
         var oldest = (await HistoryAsync(own, "Deed", "mill"))[^1];
         Assert.Equal(
-            """Deed["mill"].Assign("through orleans")""",
+            """Deed["mill"].Assign(owner: "through orleans")""",
             (await own.GetReceiptAsync(oldest.Index, Cancelled)).Verify(own.Cluster).Entry.Call!.OperationText
         );
     }
@@ -136,7 +136,13 @@ public sealed class LedgerTests(LedgerTests.Office office) : IClassFixture<Ledge
         await deed.Cancel();
 
         Assert.Equal(
-            ["Cancel()", "Survey(200000, \"b\")", "Survey(200000, \"a\")", "Note(\"a collection\")", "Assign(\"ann\")"],
+            [
+                "Cancel()",
+                "Survey(length: 200000, mark: \"b\")",
+                "Survey(length: 200000, mark: \"a\")",
+                "Note(text: \"a collection\")",
+                "Assign(owner: \"ann\")",
+            ],
             (await HistoryAsync(office.Bob, "Deed", Key)).Select(static one =>
                 one.Call!.OperationText[$"Deed[\"{Key}\"].".Length..]
             )
@@ -152,7 +158,7 @@ public sealed class LedgerTests(LedgerTests.Office office) : IClassFixture<Ledge
         await notary.Convey("farm", ""); // catches the deed's refusal
 
         Assert.Equal(
-            """Notary["nested"].Convey("farm", "ann")""",
+            """Notary["nested"].Convey(deed: "farm", owner: "ann")""",
             Assert.Single(await HistoryAsync(office.Ann, "Deed", "farm")).Call!.OperationText
         );
         Assert.Equal(2, (await HistoryAsync(office.Auditor, "Notary", "nested")).Length);
@@ -208,7 +214,7 @@ public sealed class LedgerTests(LedgerTests.Office office) : IClassFixture<Ledge
             (proven.OperationText, proven.Result.Status)
         );
         Assert.Equal(
-            """Notary["http"].Convey("barn", "ann")""",
+            """Notary["http"].Convey(deed: "barn", owner: "ann")""",
             Assert.Single(history.GetProperty("entries").EnumerateArray()).GetProperty("call").GetString()
         );
     }

@@ -245,7 +245,7 @@ public sealed class NotAgreedTests : LogbookRig
         );
 
         await AssertWritesAsync("client", name => client.GetGrain<ILogbook>(name));
-        await AssertWritesAsync("user with ids", name => user.GetGrain<ILogbook>(name, callId: $"{Guid.NewGuid()}"));
+        await AssertWritesAsync("user with ids", name => user.GetGrain<ILogbook>(name).WithCallId($"{Guid.NewGuid()}"));
         await AssertWritesAsync("forwarder", name => cluster.Client.GetGrain<ILogbook>(name));
         await AssertWritesAsync("client grain", name => cluster.Silos[0].ServiceProvider.GetRequiredService<IPbftClient>().GetGrain<ILogbook>(name));
 

@@ -9,7 +9,7 @@ public sealed class ObserverDispatcherTests
     public async Task A_silo_whose_key_is_no_longer_listed_keeps_asking_and_reports_no_missed_calls()
     {
         var client = new RemovedClient(new ReplicatedGrainTester(typeof(Larder)));
-        var dispatcher = new ObserverDispatcher(client, log: null, orleans: (null!, new ValueReader(References: null)));
+        var dispatcher = new ObserverDispatcher(client, log: null, orleans: new(services: null!));
 
         await dispatcher.ListenAsync();
         await client.AskedAgain.Task.WaitAsync(TestContext.Current.CancellationToken);

@@ -514,7 +514,7 @@ public sealed class ProjectionTests : IAsyncDisposable
             CancellationToken cancellationToken
         )
         {
-            if (GrainCall.Decode(operations[0].Span).Args[2].GetString() is not null)
+            if (!GrainCall.Decode(operations[0].Span).Args[2].Json.Span.SequenceEqual("null"u8))
                 await interrupt().WaitAsync(cancellationToken);
             return OrdersReads
                 ? await inner.SubmitAsync(operations, cancellationToken)

@@ -36,7 +36,8 @@ public sealed class RepeatedCallTests
     {
         Deposit(10, "a");
 
-        var refusal = Assert.Throws<PbftOperationException>(() => Deposit(11, "a"));
+        var refusal = Assert.Throws<PbftCallIdConflictException>(() => Deposit(11, "a"));
+        Assert.True(refusal.MayHaveExecuted);
         Assert.StartsWith(
             "This client has given the id a to another call, which has executed.",
             refusal.Message,

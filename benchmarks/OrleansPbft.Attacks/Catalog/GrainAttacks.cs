@@ -144,7 +144,7 @@ internal static class GrainAttacks
             typeof(TGrain).Name,
             key,
             method,
-            Array.ConvertAll(arguments, static argument => JsonSerializer.SerializeToElement(argument))
+            [.. arguments.Select(static argument => JsonSerializer.SerializeToElement(argument))]
         );
 
     public static async Task FillAsync(AttackedFederation federation)

@@ -3,7 +3,7 @@
 const byId = (id) => document.getElementById(id);
 const text = byId('text');
 const extraLine = /(?<=^extra )(?:[A-Za-z0-9+/]{4})*(?:[A-Za-z0-9+/]{2}==|[A-Za-z0-9+/]{3}=)?$/m; // base64, with the call inside
-const amount = /(?<="call":"Bid","args":\[)\d+/;
+const amount = /(?<="call":"Bid","args":\{"\w+":)\d+/;
 
 const extraOf = (receipt) => atob(extraLine.exec(receipt)?.[0] ?? '');
 

@@ -6,14 +6,18 @@ namespace OrleansPbft.Client;
 
 /// <summary>
 /// A call of a replicated grain in its wire format:
-/// <c>{"grain":"Account","key":"alice","call":"Deposit","args":[100]}</c>. The call contains no .NET type names, only
-/// names that the silo has registered.
+/// <c>{"grain":"Account","key":"alice","call":"Deposit","args":{"cents":100}}</c>. The call contains no .NET type
+/// names, only names that the silo has registered.
 /// </summary>
 /// <param name="Grain">
 /// The name of the grain's interface without the leading I, or the interface's alias. Empty for the built-in calls
 /// below, which address the service and not a grain.
 /// </param>
 /// <param name="Call">The method's name or alias.</param>
+/// <param name="Args">
+/// As in JSON-RPC, an object by the names of the parameters, or an array. A grain reference sends names, because the
+/// replicas may have another version of the method.
+/// </param>
 /// <param name="Id">
 /// An optional idempotency key. A client that repeats a call with the same id within a day gets the first result again.
 /// </param>
@@ -25,7 +29,7 @@ internal sealed record GrainCall(
     string Grain,
     string Key,
     string Call,
-    JsonElement[] Args,
+    GrainArgument[] Args,
     string? Id = null,
     GrainUser? User = null
 )
@@ -173,7 +177,17 @@ internal sealed record GrainCall(
     public static GrainCall RemoveRoles(string client) => With(nameof(RemoveRoles), client);
 
     /// <inheritdoc cref="ServiceJson.DecodeOperation"/>
-    public static GrainCall Decode(ReadOnlySpan<byte> operation) => ServiceJson.DecodeOperation<GrainCall>(operation);
+    public static GrainCall Decode(ReadOnlySpan<byte> operation)
+    {
+        try
+        {
+            return GrainCallJson.Parse(operation);
+        }
+        catch (JsonException)
+        {
+            throw ServiceJson.Malformed();
+        }
+    }
 
     /// <summary>True if an encoded call has an <see cref="Id"/>. False for malformed JSON, which replicas refuse.</summary>
     public static bool HasId(ReadOnlyMemory<byte> operation)
@@ -188,14 +202,18 @@ internal sealed record GrainCall(
         }
     }
 
-    /// <exception cref="JsonException">An argument has a string that is not valid Unicode.</exception>
-    public byte[] Encode() => ServiceJson.Encode(this);
+    public byte[] Encode()
+    {
+        using var buffer = JsonBuffer.Rent();
+        GrainCallJson.Write(buffer.Writer, this);
+        return buffer.Written.ToArray();
+    }
 
     private static GrainCall With(string call, params object?[] args) =>
         new(
             "",
             "",
             call,
-            Array.ConvertAll(args, static argument => JsonSerializer.SerializeToElement(argument, GrainClient.Json))
+            Array.ConvertAll(args, static argument => new GrainArgument(Name: null, ServiceJson.Encode(argument)))
         );
 }

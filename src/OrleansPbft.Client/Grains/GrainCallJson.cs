@@ -1,25 +1,49 @@
+using System.Runtime.InteropServices;
 using System.Text.Json;
 using System.Text.Json.Serialization;
+using OrleansPbft.Services;
 
 namespace OrleansPbft.Client;
 
 /// <summary>
-/// Reads and writes a <see cref="GrainCall"/> as strictly as <see cref="JsonSerializer"/> would. The converter is
-/// written by hand because every replica parses every call, and the serializer allocates twice as much memory.
+/// Reads and writes a <see cref="GrainCall"/> as strictly as <see cref="JsonSerializer"/> would. The arguments stay
+/// bytes. Only their syntax is checked here, and their codecs refuse the rest, such as a member that is there twice.
 /// </summary>
 internal sealed class GrainCallJson : JsonConverter<GrainCall>
 {
     /// <summary>Limits the memory of a decoded call, in which an argument may have taken only two bytes.</summary>
     private const int MaxArguments = 256;
 
-    public override GrainCall Read(ref Utf8JsonReader reader, Type typeToConvert, JsonSerializerOptions options)
+    public override GrainCall Read(ref Utf8JsonReader reader, Type typeToConvert, JsonSerializerOptions options) =>
+        Parse(JsonMarshal.GetRawUtf8Value(JsonElement.ParseValue(ref reader)));
+
+    public override void Write(Utf8JsonWriter writer, GrainCall value, JsonSerializerOptions options) =>
+        Write(writer, value);
+
+    /// <exception cref="JsonException">The bytes are not one call.</exception>
+    public static GrainCall Parse(ReadOnlySpan<byte> json)
     {
-        Require(reader.TokenType == JsonTokenType.StartObject);
+        var reader = new Utf8JsonReader(json, new() { MaxDepth = ServiceJson.MaxDepth });
+        try
+        {
+            var call = NextCall(ref reader, json);
+            Require(!reader.Read());
+            return call;
+        }
+        catch (InvalidOperationException problem)
+        {
+            throw new JsonException("A string in a call is not valid Unicode.", problem);
+        }
+    }
+
+    private static GrainCall NextCall(ref Utf8JsonReader reader, ReadOnlySpan<byte> json)
+    {
+        Require(reader.Read() && reader.TokenType == JsonTokenType.StartObject);
         string? grain = null,
             key = null,
             call = null,
             id = null;
-        JsonElement[]? args = null;
+        GrainArgument[]? args = null;
         GrainUser? user = null;
         var hasId = false;
         while (reader.Read() && reader.TokenType != JsonTokenType.EndObject)
@@ -31,11 +55,11 @@ internal sealed class GrainCallJson : JsonConverter<GrainCall>
             else if (call is null && reader.ValueTextEquals("call"u8))
                 Require((call = NextString(ref reader)) is not null);
             else if (args is null && reader.ValueTextEquals("args"u8))
-                args = NextArguments(ref reader, options);
+                args = NextArguments(ref reader, json);
             else if (!hasId && reader.ValueTextEquals("id"u8))
                 (id, hasId) = (NextString(ref reader), true);
             else if (user is null && reader.ValueTextEquals("user"u8))
-                Require((user = JsonSerializer.Deserialize<GrainUser>(ref reader, options)) is not null);
+                Require((user = JsonSerializer.Deserialize<GrainUser>(ref reader, ServiceJson.Options)) is not null);
             else
                 throw new JsonException("A name in a call is unknown, or there twice.");
         }
@@ -45,25 +69,44 @@ internal sealed class GrainCallJson : JsonConverter<GrainCall>
             : new(grain, key, call, args, id, user);
     }
 
-    public override void Write(Utf8JsonWriter writer, GrainCall value, JsonSerializerOptions options)
+    public static void Write(Utf8JsonWriter writer, GrainCall value)
     {
         writer.WriteStartObject();
         writer.WriteString("grain"u8, value.Grain);
         writer.WriteString("key"u8, value.Key);
         writer.WriteString("call"u8, value.Call);
-        writer.WriteStartArray("args"u8);
-        foreach (var argument in value.Args)
-            argument.WriteTo(writer);
-        writer.WriteEndArray();
+        WriteArguments(writer, value.Args);
         if (value.Id is not null)
             writer.WriteString("id"u8, value.Id);
         if (value.User is not null)
         {
             writer.WritePropertyName("user"u8);
-            JsonSerializer.Serialize(writer, value.User, options);
+            JsonSerializer.Serialize(writer, value.User, ServiceJson.Options);
         }
 
         writer.WriteEndObject();
+    }
+
+    private static void WriteArguments(Utf8JsonWriter writer, GrainArgument[] arguments)
+    {
+        if (arguments is [{ Name: not null }, ..])
+        {
+            writer.WriteStartObject("args"u8);
+            foreach (var (name, json) in arguments)
+            {
+                writer.WritePropertyName(name!);
+                writer.WriteRawValue(json.Span, skipInputValidation: true);
+            }
+
+            writer.WriteEndObject();
+        }
+        else
+        {
+            writer.WriteStartArray("args"u8);
+            foreach (var (_, json) in arguments)
+                writer.WriteRawValue(json.Span, skipInputValidation: true);
+            writer.WriteEndArray();
+        }
     }
 
     private static string? NextString(ref Utf8JsonReader reader)
@@ -72,18 +115,22 @@ internal sealed class GrainCallJson : JsonConverter<GrainCall>
         return reader.GetString();
     }
 
-    private static JsonElement[] NextArguments(ref Utf8JsonReader reader, JsonSerializerOptions options)
+    private static GrainArgument[] NextArguments(ref Utf8JsonReader reader, ReadOnlySpan<byte> json)
     {
-        Require(reader.Read() && reader.TokenType == JsonTokenType.StartArray);
-        // This converter rejects duplicate property names inside an argument.
-        var strict = (JsonConverter<JsonElement>)options.GetConverter(typeof(JsonElement));
-        var list = strict.Read(ref reader, typeof(JsonElement), options);
-        Require(list.GetArrayLength() <= MaxArguments);
-        var arguments = new JsonElement[list.GetArrayLength()];
-        var index = 0;
-        foreach (var argument in list.EnumerateArray())
-            arguments[index++] = argument;
-        return arguments;
+        Require(reader.Read() && reader.TokenType is JsonTokenType.StartArray or JsonTokenType.StartObject);
+        List<GrainArgument> arguments = [];
+        while (reader.Read() && reader.TokenType is not (JsonTokenType.EndArray or JsonTokenType.EndObject))
+        {
+            Require(arguments.Count < MaxArguments);
+            var name = reader.TokenType == JsonTokenType.PropertyName ? reader.GetString() : null;
+            if (name is not null)
+                reader.Read();
+            var start = (int)reader.TokenStartIndex;
+            reader.Skip();
+            arguments.Add(new(name, json[start..(int)reader.BytesConsumed].ToArray()));
+        }
+
+        return [.. arguments];
     }
 
     private static void Require(bool isExpected)

@@ -4,23 +4,21 @@ using OrleansPbft.Services;
 
 namespace OrleansPbft.Client;
 
-/// <summary>Executes a serialized call of a replicated grain, and returns the JSON result.</summary>
-internal interface IGrainCaller
-{
-    Task<JsonElement> CallAsync(GrainCall call, bool isReadOnly, CancellationToken cancellationToken);
-}
-
 /// <summary>The result of a call, with the fields of its <see cref="BundleOutcome"/>.</summary>
 internal readonly record struct GrainAnswer(
-    JsonElement Value,
+    ReadOnlyMemory<byte> Json,
     View View,
     SequenceNumber Sequence,
     ReplicaSet Replicas,
     AnswerPath Path
-);
+)
+{
+    /// <summary>Parses the result, for a caller that does not have its type.</summary>
+    public JsonElement Value => ServiceJson.Decode<JsonElement>(Json.Span);
+}
 
 /// <summary>Sends calls of replicated grains to the cluster, and decodes their results.</summary>
-internal sealed class GrainClient(IPbftClient client) : IGrainCaller
+internal sealed class GrainClient(IPbftClient client)
 {
     /// <summary>
     /// In the reason for a refusal, separates the message from the JSON of the optional <see cref="ExceptionDetails"/>.
@@ -86,17 +84,15 @@ internal sealed class GrainClient(IPbftClient client) : IGrainCaller
             throw PbftOperationException.WithoutOutcome(status, GrainCall.NameIn(call.Encode()) ?? call.Call);
         try
         {
-            var result = ServiceJson.Decode<JsonElement>(
-                PbftOperationException.ThrowUnlessDone(outcome.Results[0]).Span
-            );
+            var result = PbftOperationException.ThrowUnlessDone(outcome.Results[0]);
             return new(result, outcome.View, outcome.Sequence, outcome.Replicas, outcome.Path);
         }
         catch (PbftOperationException refusal) when (SplitDetails(refusal.Message) is (var message, { } details))
         {
-            throw new PbftOperationException(refusal.Status, message)
-            {
-                Details = JsonSerializer.Deserialize<ExceptionDetails>(details, Json),
-            };
+            var thrown = JsonSerializer.Deserialize<ExceptionDetails>(details, Json)!;
+            throw thrown.ClassName == typeof(PbftCallIdConflictException).FullName
+                ? new PbftCallIdConflictException(message)
+                : new PbftOperationException(refusal.Status, message) { Details = thrown };
         }
     }
 
@@ -104,7 +100,7 @@ internal sealed class GrainClient(IPbftClient client) : IGrainCaller
     /// Sends a built-in read-only call, such as <see cref="GrainCall.ListKeys"/>, and deserializes the result.
     /// </summary>
     public async Task<T> ReadAsync<T>(GrainCall call, CancellationToken cancellationToken) =>
-        (await AskAsync(call, isReadOnly: true, cancellationToken)).Value.Deserialize<T>(Json)!;
+        ServiceJson.Decode<T>((await AskAsync(call, isReadOnly: true, cancellationToken)).Json.Span);
 
     /// <summary>Lists all clients that have a name, in the order of their ids.</summary>
     public async Task<IReadOnlyList<ClientInfo>> ListClientsAsync(CancellationToken cancellationToken)
@@ -168,12 +164,6 @@ internal sealed class GrainClient(IPbftClient client) : IGrainCaller
             );
         await _service.WaitAsync(GrainCall.WaitForEvents(log, key, after).Encode(), cancellationToken);
     }
-
-    async Task<JsonElement> IGrainCaller.CallAsync(
-        GrainCall call,
-        bool isReadOnly,
-        CancellationToken cancellationToken
-    ) => (await AskAsync(call, isReadOnly, cancellationToken)).Value;
 
     /// <summary>
     /// Reads with up to 60 attempts, in order to outlast a restart or a view change. If all attempts fail, the caller

@@ -129,6 +129,13 @@ public sealed record LedgerCall(string Service, ReadOnlyMemory<byte> Operation, 
         }
     }
 
+    /// <summary>Shows an argument's name, because the caller chooses the order of named arguments.</summary>
+    private static string Describe(GrainArgument argument)
+    {
+        var value = JsonSerializer.Serialize(ServiceJson.Decode<JsonElement>(argument.Json.Span), Readable);
+        return argument.Name is null ? value : $"{argument.Name}: {value}";
+    }
+
     private string? DescribeGrainCall()
     {
         try
@@ -136,15 +143,14 @@ public sealed record LedgerCall(string Service, ReadOnlyMemory<byte> Operation, 
             var call = JsonSerializer.Deserialize<GrainCall>(Operation.Span, GrainClient.Json);
             if (
                 call is null
-                || !(call.Grain + call.Call).All(static character =>
-                    char.IsLetterOrDigit(character) || character is '_' or '.'
-                )
+                || !string.Concat([call.Grain, call.Call, .. call.Args.Select(static argument => argument.Name)])
+                    .All(static character => char.IsLetterOrDigit(character) || character is '_' or '.')
             )
                 return null;
             var grain = call.Grain.Length == 0 ? "" : $"{call.Grain}[{JsonSerializer.Serialize(call.Key, Readable)}].";
             var id = call.Id is null ? "" : $" with the id {JsonSerializer.Serialize(call.Id, Readable)}";
             var user = call.User is null ? "" : $" for the user {JsonSerializer.Serialize(call.User.Name, Readable)}";
-            return $"{grain}{call.Call}({string.Join(", ", call.Args.Select(static argument => JsonSerializer.Serialize(argument, Readable)))}){user}{id}";
+            return $"{grain}{call.Call}({string.Join(", ", call.Args.Select(Describe))}){user}{id}";
         }
         catch (Exception malformed) when (malformed is JsonException or InvalidOperationException)
         {

@@ -4,7 +4,7 @@ namespace OrleansPbft.ReplicatedGrains;
 internal abstract class GrainFactoryBase : IGrainFactory, IGrainReferenceFactory
 {
     /// <summary>Deserializes values, and creates the grain references in them with this factory.</summary>
-    public ValueReader Reader => field ??= new(this);
+    public virtual ValueReader Reader => field ??= new(this);
 
     public abstract object CreateReference(Type contract, GrainPath grain);
 

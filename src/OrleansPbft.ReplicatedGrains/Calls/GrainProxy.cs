@@ -14,9 +14,10 @@ internal class GrainProxy : DispatchProxy, IGrainBase
 
     private GrainFactoryBase _factory = null!;
     private GrainInterface _contract = null!;
-    private string? _callId;
 
     public GrainPath Path { get; private set; }
+
+    public string? CallId { get; private set; }
 
     IGrainContext IGrainBase.GrainContext =>
         field ??= new ReplicatedGrainContext(_factory, _contract, Path, activation: null);
@@ -46,7 +47,7 @@ internal class GrainProxy : DispatchProxy, IGrainBase
     public GrainProxy With(string callId)
     {
         var copy = (GrainProxy)MemberwiseClone();
-        copy._callId = callId;
+        copy.CallId = callId;
         return copy;
     }
 
@@ -59,6 +60,6 @@ internal class GrainProxy : DispatchProxy, IGrainBase
     protected override object? Invoke(MethodInfo? targetMethod, object?[]? args)
     {
         var method = GrainMethod.Of(targetMethod!);
-        return method.ReturnType.ToCaller(_factory.InvokeAsync(Path, method, args ?? [], _callId));
+        return method.ReturnType.ToCaller(_factory.InvokeAsync(Path, method, args ?? [], CallId));
     }
 }

@@ -13,16 +13,16 @@ using References = Orleans.Serialization.Codecs.ReferenceCodec;
 namespace OrleansPbft.ReplicatedGrains;
 
 /// <summary>
-/// Serializes the arguments and results of replicated grains as JSON when Orleans has no serializer for their types.
+/// Lets ordinary grains pass on the arguments and results of replicated grains, if Orleans has no serializer for their
+/// types. Calls of replicated grains do not use this codec, but Orleans' check of all interfaces at a start needs it.
 /// </summary>
 [Alias("OrleansPbft.Value")]
 internal sealed class OrleansFallbackCodec(IServiceProvider services)
     : IGeneralizedCodec,
         IGeneralizedCopier,
-        ITypeFilter,
-        IGrainReferenceFactory
+        ITypeFilter
 {
-    private Dictionary<Type, Codec> Known =>
+    private Dictionary<Type, (Codec Codec, bool HasReferences)> Known =>
         field ??= services
             .GetRequiredService<IOptions<TypeManifestOptions>>()
             .Value.Interfaces.Where(static contract =>
@@ -34,13 +34,16 @@ internal sealed class OrleansFallbackCodec(IServiceProvider services)
             .SelectMany(static method => GrainMethod.Of(method).ValuesIn(""))
             .SelectMany(static root => Codecs.Walk("", root.Codec))
             .Select(static part => part.Codec)
-            .Where(static codec =>
-                (codec is IObjectCodec || NodaTimeCodec.IsFor(codec.Type))
-                && codec is { Type.IsAbstract: false, Problem: null }
-                && !TypeNames.IsOfPlatform(codec.Type)
-            )
+            .Where(static codec => codec is { Type.IsAbstract: false, Problem: null })
             .DistinctBy(static codec => codec.Type)
-            .ToDictionary(static codec => codec.Type);
+            .ToDictionary(
+                static codec => codec.Type,
+                static codec =>
+                    (
+                        codec,
+                        Codecs.Walk("", codec).Any(static part => part.Codec.Type.IsAssignableTo(typeof(IAddressable)))
+                    )
+            );
 
     public bool IsSupportedType(Type type) => type == typeof(OrleansFallbackCodec) || Known.ContainsKey(type);
 
@@ -78,13 +81,16 @@ internal sealed class OrleansFallbackCodec(IServiceProvider services)
         return value;
     }
 
-    public object CreateReference(Type contract, GrainPath grain) =>
-        services
-            .GetRequiredService<IGrainFactory>()
-            .GetGrain(contract, GrainInterface.Of(contract).ToIdSpan(grain.Key));
-
-    private ReadOnlyMemory<byte> Write(object value) => ValueWriter.ToJson(Known[value.GetType()], value, "The value");
+    private ReadOnlyMemory<byte> Write(object value) =>
+        ValueWriter.ToJson(CodecOf(value.GetType()), value, "The value");
 
     private object Read(Type type, ReadOnlySpan<byte> json) =>
-        new ValueReader(this).ReadAll(Known[type], json, "The value")!;
+        RemoteGrainFactory.CreateReader(references: null).ReadAll(CodecOf(type), json, "The value")!;
+
+    private Codec CodecOf(Type type) =>
+        Known[type] is (var codec, HasReferences: false)
+            ? codec
+            : throw new NotSupportedException(
+                $"{TypeNames.Describe(type)} can hold a grain reference, whose copy would lose its user or its call id. To pass it to or from an ordinary grain, give it [GenerateSerializer]."
+            );
 }

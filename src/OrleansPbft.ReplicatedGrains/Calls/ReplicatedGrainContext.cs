@@ -34,7 +34,13 @@ internal sealed class ReplicatedGrainContext(
 
     public Task Deactivated => throw Unsupported();
 
-    public object Cast(IAddressable grain, Type interfaceType) => factory.CreateReference(interfaceType, path);
+    public object Cast(IAddressable grain, Type interfaceType)
+    {
+        if (grain is GrainProxy && factory is RemoteGrainFactory && interfaceType.IsInstanceOfType(grain))
+            return grain;
+        var cast = (GrainProxy)factory.CreateReference(interfaceType, path);
+        return grain is GrainProxy { CallId: { } id } ? cast.With(id) : cast;
+    }
 
     public void Deactivate(DeactivationReason deactivationReason, CancellationToken cancellationToken = default) =>
         (activation ?? throw Unsupported()).Deactivate();
@@ -76,5 +82,8 @@ internal sealed class ReplicatedGrainContext(
         );
 
     private sealed class Reference(GrainId id, IGrainReferenceRuntime runtime)
-        : GrainReference(new(id.Type, default, 0, runtime, InvokeMethodOptions.None, null!, null!, null!), id.Key);
+        : GrainReference(
+            new(id.Type, ProxyGuard.InterfaceType, 0, runtime, InvokeMethodOptions.None, null!, null!, null!),
+            id.Key
+        );
 }

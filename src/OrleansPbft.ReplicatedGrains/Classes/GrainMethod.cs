@@ -1,7 +1,6 @@
 using System.Collections.Concurrent;
 using System.Reflection;
 using System.Runtime.CompilerServices;
-using System.Runtime.InteropServices;
 using System.Text.Json;
 using Orleans.Concurrency;
 using OrleansPbft.Client;
@@ -38,6 +37,7 @@ internal sealed class GrainMethod
         _isNeverNull = Array.ConvertAll(_parameters, static parameter =>
             new NullabilityInfoContext().Create(parameter).WriteState == NullabilityState.NotNull
         );
+        ParameterNames = Array.ConvertAll(_parameters, static parameter => parameter.Name!);
         Signature =
             $"{method.Name}({string.Join(',', _parameters.Select(static parameter => TypeNames.Describe(parameter.ParameterType)))})";
         var overloads = owner
@@ -49,6 +49,7 @@ internal sealed class GrainMethod
         IsReadOnly = method.IsDefined(typeof(ReadOnlyAttribute));
         IsOneWay = method.IsDefined(typeof(OneWayAttribute));
         Interleaves = method.IsDefined(typeof(AlwaysInterleaveAttribute));
+        ResponseTimeout = method.GetCustomAttribute<ResponseTimeoutAttribute>()?.Timeout;
         Transaction = method.GetCustomAttribute<TransactionAttribute>()?.Requirement ?? TransactionOption.CreateOrJoin;
     }
 
@@ -76,6 +77,12 @@ internal sealed class GrainMethod
     public bool Interleaves { get; }
 
     public TransactionOption Transaction { get; }
+
+    /// <summary>How long a call through Orleans waits; null for Orleans' default.</summary>
+    public TimeSpan? ResponseTimeout { get; }
+
+    /// <summary>The names of the <see cref="Parameters"/>.</summary>
+    public string[] ParameterNames { get; }
 
     /// <summary>True if an argument can contain a reference to a grain observer.</summary>
     public bool TakesObservers =>
@@ -154,9 +161,9 @@ internal sealed class GrainMethod
         ServiceState.RequireUnicode(grain.Key, "The key of a grain");
         ServiceState.RequireUnicode(id ?? "", "The id of a call");
         var owners = CreateOwners();
-        var written = new JsonElement[_arguments.Length];
+        var written = new GrainArgument[_arguments.Length];
         for (var i = 0; i < written.Length; i++)
-            written[i] = ValueWriter.ToElement(_arguments[i], arguments[i], "An argument", owners);
+            written[i] = new(ParameterNames[i], ValueWriter.ToJson(_arguments[i], arguments[i], "An argument", owners));
         return new(grain.Name, grain.Key, Name, written, id);
     }
 
@@ -171,38 +178,45 @@ internal sealed class GrainMethod
         return stored;
     }
 
-    /// <summary>Deserializes the arguments of a call. Trailing optional arguments may be omitted.</summary>
+    /// <summary>Deserializes the arguments of a call. Optional arguments may be omitted.</summary>
     /// <exception cref="OperationRejectedException">The arguments do not match the method's parameters.</exception>
-    public object?[] ReadArguments(JsonElement[] arguments, ValueReader reader) =>
-        ReadArguments(arguments, reader, static (reader, codec, json) =>
-            reader.DecodeJson(codec, JsonMarshal.GetRawUtf8Value(json))
+    public object?[] ReadArguments(GrainArgument[] arguments, ValueReader reader) =>
+        ReadArguments(
+            arguments,
+            arguments is [{ Name: not null }, ..]
+                ? Array.ConvertAll(arguments, static argument => argument.Name!)
+                : null,
+            reader,
+            static (reader, codec, argument) => reader.DecodeJson(codec, argument.Json.Span)
         );
 
-    /// <inheritdoc cref="ReadArguments(JsonElement[], ValueReader)"/>
-    public object?[] ReadArguments(Payload[] arguments, ValueReader reader) =>
-        ReadArguments(arguments, reader, static (reader, codec, stored) =>
+    /// <inheritdoc cref="ReadArguments(GrainArgument[], ValueReader)"/>
+    /// <param name="names">The sender's <see cref="ParameterNames"/>; null if the positions decide.</param>
+    public object?[] ReadArguments(Payload[] arguments, ValueReader reader, string[]? names = null) =>
+        ReadArguments(arguments, names, reader, static (reader, codec, stored) =>
             reader.Decode(codec, stored.Bytes, ValueUse.Message)
         );
 
-    private object?[] ReadArguments<T>(T[] arguments, ValueReader reader, Func<ValueReader, Codec, T, object?> decode)
+    private object?[] ReadArguments<T>(
+        T[] arguments,
+        string[]? names,
+        ValueReader reader,
+        Func<ValueReader, Codec, T, object?> decode
+    )
     {
-        var required = Array.FindLastIndex(_parameters, static parameter => !parameter.HasDefaultValue) + 1;
-        if (arguments.Length < required || arguments.Length > _parameters.Length)
-        {
-            var expected = required == _parameters.Length ? $"{required}" : $"{required} to {_parameters.Length}";
-            throw new OperationRejectedException(
-                $"{Contract} takes {expected} argument{(expected == "1" ? "" : "s")}, but the call has {arguments.Length}."
-            );
-        }
-
+        if (names is null)
+            RequireCount(arguments.Length);
+        else
+            RequireNames(names, reader.SkipsUnknownMembers);
         var values = new object?[_parameters.Length + (_takesToken ? 1 : 0)];
         for (var i = 0; i < _parameters.Length; i++)
         {
             try
             {
-                values[i] =
-                    i < arguments.Length ? decode(reader, _arguments[i], arguments[i]) : DefaultOf(_parameters[i]);
-                if (values[i] is null && _isNeverNull[i] && i < arguments.Length)
+                var index = names is null ? i : Array.IndexOf(names, ParameterNames[i]);
+                var isGiven = index >= 0 && index < arguments.Length;
+                values[i] = isGiven ? decode(reader, _arguments[i], arguments[index]) : DefaultOf(_parameters[i]);
+                if (values[i] is null && _isNeverNull[i] && isGiven)
                     throw new CodecException("is null.");
             }
             catch (CodecException mismatch)
@@ -217,30 +231,24 @@ internal sealed class GrainMethod
     }
 
     /// <summary>
-    /// Converts named arguments to positional arguments, and fills in the defaults of omitted parameters. A null for an
-    /// optional parameter that cannot be null counts as omitted.
+    /// Makes the arguments of a call from the body of an HTTP request. A null for an optional parameter that cannot be
+    /// null counts as omitted.
     /// </summary>
     /// <exception cref="OperationRejectedException">A required argument is missing, or a name is unknown.</exception>
-    public JsonElement[] OrderArguments(IReadOnlyDictionary<string, JsonElement> named) =>
-        named.Keys.FirstOrDefault(name => !Array.Exists(_parameters, parameter => parameter.Name == name))
-            is { } unknown
-            ? throw new OperationRejectedException($"The method is {Contract}, and has no parameter '{unknown}'.")
-            :
-            [
-                .. Parameters.Select(
-                    (entry, i) =>
-                        named.TryGetValue(entry.Parameter.Name!, out var given)
-                        && !(
-                            given.ValueKind == JsonValueKind.Null && _isNeverNull[i] && entry.Parameter.HasDefaultValue
-                        )
-                            ? given
-                        : entry.Parameter.HasDefaultValue
-                            ? ValueWriter.ToElement(entry.Codec, DefaultOf(entry.Parameter), "A default")
-                        : throw new OperationRejectedException(
-                            $"The method is {Contract}, and {entry.Parameter.Name} is missing."
-                        )
-                ),
-            ];
+    public GrainArgument[] NameArguments(IReadOnlyDictionary<string, JsonElement> named)
+    {
+        RequireNames([.. named.Keys], skipsUnknown: false);
+        return
+        [
+            .. ParameterNames
+                .Where(
+                    (name, i) =>
+                        named.TryGetValue(name, out var given)
+                        && !(given.ValueKind == JsonValueKind.Null && _isNeverNull[i] && _parameters[i].HasDefaultValue)
+                )
+                .Select(name => GrainArgument.Of(name, named[name])),
+        ];
+    }
 
     /// <summary>Copies the arguments of a call between grains.</summary>
     /// <exception cref="OperationRejectedException">
@@ -275,8 +283,18 @@ internal sealed class GrainMethod
     public object? CopyResult(Task done, ValueReader reader) =>
         _result is null ? null : reader.Copy(_result, ReturnType.ResultOf(done), "The result");
 
-    public object? ReadResult(JsonElement answer, ValueReader reader) =>
-        _result is null ? null : reader.ReadAll(_result, answer, "The result");
+    /// <exception cref="PbftResultUnreadableException">The result does not fit this program's types.</exception>
+    public object? ReadResult(ReadOnlySpan<byte> json, ValueReader reader)
+    {
+        try
+        {
+            return _result is null ? null : reader.ReadAll(_result, json, "The result");
+        }
+        catch (Exception failure) // reading may run the application's code, such as GetHashCode
+        {
+            throw PbftResultUnreadableException.Of($"{Info.DeclaringType!.Name}.{Info.Name}", failure);
+        }
+    }
 
     /// <summary>
     /// Returns a parameter's default value in the parameter's type. Reflection reports null for the <c>default</c> of a
@@ -291,6 +309,35 @@ internal sealed class GrainMethod
             )
             : parameter.DefaultValue
                 ?? (parameter.ParameterType.IsValueType ? Activator.CreateInstance(parameter.ParameterType) : null);
+
+    private void RequireCount(int count)
+    {
+        var required = Array.FindLastIndex(_parameters, static parameter => !parameter.HasDefaultValue) + 1;
+        if (count >= required && count <= _parameters.Length)
+            return;
+        var expected = required == _parameters.Length ? $"{required}" : $"{required} to {_parameters.Length}";
+        throw new OperationRejectedException(
+            $"{Contract} takes {expected} argument{(expected == "1" ? "" : "s")}, but the call has {count}."
+        );
+    }
+
+    /// <param name="skipsUnknown">See <see cref="ValueReader.SkipsUnknownMembers"/>.</param>
+    private void RequireNames(string[] names, bool skipsUnknown)
+    {
+        if (names.AsSpan().SequenceEqual(ParameterNames))
+            return;
+        var missing = ParameterNames.Except(names).ToArray();
+        if (names.Except(ParameterNames).FirstOrDefault() is { } unknown && !(skipsUnknown && missing is []))
+            throw new OperationRejectedException(
+                $"The method is {Contract}, and has no parameter '{GrainFailure.Shorten(unknown, 100)}'."
+            );
+        foreach (var parameter in _parameters)
+        {
+            var count = names.AsSpan().Count(parameter.Name!);
+            if (count > 1 || (count == 0 && !parameter.HasDefaultValue))
+                throw Refuse(parameter.Position, new(count == 0 ? "is missing." : "is there twice."));
+        }
+    }
 
     /// <summary>Returns null if the arguments cannot hold an object twice.</summary>
     private ObjectOwners? CreateOwners() => (_canShare ??= new(ObjectOwners.CanShare(_arguments))).Value ? new() : null;

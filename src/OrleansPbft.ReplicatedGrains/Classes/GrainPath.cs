@@ -17,8 +17,6 @@ internal readonly record struct GrainPath(string Name, string Key)
     /// <summary>Gets the path of a grain instance, a <see cref="GrainProxy"/>, or an Orleans grain reference.</summary>
     public static GrainPath Of(IAddressable grain)
     {
-        if (grain is CallIdProxy named)
-            return Of((IAddressable)named.Grain);
         if (grain is GrainProxy proxy)
             return proxy.Path;
         if (grain is ReplicatedGrain instance)

@@ -23,6 +23,9 @@ internal sealed class RequiresReplicaAttribute : Attribute, IGrainPropertiesProv
     /// <summary>The grain property that marks such a class in the cluster's manifest.</summary>
     public const string Property = "pbft-requires-replica";
 
+    /// <summary>The grain property that only the classes of replicated grains have.</summary>
+    public const string ReplicatedProperty = "pbft-replicated";
+
     /// <summary>
     /// True if a replica or a client was added to the silo. Both register <see cref="GrainClasses"/>.
     /// </summary>
@@ -37,6 +40,8 @@ internal sealed class RequiresReplicaAttribute : Attribute, IGrainPropertiesProv
     )
     {
         properties[Property] = "true";
+        if (grainClass.IsAssignableTo(typeof(ReplicatedGrain)))
+            properties[ReplicatedProperty] = "true";
         if (
             IsSetUp(services)
             || services.GetRequiredService<IServiceProviderIsService>().IsService(typeof(RefusingGrainActivator))

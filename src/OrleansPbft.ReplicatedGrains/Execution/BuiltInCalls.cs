@@ -75,8 +75,8 @@ internal sealed class BuiltInCalls(GrainTransaction transaction, ImmutableArray<
     {
         try
         {
-            return index < call.Args.Length
-                ? call.Args[index].Deserialize<T>(GrainClient.Json)
+            return index < call.Args.Length && call.Args[index].Name is null
+                ? ServiceJson.Decode<T>(call.Args[index].Json.Span)
                 : throw Malformed(call, index);
         }
         catch (Exception problem) when (problem is JsonException or InvalidOperationException)

@@ -212,7 +212,7 @@ internal sealed class GrainRunner(GrainClasses classes, ProtocolOptions options,
             transaction.SignIn(request.User); // the user is checked even if a stored result is returned
             return request.Id is null
                 ? Dispatch(call, request, transaction)
-                : new IdempotencyStore(Values, call.Ordered!.Context).GetOrRun(request, () =>
+                : new IdempotencyStore(Values, call.Ordered!.Context).GetOrRun(request, FindMethod(request), () =>
                     Dispatch(call, request, transaction)
                 );
         });
@@ -340,8 +340,9 @@ internal sealed class GrainRunner(GrainClasses classes, ProtocolOptions options,
         return OperationRunner.ResultOf(failure, options);
     }
 
-    private bool IsReadOnly(GrainCall call) =>
-        call.Grain.Length == 0 || classes.Find(call.Grain)?.Find(call.Call)?.Method.IsReadOnly == true;
+    private bool IsReadOnly(GrainCall call) => call.Grain.Length == 0 || FindMethod(call)?.IsReadOnly == true;
+
+    private GrainMethod? FindMethod(GrainCall call) => classes.Find(call.Grain)?.Find(call.Call)?.Method;
 
     /// <summary>What the runner knows of one call while it runs.</summary>
     /// <param name="ordered">Null for a read that is not ordered.</param>

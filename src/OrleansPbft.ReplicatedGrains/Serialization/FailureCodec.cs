@@ -1,5 +1,6 @@
 using Orleans.Serialization.Codecs;
 using Orleans.Serialization.Serializers;
+using OrleansPbft.Services;
 
 namespace OrleansPbft.ReplicatedGrains;
 
@@ -34,6 +35,10 @@ internal struct FailureSurrogate
 
     [Id(9)]
     public long? LedgerIndex;
+
+    /// <summary>The JSON of the <see cref="ExceptionDetails"/>, from which the caller rebuilds a grain's exception.</summary>
+    [Id(10)]
+    public byte[]? Details;
 }
 
 [RegisterSerializer]
@@ -52,6 +57,7 @@ internal sealed class FailureCodec(IValueSerializer<FailureSurrogate> serializer
             HttpStatus = (value as PbftRefusedException)?.Status,
             ResumeAfter = (value as PbftEventsExpiredException)?.ResumeAfter.ToString(),
             LedgerIndex = (value as PbftNoReceiptException)?.LedgerIndex,
+            Details = value is PbftOperationException { Details: { } details } ? ServiceJson.Encode(details) : null,
         };
 
     public override PbftException ConvertFromSurrogate(ref FailureSurrogate surrogate) =>
@@ -67,6 +73,8 @@ internal sealed class FailureCodec(IValueSerializer<FailureSurrogate> serializer
             "no-quorum" => new PbftTimeoutException(surrogate.Message, surrogate.MayHaveExecuted),
             "session-lost" => new PbftSessionLostException(surrogate.Message),
             "result-dropped" => new PbftResultDroppedException(new(surrogate.Sequence)),
+            "result-unreadable" => new PbftResultUnreadableException(surrogate.Message),
+            "call-id-conflict" => new PbftCallIdConflictException(surrogate.Message),
             "faulty-cluster" => new PbftFaultyClusterException(surrogate.Message),
             "events-expired" => new PbftEventsExpiredException(
                 EventPosition.Parse(surrogate.ResumeAfter!),
@@ -77,7 +85,10 @@ internal sealed class FailureCodec(IValueSerializer<FailureSurrogate> serializer
             "rejected" or "failed" or "not-agreed" or "not-executed" or "not-finished" => new PbftOperationException(
                 surrogate.Status,
                 surrogate.Message
-            ),
+            )
+            {
+                Details = surrogate.Details is { } details ? ServiceJson.Decode<ExceptionDetails>(details) : null,
+            },
             _ => new PbftConnectionException(surrogate.Message, surrogate.MayHaveExecuted),
         };
 }

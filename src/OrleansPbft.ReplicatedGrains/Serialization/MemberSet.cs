@@ -12,6 +12,12 @@ internal abstract class MemberSet
     public const string DiscriminatorProblem =
         $"has a member {Discriminator}, but that key names a derived type. Give the member another name.";
 
+    /// <summary>What <see cref="Find"/> returns for the discriminator of a derived type.</summary>
+    protected const int DiscriminatorIndex = -2;
+
+    /// <summary>What <see cref="Find"/> returns because of <see cref="ValueReader.SkipsUnknownMembers"/>.</summary>
+    protected const int UnknownIndex = -3;
+
     private readonly Dictionary<string, int> _indexes = new(StringComparer.Ordinal);
     private readonly Lazy<Codec[]> _codecs;
     private readonly byte[][]?[] _keys = new byte[Enum.GetValues<ValueUse>().Length][][];
@@ -63,7 +69,7 @@ internal abstract class MemberSet
     protected byte[][] KeysFor(ValueUse use) => _keys[(int)use] ??= EncodeKeys(use);
 
     /// <summary>
-    /// Finds the member of a key that is not the expected one. Returns -1 if its value is to be skipped.
+    /// Finds the member of a key that is not the expected one. The index is negative if the value is skipped.
     /// </summary>
     protected int Find(in ValueDecoder decoder, ReadOnlySpan<byte> key, bool isDerived)
     {
@@ -71,12 +77,12 @@ internal abstract class MemberSet
         if (decoder.HasLabels && name.Split(':', 2) is [[StoredForm.LabelMark, .. var id], var labelled])
             name = ChooseKey(id, labelled);
         if (isDerived && name == Discriminator)
-            return -1;
+            return DiscriminatorIndex;
         if (_indexes.TryGetValue(name, out var index))
             return index;
         // The type of a projection has only the members that its table needs.
-        return Retired.Contains(name) || decoder.Use == ValueUse.Feed
-            ? -1
+        return Retired.Contains(name) || decoder.Use == ValueUse.Feed ? -1
+            : decoder.Reader.SkipsUnknownMembers && name != Discriminator ? UnknownIndex
             : throw new CodecException(
                 $"has no member '{GrainFailure.Shorten(name, 100)}', only: {string.Join(", ", Members.Select(static member => member.Name))}."
             );
@@ -161,6 +167,8 @@ internal sealed class MemberSet<T>(IEnumerable<Member> members, Codecs codecs, I
         var (keys, read) = (KeysFor(decoder.Use), Access.Read);
         bool[]? isRead = null; // not needed while the members come in their order
         var next = 0;
+        var discriminators = 0;
+        var hasUnknown = false;
         decoder.Enter();
         for (var left = decoder.Pack.ReadMapHeader(); left > 0; left--)
         {
@@ -168,6 +176,9 @@ internal sealed class MemberSet<T>(IEnumerable<Member> members, Codecs codecs, I
             var index = next < keys.Length && key.SequenceEqual(keys[next]) ? next : Find(decoder, key, isDerived);
             if (index < 0)
             {
+                if (index == DiscriminatorIndex && ++discriminators > 1)
+                    throw new CodecException($"has the member '{Discriminator}' twice.");
+                hasUnknown |= index == UnknownIndex;
                 StoredForm.Skip(ref decoder.Pack);
                 continue;
             }
@@ -186,6 +197,10 @@ internal sealed class MemberSet<T>(IEnumerable<Member> members, Codecs codecs, I
         }
 
         decoder.Leave();
+        if (hasUnknown && Array.IndexOf(isRead ?? FlagFirst(next), false) is >= 0 and var missing)
+            throw new CodecException(
+                $"has an unknown member and lacks '{Members[missing].Name}', which may have been renamed."
+            );
         if (isRead is null ? next == keys.Length : !isRead.AsSpan().Contains(false))
             return null;
         isRead ??= FlagFirst(next);

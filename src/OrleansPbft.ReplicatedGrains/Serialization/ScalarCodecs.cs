@@ -289,7 +289,12 @@ internal sealed class EnumCodec<T> : ScalarCodec<T>, IEnumCodec
 internal sealed class ReferenceCodec<T> : ScalarCodec<T>
     where T : IAddressable
 {
-    public override string Format(T value) => GrainPath.Of(value).ToString();
+    public override string Format(T value) =>
+        value is GrainProxy { CallId: not null }
+            ? throw new CodecException(
+                "is a reference with a call id, which would be lost. Pass the reference without WithCallId."
+            )
+            : GrainPath.Of(value).ToString();
 
     public override T Parse(ValueReader reader, string text) =>
         GrainPath.Parse(text) is { } grain

@@ -11,7 +11,7 @@ internal interface IGrainReferenceFactory
     object CreateReference(Type contract, GrainPath grain);
 }
 
-/// <summary>Reads whole values strictly: a member that the type lacks is an error.</summary>
+/// <summary>Reads whole values. By default, a member that the type lacks is an error.</summary>
 /// <param name="References">Null if the values have no references to grains.</param>
 /// <param name="IsExact">True to refuse a number or a time that the type would round. That is slower.</param>
 internal sealed record ValueReader(IGrainReferenceFactory? References, bool IsExact = false)
@@ -22,6 +22,13 @@ internal sealed record ValueReader(IGrainReferenceFactory? References, bool IsEx
 
     /// <summary>Sees each enum with its stored text, and may throw a <see cref="CodecException"/>.</summary>
     public Action<Type, string>? CheckEnum { get; init; }
+
+
+    /// <summary>
+    /// True outside of the replicas, whose version of a type may have more members. A value that has an unknown member
+    /// and also lacks a known one is still refused, because that member may have been renamed.
+    /// </summary>
+    public bool SkipsUnknownMembers { get; init; }
 
     /// <summary>For the arguments of a client, that client. They can have only its own observers.</summary>
     public ClientId? Signer { get; init; }

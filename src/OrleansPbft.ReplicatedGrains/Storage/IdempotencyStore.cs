@@ -1,5 +1,4 @@
 using System.Text;
-using System.Text.Json;
 using System.Text.Json.Serialization;
 using OrleansPbft.Client;
 using OrleansPbft.Core;
@@ -23,21 +22,21 @@ internal sealed class IdempotencyStore(ServiceState state, OperationContext cont
     private static readonly TimeSpan Retention = TimeSpan.FromDays(1);
 
     /// <summary>Executes a call, or returns its first result if this client has made it with that id before.</summary>
-    /// <exception cref="OperationRejectedException">
-    /// The id belongs to another call, or the client has used up its daily space for stored results.
-    /// </exception>
-    public ReadOnlyMemory<byte> GetOrRun(GrainCall call, Func<ReadOnlyMemory<byte>> execute)
+    /// <param name="method">The called method; null if this program does not have it.</param>
+    /// <exception cref="PbftCallIdConflictException">The id belongs to another call.</exception>
+    /// <exception cref="OperationRejectedException">The client has used up its daily space for results.</exception>
+    public ReadOnlyMemory<byte> GetOrRun(GrainCall call, GrainMethod? method, Func<ReadOnlyMemory<byte>> execute)
     {
         if (call.Id is not { Length: > 0 and <= MaxIdChars } id)
             throw new OperationRejectedException($"The id of a call has 1 to {MaxIdChars} characters.");
         EvictExpired();
         var key = $"~call/{context.Client}{(call.User is { Name: var user } ? $"+{user.Length}/{user}" : "")}/{id}";
-        var digest = DigestOf(call);
+        var digest = CallDigest.Of(call, method);
         if (state.Get<StoredResult>(key) is { } stored)
         {
-            return stored.Call == digest
+            return CallDigest.Matches(stored.Call, digest)
                 ? Encoding.UTF8.GetBytes(stored.Result)
-                : throw new OperationRejectedException(
+                : throw new PbftCallIdConflictException(
                     $"This client has given the id {id} to another call, which has executed. Choose a new id only for a new call. "
                         + "If this is a retry and the method has changed since, do not send it again."
                 );
@@ -56,20 +55,6 @@ internal sealed class IdempotencyStore(ServiceState state, OperationContext cont
         var expiryKey = FormattableString.Invariant($"{ByTime}{now:D20}/{context.Position:D10}");
         state.Put(expiryKey, new Expiry(now, key, usageKey, bytes));
         return result;
-    }
-
-    private static string DigestOf(GrainCall call)
-    {
-        try
-        {
-            return Digest.Of((call with { User = null }).Encode()).ToString();
-        }
-        catch (JsonException)
-        {
-            throw new OperationRejectedException(
-                "An argument is not valid Unicode, perhaps because a surrogate pair was cut."
-            );
-        }
     }
 
     private void RequireRoom(long used)
@@ -105,7 +90,7 @@ internal sealed class IdempotencyStore(ServiceState state, OperationContext cont
         }
     }
 
-    /// <param name="Call">The digest of the call.</param>
+    /// <param name="Call">The <see cref="CallDigest"/>.</param>
     /// <param name="Result">The result, as JSON.</param>
     private sealed record StoredResult(string Call, string Result);
 

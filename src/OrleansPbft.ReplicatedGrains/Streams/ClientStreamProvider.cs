@@ -167,7 +167,7 @@ internal sealed partial class ClientStreamProvider(Func<Task<IPbftClient>> conne
                         await OnSchedulerAsync(() => runtime!.DelayDeactivation(grain, TimeSpan.FromMinutes(30)));
                     foreach (var published in pages.Current.Events)
                     {
-                        var item = (T)reader.ReadPayload(codec, Payload.Of(published), "The item")!;
+                        var item = (T)new GrainEvent(published, reader).Read(codec)!;
                         await CallAsync(() => observer.OnNextAsync(item, StreamPath.TokenOf(published.Position)));
                         Position = published.Position;
                     }

@@ -9,15 +9,12 @@ namespace OrleansPbft.ReplicatedGrains;
 /// Delivers the calls that replicated grains make to one client's grain observers. The dispatcher reads the calls from
 /// an event log at the replicas, and delivers them one at a time and in order. Thread-safe.
 /// </summary>
-/// <param name="orleans">
-/// In a silo, the factory that resolves observer references created with Orleans, and the reader for their arguments;
-/// otherwise null.
-/// </param>
+/// <param name="orleans">In a silo, reaches the observers that were created with Orleans; otherwise null.</param>
 /// <param name="stopped">Ends the dispatcher of a silo. Other dispatchers end with their client.</param>
 internal sealed partial class ObserverDispatcher(
     IPbftClient client,
     ILogger? log,
-    (IGrainFactory Grains, ValueReader Reader)? orleans = null,
+    OrleansReferences? orleans = null,
     CancellationToken stopped = default
 )
 {
@@ -156,24 +153,28 @@ internal sealed partial class ObserverDispatcher(
         try
         {
             var call = StoredRecords.Decode<ObserverCall>(Payload.Of(published).Bytes);
-            if (Find(call) is not var (observer, contract, reader))
-                return;
-            var method = contract
-                .GetMethods()
-                .Select(GrainMethod.Of)
-                .First(candidate => candidate.Name == published.Name);
-            var done = method.Invoke(observer, method.ReadArguments(call.Args, reader));
-            // Do not await an Orleans observer. If it is gone, its call takes 30 s to time out, which would delay the
-            // other observers.
-            if (observer is GrainReference)
-                _ = done.ContinueWith(
-                    task => OnFailed(task.Exception!),
-                    CancellationToken.None,
-                    TaskContinuationOptions.OnlyOnFaulted,
-                    TaskScheduler.Default
-                );
-            else
-                await done;
+            if (Find(call) is var (observer, reader))
+            {
+                var method = call.FindMethod(observer.GetType().GetInterfaces(), published.Name);
+                await method.Invoke(observer, call.ReadArguments(method, reader));
+            }
+            else if (
+                orleans is not null
+                && call.Observer.StartsWith(ObserverProxy.OfOrleans, StringComparison.Ordinal)
+                && ForwardsToOrleans()
+            )
+            {
+                // Do not await an Orleans observer. If it is gone, its call takes 30 s to time out, which would delay
+                // the other observers.
+                _ = orleans
+                    .NotifyAsync(GrainId.Parse(call.Observer[ObserverProxy.OfOrleans.Length..]), call, published.Name)
+                    .ContinueWith(
+                        task => OnFailed(task.Exception!.InnerException!),
+                        CancellationToken.None,
+                        TaskContinuationOptions.OnlyOnFaulted,
+                        TaskScheduler.Default
+                    );
+            }
         }
         catch (Exception failure) // the application's observer may throw anything
         {
@@ -182,7 +183,9 @@ internal sealed partial class ObserverDispatcher(
 
         void OnFailed(Exception failure)
         {
-            if (log is null)
+            if (failure is PbftResultUnreadableException)
+                Report(failure);
+            else if (log is null)
                 Trace.TraceWarning($"The call {published.Name} of an observer has failed: {failure}");
             else
                 LogFailed(log, failure, published.Name);
@@ -190,27 +193,13 @@ internal sealed partial class ObserverDispatcher(
     }
 
     /// <summary>
-    /// Finds the target of a call. Returns null if the observer is gone, or belongs to another process with the same
-    /// client key.
+    /// Finds the target of a call. Returns null if the observer is gone, or belongs to Orleans or to another process
+    /// with the same client key.
     /// </summary>
-    private (object Observer, Type Contract, ValueReader Reader)? Find(ObserverCall call)
+    private (object Observer, ValueReader Reader)? Find(ObserverCall call)
     {
-        if (
-            orleans is var (grains, reader)
-            && call.Observer.StartsWith(ObserverProxy.OfOrleans, StringComparison.Ordinal)
-            && ForwardsToOrleans()
-        )
-        {
-            var contract = Type.GetType(call.Interface, throwOnError: true)!;
-            return (
-                grains.GetGrain(GrainId.Parse(call.Observer[ObserverProxy.OfOrleans.Length..])).AsReference(contract),
-                contract,
-                reader
-            );
-        }
-
         if (_observers.TryGetValue(call.Observer, out var added) && added.Observer.Target is { } observer)
-            return (observer, Type.GetType(call.Interface, throwOnError: true)!, added.Reader);
+            return (observer, added.Reader);
         _observers.TryRemove(call.Observer, out _);
         return null;
     }

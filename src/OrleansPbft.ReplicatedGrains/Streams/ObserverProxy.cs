@@ -8,13 +8,46 @@ namespace OrleansPbft.ReplicatedGrains;
 /// <summary>A grain's call of a grain observer, as stored in the event log that the observer's client reads.</summary>
 /// <param name="Observer">The <see cref="ObserverProxy.Id"/>.</param>
 /// <param name="Interface">The full name of the interface that has the method, a comma, and the name of its assembly.</param>
-internal sealed record ObserverCall(string Observer, string Interface, Payload[] Args);
+/// <param name="Names">The parameter of each argument. The observer may have another version of the method.</param>
+internal sealed partial record ObserverCall(string Observer, string Interface, Payload[] Args, string[] Names)
+{
+    /// <summary>Leaves out the versions of assemblies, which may differ between replicas with the same code.</summary>
+    public static string NameOf(Type contract) => Versions().Replace(contract.AssemblyQualifiedName!, "");
+
+    /// <exception cref="PbftResultUnreadableException">None of the interfaces has the called method.</exception>
+    public GrainMethod FindMethod(Type[] interfaces, string name) =>
+        interfaces
+            .Where(contract => NameOf(contract) == Interface)
+            .SelectMany(static contract => contract.GetMethods())
+            .Select(GrainMethod.Of)
+            .FirstOrDefault(method => method.Name == name || method.Signature == name)
+        ?? throw Unreadable(name, new MissingMethodException($"{Interface} has no such method."));
+
+    /// <exception cref="PbftResultUnreadableException">The arguments do not fit the method.</exception>
+    public object?[] ReadArguments(GrainMethod method, ValueReader reader)
+    {
+        try
+        {
+            return method.ReadArguments(Args, reader, Names);
+        }
+        catch (Exception failure) // reading may run the application's code, such as GetHashCode
+        {
+            throw Unreadable(method.Name, failure);
+        }
+    }
+
+    private static PbftResultUnreadableException Unreadable(string method, Exception cause) =>
+        PbftResultUnreadableException.Of($"The call that notified an observer with {method}", cause);
+
+    [GeneratedRegex(@", (Version|Culture|PublicKeyToken)=[^,\]]*")]
+    private static partial Regex Versions();
+}
 
 /// <summary>
 /// A reference to a client's grain observer. When a grain calls the reference, the call is stored as an event that the
 /// client reads.
 /// </summary>
-internal partial class ObserverProxy : DispatchProxy
+internal class ObserverProxy : DispatchProxy
 {
     /// <summary>
     /// The prefix of the id of an observer reference that Orleans has created. The reference's <see cref="GrainId"/>
@@ -47,10 +80,8 @@ internal partial class ObserverProxy : DispatchProxy
     {
         var (method, type) = (GrainMethod.Of(targetMethod!), targetMethod!.DeclaringType!);
         var arguments = method.StoreArguments(args);
-        // Strip the assembly versions from the type name, which is stored and so must be equal at all replicas.
-        // Replicas must run the same code, but their assemblies may have different version numbers.
         var call = StoredRecords.Encode(
-            new ObserverCall(Id, Versions().Replace(type.AssemblyQualifiedName!, ""), arguments)
+            new ObserverCall(Id, ObserverCall.NameOf(type), arguments, method.ParameterNames)
         );
         try
         {
@@ -67,9 +98,6 @@ internal partial class ObserverProxy : DispatchProxy
         );
         return method.ReturnType.ToCaller(Task.FromResult<object?>(null));
     }
-
-    [GeneratedRegex(@", (Version|Culture|PublicKeyToken)=[^,\]]*")]
-    private static partial Regex Versions();
 }
 
 /// <summary>

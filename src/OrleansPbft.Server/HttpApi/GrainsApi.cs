@@ -192,8 +192,8 @@ internal static class GrainsApi
     {
         try
         {
-            var ordered = silo.GrainClasses.Get(grain).Get(method).Method.OrderArguments(arguments ?? []);
-            return CallAsync(new(grain, key, method, ordered, id), silo, http, cancelled);
+            var named = silo.GrainClasses.Get(grain).Get(method).Method.NameArguments(arguments ?? []);
+            return CallAsync(new(grain, key, method, named, id), silo, http, cancelled);
         }
         catch (OperationRejectedException refusal)
         {

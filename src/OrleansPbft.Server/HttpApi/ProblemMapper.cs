@@ -184,6 +184,7 @@ internal sealed class ProblemMapper : IExceptionHandler
         {
             PbftOperationException { Status: OperationStatus.Rejected } => StatusCodes.Status400BadRequest,
             PbftOperationException => StatusCodes.Status422UnprocessableEntity,
+            PbftCallIdConflictException => StatusCodes.Status409Conflict,
             PbftBusyException => StatusCodes.Status429TooManyRequests,
             _ => StatusCodes.Status503ServiceUnavailable,
         };

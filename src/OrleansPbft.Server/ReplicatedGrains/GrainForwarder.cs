@@ -1,4 +1,3 @@
-using System.Collections.Concurrent;
 using System.Reflection;
 using Orleans.Metadata;
 using OrleansPbft.Client;
@@ -7,19 +6,51 @@ using OrleansPbft.ReplicatedGrains;
 namespace OrleansPbft.Server;
 
 /// <summary>
-/// The object that Orleans activates in place of a replicated grain. It implements the grain's interface without the
-/// grain's code: it intercepts each call as a call filter, and submits the call to the replicas.
+/// Submits each <see cref="EncodedGrainCall"/> of one grain to the replicas, and decodes neither arguments nor result.
+/// It implements the grain's interfaces only because Orleans and its call filters expect that.
 /// </summary>
-internal class GrainForwarder : DispatchProxy, IIncomingGrainCallFilter
+internal class GrainForwarder : DispatchProxy, IGrainForwarder, IIncomingGrainCallFilter
 {
     private IServiceProvider _services = null!;
-    private Type _interface = null!;
+    private GrainClass _class = null!;
     private GrainPath _path;
 
+    GrainMethod IGrainForwarder.GetMethod(string name)
+    {
+        try
+        {
+            return _class.Get(name).Method;
+        }
+        catch (OperationRejectedException refusal)
+        {
+            throw new PbftOperationException(OperationStatus.Rejected, refusal.Message);
+        }
+    }
+
+    async Task<ReadOnlyMemory<byte>> IGrainForwarder.ForwardAsync(
+        GrainCall call,
+        GrainMethod method,
+        CancellationToken cancellationToken
+    )
+    {
+        if (method.TakesObservers)
+            await _services.GetRequiredService<ObserverDispatcher>().ListenAsync();
+        // The silo signs this. So it must go to the grain that the call filters have seen, and name no user.
+        var own = new GrainCall(_path.Name, _path.Key, call.Call, call.Args, call.Id);
+        return (
+            await _services.GetRequiredService<OrleansCaller>().CallAsync(own, method.IsReadOnly, cancellationToken)
+        ).Json;
+    }
+
+    /// <summary>Refuses the requests of Orleans' generated proxies, before they can begin an Orleans transaction.</summary>
     Task IIncomingGrainCallFilter.Invoke(IIncomingGrainCallContext context) =>
-        context.InterfaceMethod.DeclaringType!.IsAssignableFrom(_interface)
+        context.Request is not EncodedGrainCall
+        && context.InterfaceMethod.DeclaringType!.IsAssignableFrom(_class.WholeInterface)
         && !TypeNames.IsOfPlatform(context.InterfaceMethod.DeclaringType)
-            ? ForwardAsync(context)
+            ? throw new PbftOperationException(
+                OperationStatus.Rejected,
+                $"{_path}.{context.MethodName} was not executed, because Orleans' serializer may have changed its arguments. {OrleansReferences.Advice}"
+            )
             : context.Invoke();
 
     protected override object Invoke(MethodInfo? targetMethod, object?[]? args) =>
@@ -27,32 +58,9 @@ internal class GrainForwarder : DispatchProxy, IIncomingGrainCallFilter
             $"{targetMethod!.Name} of {_path} is no method of a replicated grain's interface, so Orleans cannot call it."
         );
 
-    private async Task ForwardAsync(IIncomingGrainCallContext context)
-    {
-        var arguments = new object?[context.Request.GetArgumentCount()];
-        for (var i = 0; i < arguments.Length; i++)
-            arguments[i] = context.Request.GetArgument(i);
-        if (arguments is [.., CancellationToken])
-            arguments[^1] = context.Request.GetCancellationToken();
-        var caller = _services.GetRequiredService<IGrainCaller>();
-        var method = GrainMethod.Of(context.InterfaceMethod);
-        var observers = method.TakesObservers ? _services.GetRequiredService<ObserverDispatcher>() : null;
-        context.Result = await ClientGrainFactory.SendAsync(
-            caller,
-            new(_services.GetRequiredService<OrleansReferences>()),
-            _path,
-            method,
-            arguments,
-            CallIdProxy.Take(),
-            observers
-        );
-    }
-
     /// <summary>Has Orleans make forwarders for the classes of replicated grains.</summary>
     internal sealed class Activator(GrainClassMap classes) : IConfigureGrainTypeComponents, IGrainActivator
     {
-        private readonly ConcurrentDictionary<Type, (GrainInterface Named, Type Whole)> _interfaces = new();
-
         public void Configure(GrainType grainType, GrainProperties properties, GrainTypeSharedContext shared)
         {
             if (classes.TryGetGrainClass(grainType, out var type) && type.IsAssignableTo(typeof(ReplicatedGrain)))
@@ -62,31 +70,16 @@ internal class GrainForwarder : DispatchProxy, IIncomingGrainCallFilter
         public object CreateInstance(IGrainContext context)
         {
             classes.TryGetGrainClass(context.GrainId.Type, out var type);
-            var (contract, whole) = _interfaces.GetOrAdd(type!, static type =>
-                (GrainInterface.OfClass(type), GrainInterface.UnionOf(type))
-            );
-            var forwarder = (GrainForwarder)Create(whole, typeof(GrainForwarder));
-            (forwarder._services, forwarder._interface) = (context.ActivationServices, whole);
-            forwarder._path = contract.PathOf(context.GrainId.Key);
+            var grain = context
+                .ActivationServices.GetRequiredService<GrainClasses>()
+                .All.First(grain => grain.Type == type);
+            var forwarder = (GrainForwarder)Create(grain.WholeInterface, typeof(GrainForwarder));
+            forwarder._services = context.ActivationServices;
+            forwarder._class = grain;
+            forwarder._path = grain.Interface.PathOf(context.GrainId.Key);
             return forwarder;
         }
 
         public ValueTask DisposeInstance(IGrainContext context, object instance) => default;
-    }
-}
-
-/// <summary>
-/// Turns the grain references in the results of replicated grains into ordinary Orleans references, which Orleans can
-/// serialize.
-/// </summary>
-internal sealed class OrleansReferences(GrainClasses classes, IGrainFactory grains) : IGrainReferenceFactory
-{
-    public object CreateReference(Type contract, GrainPath grain)
-    {
-        var (found, path) = classes.Resolve(grain, contract);
-        return grains.GetGrain(
-            found.Interface.Type.IsAssignableTo(contract) ? found.Interface.Type : contract,
-            found.Interface.ToIdSpan(path.Key)
-        );
     }
 }

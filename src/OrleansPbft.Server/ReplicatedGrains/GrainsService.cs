@@ -51,20 +51,19 @@ internal static class GrainsService
         // Register this activator before Orleans' default activator, which would fail on a grain whose persistent
         // states have no storage provider.
         services.Insert(0, ServiceDescriptor.Singleton<IConfigureGrainTypeComponents, GrainForwarder.Activator>());
-        services.TryAddSingleton<OrleansReferences>();
         services.AddSingleton<SiloKeyDirectory>();
         services.AddSingleton<ICallIdGuard>(static provider => provider.GetRequiredService<SiloKeyDirectory>());
         services.TryAddSingleton(provider => new ObserverDispatcher(
             provider.GetRequiredService<GrainClient>().Client,
             provider.GetRequiredService<ILogger<ObserverDispatcher>>(),
-            (provider.GetRequiredService<IGrainFactory>(), new(provider.GetRequiredService<OrleansReferences>())),
+            provider.GetRequiredService<OrleansReferences>(),
             stopped(provider)
         )
         {
             ForwardsToOrleans = provider.GetRequiredService<SiloKeyDirectory>().IsOldest,
         });
         services.AddHostedService<ObserverStarter>();
-        services.TryAddSingleton<IGrainCaller, OrleansCaller>();
+        services.TryAddSingleton<OrleansCaller>();
         services.TryAddEnumerable(ServiceDescriptor.Singleton<IOutgoingGrainCallFilter, TransactionBoundary>());
     }
 

@@ -1,4 +1,3 @@
-using System.Text.Json;
 using OrleansPbft.Client;
 
 namespace OrleansPbft.Server;
@@ -13,10 +12,10 @@ internal sealed class OrleansCaller(
     GrainClient client,
     CurrentEpoch? epochs = null,
     SiloApplication? application = null
-) : IGrainCaller
+)
 {
-    public Task<JsonElement> CallAsync(GrainCall call, bool isReadOnly, CancellationToken cancellationToken) =>
+    public Task<GrainAnswer> CallAsync(GrainCall call, bool isReadOnly, CancellationToken cancellationToken) =>
         call.Id is not null && application is null && epochs is { Value.OnOtherSilos.IsEmpty: false }
             ? throw SiloKeyDirectory.RefuseCallId()
-            : ((IGrainCaller)client).CallAsync(call, isReadOnly, cancellationToken);
+            : client.AskAsync(call, isReadOnly, cancellationToken);
 }

@@ -1,4 +1,3 @@
-using System.Reflection;
 using Orleans.Transactions;
 using OrleansPbft.ReplicatedGrains;
 using OrleansPbft.Services;
@@ -15,7 +14,7 @@ internal sealed class TransactionBoundary : IOutgoingGrainCallFilter
     {
         if (ExecutionScope.Current is { } scope)
             throw scope.Refuse($"{NameOf(context)} through Orleans");
-        if (TransactionContext.GetTransactionInfo() is null || !WritesToReplicas(context.InterfaceMethod))
+        if (TransactionContext.GetTransactionInfo() is null || !WritesToReplicas(context))
             return context.Invoke();
         throw new NotSupportedException(
             $"{NameOf(context)} was called inside an Orleans transaction, whose abort could not take it back. The call was not sent. "
@@ -23,10 +22,10 @@ internal sealed class TransactionBoundary : IOutgoingGrainCallFilter
         );
     }
 
-    private static bool WritesToReplicas(MethodInfo method) =>
-        method.DeclaringType == typeof(IClientGrain)
-            ? method.Name == nameof(IClientGrain.Submit)
-            : method.DeclaringType!.IsAssignableTo(typeof(IReplicatedGrain)) && !GrainMethod.Of(method).IsReadOnly;
+    private static bool WritesToReplicas(IOutgoingGrainCallContext context) =>
+        context.InterfaceMethod.DeclaringType == typeof(IClientGrain)
+            ? context.InterfaceMethod.Name == nameof(IClientGrain.Submit)
+            : context.Request is EncodedGrainCall && !GrainMethod.Of(context.InterfaceMethod).IsReadOnly;
 
     private static string NameOf(IOutgoingGrainCallContext context) =>
         $"{context.InterfaceMethod.DeclaringType!.Name}.{context.InterfaceMethod.Name}";

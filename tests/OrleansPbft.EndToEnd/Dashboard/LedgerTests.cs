@@ -88,7 +88,7 @@ public sealed class LedgerTests(BrowserFixture browser)
         var verdict = page.Locator("#verdict");
 
         await Expect(verdict).ToContainTextAsync("The receipt is valid.");
-        await Expect(verdict).ToContainTextAsync(".Bid(1500)");
+        await Expect(verdict).ToContainTextAsync(".Bid(cents: 1500)");
         await SaveWideAndNarrowAsync(page, "audit-valid");
 
         await Button(page, "Change the amount").ClickAsync();
@@ -119,7 +119,7 @@ public sealed class LedgerTests(BrowserFixture browser)
         );
         Assert.True(ClusterInfo.TryParse(Encoding.UTF8.GetBytes(cluster), out var trusted, out var problem), problem);
         Assert.EndsWith(
-            ".Bid(1500) for the user \"ada@site\"",
+            ".Bid(cents: 1500) for the user \"ada@site\"",
             Receipt.Verify(accepted, trusted).Entry.Call!.OperationText,
             StringComparison.Ordinal
         );
@@ -130,7 +130,7 @@ public sealed class LedgerTests(BrowserFixture browser)
         await dashboard.Page.Locator("#grain-keys li button").ClickAsync();
         await Expect(dashboard.Page.Locator("#history-rows .call")).ToHaveCountAsync(2);
         await Expect(dashboard.Page.Locator("#history-rows .call"))
-            .ToContainTextAsync([".Bid(1500)", ".Open(\"A brass lamp\""]);
+            .ToContainTextAsync([".Bid(cents: 1500)", ".Open(title: \"A brass lamp\""]);
         await SaveWideAndNarrowAsync(dashboard.Page, "ledger-grain");
     }
 

@@ -123,6 +123,8 @@ public sealed class SerializerTests : IDisposable
             new PbftTimeoutException("late", mayHaveExecuted: false),
             new PbftSessionLostException("lost"),
             new PbftResultDroppedException(new(7)),
+            new PbftResultUnreadableException("executed"),
+            new PbftCallIdConflictException("used"),
             new PbftFaultyClusterException("faulty"),
             new PbftConnectionException("gone", mayHaveExecuted: true),
             new PbftNotListedException(new ClientId(5), mayHaveExecuted: true),

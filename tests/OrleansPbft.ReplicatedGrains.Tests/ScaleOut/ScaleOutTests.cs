@@ -31,7 +31,7 @@ public sealed class ScaleOutTests : IDisposable
         await UseEverythingAsync(theatre, [first, .. replicas], liar: replicas[3]);
 
         var viaHttp = replicas[1].Get<SiloClients>().Application.Client;
-        Assert.Equal(1, await viaHttp.GetGrain<IBoxOffice>(BoxOffice.Main, callId: "first").Sell("first"));
+        Assert.Equal(1, await viaHttp.GetGrain<IBoxOffice>(BoxOffice.Main).WithCallId("first").Sell("first"));
         var late = await theatre.StartSiloAsync(theatre.Plan(key: Theatre.NextKey));
         Assert.Equal("nobody", await late.Get<IPbftClient>().GetGrain<IBoxOffice>("a").Buyer());
         foreach (var silo in new[] { replicas[1], late })
@@ -111,7 +111,7 @@ builder.Services.Configure<PbftClientOptions>(builder.Configuration.GetSection("
         await web.StartAsync(Cancelled);
 
         Assert.Equal(1, await web.Get<IPbftClient>().GetGrain<IKettle>("a").Fill(1));
-        Assert.Equal(2, await silo.Get<IPbftClient>().GetGrain<IKettle>("a", callId: "id").Fill(1));
+        Assert.Equal(2, await silo.Get<IPbftClient>().GetGrain<IKettle>("a").WithCallId("id").Fill(1));
         await BecomesHealthyAsync(web);
         await silo.StopAsync(Cancelled);
         Assert.Equal(HealthStatus.Unhealthy, (await HealthOfAsync(web)).Status);

@@ -30,3 +30,6 @@ public sealed class ShopState
 
     public override string ToString() => $"total {Revenue} of {Limit}";
 }
+
+/// <summary>Adds Currency and Note.</summary>
+public sealed record Voucher(int Cents, string Currency = "EUR", string? Note = null);

@@ -159,11 +159,11 @@ export class GrainsPanel {
       if (!this.key.reportValidity()) return;
       const given = method.parameters.findLastIndex((parameter, i) => !parameter.isOptional || inputs[i].value !== '') + 1;
       // The arguments are sent as they were typed, because JSON.parse would round large numbers.
-      const args = method.parameters.slice(0, given).map((parameter, i) => toJson(inputs[i].value, parameter.type));
+      const args = method.parameters.slice(0, given).map((parameter, i) => `"${parameter.name}":${toJson(inputs[i].value, parameter.type)}`);
       const head = JSON.stringify({ grain: type.name, key: this.key.value, call: method.name }).slice(0, -1);
       setText(answer, 'waiting for f + 1 replicas');
       try {
-        const done = await change('POST', '/v1/grains', `${head},"args":[${args.join(',')}]}`);
+        const done = await change('POST', '/v1/grains', `${head},"args":{${args.join(',')}}}`);
         setAttribute(answer, 'data-problem', null);
         setText(answer, method.result === '' ? 'done' : JSON.stringify(done.answer ?? null));
       } catch (error) {

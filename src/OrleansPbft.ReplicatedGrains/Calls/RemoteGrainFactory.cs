@@ -1,0 +1,59 @@
+using OrleansPbft.Client;
+using OrleansPbft.Services;
+
+namespace OrleansPbft.ReplicatedGrains;
+
+/// <summary>
+/// Makes references for code outside of the replicas. Each of their calls is encoded here, and its answer is decoded
+/// here. A derived class only carries the bytes, so a value has the same fate on every route (ADR 0075).
+/// </summary>
+internal abstract class RemoteGrainFactory : GrainFactoryBase
+{
+    /// <summary>In a unit test, the stack trace of the exception that a grain has thrown last.</summary>
+    protected virtual string? GrainStackTrace => null;
+
+    /// <summary>Makes a reader for what the replicas send. They may have newer types, with more members or digits.</summary>
+    public static ValueReader CreateReader(IGrainReferenceFactory? references) =>
+        new(references, IsExact: true) { SkipsUnknownMembers = true };
+
+    public sealed override object CreateReference(Type contract, GrainPath grain) =>
+        GrainProxy.Create(this, GrainInterface.Of(contract), grain);
+
+    public sealed override async Task<object?> InvokeAsync(
+        GrainPath grain,
+        GrainMethod method,
+        object?[] arguments,
+        string? callId
+    )
+    {
+        GrainCall call;
+        try
+        {
+            call = method.CreateCall(grain, arguments, callId);
+        }
+        catch (OperationRejectedException refusal) when (ExecutionScope.Current is null)
+        {
+            throw new PbftOperationException(OperationStatus.Rejected, refusal.Message);
+        }
+
+        var token = arguments is [.., CancellationToken last] ? last : CancellationToken.None;
+        try
+        {
+            var result = await SendAsync(call, method, token).ConfigureAwait(false);
+            return method.ReadResult(result.Span, Reader);
+        }
+        catch (PbftOperationException refusal)
+            when (GrainFailure.Rebuild(refusal, Reader, GrainStackTrace) is { } typed)
+        {
+            throw typed;
+        }
+    }
+
+    /// <summary>Has the replicas execute a call, and returns the JSON of its result.</summary>
+    /// <exception cref="PbftOperationException">The call was refused, or the grain has thrown an exception.</exception>
+    protected abstract Task<ReadOnlyMemory<byte>> SendAsync(
+        GrainCall call,
+        GrainMethod method,
+        CancellationToken cancellationToken
+    );
+}

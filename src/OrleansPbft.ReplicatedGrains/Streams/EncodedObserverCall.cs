@@ -1,0 +1,50 @@
+using Microsoft.Extensions.DependencyInjection;
+using Orleans.Serialization.Invocation;
+
+namespace OrleansPbft.ReplicatedGrains;
+
+/// <summary>Carries an <see cref="ObserverCall"/> from a silo to an observer that Orleans hosts.</summary>
+[GenerateSerializer, Immutable]
+[Alias("OrleansPbft.EncodedObserverCall")]
+internal sealed class EncodedObserverCall : EncodedRequest
+{
+    [NonSerialized]
+    private readonly IServiceProvider _services;
+
+    [NonSerialized]
+    private ObserverCall _call = null!;
+
+    [GeneratedActivatorConstructor]
+    public EncodedObserverCall(IServiceProvider services)
+        : base(method: null) => _services = services;
+
+    public EncodedObserverCall(IServiceProvider services, ObserverCall call, GrainMethod method)
+        : base(method)
+    {
+        _services = services;
+        _call = call;
+        Name = method.Name;
+    }
+
+    /// <inheritdoc cref="GrainMethod.Name"/>
+    [Id(0)]
+    public string Name { get; set; } = "";
+
+    /// <inheritdoc cref="EncodedGrainCall.Bytes"/>
+    [Id(1)]
+    public byte[] Bytes
+    {
+        get => StoredRecords.Encode(_call);
+        set => _call = StoredRecords.Decode<ObserverCall>(value);
+    }
+
+    public override async ValueTask<Response> Invoke()
+    {
+        var references = _services.GetService<OrleansReferences>()
+            ?? throw new InvalidOperationException(OrleansReferences.Advice);
+        await Method.Invoke(GetTarget(), _call.ReadArguments(Method, references.Reader));
+        return Response.Completed;
+    }
+
+    protected override GrainMethod Bind(object target) => _call.FindMethod(target.GetType().GetInterfaces(), Name);
+}
