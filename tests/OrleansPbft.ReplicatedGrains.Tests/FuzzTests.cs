@@ -1,4 +1,5 @@
 using System.Buffers;
+using System.Runtime.InteropServices;
 using System.Text;
 using System.Text.Json;
 using System.Text.Json.Serialization;
@@ -126,8 +127,10 @@ public sealed class FuzzTests
         try
         {
             var read = ServiceJson.DecodeOperation<PlainCall>(call());
-            if (read.Args.ValueKind is not (JsonValueKind.Array or JsonValueKind.Object))
-                throw ServiceJson.Malformed();
+            if (read.Args.ValueKind != JsonValueKind.Array)
+                ServiceJson.DecodeOperation<Dictionary<string, JsonElement>>(
+                    read.Args.ValueKind == JsonValueKind.Object ? JsonMarshal.GetRawUtf8Value(read.Args) : []
+                );
             try
             {
                 return Encoding.UTF8.GetString(ServiceJson.Encode(read));

@@ -22,7 +22,11 @@ internal sealed class OrleansFallbackCodec(IServiceProvider services)
         IGeneralizedCopier,
         ITypeFilter
 {
-    private Dictionary<Type, (Codec Codec, bool HasReferences)> Known =>
+    /// <summary>True while this thread writes a value, whose references will be read back as those of Orleans.</summary>
+    [field: ThreadStatic]
+    public static bool IsWriting { get; private set; }
+
+    private Dictionary<Type, Codec> Known =>
         field ??= services
             .GetRequiredService<IOptions<TypeManifestOptions>>()
             .Value.Interfaces.Where(static contract =>
@@ -36,14 +40,7 @@ internal sealed class OrleansFallbackCodec(IServiceProvider services)
             .Select(static part => part.Codec)
             .Where(static codec => codec is { Type.IsAbstract: false, Problem: null })
             .DistinctBy(static codec => codec.Type)
-            .ToDictionary(
-                static codec => codec.Type,
-                static codec =>
-                    (
-                        codec,
-                        Codecs.Walk("", codec).Any(static part => part.Codec.Type.IsAssignableTo(typeof(IAddressable)))
-                    )
-            );
+            .ToDictionary(static codec => codec.Type);
 
     public bool IsSupportedType(Type type) => type == typeof(OrleansFallbackCodec) || Known.ContainsKey(type);
 
@@ -81,16 +78,19 @@ internal sealed class OrleansFallbackCodec(IServiceProvider services)
         return value;
     }
 
-    private ReadOnlyMemory<byte> Write(object value) =>
-        ValueWriter.ToJson(CodecOf(value.GetType()), value, "The value");
+    private ReadOnlyMemory<byte> Write(object value)
+    {
+        IsWriting = true;
+        try
+        {
+            return ValueWriter.ToJson(Known[value.GetType()], value, "The value");
+        }
+        finally
+        {
+            IsWriting = false;
+        }
+    }
 
     private object Read(Type type, ReadOnlySpan<byte> json) =>
-        RemoteGrainFactory.CreateReader(references: null).ReadAll(CodecOf(type), json, "The value")!;
-
-    private Codec CodecOf(Type type) =>
-        Known[type] is (var codec, HasReferences: false)
-            ? codec
-            : throw new NotSupportedException(
-                $"{TypeNames.Describe(type)} can hold a grain reference, whose copy would lose its user or its call id. To pass it to or from an ordinary grain, give it [GenerateSerializer]."
-            );
+        services.GetRequiredService<OrleansReferences>().Reader.ReadAll(Known[type], json, "The value")!;
 }

@@ -290,11 +290,14 @@ internal sealed class ReferenceCodec<T> : ScalarCodec<T>
     where T : IAddressable
 {
     public override string Format(T value) =>
-        value is GrainProxy { CallId: not null }
-            ? throw new CodecException(
+        value switch
+        {
+            GrainProxy when OrleansFallbackCodec.IsWriting => throw ProxyGuard.Refuse(value),
+            GrainProxy { CallId: not null } => throw new CodecException(
                 "is a reference with a call id, which would be lost. Pass the reference without WithCallId."
-            )
-            : GrainPath.Of(value).ToString();
+            ),
+            _ => GrainPath.Of(value).ToString(),
+        };
 
     public override T Parse(ValueReader reader, string text) =>
         GrainPath.Parse(text) is { } grain
