@@ -45,6 +45,13 @@ public sealed class OlderCallerTests
     }
 
     [Fact]
+    public async Task An_argument_is_not_rounded()
+    {
+        Assert.Equal(0.1, await Older.Narrowed(0.1));
+        await Assert.ThrowsAsync<PbftOperationException>(() => Older.Narrowed(16_777_217));
+    }
+
+    [Fact]
     public async Task Both_versions_repeat_each_others_calls()
     {
         Assert.Equal(1, (await Older.WithCallId("a").Pay(new(1))).Cents);
@@ -136,6 +143,8 @@ public sealed class OlderCallerTests
             Task<Total> Renamed();
 
             Task<float> Widened();
+
+            Task<double> Narrowed(double weight);
         }
     }
 
@@ -159,6 +168,8 @@ public sealed class OlderCallerTests
         Task<Toll> Renamed();
 
         Task<double> Widened();
+
+        Task<float> Narrowed(float weight);
     }
 
     public sealed class TollBooth : ReplicatedGrain, ITollBooth
@@ -177,5 +188,7 @@ public sealed class OlderCallerTests
         public Task<Toll> Renamed() => Pay(new(1));
 
         public Task<double> Widened() => Task.FromResult(++_cents / 3.0);
+
+        public Task<float> Narrowed(float weight) => Task.FromResult(weight);
     }
 }

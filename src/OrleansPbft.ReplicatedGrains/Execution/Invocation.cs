@@ -90,10 +90,9 @@ internal sealed class RootInvocation(GrainClass grain, GrainPath path, GrainCall
     public override void Prepare(GrainTransaction transaction)
     {
         base.Prepare(transaction);
-        Arguments = Method.ReadArguments(
-            call.Args,
-            Method.TakesObservers ? transaction.Reader with { Signer = transaction.Caller } : transaction.Reader
-        );
+        // The caller's version of a number may have more digits.
+        var signer = Method.TakesObservers ? transaction.Caller : null;
+        Arguments = Method.ReadArguments(call.Args, transaction.Reader with { IsExact = true, Signer = signer });
     }
 
     public override void Complete(Task done) => Result = Method.WriteResult(done);
