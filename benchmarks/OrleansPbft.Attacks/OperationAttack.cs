@@ -34,7 +34,7 @@ internal sealed record OperationAttack(
     public int InFlight { get; init; } = 2;
 
     /// <summary>Only operations with this status count as executed.</summary>
-    public OperationStatus Expected { get; init; } = OperationStatus.Done;
+    public ExecutionStatus Expected { get; init; } = ExecutionStatus.Done;
 
     /// <summary>A text that the result must contain, to show that the operation got as far as intended.</summary>
     public string ExpectedText { get; init; } = "";
@@ -46,7 +46,7 @@ internal sealed record OperationAttack(
     public OperationAttack RejectedWith(string reason) =>
         this with
         {
-            Expected = OperationStatus.Rejected,
+            Expected = ExecutionStatus.Rejected,
             ExpectedText = reason,
         };
 

@@ -69,7 +69,7 @@ internal sealed class OpenLoopClient(IPbftClient client, OperationSource source,
                 tally.OnAnswer(0, operations, time.GetElapsedTime(began) - due);
                 if (
                     outcome.Results.Length != operations
-                    || outcome.Results.Any(static result => result.Status != OperationStatus.Done)
+                    || outcome.Results.Any(static result => result.Status != ExecutionStatus.Done)
                 )
                     tally.OnError("WrongResult");
             }

@@ -77,7 +77,7 @@ internal sealed class BenchClient(IPbftClient client, OperationSource source, Ti
         for (var i = 0; i < Math.Min(outcome.Results.Length, operations); i++)
         {
             var result = outcome.Results[i];
-            if (result.Status != OperationStatus.Done)
+            if (result.Status != ExecutionStatus.Done)
                 tally.OnError(result.Status.ToString());
             else if (!source.Allows(i, KeyValueResult.OutcomeOf(result.Data.Span)))
                 tally.OnError("WrongResult");

@@ -206,7 +206,7 @@ internal sealed class MemberOptions(CommandContext context, Command command, boo
         return record?.Open is { } open && open.Id == id
             ? open
             : throw new PbftOperationException(
-                OperationStatus.Rejected,
+                ExecutionStatus.Rejected,
                 $"{MemberRecord.WhyNotOpen(record, id)} 'members proposals' lists the open ones."
             );
     }

@@ -20,7 +20,7 @@ internal static class Wording
             return reply.Status.ToString();
         if (!OperationResults.TryRead(reply.Results, out var results) || results.Length != 1)
             return $"{reply.Results.Length} invalid bytes";
-        return results[0].Status == OperationStatus.Done && KeyValueResult.TryRead(results[0].Data, out var result)
+        return results[0].Status == ExecutionStatus.Done && KeyValueResult.TryRead(results[0].Data, out var result)
             ? Of(result)
             : $"{results[0].Status}, {results[0].Data.Length} invalid bytes";
     }

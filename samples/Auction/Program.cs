@@ -85,7 +85,9 @@ await app.StartAsync();
 bankClient.BaseAddress = new(app.Urls.First());
 
 var orleans = app.Services.GetRequiredService<IClusterClient>();
-await using var authority = await PbftClient.ConnectAsync(new PbftClientOptions { Key = authorityKey }.UseOrleans(orleans));
+await using var authority = await PbftClient.ConnectAsync(
+    new PbftClientOptions { Key = authorityKey }.UseOrleans(orleans)
+);
 await using var site = await PbftClient.ConnectAsync(new PbftClientOptions { Key = siteKey }.UseOrleans(orleans));
 await authority.SetRolesAsync(site.Id, "auction-site", []);
 await authority.AllowUsersAsync(site.Id, new(Domain, ["bidder", "seller"]));

@@ -44,7 +44,7 @@ internal sealed class Customer(IGrainFactory grains, IServer server, IHostApplic
         {
             await branch.Open();
         }
-        catch (PbftOperationException failure) when (failure.Status == OperationStatus.NotAgreed)
+        catch (PbftOperationException failure) when (failure.Status == ExecutionStatus.NotAgreed)
         {
             var report = await FindEventAsync("OutcomesDiffer", stop);
             Console.WriteLine($"  The caller gets: {failure.Message}");

@@ -15,7 +15,10 @@ internal sealed class Enrollment(KeyPair alice, IServer server, IHostApplication
         await started.Task.WaitAsync(stoppingToken);
 
         var address = server.Features.Get<IServerAddressesFeature>()!.Addresses.First();
-        await using var authority = await PbftClient.ConnectAsync(new() { Endpoint = address, KeyFile = "alice.pem" }, stoppingToken);
+        await using var authority = await PbftClient.ConnectAsync(
+            new() { Endpoint = address, KeyFile = "alice.pem" },
+            stoppingToken
+        );
         await authority.SetRolesAsync(alice.ClientId, "alice", ["teller"], stoppingToken);
         Console.WriteLine("alice is a teller. Her console is: dotnet run --project client -- --key alice.pem");
     }

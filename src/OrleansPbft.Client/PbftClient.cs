@@ -110,7 +110,10 @@ public sealed class PbftClient : IPbftClient, IAsyncDisposable
     /// await using var client = await PbftClient.ConnectAsync(options);
     /// </code>
     /// </example>
-    public static async Task<PbftClient> ConnectAsync(PbftClientOptions options, CancellationToken cancellationToken = default)
+    public static async Task<PbftClient> ConnectAsync(
+        PbftClientOptions options,
+        CancellationToken cancellationToken = default
+    )
     {
         var setup = new ClientSetup(options);
         try
@@ -183,7 +186,7 @@ public sealed class PbftClient : IPbftClient, IAsyncDisposable
     /// <remarks>
     /// <para>A bundle is not a transaction. An operation that has finished counts, whatever happens to the others. The
     /// replicas may end a bundle after any operation, for example at a limit of its batch. The rest is then
-    /// <see cref="OperationStatus.NotExecuted"/>, and can be sent again.</para>
+    /// <see cref="ExecutionStatus.NotExecuted"/>, and can be sent again.</para>
     /// <para>Calling this method again creates a new request, which the cluster executes again. So after a failure with
     /// <see cref="PbftException.MayHaveExecuted"/>, read the state before you repeat an operation that is not
     /// idempotent.</para>

@@ -141,14 +141,14 @@ public sealed class PbftCallIdConflictException(string message)
 /// </summary>
 /// <param name="status">See <see cref="Status"/>.</param>
 /// <param name="message">The service's reason.</param>
-public sealed class PbftOperationException(OperationStatus status, string message)
+public sealed class PbftOperationException(ExecutionStatus status, string message)
     : PbftException(
         status switch
         {
-            OperationStatus.Rejected => "rejected",
-            OperationStatus.NotAgreed => "not-agreed",
-            OperationStatus.NotExecuted => "not-executed",
-            OperationStatus.NotFinished => "not-finished",
+            ExecutionStatus.Rejected => "rejected",
+            ExecutionStatus.NotAgreed => "not-agreed",
+            ExecutionStatus.NotExecuted => "not-executed",
+            ExecutionStatus.NotFinished => "not-finished",
             _ => "failed",
         },
         message,
@@ -158,39 +158,39 @@ public sealed class PbftOperationException(OperationStatus status, string messag
     /// <summary>
     /// Says why the operation has no result.
     /// </summary>
-    public OperationStatus Status { get; } = status;
+    public ExecutionStatus Status { get; } = status;
 
     /// <summary>The exception that a replicated grain threw; null if none did.</summary>
     internal ExceptionDetails? Details { get; init; }
 
     /// <param name="call">What has failed, such as <c>Account/alice.Deposit</c>.</param>
-    internal static PbftOperationException WithoutOutcome(OperationStatus status, string call) =>
+    internal static PbftOperationException WithoutOutcome(ExecutionStatus status, string call) =>
         new(
             status,
-            status == OperationStatus.NotAgreed
+            status == ExecutionStatus.NotAgreed
                 ? $"The replicas did not agree on the outcome of {call}, so nothing changed. The code is probably not deterministic, for example because it reads its machine's clock. 'pbft doctor' and the silos' logs say what differed."
                 : $"The replicas could not finish {call}, so nothing changed. Try again later. If it fails again, the code may hang or end its process, and 'pbft doctor' says more."
         );
 
-    /// <summary>Returns the data of a result that is <see cref="OperationStatus.Done"/>.</summary>
+    /// <summary>Returns the data of a result that is <see cref="ExecutionStatus.Done"/>.</summary>
     /// <exception cref="PbftOperationException">The result has any other status.</exception>
     internal static ReadOnlyMemory<byte> ThrowUnlessDone(in OperationResult result) =>
         result.Status switch
         {
-            OperationStatus.NotAgreed or OperationStatus.NotFinished => throw WithoutOutcome(
+            ExecutionStatus.NotAgreed or ExecutionStatus.NotFinished => throw WithoutOutcome(
                 result.Status,
                 "this operation"
             ),
-            OperationStatus.NotExecuted => throw new PbftOperationException(
+            ExecutionStatus.NotExecuted => throw new PbftOperationException(
                 result.Status,
                 "The bundle ended before this operation, so nothing changed. Send the operation again."
             ),
-            OperationStatus.Done => result.Data,
-            OperationStatus.Rejected => throw new PbftOperationException(
+            ExecutionStatus.Done => result.Data,
+            ExecutionStatus.Rejected => throw new PbftOperationException(
                 result.Status,
                 System.Text.Encoding.UTF8.GetString(result.Data.Span)
             ),
-            OperationStatus.ResultTooLarge => throw new PbftOperationException(
+            ExecutionStatus.ResultTooLarge => throw new PbftOperationException(
                 result.Status,
                 result.Data.IsEmpty
                     ? "The result is larger than MaxResultBytes, which is 128 KiB by default. Nothing changed. Ask for less."

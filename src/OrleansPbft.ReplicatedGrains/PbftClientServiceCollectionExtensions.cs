@@ -32,7 +32,10 @@ public static class PbftClientServiceCollectionExtensions
     /// app.MapHealthChecks("/ready");
     /// </code>
     /// </example>
-    public static IServiceCollection AddPbftClient(this IServiceCollection services, Action<PbftClientOptions>? configure = null)
+    public static IServiceCollection AddPbftClient(
+        this IServiceCollection services,
+        Action<PbftClientOptions>? configure = null
+    )
     {
         ArgumentNullException.ThrowIfNull(services);
         services.AddApplicationClient(configure);
@@ -40,10 +43,7 @@ public static class PbftClientServiceCollectionExtensions
     }
 
     /// <summary>Adds what web servers and silos have in common. The caller adds an <see cref="IPbftClient"/>.</summary>
-    internal static void AddApplicationClient(
-        this IServiceCollection services,
-        Action<PbftClientOptions>? configure
-    )
+    internal static void AddApplicationClient(this IServiceCollection services, Action<PbftClientOptions>? configure)
     {
         if (services.Any(static service => service.ServiceType == typeof(ClientSetup)))
         {

@@ -12,7 +12,7 @@ public static class PbftOrdinarySiloExtensions
     /// Otherwise its start fails with an <see cref="OrleansConfigurationException"/>.
     /// </summary>
     /// <remarks>
-    /// On this silo, calls of replicated grains through <see cref="IGrainFactory"/> 
+    /// On this silo, calls of replicated grains through <see cref="IGrainFactory"/>
     /// fail with an <see cref="OrleansException"/>, and are not executed. So do those of Orleans
     /// clients that use its gateway. A <see cref="PbftClient"/> with its own connection works as in any program.
     /// On a silo that has a replica or is a client of replicas, this method changes nothing.

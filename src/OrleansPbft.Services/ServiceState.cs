@@ -182,7 +182,7 @@ internal sealed class ServiceState(OrderedStore store, Action<long>? onUnseenByt
 
     /// <summary>Encodes a key in the buffer if it fits, and otherwise in a new array.</summary>
     private static ReadOnlySpan<byte> BytesOf(string key, Span<byte> buffer) =>
-        Utf8.FromUtf16(key, buffer, out _, out var length, replaceInvalidSequences: false) == System.Buffers.OperationStatus.Done
+        Utf8.FromUtf16(key, buffer, out _, out var length, replaceInvalidSequences: false) == OperationStatus.Done
             ? buffer[..length]
             : BytesOf(key);
 

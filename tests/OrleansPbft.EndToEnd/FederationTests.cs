@@ -93,7 +93,10 @@ public sealed class FederationTests
     public async Task A_program_connects_with_the_folder_of_a_client()
     {
         await using var federation = await Federation.StartAsync();
-        await using var client = await PbftClient.ConnectAsync(new() { Folder = federation.PathOf("client"), RequestTimeout = SafetyNet.Limit }, Cancelled);
+        await using var client = await PbftClient.ConnectAsync(
+            new() { Folder = federation.PathOf("client"), RequestTimeout = SafetyNet.Limit },
+            Cancelled
+        );
 
         await new KeyValueClient(client).PutAsync("greeting", "hello"u8.ToArray(), cancellationToken: Cancelled);
 

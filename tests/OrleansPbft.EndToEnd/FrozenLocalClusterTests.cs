@@ -83,7 +83,9 @@ public sealed class FrozenLocalClusterTests : IDisposable
     private async Task<byte[]> StartAndIncrementAsync(bool savesState)
     {
         await using var silo = await SiloProcess.StartAsync($"--Pbft:JournalDirectory={_data}");
-        await using var client = await PbftClient.ConnectAsync(new() { Endpoint = $"{silo.Address}", RequestTimeout = SafetyNet.Limit });
+        await using var client = await PbftClient.ConnectAsync(
+            new() { Endpoint = $"{silo.Address}", RequestTimeout = SafetyNet.Limit }
+        );
         var answer = await new KeyValueClient(client).IncrementAsync("starts");
         if (savesState)
         {

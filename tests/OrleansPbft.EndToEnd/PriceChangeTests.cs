@@ -161,14 +161,14 @@ public sealed class PriceChangeTests : IDisposable
             [.. Enumerable.Repeat<ReadOnlyMemory<byte>>(Increment(Affordable).Encode(), Calls)],
             TestContext.Current.CancellationToken
         );
-        var done = bundle.Results.TakeWhile(static result => result.Status == OperationStatus.Done).Count();
+        var done = bundle.Results.TakeWhile(static result => result.Status == ExecutionStatus.Done).Count();
         Assert.DoesNotContain(bundle.Results.Skip(done), static result =>
             result.Status
-                is OperationStatus.Done
-                    or OperationStatus.Rejected
-                    or OperationStatus.Failed
-                    or OperationStatus.NotAgreed
-                    or OperationStatus.NotFinished
+                is ExecutionStatus.Done
+                    or ExecutionStatus.Rejected
+                    or ExecutionStatus.Failed
+                    or ExecutionStatus.NotAgreed
+                    or ExecutionStatus.NotFinished
         );
         Assert.InRange(done, 1, Calls - 1);
         _count += done;

@@ -122,7 +122,7 @@ public sealed class QuarantineTests(ITestOutputHelper output) : IDisposable
                 await CallAsync(key, method, isRead);
                 return true;
             }
-            catch (PbftOperationException failure) when (failure.Status == OperationStatus.NotFinished)
+            catch (PbftOperationException failure) when (failure.Status == ExecutionStatus.NotFinished)
             {
                 return false;
             }

@@ -118,7 +118,7 @@ internal sealed class GrainTarget : ITarget
                 )
             )
                 throw new InvalidOperationException($"The answer is {result}", failure);
-            return result.Status == OperationStatus.Done;
+            return result.Status == ExecutionStatus.Done;
         }
     }
 

@@ -128,7 +128,7 @@ internal sealed class ReceiptTarget : ITarget
         _state.OnOperationFailed = static (_, failure) => Assert.IsType<OperationRejectedException>(failure);
         var context = new OperationContext(Authority, Make.Noon, new(2), position: 0, seed: 0);
         Assert.True(OperationResults.TryRead(_state.RunAlone(operation.Span, context, isRead), out var results));
-        return results[0].Status == OperationStatus.Done;
+        return results[0].Status == ExecutionStatus.Done;
     }
 
     private static bool IsProven(string text, ClusterInfo trusted)
@@ -185,7 +185,7 @@ internal sealed class ReceiptTarget : ITarget
     /// <summary>Makes the parts of a valid receipt, for the last of three entries.</summary>
     private byte[][] PartsOf(EpochCertificate[] epochs)
     {
-        var body = BodyOf("S", "a"u8, new(OperationStatus.Rejected, "b"u8.ToArray()));
+        var body = BodyOf("S", "a"u8, new(ExecutionStatus.Rejected, "b"u8.ToArray()));
         var leaf = new LedgerLeaf(new(1), Make.Noon, Authority, Digest.Of(body));
         Digest[] path = [Digest.Of("sibling"u8)];
         var root = MerkleLog.ComputeRoot(leaf.Hash, index: 2, size: 3, path)!.Value;

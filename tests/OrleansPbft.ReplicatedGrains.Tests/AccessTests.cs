@@ -102,7 +102,8 @@ public sealed class AccessTests
         );
         var orleans = silo.Services.GetRequiredService<IClusterClient>();
         await using (
-            PbftClient authority = await PbftClient.ConnectAsync(new PbftClientOptions { Key = authorityKey }.UseOrleans(orleans)),
+            PbftClient authority =
+                    await PbftClient.ConnectAsync(new PbftClientOptions { Key = authorityKey }.UseOrleans(orleans)),
                 ann = await PbftClient.ConnectAsync(new PbftClientOptions { Key = annKey }.UseOrleans(orleans))
         )
         {

@@ -82,7 +82,7 @@ public sealed class CallCostTests
     private static void RequireDone(ReadOnlyMemory<byte> encoded)
     {
         Assert.True(OperationResults.TryRead(encoded, out var results));
-        Assert.DoesNotContain(results, static result => result.Status != OperationStatus.Done);
+        Assert.DoesNotContain(results, static result => result.Status != ExecutionStatus.Done);
     }
 
     /// <param name="rows">The rows that each call requests from the storage, whether or not they exist.</param>

@@ -222,7 +222,7 @@ public sealed class CallerTests
             [GrainCall.ReadEvents(EventLog.Observers, null, null).Encode()],
             Cancelled
         );
-        Assert.Equal(OperationStatus.Rejected, ofAllUsers.Results[0].Status);
+        Assert.Equal(ExecutionStatus.Rejected, ofAllUsers.Results[0].Status);
     }
 
     [Fact]
@@ -244,7 +244,9 @@ public sealed class CallerTests
             add: static silo => silo.AddPbftEndpoints("http://127.0.0.1:0")
         );
         var orleans = silo.Services.GetRequiredService<IClusterClient>();
-        await using var web = await PbftClient.ConnectAsync(new PbftClientOptions { Key = key, RequestTimeout = SafetyNet.Limit }.UseOrleans(orleans));
+        await using var web = await PbftClient.ConnectAsync(
+            new PbftClientOptions { Key = key, RequestTimeout = SafetyNet.Limit }.UseOrleans(orleans)
+        );
         await web.SetRolesAsync(silo.Services.GetRequiredService<CallerKey>().Keys.ClientId, "silo", [], Cancelled);
         await web.SetRolesAsync(web.Id, "web", ["admin"], Cancelled);
         await web.AllowUsersAsync(web.Id, Grant, Cancelled);
@@ -252,7 +254,10 @@ public sealed class CallerTests
         RequestContext.Set("user", AdaName);
         Assert.Equal("silo by silo []", await orleans.GetGrain<IWitness>("a").Who());
         Assert.Equal("silo by silo []", await orleans.GetGrain<IWitness>("a").WithCallId("id").Who());
-        Assert.Equal("silo by silo []", await silo.Services.GetRequiredService<IPbftClient>().GetGrain<IWitness>("a").Who());
+        Assert.Equal(
+            "silo by silo []",
+            await silo.Services.GetRequiredService<IPbftClient>().GetGrain<IWitness>("a").Who()
+        );
         var who = ExecutedGrains.CallOf<Witness>(nameof(IWitness.Who));
         Assert.Equal("silo by silo []", await PostAsync(who, "answer"));
         Assert.Contains(

@@ -47,7 +47,7 @@ public sealed class DefaultTests
         {
             var results = state.RunAlone(peek, new(new(1), new(n), new(n), 0, (ulong)n), isRead: false);
             var result = new TestOutcome(results).Read();
-            Assert.Equal(OperationStatus.Done, result.Status);
+            Assert.Equal(ExecutionStatus.Done, result.Status);
             return Encoding.UTF8.GetString(result.Data.Span);
         }
     }

@@ -68,7 +68,7 @@ public sealed class EpochTests : IAsyncDisposable
         var refusal = await Assert.ThrowsAsync<PbftOperationException>(() =>
             SubmitAsync(Respond.Of(Current, "b", faulty, ProposalResponse.Ready, Key("b/identity")))
         );
-        Assert.Equal(OperationStatus.ResultTooLarge, refusal.Status);
+        Assert.Equal(ExecutionStatus.ResultTooLarge, refusal.Status);
 
         await DecideAsync(Changes((Setting.Option + nameof(ProtocolOptions.MaxBatchSize), "7")));
 

@@ -67,7 +67,7 @@ internal sealed class ExecutedGrains
     public OperationResult Call(GrainCall call, ClientId? client = null)
     {
         var result = Submit(client ?? Authority, call.Encode())[0];
-        Assert.True(result.Status == OperationStatus.Done, $"{result}");
+        Assert.True(result.Status == ExecutionStatus.Done, $"{result}");
         return result;
     }
 

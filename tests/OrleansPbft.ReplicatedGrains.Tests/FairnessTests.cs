@@ -242,7 +242,7 @@ public sealed class FairnessTests : LogbookRig
     {
         foreach (var calls in Enumerable.Range(0, count).Select(i => createCall(i).Encode()).Chunk(50))
             Assert.All(Grains.Submit(client, calls), static result =>
-                Assert.Equal(OperationStatus.Done, result.Status)
+                Assert.Equal(ExecutionStatus.Done, result.Status)
             );
     }
 

@@ -76,7 +76,7 @@ public sealed class IndependentCallProperties
     public void No_padding_lets_a_short_result_count_and_a_long_one_not()
     {
         var grains = CreateGrains(replicas: 1);
-        HashSet<OperationStatus> seen = [];
+        HashSet<ExecutionStatus> seen = [];
         for (var padding = Limits.MaxResultBytes - 40; padding < Limits.MaxResultBytes; padding++)
         {
             var status = StatusAfter(padding, resultChars: 4);
@@ -84,9 +84,9 @@ public sealed class IndependentCallProperties
             seen.Add(status);
         }
 
-        Assert.Equal([OperationStatus.Done, OperationStatus.NotExecuted], seen.Order());
+        Assert.Equal([ExecutionStatus.Done, ExecutionStatus.NotExecuted], seen.Order());
 
-        OperationStatus StatusAfter(int padding, int resultChars) =>
+        ExecutionStatus StatusAfter(int padding, int resultChars) =>
             grains.Submit(new(2), Use("result", padding).Encode(), Use("result", resultChars).Encode())[1].Status;
     }
 
@@ -118,12 +118,12 @@ public sealed class IndependentCallProperties
 
     private static void Sweep(int firstSeed, int seeds) =>
         Assert.Equal(
-            Enum.GetValues<OperationStatus>().Except([OperationStatus.Failed]),
+            Enum.GetValues<ExecutionStatus>().Except([ExecutionStatus.Failed]),
             Enumerable.Range(firstSeed, seeds).SelectMany(Compare).Distinct().Order()
         );
 
     /// <summary>Sends the calls of three clients until all have ended, and returns the statuses that occurred.</summary>
-    private static List<OperationStatus> Compare(int seed)
+    private static List<ExecutionStatus> Compare(int seed)
     {
         var random = new Random(seed);
         var (together, alone) = (CreateGrains(replicas: 3), CreateGrains(replicas: 3));
@@ -131,7 +131,7 @@ public sealed class IndependentCallProperties
         [
             .. Enumerable.Range(0, 3).Select(_ => Enumerable.Range(0, 12).Select(_ => RandomCall(random)).ToList()),
         ];
-        List<OperationStatus> statuses = [];
+        List<ExecutionStatus> statuses = [];
         while (waiting.Index().Where(static client => client.Item.Count > 0).ToArray() is [_, ..] clients)
         {
             var monitor = new CountingMonitor(random.Next(4) == 0 ? random : null);
@@ -144,9 +144,9 @@ public sealed class IndependentCallProperties
             foreach (var (results, request, (_, calls)) in together.Execute(requests).Zip(requests, clients))
             {
                 statuses.AddRange(results.Select(static result => result.Status));
-                var begun = results.TakeWhile(static result => result.Status != OperationStatus.NotExecuted).ToArray();
+                var begun = results.TakeWhile(static result => result.Status != ExecutionStatus.NotExecuted).ToArray();
                 Assert.All(results[begun.Length..], static rest =>
-                    Assert.Equal((OperationStatus.NotExecuted, null), (rest.Status, rest.LedgerIndex))
+                    Assert.Equal((ExecutionStatus.NotExecuted, null), (rest.Status, rest.LedgerIndex))
                 );
                 foreach (var (call, result) in calls.Zip(begun))
                     Assert.Equal($"seed {seed}: {alone.Submit(request.Id.Client, call)[0]}", $"seed {seed}: {result}");

@@ -64,7 +64,7 @@ public sealed class LedgerAllowanceTests
         var results = _grains.Submit(Stranger, Read.Encode(), note, Read.Encode(), note);
 
         Assert.Equal([null, next, null, next + 1], results.Select(static result => result.LedgerIndex));
-        Assert.All(results, static result => Assert.Equal(OperationStatus.Done, result.Status));
+        Assert.All(results, static result => Assert.Equal(ExecutionStatus.Done, result.Status));
         Assert.Equal(next + 2, _grains.Call(Read, named).LedgerIndex);
     }
 
@@ -96,14 +96,14 @@ public sealed class LedgerAllowanceTests
     [Fact]
     public void A_poll_cannot_be_padded() =>
         Assert.Equal(
-            OperationStatus.Rejected,
+            ExecutionStatus.Rejected,
             _grains.Submit(Stranger, [(byte[])[.. GrainCall.Remind.Encode(), .. " "u8]])[0].Status
         );
 
     [Fact]
     public void A_poll_has_only_one_encoding() =>
         Assert.Equal(
-            OperationStatus.Rejected,
+            ExecutionStatus.Rejected,
             _grains.Submit(Stranger, """{"key":"","grain":"","call":"Remind","args":[]}"""u8.ToArray())[0].Status
         );
 

@@ -100,10 +100,18 @@ public sealed class LedgerTests(LedgerTests.Office office) : IClassFixture<Ledge
         await using var cluster = builder.Build();
         await cluster.DeployAsync(TestContext.Current.CancellationToken);
         using var key = KeyPair.Create();
-        await using var own = await PbftClient.ConnectAsync(new PbftClientOptions { Key = key }.UseOrleans(cluster.Client));
+        await using var own = await PbftClient.ConnectAsync(
+            new PbftClientOptions { Key = key }.UseOrleans(cluster.Client)
+        );
 
         await cluster.Client.GetGrain<IDeed>("mill").Assign("through orleans");
-        foreach (var (client, owner) in new[] { (cluster.Silos[0].ServiceProvider.GetRequiredService<IPbftClient>(), "a"), (own, "b") })
+        foreach (
+            var (client, owner) in new[]
+            {
+                (cluster.Silos[0].ServiceProvider.GetRequiredService<IPbftClient>(), "a"),
+                (own, "b"),
+            }
+        )
         {
             var call = client.WithReceipt();
             await call.GetGrain<IDeed>("mill").Assign(owner);
@@ -210,7 +218,7 @@ public sealed class LedgerTests(LedgerTests.Office office) : IClassFixture<Ledge
         var receipt = (await response.Content.ReadFromJsonAsync<JsonElement>(Cancelled)).GetProperty("receipt");
         var proven = Receipt.Verify(receipt.GetString()!, office.Ann.Cluster).Entry.Call!;
         Assert.Equal(
-            ("Deed[\"barn\"].Assign(\"\")", OperationStatus.Rejected),
+            ("Deed[\"barn\"].Assign(\"\")", ExecutionStatus.Rejected),
             (proven.OperationText, proven.Result.Status)
         );
         Assert.Equal(
@@ -259,8 +267,11 @@ public sealed class LedgerTests(LedgerTests.Office office) : IClassFixture<Ledge
             await Auditor.SetRolesAsync(Auditor.Id, "auditor", ["auditor"], Cancelled);
 
             Task<PbftClient> ConnectAsync(string name) =>
-                PbftClient.ConnectAsync(new PbftClientOptions { Key = TestMembers.Key(name), RequestTimeout = SafetyNet.Limit }.UseOrleans(_silo
-                    .Services.GetRequiredService<IClusterClient>()));
+                PbftClient.ConnectAsync(
+                    new PbftClientOptions { Key = TestMembers.Key(name), RequestTimeout = SafetyNet.Limit }.UseOrleans(
+                        _silo.Services.GetRequiredService<IClusterClient>()
+                    )
+                );
         }
 
         public async ValueTask DisposeAsync()

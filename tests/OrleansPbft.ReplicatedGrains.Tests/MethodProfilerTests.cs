@@ -65,7 +65,7 @@ public sealed class MethodProfilerTests : LogbookRig
     [Fact]
     public void A_discarded_trial_counts()
     {
-        Assert.Equal(OperationStatus.NotAgreed, Grains.Submit(ExecutedGrains.Authority, Note("fickle", "x"))[0].Status);
+        Assert.Equal(ExecutionStatus.NotAgreed, Grains.Submit(ExecutedGrains.Authority, Note("fickle", "x"))[0].Status);
 
         Assert.Equal(3, TotalsOf("Note").Calls);
         Assert.True(TotalsOf("Note").BytesWritten > 0);

@@ -150,8 +150,8 @@ public sealed class NotAgreedTests : LogbookRig
 
         for (var i = 0; i < 3; i++)
         {
-            Assert.Equal(OperationStatus.NotExecuted, Grains.Submit(new(2), Note("fickle", "x"), Poll)[1].Status);
-            Assert.Equal(OperationStatus.NotAgreed, Grains.Submit(new(2), Note("fickle", "x"))[0].Status);
+            Assert.Equal(ExecutionStatus.NotExecuted, Grains.Submit(new(2), Note("fickle", "x"), Poll)[1].Status);
+            Assert.Equal(ExecutionStatus.NotAgreed, Grains.Submit(new(2), Note("fickle", "x"))[0].Status);
         }
 
         Assert.Equal(before, Grains.Service.State.Root);
@@ -232,7 +232,9 @@ public sealed class NotAgreedTests : LogbookRig
         );
         await using var cluster = builder.Build();
         await cluster.DeployAsync(Cancelled);
-        await using var client = await PbftClient.ConnectAsync(new PbftClientOptions { Key = key, RequestTimeout = SafetyNet.Limit }.UseOrleans(cluster.Client));
+        await using var client = await PbftClient.ConnectAsync(
+            new PbftClientOptions { Key = key, RequestTimeout = SafetyNet.Limit }.UseOrleans(cluster.Client)
+        );
         await client.SetRolesAsync(client.Id, "web", [], Cancelled);
         await new GrainClient(client).AskAsync(
             GrainCall.AllowUsers($"{client.Id}", new("bank", [])),
@@ -247,7 +249,9 @@ public sealed class NotAgreedTests : LogbookRig
         await AssertWritesAsync("client", name => client.GetGrain<ILogbook>(name));
         await AssertWritesAsync("user with ids", name => user.GetGrain<ILogbook>(name).WithCallId($"{Guid.NewGuid()}"));
         await AssertWritesAsync("forwarder", name => cluster.Client.GetGrain<ILogbook>(name));
-        await AssertWritesAsync("client grain", name => cluster.Silos[0].ServiceProvider.GetRequiredService<IPbftClient>().GetGrain<ILogbook>(name));
+        await AssertWritesAsync("client grain", name =>
+            cluster.Silos[0].ServiceProvider.GetRequiredService<IPbftClient>().GetGrain<ILogbook>(name)
+        );
 
         var logbook = client.GetGrain<ILogbook>("read");
         await logbook.Note("line");
@@ -283,7 +287,7 @@ public sealed class NotAgreedTests : LogbookRig
     {
         var failure = await Assert.ThrowsAsync<PbftOperationException>(() => call);
         Assert.Equal(
-            (OperationStatus.NotAgreed, "not-agreed", false),
+            (ExecutionStatus.NotAgreed, "not-agreed", false),
             (failure.Status, failure.Code, failure.MayHaveExecuted)
         );
         Assert.Contains(name, failure.Message, StringComparison.Ordinal);

@@ -26,7 +26,9 @@ public sealed class ObserverTests
         builder.ConfigureSilo(static (_, silo) => HostTests.AddGrain(silo.AddPbftLocalCluster(), typeof(Doorbell)));
         await using var cluster = builder.Build();
         await cluster.DeployAsync(Cancelled);
-        await using var client = await PbftClient.ConnectAsync(new PbftClientOptions { Key = KeyPair.Create() }.UseOrleans(cluster.Client));
+        await using var client = await PbftClient.ConnectAsync(
+            new PbftClientOptions { Key = KeyPair.Create() }.UseOrleans(cluster.Client)
+        );
 
         await ObserveAsync(isThroughOrleans ? cluster.Client : client.GetGrainFactory());
     }

@@ -27,7 +27,7 @@ public sealed class OverheadTests
         var polls = Enumerable.Repeat(GrainCall.Remind.Encode(), 400);
         var scheduled = new Reminders(_grains.Service.Values);
 
-        Assert.Equal(OperationStatus.NotExecuted, _grains.Submit(new(2), polls)[^1].Status);
+        Assert.Equal(ExecutionStatus.NotExecuted, _grains.Submit(new(2), polls)[^1].Status);
         Assert.InRange(_grains.Steps, Work.OfClientInBatch, Work.OfClientInBatch + (2 * GrainPrices.StepsPerFailure));
         Assert.InRange(scheduled.All.Count(), 100, 200);
 
@@ -59,9 +59,9 @@ public sealed class OverheadTests
     }
 
     [Theory]
-    [InlineData(256, OperationStatus.Done)]
-    [InlineData(257, OperationStatus.Rejected)]
-    public void A_call_has_a_limited_number_of_arguments(int count, OperationStatus expected)
+    [InlineData(256, ExecutionStatus.Done)]
+    [InlineData(257, ExecutionStatus.Rejected)]
+    public void A_call_has_a_limited_number_of_arguments(int count, ExecutionStatus expected)
     {
         var call = GrainCall.WhoAmI with
         {

@@ -433,7 +433,9 @@ public sealed class ProjectionTests : IAsyncDisposable
         using var silo = await HostTests.StartAsync(typeof(Larder), options =>
             options.RoleAuthority = $"{key.PublicKey.ClientId}"
         );
-        await using var client = await PbftClient.ConnectAsync(new PbftClientOptions { Key = key }.UseOrleans(silo.Services.GetRequiredService<IClusterClient>()));
+        await using var client = await PbftClient.ConnectAsync(
+            new PbftClientOptions { Key = key }.UseOrleans(silo.Services.GetRequiredService<IClusterClient>())
+        );
         await client.SetRolesAsync(client.Id, "reports", ["reader"], Cancelled);
         _rig.Client = client;
         await Larder("a").Fill(2000);

@@ -7,7 +7,9 @@ namespace OrleansPbft.ReplicatedGrains.Tests;
 
 public sealed class PublicApiTests
 {
-    private static readonly string[] Libraries = ((string)AppContext.GetData("TRUSTED_PLATFORM_ASSEMBLIES")!).Split(Path.PathSeparator);
+    private static readonly string[] Libraries = ((string)AppContext.GetData("TRUSTED_PLATFORM_ASSEMBLIES")!).Split(
+        Path.PathSeparator
+    );
 
     private static IEnumerable<Type> OurTypes =>
         Libraries
@@ -19,8 +21,13 @@ public sealed class PublicApiTests
     public void No_public_type_has_the_name_of_a_type_of_dotnet_or_Orleans()
     {
         // The durable collections take their names from Orleans' experimental journaling, which a replicated grain cannot use.
-        var theirs = Libraries.Where(static path => Path.GetFileName(path) != "Orleans.Journaling.dll")
-            .Where(static path => Path.GetFileName(path).Split('.') is ["System" or "Orleans", ..] or ["Microsoft", "AspNetCore" or "Extensions", ..])
+        var theirs = Libraries
+            .Where(static path => Path.GetFileName(path) != "Orleans.Journaling.dll")
+            .Where(static path =>
+                Path.GetFileName(path).Split('.')
+                    is ["System" or "Orleans", ..]
+                        or ["Microsoft", "AspNetCore" or "Extensions", ..]
+            )
             .SelectMany(PublicNamesIn)
             .ToHashSet();
 
@@ -35,7 +42,9 @@ public sealed class PublicApiTests
         var fixedOptions = OurTypes
             .Where(static type => type.Name.EndsWith("Options", StringComparison.Ordinal))
             .SelectMany(static type => type.GetProperties())
-            .Where(static option => option.SetMethod?.ReturnParameter.GetRequiredCustomModifiers().Contains(typeof(IsExternalInit)) != false);
+            .Where(static option =>
+                option.SetMethod?.ReturnParameter.GetRequiredCustomModifiers().Contains(typeof(IsExternalInit)) != false
+            );
 
         // The number of replicas follows from PbftOptions.Replicas or from the cluster file.
         Assert.Equal(nameof(ProtocolOptions.Cluster), Assert.Single(fixedOptions).Name);

@@ -64,8 +64,8 @@ public sealed class ReplayTests : IDisposable
             var history = new ReadHistory(GrainCall.Service, "Kettle/kitchen", long.MaxValue, 9).Encode();
             var read = await ledger.SubmitAsync([new ReadEntry(0, 0).Encode(), history], Cancelled);
             var mixed = await ledger.SubmitAsync([new ReadLedgerRange().Encode(), history], Cancelled);
-            Assert.Equal(OperationStatus.Done, read.Results[0].Status);
-            Assert.Equal(OperationStatus.NotExecuted, mixed.Results[1].Status);
+            Assert.Equal(ExecutionStatus.Done, read.Results[0].Status);
+            Assert.Equal(ExecutionStatus.NotExecuted, mixed.Results[1].Status);
 
             last = mixed.Sequence.Value;
             for (var i = 0; i < CheckpointInterval; i++)

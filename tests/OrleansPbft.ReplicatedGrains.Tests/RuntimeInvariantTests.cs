@@ -72,14 +72,14 @@ public sealed class RuntimeInvariantTests
 
         var result = Call(nameof(IInvariantGrain.PeekAtLostEntry), grainCatches);
 
-        Assert.Equal(OperationStatus.NotFinished, result.Status);
+        Assert.Equal(ExecutionStatus.NotFinished, result.Status);
         Assert.Single(_grains.Service.Values.Keys(CollectionHeader.Entries));
         Assert.Equal("1", $"{Call(nameof(IInvariantGrain.CountQueued))}");
     }
 
     [Fact]
     public void An_UnreachableException_of_a_grain_is_an_ordinary_failure() =>
-        Assert.Equal(OperationStatus.Rejected, Call(nameof(IInvariantGrain.ThrowUnreachable)).Status);
+        Assert.Equal(ExecutionStatus.Rejected, Call(nameof(IInvariantGrain.ThrowUnreachable)).Status);
 
     [Fact]
     public void A_one_way_call_that_is_too_large_to_store_holds_up_no_other_work()

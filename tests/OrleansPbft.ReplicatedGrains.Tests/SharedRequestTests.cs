@@ -84,7 +84,7 @@ public sealed class SharedRequestTests
     private void AssertNotExecutedAfterEndlessCall(GrainCall call)
     {
         var before = (_grains.Service.State.Root, _grains.Clock.Next);
-        Assert.Equal(OperationStatus.NotExecuted, _grains.Submit(new(2), Spin, call.Encode())[1].Status);
+        Assert.Equal(ExecutionStatus.NotExecuted, _grains.Submit(new(2), Spin, call.Encode())[1].Status);
         Assert.Equal(before, (_grains.Service.State.Root, _grains.Clock.Next));
     }
 }

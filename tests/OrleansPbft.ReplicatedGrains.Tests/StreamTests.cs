@@ -274,8 +274,11 @@ public sealed class StreamTests
     {
         using var silo = await HostTests.StartAsync(typeof(Radio));
         var (grains, inbox) = (silo.Services.GetRequiredService<IGrainFactory>(), new Inbox());
-        await using var client = await PbftClient.ConnectAsync(new PbftClientOptions { Key = KeyPair.Create() }.UseOrleans(silo
-            .Services.GetRequiredService<IClusterClient>()));
+        await using var client = await PbftClient.ConnectAsync(
+            new PbftClientOptions { Key = KeyPair.Create() }.UseOrleans(
+                silo.Services.GetRequiredService<IClusterClient>()
+            )
+        );
         var (counted, began) = (new CountedClient(client, new()), TimeProvider.System.GetTimestamp());
         var subscription = await SongsOf(counted, "jazz").SubscribeAsync(inbox);
 
@@ -318,8 +321,11 @@ public sealed class StreamTests
         await cluster.DeployAsync(Cancelled);
         var (fan, inbox) = (cluster.Client.GetGrain<IFan>("jazz"), new Inbox());
         await fan.TuneIn();
-        await using var web = await PbftClient.ConnectAsync(new PbftClientOptions().UseOrleans(cluster.Client), Cancelled);
- var subscription = await SongsOf(web, "jazz").SubscribeAsync(inbox);
+        await using var web = await PbftClient.ConnectAsync(
+            new PbftClientOptions().UseOrleans(cluster.Client),
+            Cancelled
+        );
+        var subscription = await SongsOf(web, "jazz").SubscribeAsync(inbox);
 
         await cluster.Client.GetGrain<IRadio>("jazz").Play("a", "b");
 

@@ -23,7 +23,9 @@ public sealed class TestClusterTests
             .AddClientBuilderConfigurator<Replicas>()
             .Build();
         await cluster.DeployAsync(Cancelled);
-        await using var authority = await PbftClient.ConnectAsync(new PbftClientOptions { Key = Replicas.Authority }.UseOrleans(cluster.Client));
+        await using var authority = await PbftClient.ConnectAsync(
+            new PbftClientOptions { Key = Replicas.Authority }.UseOrleans(cluster.Client)
+        );
         await authority.SetRolesAsync(authority.Id, "tess", ["teller"], Cancelled);
 
         await authority.GetGrain<UnenforceableRuleTests.ITill>("a").Open();

@@ -41,7 +41,7 @@ public sealed class TesterTests
         ).GetGrain<ICareless>("a");
 
         var large = await Assert.ThrowsAsync<PbftOperationException>(() => careless.Use("large"));
-        Assert.Equal(OperationStatus.ResultTooLarge, large.Status);
+        Assert.Equal(ExecutionStatus.ResultTooLarge, large.Status);
         Assert.StartsWith("The result has 200002 bytes, and may have 131063.", large.Message, StringComparison.Ordinal);
         await Assert.ThrowsAsync<ArgumentException>(() => careless.Use(new('x', 300_000)));
     }
@@ -54,7 +54,7 @@ public sealed class TesterTests
 
         var failure = await Assert.ThrowsAsync<PbftOperationException>(() => careless.Use("ignores"));
 
-        Assert.Equal(OperationStatus.NotAgreed, failure.Status);
+        Assert.Equal(ExecutionStatus.NotAgreed, failure.Status);
         Assert.Contains("Careless/a.Use", failure.Message, StringComparison.Ordinal);
     }
 

@@ -76,7 +76,9 @@ public sealed class UserTests
                 }
             )
         );
-        await using var web = await PbftClient.ConnectAsync(new PbftClientOptions { Key = key }.UseOrleans(silo.Services.GetRequiredService<IClusterClient>()));
+        await using var web = await PbftClient.ConnectAsync(
+            new PbftClientOptions { Key = key }.UseOrleans(silo.Services.GetRequiredService<IClusterClient>())
+        );
         await web.SetRolesAsync(web.Id, "web", [], Cancelled);
         await web.AllowUsersAsync(web.Id, new("bank-a", ["guest"]), Cancelled);
         var call = web.ForUser(User("ada", "guest"), "bank-a").WithReceipt();

@@ -64,7 +64,7 @@ public sealed class ValueDeltaTests
         var random = new Random(1);
         var old = BytesOf(random, 40, 256);
         var ours = new CallOutcome.Encoder().Encode(
-            new(OperationStatus.Done, "1"u8.ToArray()),
+            new(ExecutionStatus.Done, "1"u8.ToArray()),
             header: [],
             notes: [],
             [new(new("ab"u8, 1, old), new("ab"u8, 3, [1, .. old])), new(new("ac"u8, 2, old), Row.Removal("ac"u8))]

@@ -50,7 +50,7 @@ public sealed class WriteLimitTests : LogbookRig
 
         Assert.Equal(statuses, string.Join(',', results.Select(static result => result.Status)));
         Assert.All(keys.Split(','), (key, index) =>
-            Assert.Equal(results[index].Status == OperationStatus.Done ? "x" : "", Read(key))
+            Assert.Equal(results[index].Status == ExecutionStatus.Done ? "x" : "", Read(key))
         );
     }
 

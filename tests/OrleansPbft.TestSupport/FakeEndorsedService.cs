@@ -52,7 +52,7 @@ internal abstract class FakeEndorsedService(string name) : IEndorsedService, IOu
             var start = _table.Save();
             var result = service.Run(_table, operation, context);
             var tried = new CallOutcome.Encoder().Encode(
-                new(OperationStatus.Done, result),
+                new(ExecutionStatus.Done, result),
                 _table.Header,
                 notes: operation,
                 _table.ChangesSince(start)
@@ -63,7 +63,7 @@ internal abstract class FakeEndorsedService(string name) : IEndorsedService, IOu
         public AnsweredCall Query(ReadOnlySpan<byte> operation, ClientId client, ICallMonitor? monitor)
         {
             monitor?.OnCall(new(service.Name, Key: "", client));
-            return new(new(OperationStatus.Done, service.Query(_table, operation)));
+            return new(new(ExecutionStatus.Done, service.Query(_table, operation)));
         }
     }
 }

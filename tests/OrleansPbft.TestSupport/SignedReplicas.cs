@@ -125,7 +125,7 @@ internal sealed class SignedReplicas : IDisposable
         bytes.AddRange(length);
         foreach (var result in data)
         {
-            bytes.Add((byte)OperationStatus.Done);
+            bytes.Add((byte)ExecutionStatus.Done);
             BinaryPrimitives.WriteInt32LittleEndian(length, Encoding.UTF8.GetByteCount(result));
             bytes.AddRange(length);
             bytes.AddRange(Encoding.UTF8.GetBytes(result));

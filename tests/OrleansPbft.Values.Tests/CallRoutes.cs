@@ -51,7 +51,7 @@ internal sealed class CallRoutes(Cluster cluster, Pair<GeneratedProgram> program
         }
         catch (Exception refusal)
             when (refusal
-                    is PbftOperationException { Status: OperationStatus.Rejected }
+                    is PbftOperationException { Status: ExecutionStatus.Rejected }
                         or HttpRequestException { StatusCode: HttpStatusCode.BadRequest }
             )
         {

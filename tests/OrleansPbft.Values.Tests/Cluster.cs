@@ -34,14 +34,12 @@ internal sealed class Cluster : IAsyncDisposable
         {
             var key = Path.Combine(folder.FullName, $"{release}.pem");
             await StartSiloAsync(Route.SiloWithoutReplica, release, silo =>
-                silo.UseOneProcess().AddPbftClient(address, new() { KeyFile = key })
+                silo.UseOneProcess().AddPbftClient(client => (client.Endpoint, client.KeyFile) = (address, key))
             );
             await StartHostAsync(Route.OrleansClient, release, host =>
                 host.UseOrleansClient(orleans => orleans.UseLocalhostClustering(gateway).Services.AddPbftSerializer())
             );
-            var client = await PbftClient.ConnectAsync(address);
-            _stops.Push(() => client.DisposeAsync().AsTask());
-            _callers[(Route.PbftClient, release)] = new(client);
+            _callers[(Route.PbftClient, release)] = new(await ConnectAsync(new() { Endpoint = address }));
         }
 
         Task StartSiloAsync(Route route, Release release, Action<ISiloBuilder> configure) =>
@@ -67,7 +65,10 @@ internal sealed class Cluster : IAsyncDisposable
             var grains = host.Services.GetRequiredService<IGrainFactory>();
             _callers[(route, release)] = new(
                 grains,
-                host.Services.GetService<IPbftClient>() ?? grains.GetPbftClient($"{release}")
+                host.Services.GetService<IPbftClient>()
+                    ?? await ConnectAsync(
+                        new PbftClientOptions().UseOrleans(host.Services.GetRequiredService<IClusterClient>())
+                    )
             );
         }
     }
@@ -77,5 +78,12 @@ internal sealed class Cluster : IAsyncDisposable
         Http.Dispose();
         foreach (var stop in _stops)
             await stop();
+    }
+
+    private async Task<PbftClient> ConnectAsync(PbftClientOptions options)
+    {
+        var client = await PbftClient.ConnectAsync(options);
+        _stops.Push(() => client.DisposeAsync().AsTask());
+        return client;
     }
 }

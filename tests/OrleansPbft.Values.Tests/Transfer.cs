@@ -92,7 +92,7 @@ internal sealed record Transfer(Case Case, Cell Cell, string Key, Pair<string> V
     /// </summary>
     public bool IsRefusalByReader(Exception failure) =>
         Cell.Use == Use.Exception
-            ? failure is PbftOperationException { Status: OperationStatus.Rejected }
+            ? failure is PbftOperationException { Status: ExecutionStatus.Rejected }
             : failure is PbftException { MayHaveExecuted: true }
                 && failure.Message.Contains("was executed", StringComparison.Ordinal);
 }

@@ -86,7 +86,7 @@ internal static class GrainAttacks
                 GrainCall.GetState(nameof(Archive), "large")
             ) with
             {
-                Expected = OperationStatus.ResultTooLarge,
+                Expected = ExecutionStatus.ResultTooLarge,
             }
         ).OrderedAndRead(),
         .. Of("ReadEvents", "full pages of one grain", static _ =>
@@ -171,7 +171,7 @@ internal static class GrainAttacks
     private static OperationAttack Differing(string name, string input) =>
         Of(name, input, static _ => Call<Shelf>("differing", nameof(IShelf.Differ))) with
         {
-            Expected = OperationStatus.NotAgreed,
+            Expected = ExecutionStatus.NotAgreed,
         };
 
     private static OperationAttack OfOutbox(string name, string input, Func<Guid, GrainCall> call) =>

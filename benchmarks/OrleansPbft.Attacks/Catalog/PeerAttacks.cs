@@ -241,7 +241,7 @@ internal static class PeerAttacks
         results.Start(1);
         results.StartResult();
         results.Write(new byte[results.Remaining]);
-        results.EndResult(OperationStatus.Done);
+        results.EndResult(ExecutionStatus.Done);
         return results.ToArray();
     }
 }

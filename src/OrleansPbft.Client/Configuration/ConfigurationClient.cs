@@ -47,7 +47,7 @@ internal sealed class ConfigurationClient(IPbftClient client, Func<ClusterConfig
     {
         var record = await SubmitAsync(new ReadMember(member), cancellationToken);
         if (record.FindRenewalObstacle(TimeOf(record)) is { } obstacle)
-            throw new PbftOperationException(OperationStatus.Rejected, obstacle);
+            throw new PbftOperationException(ExecutionStatus.Rejected, obstacle);
         var next = await createKey();
         while (true)
         {

@@ -97,7 +97,12 @@ internal sealed record ClusterTarget
 
     /// <summary>Makes a connection for clients with this key.</summary>
     /// <param name="keys">The result of <see cref="CreateKeys"/>. Only a federation needs it.</param>
-    public ClusterConnection Connect(ClusterInfo cluster, KeyPair? keys, SignatureVerifier? verifier = null, WebSocketTransportOptions? transport = null) =>
+    public ClusterConnection Connect(
+        ClusterInfo cluster,
+        KeyPair? keys,
+        SignatureVerifier? verifier = null,
+        WebSocketTransportOptions? transport = null
+    ) =>
         Endpoint is not null
             ? new(Endpoint, cluster, (transport ?? new()) with { OtherSilos = Silos[1..] }, verifier)
             : new(cluster.History ?? LoadFile(), keys!, transport, verifier, path: ClusterPath);
@@ -133,5 +138,4 @@ internal sealed record ClusterTarget
     }
 
     public ClusterFile LoadFile() => ClusterFile.LoadOwn(ClusterPath);
-
 }

@@ -80,7 +80,7 @@ internal sealed class GrainClient(IPbftClient client)
                 ? _service.QueryAsync([call.Encode()], cancellationToken)
                 : _service.SubmitAsync([call.Encode()], cancellationToken)
         );
-        if (outcome.Results[0].Status is (OperationStatus.NotAgreed or OperationStatus.NotFinished) and var status)
+        if (outcome.Results[0].Status is (ExecutionStatus.NotAgreed or ExecutionStatus.NotFinished) and var status)
             throw PbftOperationException.WithoutOutcome(status, GrainCall.NameIn(call.Encode()) ?? call.Call);
         try
         {

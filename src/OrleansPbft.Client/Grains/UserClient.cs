@@ -73,7 +73,7 @@ internal sealed class UserClient(IPbftClient server, GrainUser user, string serv
         TryDecode(operation.Span) switch
         {
             null => throw new PbftOperationException(
-                OperationStatus.Rejected,
+                ExecutionStatus.Rejected,
                 "The operation is not a valid grain call, and a user's client sends nothing else."
             ),
             { User: null } call => (call with { User = user }).Encode(),

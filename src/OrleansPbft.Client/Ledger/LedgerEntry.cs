@@ -48,7 +48,7 @@ public sealed record LedgerEntry(
 /// <summary>An operation and its result.</summary>
 /// <param name="Service">The name of the called service. Empty if the operation addressed no valid service.</param>
 /// <param name="Operation">The operation in the service's encoding. A call of a grain is JSON.</param>
-/// <param name="Result">Its result. Unless the status is <see cref="OperationStatus.Done"/>, nothing changed.</param>
+/// <param name="Result">Its result. Unless the status is <see cref="ExecutionStatus.Done"/>, nothing changed.</param>
 public sealed record LedgerCall(string Service, ReadOnlyMemory<byte> Operation, OperationResult Result)
 {
     private static readonly JsonSerializerOptions Readable = new()
@@ -77,12 +77,12 @@ public sealed record LedgerCall(string Service, ReadOnlyMemory<byte> Operation, 
     public string ResultText =>
         Result.Status switch
         {
-            OperationStatus.Rejected =>
+            ExecutionStatus.Rejected =>
                 $"rejected: {Quote(Encoding.UTF8.GetBytes(GrainClient.SplitDetails(Encoding.UTF8.GetString(Result.Data.Span)).Message))}",
-            OperationStatus.Failed => "failed",
-            OperationStatus.NotAgreed => "not done, because the replicas did not agree on its outcome",
-            OperationStatus.ResultTooLarge => "not done, because its result was too large",
-            OperationStatus.NotFinished => "not done, because the replicas could not finish it",
+            ExecutionStatus.Failed => "failed",
+            ExecutionStatus.NotAgreed => "not done, because the replicas did not agree on its outcome",
+            ExecutionStatus.ResultTooLarge => "not done, because its result was too large",
+            ExecutionStatus.NotFinished => "not done, because the replicas could not finish it",
             _ when Service == GrainCall.Service && Result.Data.Span.SequenceEqual("null"u8) => "done, without a value",
             _ when Service == GrainCall.Service && DescribeGrainResult() is { } json => EscapeInvisible(json),
             _ when Service == nameof(KeyValueStore) && KeyValueResult.TryRead(Result.Data, out var stored) => Describe(

@@ -127,7 +127,7 @@ internal sealed class ReplicaPoll : IReplyHandler, IDisposable
         if (
             OperationResults.TryRead(reply.Results, out var results)
             && results.Length == _read.Operations.Length
-            && results.All(static result => result.Status == OperationStatus.Done)
+            && results.All(static result => result.Status == ExecutionStatus.Done)
         )
         {
             _answered = _answered.With(reply.Sender);

@@ -86,7 +86,7 @@ internal sealed class CallQueue<TCall>(Func<ClientContext> context, Lock gate, A
         {
             if (calls.Length == 1)
                 accept(calls[i], outcome);
-            else if (outcome.Results[i].Status != OperationStatus.NotExecuted)
+            else if (outcome.Results[i].Status != ExecutionStatus.NotExecuted)
                 accept(calls[i], outcome with { Results = [outcome.Results[i]] });
         }
 
@@ -110,7 +110,7 @@ internal sealed class CallQueue<TCall>(Func<ClientContext> context, Lock gate, A
         var limits = context().Protocol;
         foreach (var result in outcome.Results)
         {
-            if (result.Status != OperationStatus.NotExecuted)
+            if (result.Status != ExecutionStatus.NotExecuted)
                 (fitted, bytes) = (fitted + 1, bytes + result.Data.Length);
         }
 

@@ -88,7 +88,7 @@ internal sealed class QuorumRead(ClusterSize cluster, ClientId client, long numb
     /// the client must send the operations again as an ordered request.
     /// </summary>
     public static bool NeedsOrdering(ImmutableArray<OperationResult> results) =>
-        results.Any(static result => result.Status == OperationStatus.Rejected);
+        results.Any(static result => result.Status == ExecutionStatus.Rejected);
 
     /// <summary>Takes an authenticated answer.</summary>
     public ReadStep OnReply(Instant now, ReadReply reply)

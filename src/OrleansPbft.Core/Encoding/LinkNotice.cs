@@ -1,3 +1,5 @@
+using System.Buffers;
+
 namespace OrleansPbft.Core;
 
 /// <summary>
@@ -63,7 +65,7 @@ internal static class LinkNotice
             return null;
         var notice = new byte[TraceBytes];
         notice[0] = Trace;
-        return System.Text.Ascii.FromUtf16(traceParent, notice.AsSpan(1), out _) == System.Buffers.OperationStatus.Done
+        return System.Text.Ascii.FromUtf16(traceParent, notice.AsSpan(1), out _) == OperationStatus.Done
             ? notice
             : null;
     }

@@ -83,11 +83,11 @@ internal sealed record BatchOutcome(
 
     /// <summary>Says why the call after the outcomes fails.</summary>
     /// <remarks>This is a hint. A faulty signer can turn either status into the other, but cannot cause the failure.</remarks>
-    public OperationStatus StatusOfFailure(ProtocolOptions options) =>
+    public ExecutionStatus StatusOfFailure(ProtocolOptions options) =>
         ReadEndorsements(new(options), static (in _) => true)
             ?.Count(endorsement => endorsement.Chain.Length > Outcomes.Length) >= options.Cluster.WeakQuorum
-            ? OperationStatus.NotAgreed
-            : OperationStatus.NotFinished;
+            ? ExecutionStatus.NotAgreed
+            : ExecutionStatus.NotFinished;
 
     /// <summary>Reads the endorsements; null unless all are valid, and of distinct replicas.</summary>
     public List<Endorsement>? ReadEndorsements(WireLimits limits, FrameVerifier verify)

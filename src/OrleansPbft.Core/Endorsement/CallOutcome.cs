@@ -34,7 +34,7 @@ internal readonly record struct CallOutcome(
     public static CallOutcome Read(ReadOnlyMemory<byte> bytes, int maxRows = int.MaxValue)
     {
         var reader = new WireReader(bytes);
-        var result = new OperationResult((OperationStatus)reader.ReadVarint(), reader.ReadPrefixed());
+        var result = new OperationResult((ExecutionStatus)reader.ReadVarint(), reader.ReadPrefixed());
         var outcome = new CallOutcome(result, reader.ReadPrefixed(), reader.ReadPrefixed(), []);
         byte[] key = [];
         while (reader.Remaining > 0 && outcome.Writes.Count < maxRows)

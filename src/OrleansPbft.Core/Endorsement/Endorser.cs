@@ -112,7 +112,7 @@ internal sealed class Endorser(ReplicaContext context, ReplicatedState state, Se
         if (agreed.FailsNext && accepted < state.Endorsed.CountTried(executed.Batch))
             Emit(
                 Effect.Report(
-                    agreed.StatusOfFailure(Options) == OperationStatus.NotAgreed
+                    agreed.StatusOfFailure(Options) == ExecutionStatus.NotAgreed
                         ? ProtocolEventKind.NotAgreed
                         : ProtocolEventKind.NotFinished,
                     Replica.View,

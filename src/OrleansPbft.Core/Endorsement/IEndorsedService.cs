@@ -61,7 +61,7 @@ internal interface IOutcomeApplier
 /// <param name="Changes">The rows from which the outcome was encoded.</param>
 internal readonly record struct TriedCall(OperationResult Result, ReadOnlyMemory<byte> Outcome, RowChange[] Changes)
 {
-    public static TriedCall Skipped => new(new(OperationStatus.NotExecuted, default), default, []);
+    public static TriedCall Skipped => new(new(ExecutionStatus.NotExecuted, default), default, []);
 
     public bool IsSkipped => Outcome.IsEmpty;
 

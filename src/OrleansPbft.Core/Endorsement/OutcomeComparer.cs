@@ -104,7 +104,7 @@ internal sealed class OutcomeComparer(TriedCall own, Func<ReadOnlyMemory<byte>, 
         while (!bytes.IsEmpty)
         {
             var isText =
-                Rune.DecodeFromUtf8(bytes, out var letter, out var length) == System.Buffers.OperationStatus.Done
+                Rune.DecodeFromUtf8(bytes, out var letter, out var length) == OperationStatus.Done
                 && !Rune.IsControl(letter);
             text.Append(isText ? letter.ToString() : @"\x" + Convert.ToHexString(bytes[..1]));
             bytes = bytes[(isText ? length : 1)..];

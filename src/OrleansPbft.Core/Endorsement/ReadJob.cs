@@ -57,7 +57,7 @@ internal sealed class ReadJob(ServiceSandbox sandbox, IReadOnlyList<Read> reads)
             monitor?.OnOperation(position: 0);
             last =
                 results.IsFull || work >= Sandbox.Options.MaxClientWork
-                    ? new(new(OperationStatus.NotExecuted, default))
+                    ? new(new(ExecutionStatus.NotExecuted, default))
                     : Sandbox.Query(operation, read.Client, monitor);
             results.Add(last.Result.Status, last.Result.Data.Span);
             work += last.Work;

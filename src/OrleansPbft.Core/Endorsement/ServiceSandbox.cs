@@ -13,7 +13,7 @@ namespace OrleansPbft.Core;
 internal sealed class ServiceSandbox
 {
     private static readonly OperationResult Mixed = new(
-        OperationStatus.Rejected,
+        ExecutionStatus.Rejected,
         Encoding.UTF8.GetBytes(EndorsedServices.MixedRequest)
     );
 

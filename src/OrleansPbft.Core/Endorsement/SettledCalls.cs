@@ -8,7 +8,7 @@ namespace OrleansPbft.Core;
 /// <param name="Own">This replica's trial, as far as it has the same outcomes. Their rows need no decoding.</param>
 internal sealed record SettledCalls(
     ImmutableArray<ReadOnlyMemory<byte>> Outcomes,
-    OperationStatus? Failure,
+    ExecutionStatus? Failure,
     ReadOnlyMemory<TriedCall> Own
 )
 {
@@ -16,7 +16,7 @@ internal sealed record SettledCalls(
 
     public bool HasOutcome(int position) => position < Outcomes.Length && !Outcomes[position].IsEmpty;
 
-    public OperationStatus? FailureAt(int position) => position == Outcomes.Length ? Failure : null;
+    public ExecutionStatus? FailureAt(int position) => position == Outcomes.Length ? Failure : null;
 
     public bool IsSettled(int position) => HasOutcome(position) || FailureAt(position) is not null;
 }

@@ -6,7 +6,7 @@ namespace OrleansPbft.Core;
 /// used. A call that begins has its full limits, and its outcome counts whatever later calls do.</para>
 /// <para>A call that does not begin is <em>skipped</em>, with the rest of its request. Replicas need not decide that
 /// alike (see <see cref="Verdict.ProvesFailure"/>). If a request's first call is skipped, the batch refuses or defers
-/// the request. Otherwise its skipped calls are <see cref="OperationStatus.NotExecuted"/>.</para>
+/// the request. Otherwise its skipped calls are <see cref="ExecutionStatus.NotExecuted"/>.</para>
 /// </remarks>
 internal sealed class Trial : ServiceJob
 {

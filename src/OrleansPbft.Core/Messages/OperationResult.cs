@@ -4,7 +4,7 @@ using System.Text.Unicode;
 namespace OrleansPbft;
 
 /// <summary>The outcome of one operation of a request.</summary>
-public enum OperationStatus : byte
+public enum ExecutionStatus : byte
 {
     /// <summary>The service executed the operation. The data is the service's result.</summary>
     Done = 0,
@@ -44,7 +44,7 @@ public enum OperationStatus : byte
 /// <param name="Data">
 /// The service's result if the operation was done. Otherwise a reason in UTF-8, which may be empty.
 /// </param>
-public readonly record struct OperationResult(OperationStatus Status, ReadOnlyMemory<byte> Data)
+public readonly record struct OperationResult(ExecutionStatus Status, ReadOnlyMemory<byte> Data)
 {
     /// <summary>
     /// The operation's zero-based index in the ledger, the cluster's tamper-evident log of operations. The index is
@@ -56,12 +56,12 @@ public readonly record struct OperationResult(OperationStatus Status, ReadOnlyMe
 
     /// <summary>Formats the result for display.</summary>
     /// <returns>
-    /// The data as text, or in hexadecimal digits if it is not UTF-8. Any status but <see cref="OperationStatus.Done"/>
+    /// The data as text, or in hexadecimal digits if it is not UTF-8. Any status but <see cref="ExecutionStatus.Done"/>
     /// precedes the data.
     /// </returns>
     public override string ToString()
     {
         var data = Utf8.IsValid(Data.Span) ? Encoding.UTF8.GetString(Data.Span) : Convert.ToHexStringLower(Data.Span);
-        return Status == OperationStatus.Done ? data : $"{Status}: {data}";
+        return Status == ExecutionStatus.Done ? data : $"{Status}: {data}";
     }
 }

@@ -1,3 +1,4 @@
+using System.Buffers;
 using System.Buffers.Binary;
 using System.Security.Cryptography;
 
@@ -94,8 +95,7 @@ public readonly struct Digest : IEquatable<Digest>, IComparable<Digest>
     {
         Span<byte> bytes = stackalloc byte[Bytes];
         var isDigest =
-            hex.Length == 2 * Bytes
-            && Convert.FromHexString(hex, bytes, out _, out _) == System.Buffers.OperationStatus.Done;
+            hex.Length == 2 * Bytes && Convert.FromHexString(hex, bytes, out _, out _) == OperationStatus.Done;
         digest = isDigest ? new(bytes) : default;
         return isDigest;
     }

@@ -36,12 +36,12 @@ internal static class OperationResults
         {
             if (
                 !reader.TryReadByte(out var status)
-                || (OperationStatus)(status & ~Unrecorded) > OperationStatus.NotFinished
+                || (ExecutionStatus)(status & ~Unrecorded) > ExecutionStatus.NotFinished
                 || !reader.TryReadLength(out var length)
                 || !reader.TryReadBytes(length, out var data)
             )
                 return false;
-            read.Add(new((OperationStatus)(status & ~Unrecorded), data));
+            read.Add(new((ExecutionStatus)(status & ~Unrecorded), data));
             if (status >= Unrecorded)
                 (unrecorded ??= []).Add(i);
         }

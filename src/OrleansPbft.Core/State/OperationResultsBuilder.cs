@@ -23,14 +23,14 @@ internal sealed class OperationResultsBuilder(ProtocolOptions options) : IBuffer
     private int _room; // room that the service was given and has not used
     private long _charged; // the reply's size if no further result has data
 
-    /// <summary>True if no further operation may begin. The rest is <see cref="OperationStatus.NotExecuted"/>.</summary>
+    /// <summary>True if no further operation may begin. The rest is <see cref="ExecutionStatus.NotExecuted"/>.</summary>
     public bool IsFull => _charged > options.MaxResultBytes;
 
     /// <summary>How many more bytes the current result may have.</summary>
     public int Remaining => options.MaxResultDataBytes - (_length - _dataStart);
 
     /// <summary>The result that has just ended. It is valid until the next one starts.</summary>
-    public OperationResult Last => new((OperationStatus)Header[0], _buffer.AsMemory(_dataStart.._length));
+    public OperationResult Last => new((ExecutionStatus)Header[0], _buffer.AsMemory(_dataStart.._length));
 
     private Span<byte> Header => _buffer.AsSpan((_dataStart - OperationResults.ResultHeaderBytes).._dataStart);
 
@@ -50,26 +50,26 @@ internal sealed class OperationResultsBuilder(ProtocolOptions options) : IBuffer
     }
 
     /// <summary>Adds a result that is already complete.</summary>
-    public void Add(OperationStatus status, ReadOnlySpan<byte> data)
+    public void Add(ExecutionStatus status, ReadOnlySpan<byte> data)
     {
         StartResult();
         EndResult(status, data);
     }
 
     /// <summary>Ends the result. Its data is what was written since its start.</summary>
-    public void EndResult(OperationStatus status)
+    public void EndResult(ExecutionStatus status)
     {
         Header[0] = (byte)status;
         BinaryPrimitives.WriteInt32LittleEndian(Header[1..], _length - _dataStart);
 
         // A service makes a whole result before it is found too large, so such a result fills the reply too.
-        _charged += status is OperationStatus.ResultTooLarge or OperationStatus.NotExecuted
+        _charged += status is ExecutionStatus.ResultTooLarge or ExecutionStatus.NotExecuted
             ? options.MaxResultBytes
             : _length - _dataStart;
     }
 
     /// <summary>Ends the result with <paramref name="data"/> in place of the bytes that were written.</summary>
-    public void EndResult(OperationStatus status, ReadOnlySpan<byte> data)
+    public void EndResult(ExecutionStatus status, ReadOnlySpan<byte> data)
     {
         Invariant.Require(data.Length <= options.MaxResultDataBytes, "a complete result is within its limit");
         _length = _dataStart;
@@ -126,7 +126,7 @@ internal sealed class OperationResultsBuilder(ProtocolOptions options) : IBuffer
     }
 }
 
-/// <summary>Ends an operation as <see cref="OperationStatus.ResultTooLarge"/>.</summary>
+/// <summary>Ends an operation as <see cref="ExecutionStatus.ResultTooLarge"/>.</summary>
 /// <param name="sizes">A sentence with the result's size and the limit; empty if they are not known.</param>
 internal sealed class ResultTooLargeException(string sizes = "")
     : Exception("The result is larger than a result may be.")
@@ -135,7 +135,7 @@ internal sealed class ResultTooLargeException(string sizes = "")
 }
 
 /// <summary>
-/// Ends a request before an operation of a built-in service begins (<see cref="OperationStatus.NotExecuted"/>). It must
+/// Ends a request before an operation of a built-in service begins (<see cref="ExecutionStatus.NotExecuted"/>). It must
 /// not be thrown for an operation that is alone in its request.
 /// </summary>
 internal sealed class NotExecutedException() : Exception("The operation needs another request.");

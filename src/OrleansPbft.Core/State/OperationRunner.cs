@@ -35,10 +35,10 @@ internal sealed class OperationRunner(
     {
         var (status, reason) = failure switch
         {
-            OperationRejectedException => (OperationStatus.Rejected, failure.Message),
-            ResultTooLargeException tooLarge => (OperationStatus.ResultTooLarge, tooLarge.Sizes),
-            NotExecutedException => (OperationStatus.NotExecuted, ""),
-            _ => (OperationStatus.Failed, ""),
+            OperationRejectedException => (ExecutionStatus.Rejected, failure.Message),
+            ResultTooLargeException tooLarge => (ExecutionStatus.ResultTooLarge, tooLarge.Sizes),
+            NotExecutedException => (ExecutionStatus.NotExecuted, ""),
+            _ => (ExecutionStatus.Failed, ""),
         };
         var data = Encoding.UTF8.GetBytes(reason);
         return new(status, data.Length <= options.MaxResultDataBytes ? data : []);
@@ -68,7 +68,7 @@ internal sealed class OperationRunner(
         Results.StartResult();
         if (Results.IsFull)
         {
-            Results.EndResult(OperationStatus.NotExecuted);
+            Results.EndResult(ExecutionStatus.NotExecuted);
             return;
         }
 
@@ -83,15 +83,15 @@ internal sealed class OperationRunner(
                 machine.Query(operation, context.Client, Results);
             else
                 machine.Apply(operation, context, Results);
-            Results.EndResult(OperationStatus.Done);
+            Results.EndResult(ExecutionStatus.Done);
         }
         catch (Exception failure)
             when (isRead || failure is OperationRejectedException || !ReplicatedState.IsOfThisMachine(failure))
         {
             var (status, reason) = ResultOf(failure, options);
-            if (status is OperationStatus.Rejected or OperationStatus.Failed)
+            if (status is ExecutionStatus.Rejected or ExecutionStatus.Failed)
                 onFailed(operation, failure);
-            _failedWork += status == OperationStatus.ResultTooLarge ? options.MaxResultBytes : Work.OfFailure;
+            _failedWork += status == ExecutionStatus.ResultTooLarge ? options.MaxResultBytes : Work.OfFailure;
             Results.EndResult(status, reason.Span);
         }
     }

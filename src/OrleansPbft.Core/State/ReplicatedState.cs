@@ -447,13 +447,13 @@ internal sealed class ReplicatedState
     }
 
     /// <summary>Applies an outcome of <see cref="TryAlone"/> as a batch of its own, and returns the results.</summary>
-    /// <param name="outcome">Empty to fail the operation as <see cref="OperationStatus.NotAgreed"/>.</param>
+    /// <param name="outcome">Empty to fail the operation as <see cref="ExecutionStatus.NotAgreed"/>.</param>
     internal byte[] ApplyAlone(ReadOnlySpan<byte> operation, in OperationContext context, ReadOnlyMemory<byte> outcome)
     {
         using var culture = CommonCulture.Enter();
         var request = RequestOf(operation, context.Client);
         _executor.Begin(request, ledger: null);
-        var calls = new SettledCalls(outcome.IsEmpty ? [] : [outcome], OperationStatus.NotAgreed, Own: default);
+        var calls = new SettledCalls(outcome.IsEmpty ? [] : [outcome], ExecutionStatus.NotAgreed, Own: default);
         _executor.Apply(request, context with { Position = 0 }, calls, EndorsedService.Applier, EndorsedTable);
         EndorsedService.EndBatch();
         Commit();

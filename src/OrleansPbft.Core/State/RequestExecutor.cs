@@ -68,7 +68,7 @@ internal sealed class RequestExecutor(
             else
             {
                 hasEnded = true;
-                _runner.Results.Add(OperationStatus.NotExecuted, []);
+                _runner.Results.Add(ExecutionStatus.NotExecuted, []);
             }
 
             Record(request.Operations[i].Span, context);
@@ -103,13 +103,13 @@ internal sealed class RequestExecutor(
             return;
         var result = _runner.Results.Last;
         if (
-            result.Status == OperationStatus.NotExecuted
+            result.Status == ExecutionStatus.NotExecuted
             || !_ledger.TryAppend(context, operation, result, WasPrivileged(operation))
         )
             _runner.Results.MarkLastUnrecorded();
     }
 
     private bool WasPrivileged(ReadOnlySpan<byte> lastOperation) =>
-        _runner.Results.Last.Status == OperationStatus.Done
+        _runner.Results.Last.Status == ExecutionStatus.Done
         && services[ServiceAddress.Take(ref lastOperation, services.Length)].WasLastPrivileged;
 }

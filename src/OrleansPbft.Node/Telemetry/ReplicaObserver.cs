@@ -310,7 +310,7 @@ internal sealed class ReplicaObserver : ILoopObserver
             WriteTrialSpans(what.Sequence);
     }
 
-    private (string Method, OperationStatus Status)? FindFailure(Batch? batch) =>
+    private (string Method, ExecutionStatus Status)? FindFailure(Batch? batch) =>
         batch?.Outcome is { FailsNext: true } agreed && batch.Locate(agreed.Outcomes.Length) is var (request, index)
             ? (
                 GrainCall.NameIn(request.Operations[index].Span, withKey: false) ?? "an operation",

@@ -33,7 +33,7 @@ internal abstract class RemoteGrainFactory : GrainFactoryBase
         }
         catch (OperationRejectedException refusal) when (ExecutionScope.Current is null)
         {
-            throw new PbftOperationException(OperationStatus.Rejected, refusal.Message);
+            throw new PbftOperationException(ExecutionStatus.Rejected, refusal.Message);
         }
 
         var token = arguments is [.., CancellationToken last] ? last : CancellationToken.None;

@@ -35,6 +35,7 @@ internal sealed class GrainRunner(GrainClasses classes, ProtocolOptions options,
     private readonly DecodedStateCache _decodedStates = new();
     private readonly CallOutcome.Encoder _encoder = new();
     private readonly ArrayBufferWriter<byte> _notes = new();
+    private readonly HashSet<SchemaUse> _recorded = []; // caches what the schemas of this snapshot cover
     private GrainSettings _settings = getSettings();
     private bool _hasFollowedClasses; // caches that ChangeFeed.FollowClasses has run on this snapshot
     private bool _isFirstCall; // of this snapshot, which then has only committed rows
@@ -61,6 +62,7 @@ internal sealed class GrainRunner(GrainClasses classes, ProtocolOptions options,
         _settings = getSettings();
         _mayHaveOutdatedSchemas |= _settings.Restores != restores;
         _isFirstCall = true;
+        _recorded.Clear();
         _hasFollowedClasses = false;
         Invariant.Require(_store.Restore(snapshot, _settings.MayHaveHidden), "the snapshot is a table of grains");
     }
@@ -299,8 +301,14 @@ internal sealed class GrainRunner(GrainClasses classes, ProtocolOptions options,
     {
         var cost = Values.Cost;
         var hasWritten = ordered is not null && call.HasWritten;
+        var revision = Values.Revision;
         foreach (var use in call.SchemaUses)
-            Schemas.Record(use, ordered, hasWritten);
+        {
+            // A schema that this call writes may still be rolled back.
+            if (!_recorded.Contains(use) && Schemas.Record(use, ordered, hasWritten) && Values.Revision == revision)
+                _recorded.Add(use);
+        }
+
         call.WaiveCostSince(cost);
     }
 
@@ -327,7 +335,7 @@ internal sealed class GrainRunner(GrainClasses classes, ProtocolOptions options,
 
     private OperationResult Done(ReadOnlyMemory<byte> result) =>
         result.Length <= options.MaxResultDataBytes
-            ? new(OperationStatus.Done, result)
+            ? new(ExecutionStatus.Done, result)
             : throw new ResultTooLargeException(
                 $"The result has {result.Length} bytes, and may have {options.MaxResultDataBytes}."
             );

@@ -72,8 +72,8 @@ internal sealed class PollSchedule(ReminderClock clock)
     /// </remarks>
     public void OnPolled(IReadOnlyList<OperationResult> results) =>
         _lastItems = results.Any(static result =>
-            result.Status is OperationStatus.NotAgreed or OperationStatus.NotFinished
+            result.Status is ExecutionStatus.NotAgreed or ExecutionStatus.NotFinished
         )
             ? results.Count
-            : results.Count(static result => result.Status != OperationStatus.NotExecuted);
+            : results.Count(static result => result.Status != ExecutionStatus.NotExecuted);
 }

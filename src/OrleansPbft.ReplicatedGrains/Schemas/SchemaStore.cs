@@ -65,12 +65,13 @@ internal sealed class SchemaStore(ServiceState state, GrainClasses classes)
     /// <summary>Makes sure that the recorded schema describes what a call has read or stored.</summary>
     /// <param name="operation">Null for a read that is not ordered.</param>
     /// <param name="hasWritten">False if the call has stored nothing, so that a class without a schema needs none.</param>
+    /// <returns>False if the class has no schema yet.</returns>
     /// <exception cref="OperationRejectedException">The class conflicts with its schema, or the read must be ordered.</exception>
-    public void Record(SchemaUse use, GrainOperation? operation, bool hasWritten)
+    public bool Record(SchemaUse use, GrainOperation? operation, bool hasWritten)
     {
         var row = RowOf(use.Grain);
         if (row.IsEmpty && !hasWritten)
-            return;
+            return false;
         var update = GetUpdate(use, row);
         if (update.Conflicts is [var conflict, ..])
             throw new OperationRejectedException($"This version of the grains would misread stored data. {conflict}");
@@ -80,6 +81,7 @@ internal sealed class SchemaStore(ServiceState state, GrainClasses classes)
                 update,
                 operation ?? throw new OperationRejectedException("The first read after an upgrade must be ordered.")
             );
+        return true;
     }
 
     /// <summary>Stores an exported row. Joined exports repeat it, and may differ in the messages, which are left out.</summary>

@@ -25,7 +25,7 @@ internal struct FailureSurrogate
     public long Sequence;
 
     [Id(6)]
-    public OperationStatus Status;
+    public ExecutionStatus Status;
 
     [Id(7)]
     public int? HttpStatus;

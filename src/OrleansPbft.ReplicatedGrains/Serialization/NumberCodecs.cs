@@ -46,23 +46,24 @@ internal abstract class NumberCodec<T> : ScalarCodec<T>
     protected virtual T ParseQuoted(ValueReader reader, ValueUse use, ReadOnlySpan<byte> text) =>
         use == ValueUse.Json && StoredForm.IsNumber(text) ? ParseNumber(reader, text) : throw Mismatch();
 
-    private T ParseNumber(ValueReader reader, ReadOnlySpan<byte> text)
-    {
-        Require(TryParse(text, out var value));
-        return !reader.IsExact || IsExactly(text, value) ? value : throw Changed();
-    }
+    protected virtual bool IsExactly(ReadOnlySpan<byte> text, T value) => IsSameNumber(text, Format(value));
 
-    private bool IsExactly(ReadOnlySpan<byte> text, T value)
+    protected static bool IsSameNumber(ReadOnlySpan<byte> text, string kept)
     {
         try
         {
-            var kept = Format(value);
             return Ascii.Equals(text, kept) || JsonElement.DeepEquals(JsonElement.Parse(text), JsonElement.Parse(kept));
         }
         catch (ArgumentOutOfRangeException)
         {
             return false; // the exponent has more than 32 bits
         }
+    }
+
+    private T ParseNumber(ValueReader reader, ReadOnlySpan<byte> text)
+    {
+        Require(TryParse(text, out var value));
+        return !reader.IsExact || IsExactly(text, value) ? value : throw Changed();
     }
 }
 
@@ -96,6 +97,9 @@ internal sealed class IntegerCodec<T> : NumberCodec<T>
 internal sealed class FloatCodec<T> : NumberCodec<T>
     where T : struct, IFloatingPointIeee754<T>
 {
+    /// <summary>Limits the time for checking a number.</summary>
+    private const int MaxDigits = 21;
+
     public override JsonValueKind Token => JsonValueKind.Undefined;
 
     public override T Copy(ref ValueCopier copier, T value) => T.IsNaN(value) ? T.NaN : value;
@@ -121,6 +125,17 @@ internal sealed class FloatCodec<T> : NumberCodec<T>
             return shortest;
         value.TryFormat(room, out var length, "G17", CultureInfo.InvariantCulture);
         return room[..length];
+    }
+
+    /// <summary>Many programs print more digits than necessary, such as 0.10000000000000001. All of them must be right.</summary>
+    protected override bool IsExactly(ReadOnlySpan<byte> text, T value)
+    {
+        if (base.IsExactly(text, value))
+            return true;
+        var mantissa = (text.IndexOfAny("eE"u8) is >= 0 and var end ? text[..end] : text).TrimStart("-0."u8);
+        var digits = mantissa.Length - mantissa.Count((byte)'.');
+        return digits is > 0 and <= MaxDigits
+            && IsSameNumber(text, value.ToString($"E{digits - 1}", CultureInfo.InvariantCulture));
     }
 
     protected override T ParseQuoted(ValueReader reader, ValueUse use, ReadOnlySpan<byte> text) =>

@@ -1,3 +1,4 @@
+using System.Buffers;
 using System.Buffers.Text;
 using System.Globalization;
 using System.Numerics;
@@ -105,7 +106,7 @@ internal sealed class BytesCodec : Codec<byte[]>
         var text = decoder.ReadUtf8();
         Require(Base64.IsValid(text, out var length));
         var value = new byte[length];
-        Require(Base64.DecodeFromUtf8(text, value, out _, out _) == System.Buffers.OperationStatus.Done);
+        Require(Base64.DecodeFromUtf8(text, value, out _, out _) == OperationStatus.Done);
         return value;
     }
 

@@ -135,7 +135,7 @@ public sealed class ReplicatedGrainTester : IPbftClient, IFailureSource
             throw new ReplicasDisagreeException(difference);
         if (problem is not null || isDue)
             throw new PbftOperationException(
-                OperationStatus.Rejected,
+                ExecutionStatus.Rejected,
                 problem ?? "Reminders or one-way calls cause each other without end."
             );
     }
@@ -322,7 +322,7 @@ public sealed class ReplicatedGrainTester : IPbftClient, IFailureSource
     {
         OperationResult[] results = [.. operations.Select(operation => Run(operation.ToArray(), Client, isOrdered))];
         // Like a real client, the tester resubmits a refused read as an ordered request.
-        return !isOrdered && results.Any(static result => result.Status == OperationStatus.Rejected)
+        return !isOrdered && results.Any(static result => result.Status == ExecutionStatus.Rejected)
             ? Answer(operations, isOrdered: true)
             : Task.FromResult(
                 new BundleOutcome([.. results], default, new(_sequence), new(0b11))

@@ -1,3 +1,4 @@
+using System.Buffers;
 using System.Diagnostics.CodeAnalysis;
 using System.Runtime.Intrinsics;
 using System.Security.Cryptography;
@@ -52,9 +53,7 @@ internal readonly struct PublicKey : IEquatable<PublicKey>
     public static bool TryParse([NotNullWhen(true)] string? text, out PublicKey key)
     {
         Span<byte> bytes = stackalloc byte[Bytes];
-        var ok =
-            text?.Length == 2 * Bytes
-            && Convert.FromHexString(text, bytes, out _, out _) == System.Buffers.OperationStatus.Done;
+        var ok = text?.Length == 2 * Bytes && Convert.FromHexString(text, bytes, out _, out _) == OperationStatus.Done;
         key = ok ? new(bytes) : default;
         return ok;
     }

@@ -29,12 +29,20 @@ internal sealed class ClientGrainProxy(
     public Task<BundleOutcome> SubmitAsync(
         IReadOnlyList<ReadOnlyMemory<byte>> operations,
         CancellationToken cancellationToken
-    ) => CallAsync(static async (grain, call) => (await grain.Submit(call)).Value, MakeCall(operations, cancellationToken));
+    ) =>
+        CallAsync(
+            static async (grain, call) => (await grain.Submit(call)).Value,
+            MakeCall(operations, cancellationToken)
+        );
 
     public Task<BundleOutcome> QueryAsync(
         IReadOnlyList<ReadOnlyMemory<byte>> operations,
         CancellationToken cancellationToken
-    ) => CallAsync(static async (grain, call) => (await grain.Query(call)).Value, MakeCall(operations, cancellationToken));
+    ) =>
+        CallAsync(
+            static async (grain, call) => (await grain.Query(call)).Value,
+            MakeCall(operations, cancellationToken)
+        );
 
     Task IPbftClient.WaitAsync(ReadOnlyMemory<byte> operation, CancellationToken cancellationToken) =>
         CallAsync(

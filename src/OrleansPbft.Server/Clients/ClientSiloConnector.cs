@@ -10,7 +10,8 @@ internal sealed class ClientSiloConnector(
     IGrainFactory grains
 ) : IClientConnector
 {
-    public ConnectedClient Connect(KeyPair? key, ChannelWriter<ArrivedReply> mailbox) => new(connection.CreateClient(isInClientGrain: true));
+    public ConnectedClient Connect(KeyPair? key, ChannelWriter<ArrivedReply> mailbox) =>
+        new(connection.CreateClient(isInClientGrain: true));
 
     public IPbftClient OpenSession(string name, KeyPair? key = null) =>
         new ClientGrainProxy(ClientGrainProxy.NewGrain(grains, name), application.Client.Key)

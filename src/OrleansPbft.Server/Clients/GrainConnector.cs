@@ -42,11 +42,7 @@ internal sealed class GrainConnector(
     }
 
     public IPbftClient OpenSession(string name, KeyPair? key = null) =>
-        new ClientGrainProxy(
-            ClientGrainProxy.NewGrain(grains, name),
-            key,
-            stopped: nodes.Stopped
-        )
+        new ClientGrainProxy(ClientGrainProxy.NewGrain(grains, name), key, stopped: nodes.Stopped)
         {
             WrapsCallFailures = true,
         };

@@ -20,10 +20,14 @@ internal sealed class OrleansGateway(IClusterClient? given) : IClusterGateway
 
     public async Task<ClusterInfo> DescribeAsync(IServiceProvider? host, CancellationToken cancellationToken)
     {
-        var json = await AskAnyAsync(OrleansOf(host), static gateway => gateway.Describe()).WaitAsync(cancellationToken);
+        var json = await AskAnyAsync(OrleansOf(host), static gateway => gateway.Describe())
+            .WaitAsync(cancellationToken);
         return ClusterInfo.TryParse(Encoding.UTF8.GetBytes(json), out var cluster, out var problem)
             ? cluster
-            : throw new PbftConnectionException($"The silo's answer does not describe a cluster: {problem}", mayHaveExecuted: false);
+            : throw new PbftConnectionException(
+                $"The silo's answer does not describe a cluster: {problem}",
+                mayHaveExecuted: false
+            );
     }
 
     public EpochFollower Connect(ClusterInfo cluster, ClientSetup setup, IServiceProvider? host)

@@ -1,6 +1,5 @@
 using Orleans.Metadata;
 using OrleansPbft.Client;
-using OrleansPbft.ReplicatedGrains;
 using OrleansPbft.Security;
 
 namespace OrleansPbft.Server;
@@ -11,7 +10,9 @@ internal sealed record SiloApplication(ClientSetup Client) : IGrainPropertiesPro
     /// <summary>The grain property with which a silo publishes the id of that key in Orleans' manifest.</summary>
     public const string KeyProperty = "pbft-application-key";
 
-    private readonly PublicKey? _nextKey = Client.KeyPath is { } path ? KeyFile.PublicKeyIn(ConfigFolder.NextOf(path)) : null;
+    private readonly PublicKey? _nextKey = Client.KeyPath is { } path
+        ? KeyFile.PublicKeyIn(ConfigFolder.NextOf(path))
+        : null;
 
     /// <summary>False if the silo is a client of a cluster outside.</summary>
     public bool HasReplicasInOrleansCluster => Client.Options.Gateway is OrleansGateway { IsOfHost: true };

@@ -12,7 +12,7 @@ internal sealed class SiloKeyDirectory(
     IClusterMembershipService membership,
     ILocalSiloDetails self,
     CurrentEpoch? epochs = null,
- SiloApplication? application = null
+    SiloApplication? application = null
 ) : ICallIdGuard
 {
     private readonly ConditionalWeakTable<GrainManifest, string> _keys = [];
@@ -26,23 +26,11 @@ internal sealed class SiloKeyDirectory(
     public SiloAddress? FindWithOtherKey() =>
         Active.FirstOrDefault(silo => KeyOf(silo) is { Length: > 0 } key && key != application?.KeyId);
 
-    /// <summary>Makes the exception for a call whose id would not hold at every silo.</summary>
-    /// <param name="advice">Null if this silo lacks the line that gives it the application's key.</param>
-    public static PbftOperationException RefuseCallId(string? advice = null) =>
-        new(
-            OperationStatus.Rejected,
-            "A call id belongs to the key that signs the call. A repeated call may reach another silo, which has another key and would execute it again. "
-                + (
-                    advice
-                    ?? "Add silo.AddPbftClient(...) with UseOrleans() and the same client folder to every silo, also to those with a replica."
-                )
-        );
-
     public void RequireOneKey()
     {
         if (application is null && epochs is { Value.OnOtherSilos.IsEmpty: false })
- throw RefuseCallId();
- if (FindWithOtherKey() is { } other)
+            throw RefuseCallId();
+        if (FindWithOtherKey() is { } other)
             throw RefuseCallId(
                 application is null ? null : $"Give this silo and the silo {other.Endpoint} the same client key."
             );
@@ -68,4 +56,16 @@ internal sealed class SiloKeyDirectory(
 
         return "";
     }
+
+    /// <summary>Makes the exception for a call whose id would not hold at every silo.</summary>
+    /// <param name="advice">Null if this silo lacks the line that gives it the application's key.</param>
+    private static PbftOperationException RefuseCallId(string? advice = null) =>
+        new(
+            ExecutionStatus.Rejected,
+            "A call id belongs to the key that signs the call. A repeated call may reach another silo, which has another key and would execute it again. "
+                + (
+                    advice
+                    ?? "Add silo.AddPbftClient(...) with UseOrleans() and the same client folder to every silo, also to those with a replica."
+                )
+        );
 }

@@ -34,7 +34,7 @@ internal sealed class ClientGrain(IClientConnector cluster) : Grain, IClientGrai
     );
 
     // Two PBFT clients, each with its pending requests. One signs with this activation's temporary key, and the other
-    // with the silo's persistent key. 
+    // with the silo's persistent key.
     private ConnectedClient? _withOwnKey;
     private ConnectedClient? _withSiloKey;
 
@@ -60,7 +60,8 @@ internal sealed class ClientGrain(IClientConnector cluster) : Grain, IClientGrai
         return new(await agreed);
     }
 
-    public Task Wait(InProcess<ClientCall> call) => ClientFor(call.Value).WaitAsync(call.Value.Operations.Single(), call.Value.Cancellation);
+    public Task Wait(InProcess<ClientCall> call) =>
+        ClientFor(call.Value).WaitAsync(call.Value.Operations.Single(), call.Value.Cancellation);
 
     public async Task<string> GetReceipt(InProcess<ClientCall> call, long ledgerIndex) =>
         (await ClientFor(call.Value).GetReceiptAsync(ledgerIndex, call.Value.Cancellation)).ToString();

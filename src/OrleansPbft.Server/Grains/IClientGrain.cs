@@ -82,7 +82,6 @@ internal sealed record ClientCall(
 
     /// <summary>Set by the grain. The caller sees from this whether a call filter refused the call.</summary>
     public bool HasArrived { get; set; }
-
 }
 
 /// <summary>An authenticated request of an outside client, for one replica.</summary>

@@ -6,9 +6,7 @@ using Orleans.Runtime.Placement;
 using OrleansPbft;
 using OrleansPbft.Client;
 using OrleansPbft.ReplicatedGrains;
-using OrleansPbft.Security;
 using OrleansPbft.Server;
-using OrleansPbft.Services;
 
 namespace Orleans.Hosting;
 
@@ -48,16 +46,24 @@ public static class PbftClientSiloExtensions
             );
         builder.Services.AddApplicationClient(configure);
         builder.Services.AddInjectedClient();
-        builder.Services.AddSingleton(provider => LoadApplication(provider.GetRequiredService<ClientSetup>(), replicas?.Folder));
-        builder.Services.AddSingleton<IGrainPropertiesProvider>(static provider => provider.GetRequiredService<SiloApplication>());
+        builder.Services.AddSingleton(provider =>
+            LoadApplication(provider.GetRequiredService<ClientSetup>(), replicas?.Folder)
+        );
+        builder.Services.AddSingleton<IGrainPropertiesProvider>(static provider =>
+            provider.GetRequiredService<SiloApplication>()
+        );
         if (replicas is null)
             builder.Services.AddSiloWithoutReplica();
-        return builder.AddStartupTask((provider, _) =>
-        {
-            provider.GetRequiredService<SiloApplication>().Started.SetResult();
-            // A client follows changes of the members even while it is idle. UseReplicaTls needs their keys.
-            return replicas is null ? Task.FromResult(provider.GetRequiredService<PbftClient>()) : Task.CompletedTask;
-        });
+        return builder.AddStartupTask(
+            (provider, _) =>
+            {
+                provider.GetRequiredService<SiloApplication>().Started.SetResult();
+                // A client follows changes of the members even while it is idle. UseReplicaTls needs their keys.
+                return replicas is null
+                    ? Task.FromResult(provider.GetRequiredService<PbftClient>())
+                    : Task.CompletedTask;
+            }
+        );
     }
 
     /// <summary>True if an earlier line of the silo's set-up has called <see cref="AddPbftClient"/>.</summary>
@@ -119,7 +125,8 @@ public static class PbftClientSiloExtensions
             ?? throw new ArgumentException("A silo that calls UseOrleans() must set PbftClientOptions.Folder.");
         return member is null || member.File.Id == cluster.Id
             ? application
-            : throw new ArgumentException($"The client belongs to the cluster {cluster.Id}, but this silo's replica to {member.File.Id}.");
+            : throw new ArgumentException(
+                $"The client belongs to the cluster {cluster.Id}, but this silo's replica to {member.File.Id}."
+            );
     }
-
 }

@@ -156,7 +156,7 @@ public static class PbftSiloBuilderExtensions
         if (builder.FindRegistered<ClusterKind>() is { Method: nameof(AddPbftReplica), Folder: { } folder })
             return builder.UseReplicaTls(folder, folder.PathOf(ConfigFolder.Cluster));
         if (!builder.IsClient())
- throw new InvalidOperationException(
+            throw new InvalidOperationException(
                 "UseReplicaTls secures the silos of an Orleans cluster. Call AddPbftReplica(folder) before it. "
                     + "On a silo without a replica, call AddPbftClient before it."
             );
@@ -164,7 +164,8 @@ public static class PbftSiloBuilderExtensions
         // The members of a cluster outside are other organisations, and must not join the application's silos.
         return builder.UseSiloTls(
             static provider => provider.GetRequiredService<SiloApplication>().Client.Key.Certificate,
- static provider => provider.GetRequiredService<SiloApplication>().HasReplicasInOrleansCluster
+            static provider =>
+                provider.GetRequiredService<SiloApplication>().HasReplicasInOrleansCluster
                     ? provider.GetRequiredService<ApplicationConnection>().Cluster.Membership
                     : null
         );
@@ -479,9 +480,11 @@ public static class PbftSiloBuilderExtensions
         });
 
         TlsOptions TlsOf(IConnectionBuilder connections) =>
-            SiloTls.CreateOptions(() => own(connections.ApplicationServices), key =>
-                connections.ApplicationServices.GetService<SiloApplication>()?.HasKey(key) == true
-                || members(connections.ApplicationServices)?.TryFind(key, out _) == true
+            SiloTls.CreateOptions(
+                () => own(connections.ApplicationServices),
+                key =>
+                    connections.ApplicationServices.GetService<SiloApplication>()?.HasKey(key) == true
+                    || members(connections.ApplicationServices)?.TryFind(key, out _) == true
             );
     }
 

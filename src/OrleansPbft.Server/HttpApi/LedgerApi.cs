@@ -101,7 +101,7 @@ internal static class LedgerApi
             try
             {
                 return new(
-                    OperationStatus.Done,
+                    ExecutionStatus.Done,
                     nodes.TryInspect((LedgerService ledger) => ledger.Inspect(operation.Span))
                         ?? throw new OperationRejectedException("This silo runs no replica now. Ask another member.")
                 );

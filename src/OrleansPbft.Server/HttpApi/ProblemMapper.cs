@@ -182,7 +182,7 @@ internal sealed class ProblemMapper : IExceptionHandler
     private static int StatusOf(PbftException failure) =>
         failure switch
         {
-            PbftOperationException { Status: OperationStatus.Rejected } => StatusCodes.Status400BadRequest,
+            PbftOperationException { Status: ExecutionStatus.Rejected } => StatusCodes.Status400BadRequest,
             PbftOperationException => StatusCodes.Status422UnprocessableEntity,
             PbftCallIdConflictException => StatusCodes.Status409Conflict,
             PbftBusyException => StatusCodes.Status429TooManyRequests,

@@ -23,7 +23,7 @@ internal class GrainForwarder : DispatchProxy, IGrainForwarder, IIncomingGrainCa
         }
         catch (OperationRejectedException refusal)
         {
-            throw new PbftOperationException(OperationStatus.Rejected, refusal.Message);
+            throw new PbftOperationException(ExecutionStatus.Rejected, refusal.Message);
         }
     }
 
@@ -38,7 +38,7 @@ internal class GrainForwarder : DispatchProxy, IGrainForwarder, IIncomingGrainCa
         // The silo signs this. So it must go to the grain that the call filters have seen, and name no user.
         var own = new GrainCall(_path.Name, _path.Key, call.Call, call.Args, call.Id);
         return (
-            await _services.GetRequiredService<OrleansCaller>().CallAsync(own, method.IsReadOnly, cancellationToken)
+            await _services.GetRequiredService<GrainClient>().AskAsync(own, method.IsReadOnly, cancellationToken)
         ).Json;
     }
 
@@ -48,7 +48,7 @@ internal class GrainForwarder : DispatchProxy, IGrainForwarder, IIncomingGrainCa
         && context.InterfaceMethod.DeclaringType!.IsAssignableFrom(_class.WholeInterface)
         && !TypeNames.IsOfPlatform(context.InterfaceMethod.DeclaringType)
             ? throw new PbftOperationException(
-                OperationStatus.Rejected,
+                ExecutionStatus.Rejected,
                 $"{_path}.{context.MethodName} was not executed, because Orleans' serializer may have changed its arguments. {OrleansReferences.Advice}"
             )
             : context.Invoke();

@@ -63,7 +63,6 @@ internal static class GrainsService
             ForwardsToOrleans = provider.GetRequiredService<SiloKeyDirectory>().IsOldest,
         });
         services.AddHostedService<ObserverStarter>();
-        services.TryAddSingleton<OrleansCaller>();
         services.TryAddEnumerable(ServiceDescriptor.Singleton<IOutgoingGrainCallFilter, TransactionBoundary>());
     }
 

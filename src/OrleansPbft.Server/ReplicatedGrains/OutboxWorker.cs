@@ -154,7 +154,7 @@ internal sealed class OutboxWorker(
     /// request. Slow replicas can fail to agree on a sound answer, so that failure must repeat first.
     /// </summary>
     private static bool IsPermanent(Exception failure, int disagreements) =>
-        failure is PbftOperationException { Status: OperationStatus.NotAgreed or OperationStatus.NotFinished }
+        failure is PbftOperationException { Status: ExecutionStatus.NotAgreed or ExecutionStatus.NotFinished }
             ? disagreements >= MaxDisagreements
             : failure is PbftOperationException or ArgumentException;
 
@@ -285,7 +285,7 @@ internal sealed class OutboxWorker(
                 if (
                     failure is PbftOperationException
                     {
-                        Status: OperationStatus.NotAgreed or OperationStatus.NotFinished
+                        Status: ExecutionStatus.NotAgreed or ExecutionStatus.NotFinished
                     }
                 )
                     disagreements++;

@@ -83,7 +83,7 @@ internal readonly record struct LedgerBody(string Service, ReadOnlyMemory<byte> 
         return
             reader.TryReadBytes(SaltBytes, out _)
             && reader.TryReadByte(out var status)
-            && Enum.IsDefined((OperationStatus)(status & ~Abridged))
+            && Enum.IsDefined((ExecutionStatus)(status & ~Abridged))
             && reader.TryReadUInt16(out var serviceBytes)
             && reader.TryReadBytes(serviceBytes, out var service)
             && reader.TryReadLength(out var operationBytes)
@@ -91,7 +91,7 @@ internal readonly record struct LedgerBody(string Service, ReadOnlyMemory<byte> 
             ? new(
                 Encoding.UTF8.GetString(service.Span),
                 operation,
-                new((OperationStatus)(status & ~Abridged), bytes[reader.Position..])
+                new((ExecutionStatus)(status & ~Abridged), bytes[reader.Position..])
             )
             {
                 IsAbridged = status >= Abridged,

@@ -131,7 +131,7 @@ internal abstract class Workload : IAsyncDisposable
                 end = (Outcome.Ok, await call(client));
             }
             catch (PbftOperationException failure)
-                when (failure.Status is OperationStatus.NotAgreed or OperationStatus.NotFinished
+                when (failure.Status is ExecutionStatus.NotAgreed or ExecutionStatus.NotFinished
                     && workload.ExpectsNotAgreed
                 )
             {

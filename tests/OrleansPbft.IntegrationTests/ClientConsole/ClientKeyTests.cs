@@ -18,7 +18,10 @@ public sealed class ClientKeyTests : IDisposable
         await cluster.StartAsync();
         var (first, second) = (Path.Combine(_directory, "first.pem"), Path.Combine(_directory, "second.pem"));
 
-        await using var client = await PbftClient.ConnectAsync(new() { Endpoint = cluster.Address, KeyFile = first }, TestContext.Current.CancellationToken);
+        await using var client = await PbftClient.ConnectAsync(
+            new() { Endpoint = cluster.Address, KeyFile = first },
+            TestContext.Current.CancellationToken
+        );
         var id = await ConsoleRun.OfAsync("keys", "id", first);
         var put = await ConsoleRun.OfAsync("put", "a", "b", "--endpoint", cluster.Address, "--key", second);
 

@@ -7,8 +7,8 @@ public sealed class FailuresTests
         {
             { new PbftTimeoutException("late", true), ExitCode.NoQuorum, "no-quorum" },
             { new PbftBusyException("busy", TimeSpan.FromSeconds(1), true), ExitCode.Busy, "busy" },
-            { new PbftOperationException(OperationStatus.Rejected, "no"), ExitCode.Failure, "rejected" },
-            { new PbftOperationException(OperationStatus.Failed, "broken"), ExitCode.Failure, "failed" },
+            { new PbftOperationException(ExecutionStatus.Rejected, "no"), ExitCode.Failure, "rejected" },
+            { new PbftOperationException(ExecutionStatus.Failed, "broken"), ExitCode.Failure, "failed" },
             { new PbftConnectionException("nobody", false), ExitCode.Failure, "unreachable" },
             { new PbftFaultyClusterException("faulty-clients"), ExitCode.Failure, "faulty-cluster" },
             { new PbftRefusedException(403, "faults-disabled", "no"), ExitCode.Failure, "faults-disabled" },

@@ -120,7 +120,10 @@ public sealed class LedgerSilo : IAsyncLifetime
             $"--Pbft:ClientTimeout={SafetyNet.Limit}",
             "--Pbft:PrimaryTerm=01:00:00"
         );
-        Client = await PbftClient.ConnectAsync(new() { Endpoint = Address, RequestTimeout = SafetyNet.Limit }, Cancelled);
+        Client = await PbftClient.ConnectAsync(
+            new() { Endpoint = Address, RequestTimeout = SafetyNet.Limit },
+            Cancelled
+        );
         await File.WriteAllTextAsync(ClusterFile, Client.Cluster.ToJson(), Cancelled);
     }
 }

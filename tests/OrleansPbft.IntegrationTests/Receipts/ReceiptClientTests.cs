@@ -143,7 +143,10 @@ public sealed class ReceiptClientTests(LedgerSilo silo) : IClassFixture<LedgerSi
     public async Task Two_replicas_give_no_receipt_and_it_can_be_had_when_a_third_is_back()
     {
         var index = await silo.PutAsync("few", "signers");
-        await using var hasty = await PbftClient.ConnectAsync(new() { Endpoint = silo.Address, RequestTimeout = TimeSpan.FromMilliseconds(300) }, Cancelled);
+        await using var hasty = await PbftClient.ConnectAsync(
+            new() { Endpoint = silo.Address, RequestTimeout = TimeSpan.FromMilliseconds(300) },
+            Cancelled
+        );
         await Task.WhenAll(silo.SetFaultAsync(2, "silent"), silo.SetFaultAsync(3, "silent"));
 
         var patient = silo.ProveAsync(index);

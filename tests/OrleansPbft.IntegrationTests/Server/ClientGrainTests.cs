@@ -23,7 +23,7 @@ public sealed class ClientGrainTests
             [1L, 2L, 3L],
             outcome.Results.Select(static result => BinaryPrimitives.ReadInt64LittleEndian(result.Data.Span))
         );
-        Assert.All(outcome.Results, static result => Assert.Equal(OperationStatus.Done, result.Status));
+        Assert.All(outcome.Results, static result => Assert.Equal(ExecutionStatus.Done, result.Status));
         Assert.Equal(1, outcome.Sequence.Value);
         Assert.True(outcome.Replicas.Count >= 2);
     }

@@ -33,7 +33,10 @@ public sealed class HungDiskTests : IDisposable
             builder.Services.AddSingleton<Func<string, IJournalStorage>>(_ => disk).AddHealthChecks().AddPbft();
         });
         var checks = silo.Services.GetRequiredService<HealthCheckService>();
-        await using var client = await PbftClient.ConnectAsync(new() { Folder = folder, RequestTimeout = SafetyNet.Limit }, Cancelled);
+        await using var client = await PbftClient.ConnectAsync(
+            new() { Folder = folder, RequestTimeout = SafetyNet.Limit },
+            Cancelled
+        );
         await WhenAsync(HealthStatus.Healthy);
 
         disk.FailsFlushOf = _ => !repaired.Wait(SafetyNet.Limit);

@@ -85,7 +85,7 @@ public sealed class OwnHostTests : IAsyncDisposable
 
         var problem = await store.Content.ReadFromJsonAsync<JsonElement>(Cancelled);
         Assert.Equal((404, "other-service"), ((int)store.StatusCode, problem.GetProperty("code").GetString()));
-        Assert.Equal(OrleansPbft.OperationStatus.Rejected, malformed.Results[0].Status);
+        Assert.Equal(OrleansPbft.ExecutionStatus.Rejected, malformed.Results[0].Status);
         Assert.Equal([nameof(Dice)], client.Cluster.Services);
         Assert.Contains(
             "The benchmark needs a key-value store, and this cluster replicates Dice.",
@@ -200,7 +200,10 @@ public sealed class OwnHostTests : IAsyncDisposable
                     .AddPbftReplica(folder)
                     .AddPbftEndpoints()
         );
-        await using var client = await PbftClient.ConnectAsync(new() { Endpoint = Ours(apps[2]), RequestTimeout = SafetyNet.Limit }, Cancelled);
+        await using var client = await PbftClient.ConnectAsync(
+            new() { Endpoint = Ours(apps[2]), RequestTimeout = SafetyNet.Limit },
+            Cancelled
+        );
 
         await Assert.ThrowsAsync<PbftFaultyClusterException>(() => client.SubmitAsync(Dice.OneThenRoll, Cancelled));
 

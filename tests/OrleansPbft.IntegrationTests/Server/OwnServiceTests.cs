@@ -34,9 +34,16 @@ public sealed class OwnServiceTests : IAsyncLifetime
     public async Task Programs_call_it_beside_other_services()
     {
         // A less patient client would order a slow read, which this service would count.
-        await using var client = await PbftClient.ConnectAsync(new() { Endpoint = _address, RequestTimeout = SafetyNet.Limit,
+        await using var client = await PbftClient.ConnectAsync(
+            new()
+            {
+                Endpoint = _address,
+                RequestTimeout = SafetyNet.Limit,
                 RetransmitAfter = SafetyNet.Limit,
-                MaxRetransmitAfter = SafetyNet.Limit }, TestContext.Current.CancellationToken);
+                MaxRetransmitAfter = SafetyNet.Limit,
+            },
+            TestContext.Current.CancellationToken
+        );
         var register = client.For(nameof(RegisterService));
 
         await register.SubmitAsync(["a"u8.ToArray()], TestContext.Current.CancellationToken);

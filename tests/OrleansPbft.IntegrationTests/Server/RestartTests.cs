@@ -53,7 +53,7 @@ public sealed class RestartTests : IAsyncDisposable
     {
         await StartWithLimitAsync(mebibytes: 1);
         var refused = 0;
-        while ((await DrawAsync(refused)).Status == OperationStatus.Done)
+        while ((await DrawAsync(refused)).Status == ExecutionStatus.Done)
             refused++;
         var digest = (await Silo.Converge(Silo.Cluster.Options.Cluster.All))[0].StateDigest;
 
@@ -64,7 +64,7 @@ public sealed class RestartTests : IAsyncDisposable
             Assert.Equal(digest, (await Silo.Converge(Silo.Cluster.Options.Cluster.All))[0].StateDigest);
         }
 
-        Assert.Equal(OperationStatus.Done, (await DrawAsync(refused)).Status);
+        Assert.Equal(ExecutionStatus.Done, (await DrawAsync(refused)).Status);
 
         Task StartWithLimitAsync(int mebibytes) =>
             StartAsync(static () => new BuiltInLottery(static () => new byte[60 << 10]), mebibytes);

@@ -13,8 +13,8 @@ public sealed class SerializerTests : IDisposable
 {
     private static readonly ImmutableArray<OperationResult> Results =
     [
-        new(OperationStatus.Done, new byte[] { 1, 2 }),
-        new(OperationStatus.Rejected, default),
+        new(ExecutionStatus.Done, new byte[] { 1, 2 }),
+        new(ExecutionStatus.Rejected, default),
     ];
 
     private static readonly BundleOutcome Outcome = new(Results, new(3), new(4), ReplicaSet.FirstN(2))
@@ -128,8 +128,8 @@ public sealed class SerializerTests : IDisposable
             new PbftFaultyClusterException("faulty"),
             new PbftConnectionException("gone", mayHaveExecuted: true),
             new PbftNotListedException(new ClientId(5), mayHaveExecuted: true),
-            new PbftOperationException(OperationStatus.Rejected, "no"),
-            new PbftOperationException(OperationStatus.ResultTooLarge, "large"),
+            new PbftOperationException(ExecutionStatus.Rejected, "no"),
+            new PbftOperationException(ExecutionStatus.ResultTooLarge, "large"),
             new PbftNoReceiptException(17, "No quorum has signed."),
             new PbftEventsExpiredException("Account", new(128, 3, 1)),
             new PbftRefusedException(429, "busy", "later"),

@@ -169,7 +169,9 @@ public sealed class SilosTests : IAsyncLifetime
     public async Task An_orleans_client_survives_the_loss_of_a_silo()
     {
         using var key = KeyPair.Create();
-        await using var client = await PbftClient.ConnectAsync(new PbftClientOptions { Key = key }.UseOrleans(_orleans.Client));
+        await using var client = await PbftClient.ConnectAsync(
+            new PbftClientOptions { Key = key }.UseOrleans(_orleans.Client)
+        );
         var store = new KeyValueClient(client);
         await store.IncrementAsync("visits", cancellationToken: TestContext.Current.CancellationToken);
 

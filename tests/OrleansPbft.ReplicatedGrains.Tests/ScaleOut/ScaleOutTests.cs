@@ -74,7 +74,10 @@ public sealed class ScaleOutTests : IDisposable
                 replicas[0].Get<SiloEnvironment>().Epochs.Newest,
                 Theatre.Key
             );
-            var web = await theatre.StartAsync(host => host.Services.AddPbftClient(TheatreSilo.ClientOf(folder)).Configure<PbftClientOptions>(client => client.RetransmitAfter = client.MaxRetransmitAfter = never));
+            var web = await theatre.StartAsync(host =>
+                host.Services.AddPbftClient(TheatreSilo.ClientOf(folder))
+                    .Configure<PbftClientOptions>(client => client.RetransmitAfter = client.MaxRetransmitAfter = never)
+            );
             await BecomesHealthyAsync(web);
             offices.Add(web.Get<PbftClient>().GetGrain<IBoxOffice>("web"));
         }
@@ -104,9 +107,9 @@ public sealed class ScaleOutTests : IDisposable
         var address = $"http://127.0.0.1:{TestPorts.Reserve()}";
         using var silo = await HostTests.StartAsync(typeof(Kettle), add: local => local.AddPbftEndpoints(address));
         var builder = Host.CreateEmptyApplicationBuilder(new());
-builder.Configuration["Pbft:Client:Endpoint"] = address;
-builder.Services.AddPbftClient(client => client.KeyFile = Path.Combine(_folders.FullName, "web.pem"));
-builder.Services.Configure<PbftClientOptions>(builder.Configuration.GetSection("Pbft:Client"));
+        builder.Configuration["Pbft:Client:Endpoint"] = address;
+        builder.Services.AddPbftClient(client => client.KeyFile = Path.Combine(_folders.FullName, "web.pem"));
+        builder.Services.Configure<PbftClientOptions>(builder.Configuration.GetSection("Pbft:Client"));
         using var web = builder.Build();
         await web.StartAsync(Cancelled);
 
@@ -125,7 +128,10 @@ builder.Services.Configure<PbftClientOptions>(builder.Configuration.GetSection("
         {
             HostTests.AddGrain(
                 silo.UseMembershipFile(Path.Combine(folder, "silos.json"), "alone", TestPorts.Reserve(), gatewayPort: 0)
-                    .AddPbftClient(TheatreSilo.ClientOf(folder, usesOrleans: true)).Configure<PbftClientOptions>(static client => client.RequestTimeout = TimeSpan.FromMilliseconds(200)),
+                    .AddPbftClient(TheatreSilo.ClientOf(folder, usesOrleans: true))
+                    .Configure<PbftClientOptions>(static client =>
+                        client.RequestTimeout = TimeSpan.FromMilliseconds(200)
+                    ),
                 typeof(Kettle)
             );
             silo.Services.AddHealthChecks().AddPbft();
@@ -151,11 +157,15 @@ builder.Services.Configure<PbftClientOptions>(builder.Configuration.GetSection("
         Refuses("leave UseOrleans out", silo => silo.AddPbftClient(Inside(listed)));
         Refuses("belongs to the cluster", silo => silo.AddPbftReplica(member).AddPbftClient(Inside(foreign)));
         Refuses("call UseOrleans()", silo => silo.AddPbftReplica(member).AddPbftClient(TheatreSilo.ClientOf(client)));
-        Refuses("must set PbftClientOptions.Folder", static silo => silo.AddPbftClient(static options => options.UseOrleans().Key = Theatre.Key));
+        Refuses("must set PbftClientOptions.Folder", static silo =>
+            silo.AddPbftClient(static options => options.UseOrleans().Key = Theatre.Key)
+        );
         Refuses("Call AddPbftReplica first", silo => silo.AddPbftClient().AddPbftReplica(member));
         Refuses("without that line", static silo => silo.AddPbftLocalCluster().AddPbftClient());
         Refuses("has a PBFT client already", static silo => silo.AddPbftClient().Services.AddPbftClient());
-        Refuses("or else KeyFile", static silo => silo.AddPbftClient(static options => options.Endpoint = "http://127.0.0.1:5080"));
+        Refuses("or else KeyFile", static silo =>
+            silo.AddPbftClient(static options => options.Endpoint = "http://127.0.0.1:5080")
+        );
 
         static Action<PbftClientOptions> Inside(string folder) => TheatreSilo.ClientOf(folder, usesOrleans: true);
 

@@ -47,7 +47,7 @@ internal sealed class FinalStateChecker
     public void Check(ReplicaId replica, string key, ReadOnlyMemory<byte> answer)
     {
         var expected = _model.Read(key);
-        if (expected.Differs(new(OrleansPbft.OperationStatus.Done, answer)) is { } difference)
+        if (expected.Differs(new(OrleansPbft.ExecutionStatus.Done, answer)) is { } difference)
         {
             throw new SimulationFailedException($"Final state: {replica} holds at {key} {difference}.");
         }

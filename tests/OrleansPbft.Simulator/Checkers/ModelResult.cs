@@ -15,7 +15,7 @@ internal sealed record ModelResult(KeyValueOutcome Outcome, long Version = 0, st
     /// <summary>Decodes an actual result. Null if it is not valid.</summary>
     public static ModelResult? Of(in OperationResult actual)
     {
-        if (actual.Status != OperationStatus.Done)
+        if (actual.Status != ExecutionStatus.Done)
             return Rejected;
         return KeyValueResult.TryRead(actual.Data, out var result)
             ? new(result.Outcome, result.Version, Encoding.UTF8.GetString(result.Value.Span))
@@ -26,9 +26,9 @@ internal sealed record ModelResult(KeyValueOutcome Outcome, long Version = 0, st
     public string? Differs(in OperationResult actual)
     {
         var isRejected = Outcome == KeyValueOutcome.None;
-        if (isRejected || actual.Status != OperationStatus.Done)
+        if (isRejected || actual.Status != ExecutionStatus.Done)
         {
-            return isRejected && actual.Status == OperationStatus.Rejected ? null : $"{actual.Status}, expected {this}";
+            return isRejected && actual.Status == ExecutionStatus.Rejected ? null : $"{actual.Status}, expected {this}";
         }
 
         if (!KeyValueResult.TryRead(actual.Data, out var result))

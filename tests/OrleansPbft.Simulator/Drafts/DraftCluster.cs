@@ -17,7 +17,7 @@ internal sealed class DraftCluster : Observer, IDisposable
 
     private readonly SimulatedCluster _cluster;
     private readonly SimulatedClient[] _clients;
-    private readonly Action<OperationStatus>[] _onAnswered = new Action<OperationStatus>[Clients];
+    private readonly Action<ExecutionStatus>[] _onAnswered = new Action<ExecutionStatus>[Clients];
     private readonly ReadOnlyMemory<byte> _call;
     private int _sessions; // of the attacker's client
 
@@ -81,16 +81,16 @@ internal sealed class DraftCluster : Observer, IDisposable
     }
 
     /// <summary>Has an idle client make a call.</summary>
-    public void Call(int client, Action<OperationStatus> onAnswered)
+    public void Call(int client, Action<ExecutionStatus> onAnswered)
     {
         _onAnswered[client] = onAnswered;
         _clients[client].Submit(_call);
     }
 
     /// <summary>Has the first client make a call, and waits for the answer.</summary>
-    public (OperationStatus Status, TimeSpan Latency) CallAndWait()
+    public (ExecutionStatus Status, TimeSpan Latency) CallAndWait()
     {
-        OperationStatus? answer = null;
+        ExecutionStatus? answer = null;
         var began = Time.Now;
         Call(0, status => answer = status);
         while (answer is null)

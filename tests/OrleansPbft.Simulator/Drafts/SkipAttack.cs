@@ -53,7 +53,7 @@ internal sealed class SkipAttack(DraftCluster cluster)
         cluster.Call(client, status =>
         {
             DraftCluster.Require(
-                client < BadClients ? status != OperationStatus.Done : status == OperationStatus.Done,
+                client < BadClients ? status != ExecutionStatus.Done : status == ExecutionStatus.Done,
                 $"Results: a call of client {client} has ended as {status}."
             );
             KeepCalling(client);

@@ -57,7 +57,7 @@ internal sealed class CarelessAdministrator(EpochRun run)
     /// </summary>
     public void OnAnswered(ConfigurationCommand command, OperationResult result)
     {
-        if (result.Status != OperationStatus.Done || run.IsHealed)
+        if (result.Status != ExecutionStatus.Done || run.IsHealed)
             return;
         _sent.Add((Current.Epoch, command));
         if (!run.Random.Chance(run.Plan.CrashOfAllPerMille))
@@ -110,7 +110,7 @@ internal sealed class CarelessAdministrator(EpochRun run)
             endsEpoch: false,
             result =>
             {
-                if (result.Status == OperationStatus.Done)
+                if (result.Status == ExecutionStatus.Done)
                     return;
                 run.Report.Count(Slip.ValueRefused);
                 _mistake = null;

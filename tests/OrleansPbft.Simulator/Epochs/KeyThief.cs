@@ -124,7 +124,7 @@ internal sealed class KeyThief(EpochRun run)
         foreach (var value in values)
         {
             results.StartResult();
-            results.EndResult(OperationStatus.Done, value);
+            results.EndResult(ExecutionStatus.Done, value);
         }
 
         return results.ToArray();

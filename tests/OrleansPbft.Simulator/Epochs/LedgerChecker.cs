@@ -62,7 +62,7 @@ internal sealed class LedgerChecker(EpochChecker epochs, EpochReport report)
             $"Ledger: a call has the index {result.LedgerIndex}, but that is not its entry."
         );
         report.Count(EpochWitness.CallsFoundInLedger);
-        if (service == ILedger.ServiceName && result.Status == OperationStatus.Done)
+        if (service == ILedger.ServiceName && result.Status == ExecutionStatus.Done)
             report.Count(EpochWitness.BodiesErased);
     }
 
@@ -86,7 +86,7 @@ internal sealed class LedgerChecker(EpochChecker epochs, EpochReport report)
     public void Answered(Member member, ClientId client, long index, EntryPart answer)
     {
         var entry = _log[(int)index].Entry;
-        var isErasure = entry.Call is { Service: ILedger.ServiceName, Result.Status: OperationStatus.Done };
+        var isErasure = entry.Call is { Service: ILedger.ServiceName, Result.Status: ExecutionStatus.Done };
         var isPoll =
             entry.Call is { Service: GrainCall.Service } call
             && call.Operation.Span.SequenceEqual(GrainCall.Remind.Encode());
@@ -130,7 +130,7 @@ internal sealed class LedgerChecker(EpochChecker epochs, EpochReport report)
     }
 
     private static bool IsUnprivileged(string service, ReadOnlySpan<byte> operation, OperationResult result) =>
-        result.Status != OperationStatus.Done
+        result.Status != ExecutionStatus.Done
         || service == GrainCall.Service // a GrainCaller knows which of its calls must have an entry
         || (
             service == IConfigurationService.ServiceName

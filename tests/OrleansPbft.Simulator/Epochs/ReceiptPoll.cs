@@ -39,10 +39,10 @@ internal sealed class ReceiptPoll
         _answered = _answered.With(reply.Sender);
         var (member, ledger) = (_cluster.Configuration!.Members[reply.Sender.Index], _run.Ledger!);
         _run.Checker.Require(
-            isOfFaulty || results.All(static one => one.Status is OperationStatus.Done or OperationStatus.Rejected),
+            isOfFaulty || results.All(static one => one.Status is ExecutionStatus.Done or ExecutionStatus.Rejected),
             $"Ledger: {member.Name} fails on entry {_index}."
         );
-        if (results[0].Status == OperationStatus.Rejected)
+        if (results[0].Status == ExecutionStatus.Rejected)
             return;
         if (!isOfFaulty)
         {

@@ -54,7 +54,7 @@ internal sealed class SimulatedMemberNetwork(EpochRun run, SimulatedSilo silo) :
         silo.Client.Submit(command, run.Administrators.IsLastConfirmation(), answered.SetResult);
         var result = await answered.Task;
         run.Report.Count(
-            result.Status == OperationStatus.Done ? EpochWitness.SilosReady : EpochWitness.SilosReadyTooLate
+            result.Status == ExecutionStatus.Done ? EpochWitness.SilosReady : EpochWitness.SilosReadyTooLate
         );
         PbftOperationException.ThrowUnlessDone(result);
     }

@@ -149,7 +149,7 @@ internal sealed class GeneralsRun : IDisposable
             general.HasDecided = true;
             general.Decision =
                 OperationResults.TryRead(reply.Results, out var results)
-                && results is [{ Status: OperationStatus.Done } done]
+                && results is [{ Status: ExecutionStatus.Done } done]
                 && KeyValueResult.TryRead(done.Data, out var result)
                     ? result
                     : null;

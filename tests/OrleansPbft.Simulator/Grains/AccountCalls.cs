@@ -25,18 +25,18 @@ internal static class AccountCalls
 
     /// <summary>Returns null unless the call has succeeded.</summary>
     public static AccountState? StateIn(OperationResult result) =>
-        result.Status == OperationStatus.Done ? JsonSerializer.Deserialize<AccountState>(result.Data.Span, Json) : null;
+        result.Status == ExecutionStatus.Done ? JsonSerializer.Deserialize<AccountState>(result.Data.Span, Json) : null;
 
     /// <summary>Returns an empty text unless the call was rejected.</summary>
     public static string ErrorIn(OperationResult result) =>
-        result.Status == OperationStatus.Rejected
+        result.Status == ExecutionStatus.Rejected
             ? GrainClient.SplitDetails(Encoding.UTF8.GetString(result.Data.Span)).Message
             : "";
 
     /// <summary>True if the request had no room for the call, which the client must send again.</summary>
-    public static bool MustResend(OperationResult result) => result.Status == OperationStatus.NotExecuted;
+    public static bool MustResend(OperationResult result) => result.Status == ExecutionStatus.NotExecuted;
 
     /// <summary>True if the call has failed because replicas differed, or could not finish it.</summary>
     public static bool LacksEndorsements(OperationResult result) =>
-        result.Status is OperationStatus.NotAgreed or OperationStatus.NotFinished;
+        result.Status is ExecutionStatus.NotAgreed or ExecutionStatus.NotFinished;
 }

@@ -77,7 +77,7 @@ internal sealed class GrainCaller(EpochRun run, GrainWorkload grains, string nam
                 Call[] Having(Func<OperationResult, bool> status) =>
                     [.. calls.Where((_, index) => status(results[index]))];
 
-                var succeeded = Having(static result => result.Status == OperationStatus.Done);
+                var succeeded = Having(static result => result.Status == ExecutionStatus.Done);
                 foreach (
                     var call in unexecuted.ExceptBy(succeeded.Select(static call => call.Name), static call =>
                         call.Name

@@ -77,7 +77,7 @@ internal sealed class SimulatedOutboxWorker(EpochRun run, SimulatedSilo silo, Ep
 
     private void Check(Answer answer, OperationResult result, PublicKey key)
     {
-        if (result.Status == OperationStatus.Done && result.Data.Span.SequenceEqual("true"u8))
+        if (result.Status == ExecutionStatus.Done && result.Data.Span.SequenceEqual("true"u8))
         {
             run.Checker.Require(
                 answer.Member == silo.Name,
@@ -85,14 +85,14 @@ internal sealed class SimulatedOutboxWorker(EpochRun run, SimulatedSilo silo, Ep
             );
             model.Accepted(answer.Name, answer.Member, answer.Value);
         }
-        else if (result.Status == OperationStatus.Done)
+        else if (result.Status == ExecutionStatus.Done)
         {
             run.Report.Count(GrainWitness.AnswersNotAwaited);
         }
         else if (!AccountCalls.MustResend(result)) // the next tick finds such a request again
         {
             run.Checker.Require(
-                result.Status == OperationStatus.Rejected
+                result.Status == ExecutionStatus.Rejected
                     && run.Checker.History.Current.Find(answer.Member)?.VotingKey != key,
                 $"Outbox: the answer of {answer.Member} to {answer.Name} has a valid signature, but returned {result}."
             );

@@ -45,7 +45,7 @@ internal sealed class SimulatedPoller(EpochRun run, SimulatedSilo silo, EpochCli
                 if (AccountCalls.LacksEndorsements(result))
                     run.Grains!.Outcomes.PollFailed(sequence);
                 else
-                    run.Checker.Require(result.Status == OperationStatus.Done, $"Results: a poll returned {result}.");
+                    run.Checker.Require(result.Status == ExecutionStatus.Done, $"Results: a poll returned {result}.");
             }
         });
     }

@@ -125,7 +125,7 @@ internal sealed class Wording
 
     private static string Result(OperationResult result)
     {
-        if (result.Status != OperationStatus.Done)
+        if (result.Status != ExecutionStatus.Done)
             return $"{result.Status} {Encoding.UTF8.GetString(result.Data.Span)}".TrimEnd();
         return KeyValueResult.TryRead(result.Data, out var value)
             ? $"{value.Outcome} v{value.Version} {Encoding.UTF8.GetString(value.Value.Span)}".TrimEnd()

@@ -24,7 +24,9 @@ public sealed class ClientSetupTests
     {
         var options = Mistakes[advice] with { KeyFile = Path.Combine(Path.GetTempPath(), Path.GetRandomFileName()) };
 
-        var refusal = await Assert.ThrowsAsync<ArgumentException>(() => PbftClient.ConnectAsync(options, TestContext.Current.CancellationToken));
+        var refusal = await Assert.ThrowsAsync<ArgumentException>(() =>
+            PbftClient.ConnectAsync(options, TestContext.Current.CancellationToken)
+        );
 
         Assert.Contains(advice, refusal.Message, StringComparison.Ordinal);
         Assert.False(File.Exists(options.KeyFile));
@@ -34,7 +36,12 @@ public sealed class ClientSetupTests
     public async Task A_client_of_a_known_cluster_asks_no_silo_and_leaves_a_given_key_usable()
     {
         using var key = KeyPair.Create();
-        var options = new PbftClientOptions { Endpoint = Silo, Key = key, Cluster = new(TestMembers.Found()) };
+        var options = new PbftClientOptions
+        {
+            Endpoint = Silo,
+            Key = key,
+            Cluster = new(TestMembers.Found()),
+        };
 
         await using (var client = await PbftClient.ConnectAsync(options, TestContext.Current.CancellationToken))
             Assert.Equal((key.ClientId, options.Cluster.Id), (client.Id, client.Cluster.Id));

@@ -60,7 +60,7 @@ public sealed class KeyValueClientTests
             _client.PutAsync("", "x"u8.ToArray(), cancellationToken: TestContext.Current.CancellationToken)
         );
 
-        Assert.Equal((OperationStatus.Rejected, false), (failure.Status, failure.MayHaveExecuted));
+        Assert.Equal((ExecutionStatus.Rejected, false), (failure.Status, failure.MayHaveExecuted));
         Assert.NotEmpty(failure.Message);
     }
 
@@ -90,7 +90,7 @@ public sealed class KeyValueClientTests
         {
             var result = new ArrayBufferWriter<byte>();
             _store.Query(operation.Span, result);
-            return new(OperationStatus.Done, result.WrittenMemory);
+            return new(ExecutionStatus.Done, result.WrittenMemory);
         }
 
         private OperationResult Apply(ReadOnlyMemory<byte> operation)
@@ -99,11 +99,11 @@ public sealed class KeyValueClientTests
             try
             {
                 _store.Apply(operation.Span, new(new(1), new(1), new(1), 0, 0), result);
-                return new(OperationStatus.Done, result.WrittenMemory);
+                return new(ExecutionStatus.Done, result.WrittenMemory);
             }
             catch (OperationRejectedException refusal)
             {
-                return new(OperationStatus.Rejected, Encoding.UTF8.GetBytes(refusal.Message));
+                return new(ExecutionStatus.Rejected, Encoding.UTF8.GetBytes(refusal.Message));
             }
         }
     }

@@ -121,7 +121,7 @@ public sealed class ReadTests : IAsyncDisposable
     public async Task An_operation_that_replicas_refuse_as_a_query_is_ordered_at_once()
     {
         var (task, sent) = await _test.QueryAsync();
-        byte[] rejected = [1, 0, 0, 0, (byte)OperationStatus.Rejected, 0, 0, 0, 0];
+        byte[] rejected = [1, 0, 0, 0, (byte)ExecutionStatus.Rejected, 0, 0, 0, 0];
         for (var i = 0; i < 3; i++)
             _test.Transport.Deliver(_test.Replicas.SignRead(i, sent.Request.Client, sent.Request.Number, rejected));
 

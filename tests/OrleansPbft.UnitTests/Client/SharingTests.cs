@@ -273,7 +273,7 @@ public sealed class SharingTests : IAsyncDisposable
         var outcomes = await Task.WhenAll(calls).InTime();
 
         Assert.Equal(_test.Replicas.Options.MaxOperationsPerRequest, largest);
-        Assert.Equal([7], Enumerable.Range(0, 300).Where(i => outcomes[i].Result.Status != OperationStatus.Done));
+        Assert.Equal([7], Enumerable.Range(0, 300).Where(i => outcomes[i].Result.Status != ExecutionStatus.Done));
         Assert.Equal(
             operations.Where(static (_, i) => i != 7).Order(StringComparer.Ordinal),
             done.Order(StringComparer.Ordinal)
@@ -377,7 +377,7 @@ public sealed class SharingTests : IAsyncDisposable
                         ? new byte[int.Parse(operation[1..], CultureInfo.InvariantCulture)]
                         : ClientUnderTest.Bytes(operation);
                 System.Buffers.BuffersExtensions.Write(results, result);
-                results.EndResult(operation[0] == '!' ? OperationStatus.Rejected : OperationStatus.Done);
+                results.EndResult(operation[0] == '!' ? ExecutionStatus.Rejected : ExecutionStatus.Done);
                 onDone(operation);
             }
             catch (Exception failure) when (failure is ResultTooLargeException or NotExecutedException)

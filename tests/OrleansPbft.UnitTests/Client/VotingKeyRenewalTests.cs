@@ -63,11 +63,11 @@ public sealed class VotingKeyRenewalTests : IPbftClient
         OperationResult result;
         try
         {
-            result = new(OperationStatus.Done, _cluster.Send(command).Encode());
+            result = new(ExecutionStatus.Done, _cluster.Send(command).Encode());
         }
         catch (OperationRejectedException refusal)
         {
-            result = new(OperationStatus.Rejected, System.Text.Encoding.UTF8.GetBytes(refusal.Message));
+            result = new(ExecutionStatus.Rejected, System.Text.Encoding.UTF8.GetBytes(refusal.Message));
         }
 
         return Task.FromResult(new BundleOutcome([result], default, default, default));

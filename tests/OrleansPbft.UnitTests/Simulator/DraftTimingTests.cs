@@ -58,7 +58,7 @@ public sealed class DraftTimingTests(ITestOutputHelper output) : DraftTestBase
                     ? new(cluster.Random.Between(Ms(callMs), 1.9 * Ms(callMs)))
                     : new(TimeSpan.Zero, IsAbandoned: true);
 
-            Assert.Equal(OperationStatus.Done, cluster.CallAndWait().Status);
+            Assert.Equal(ExecutionStatus.Done, cluster.CallAndWait().Status);
             Assert.Equal(View.Initial, cluster.View);
         });
 
@@ -77,7 +77,7 @@ public sealed class DraftTimingTests(ITestOutputHelper output) : DraftTestBase
             var (status, latency) = cluster.CallAndWait();
 
             output.WriteLine($"The call has failed after {latency.TotalMilliseconds:0} ms.");
-            Assert.NotEqual(OperationStatus.Done, status);
+            Assert.NotEqual(ExecutionStatus.Done, status);
             Assert.InRange(latency, TimeSpan.Zero, Ms(answerMs) + Messages);
             Assert.Equal(View.Initial, cluster.View);
         });
@@ -99,7 +99,7 @@ public sealed class DraftTimingTests(ITestOutputHelper output) : DraftTestBase
             cluster.Pass(cluster.Options.RequestTimeout);
             cluster.CallAndWait();
             cluster.Pass(2 * Messages);
-            Assert.Equal(OperationStatus.Done, cluster.CallAndWait().Status);
+            Assert.Equal(ExecutionStatus.Done, cluster.CallAndWait().Status);
         });
 
     [Theory]

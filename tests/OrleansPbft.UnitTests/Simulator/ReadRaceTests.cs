@@ -155,7 +155,7 @@ public sealed class ReadRaceTests
                 0,
                 0,
                 0,
-                (byte)OrleansPbft.OperationStatus.Done,
+                (byte)OrleansPbft.ExecutionStatus.Done,
                 (byte)_result.WrittenCount,
                 0,
                 0,

@@ -20,7 +20,7 @@ internal static class SlotSpans
         ActivityLink[]? links = null,
         string grain = GrainNames.Replica,
         string? operation = null,
-        (string Method, OperationStatus Status)? failure = null
+        (string Method, ExecutionStatus Status)? failure = null
     )
     {
         var span = Spans.Begin(
@@ -73,10 +73,10 @@ internal static class SlotSpans
         }
     }
 
-    private static void MarkFailed(Activity span, string method, OperationStatus status)
+    private static void MarkFailed(Activity span, string method, ExecutionStatus status)
     {
         var call = CallProblem.Sanitize(method);
-        var problem = status == OperationStatus.NotAgreed ? "did not agree on" : "could not finish";
+        var problem = status == ExecutionStatus.NotAgreed ? "did not agree on" : "could not finish";
         span.SetStatus(ActivityStatusCode.Error, $"The replicas {problem} {call}.");
         span.SetTag(PbftTelemetry.ErrorType, status.ToString()).SetTag(PbftTelemetry.Call, call);
     }

@@ -87,9 +87,9 @@ public sealed class BenchClientTests
         ImmutableArray<OperationResult> mixed =
         [
             FakeClient.Written,
-            new(OperationStatus.Rejected, default),
-            new(OperationStatus.Done, new byte[] { (byte)KeyValueOutcome.VersionMismatch }),
-            new(OperationStatus.Done, default),
+            new(ExecutionStatus.Rejected, default),
+            new(ExecutionStatus.Done, new byte[] { (byte)KeyValueOutcome.VersionMismatch }),
+            new(ExecutionStatus.Done, default),
             .. Enumerable.Repeat(FakeClient.Written, 6),
         ];
         var fake = new FakeClient(place => place == 1 ? mixed : ImmutableArray.Create(FakeClient.Written));
@@ -97,7 +97,7 @@ public sealed class BenchClientTests
 
         await Loop(fake).RunAsync(BenchGate.For(2, Clock), tally, Cancelled);
 
-        Assert.Equal(1, tally.Errors[nameof(OperationStatus.Rejected)]);
+        Assert.Equal(1, tally.Errors[nameof(ExecutionStatus.Rejected)]);
         Assert.Equal(2, tally.Errors["WrongResult"]);
         Assert.Equal(1, tally.Errors["WrongNumberOfResults"]);
     }
@@ -111,7 +111,7 @@ public sealed class BenchClientTests
     [InlineData(100, KeyValueOutcome.Written, false)]
     public async Task A_result_of_the_wrong_kind_counts_as_a_failure(int reads, KeyValueOutcome outcome, bool isRight)
     {
-        var fake = new FakeClient(_ => new OperationResult(OperationStatus.Done, new byte[] { (byte)outcome }));
+        var fake = new FakeClient(_ => new OperationResult(ExecutionStatus.Done, new byte[] { (byte)outcome }));
         var tally = new BenchTally();
 
         await new BenchClient(fake, new(new() { Bundle = 10, Reads = reads }, 0), Clock).RunAsync(
@@ -129,7 +129,7 @@ public sealed class BenchClientTests
     public async Task Reads_are_queries_unless_they_are_to_be_ordered(bool ordered, int queries)
     {
         var fake = new FakeClient(static _ => new OperationResult(
-            OperationStatus.Done,
+            ExecutionStatus.Done,
             new byte[] { (byte)KeyValueOutcome.Found }
         ));
         var tally = new BenchTally();

@@ -8,7 +8,7 @@ namespace OrleansPbft.ClientConsole.Tests.Bench;
 internal sealed class FakeClient(Func<int, object> answer) : IPbftClient
 {
     public static readonly OperationResult Written = new(
-        OperationStatus.Done,
+        ExecutionStatus.Done,
         new byte[] { (byte)KeyValueOutcome.Written }
     );
 

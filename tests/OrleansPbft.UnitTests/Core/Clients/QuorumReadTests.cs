@@ -146,9 +146,9 @@ public sealed class QuorumReadTests
     }
 
     [Theory]
-    [InlineData(OperationStatus.Rejected, true)]
-    [InlineData(OperationStatus.Failed, false)]
-    public void Only_what_the_service_rejects_as_a_query_is_ordered(OperationStatus status, bool isOrdered)
+    [InlineData(ExecutionStatus.Rejected, true)]
+    [InlineData(ExecutionStatus.Failed, false)]
+    public void Only_what_the_service_rejects_as_a_query_is_ordered(ExecutionStatus status, bool isOrdered)
     {
         foreach (var replica in new[] { 0, 1 })
             Answer(_read, replica, "", status: status);
@@ -195,7 +195,7 @@ public sealed class QuorumReadTests
         string text,
         long executed = 5,
         long? prepared = null,
-        OperationStatus status = OperationStatus.Done,
+        ExecutionStatus status = ExecutionStatus.Done,
         long view = 0,
         long number = 7,
         int client = 1
@@ -220,7 +220,7 @@ public sealed class QuorumReadTests
         string text,
         long executed = 5,
         long? prepared = null,
-        OperationStatus status = OperationStatus.Done,
+        ExecutionStatus status = ExecutionStatus.Done,
         long view = 0
     ) => read.OnReply(Make.Noon, Reply(replica, text, executed, prepared, status, view));
 

@@ -138,7 +138,7 @@ public sealed class EndorserTests : DraftTestBase
 
         _backup.Execute(ProposalOf(trial with { Calls = trial.Calls[..1] }, failsNext: true));
 
-        Assert.Equal([OperationStatus.Done, OperationStatus.NotFinished], _backup.Replies.Select(StatusOf));
+        Assert.Equal([ExecutionStatus.Done, ExecutionStatus.NotFinished], _backup.Replies.Select(StatusOf));
         Assert.Equal([Call(3).Id], _backup.State.Deferred);
     }
 
@@ -183,7 +183,7 @@ public sealed class EndorserTests : DraftTestBase
 
         _backup.Execute(ProposalOf(Try(DraftOf(1, Call(), builtIn), self: 2), failsNext: true));
 
-        Assert.Equal([OperationStatus.Done, OperationStatus.Done], _backup.Replies.Select(StatusOf));
+        Assert.Equal([ExecutionStatus.Done, ExecutionStatus.Done], _backup.Replies.Select(StatusOf));
         Assert.Empty(_backup.Events(ProtocolEventKind.NotAgreed));
     }
 
@@ -244,7 +244,7 @@ public sealed class EndorserTests : DraftTestBase
         }
     }
 
-    private static OperationStatus StatusOf(Reply reply)
+    private static ExecutionStatus StatusOf(Reply reply)
     {
         Assert.True(OperationResults.TryRead(reply.Results, out var results));
         return Assert.Single(results).Status;

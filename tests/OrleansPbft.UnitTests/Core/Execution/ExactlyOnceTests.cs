@@ -352,11 +352,11 @@ public sealed class ExactlyOnceTests
         Assert.True(OperationResults.TryRead(results[0].Reply.Results, out var read));
         Assert.Equal(
             [
-                OperationStatus.Done,
-                OperationStatus.Failed,
-                OperationStatus.Rejected,
-                OperationStatus.Done,
-                OperationStatus.ResultTooLarge,
+                ExecutionStatus.Done,
+                ExecutionStatus.Failed,
+                ExecutionStatus.Rejected,
+                ExecutionStatus.Done,
+                ExecutionStatus.ResultTooLarge,
             ],
             read.Select(r => r.Status)
         );

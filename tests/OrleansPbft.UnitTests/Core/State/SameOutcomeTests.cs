@@ -206,7 +206,7 @@ public sealed class SameOutcomeTests
 
         Assert.Throws<InvalidOperationException>(() => Execute(state, Make.Request(1)));
         Assert.True(OperationResults.TryRead(state.Query(Make.Read(1), out _), out var read));
-        Assert.Equal(OperationStatus.Failed, read[0].Status); // a read must not stop a replica
+        Assert.Equal(ExecutionStatus.Failed, read[0].Status); // a read must not stop a replica
     }
 
     /// <summary>
@@ -228,7 +228,7 @@ public sealed class SameOutcomeTests
 
         var results = Results(state, Make.Request(1, operations: [.. Enumerable.Repeat("x", 16)]));
 
-        Assert.Equal((15, 1), (results.Count(static result => result.Status == OperationStatus.NotExecuted), runs));
+        Assert.Equal((15, 1), (results.Count(static result => result.Status == ExecutionStatus.NotExecuted), runs));
         Execute(state, Make.Request(2));
         Assert.Equal(2, runs);
     }

@@ -26,7 +26,7 @@ public sealed class SeveralServicesTests
             To(1, Counter.Add(2))
         );
 
-        Assert.All(results, static result => Assert.Equal(OperationStatus.Done, result.Status));
+        Assert.All(results, static result => Assert.Equal(ExecutionStatus.Done, result.Status));
         Assert.True(KeyValueResult.TryRead(results[2].Data, out var read));
         Assert.Equal("v"u8, read.Value.Span);
         Assert.True(Counter.TryRead(results[3].Data.Span, out var sum));
@@ -71,7 +71,7 @@ public sealed class SeveralServicesTests
         var operation = Counter.Add(5);
 
         Assert.True(ServiceAddress.Add(operation, service: 0, services: 1).Equals(operation));
-        Assert.Equal(OperationStatus.Done, Execute(Create(new Counter()), operation)[0].Status);
+        Assert.Equal(ExecutionStatus.Done, Execute(Create(new Counter()), operation)[0].Status);
         Assert.Throws<ArgumentOutOfRangeException>(() => ServiceAddress.Add(operation, service: 1, services: 1));
     }
 

@@ -22,7 +22,7 @@ public sealed class StateQuotaTests
     {
         _state = Create(_epoch.Current, _epoch.Service);
         for (var key = 0; key < 18; key++) // the last one exceeds the quota
-            Assert.Equal(OperationStatus.Done, Execute(Store, Put($"{key}", ValueBytes)).Status);
+            Assert.Equal(ExecutionStatus.Done, Execute(Store, Put($"{key}", ValueBytes)).Status);
     }
 
     [Fact]
@@ -45,10 +45,10 @@ public sealed class StateQuotaTests
     {
         Assert.All(
             [KeyValueOperation.Get("1"), Put("1", ValueBytes), KeyValueOperation.Delete("2"), Put("new", ValueBytes)],
-            operation => Assert.Equal(OperationStatus.Done, Execute(Store, operation).Status)
+            operation => Assert.Equal(ExecutionStatus.Done, Execute(Store, operation).Status)
         );
 
-        Assert.Equal(OperationStatus.Rejected, Execute(Store, Put("more", 0)).Status);
+        Assert.Equal(ExecutionStatus.Rejected, Execute(Store, Put("more", 0)).Status);
     }
 
     [Fact]
@@ -66,10 +66,10 @@ public sealed class StateQuotaTests
         _state = Create(next, new(next, _epoch.Clients));
 
         Assert.True(_state.Restore(final));
-        Assert.Equal(OperationStatus.Done, Execute(Store, Put("new", ValueBytes)).Status);
+        Assert.Equal(ExecutionStatus.Done, Execute(Store, Put("new", ValueBytes)).Status);
 
         void Send(ConfigurationCommand command) =>
-            Assert.Equal(OperationStatus.Done, Execute(Configuration, command.Encode()).Status);
+            Assert.Equal(ExecutionStatus.Done, Execute(Configuration, command.Encode()).Status);
     }
 
     private static byte[] Put(string key, int bytes) => KeyValueOperation.Put(key, new byte[bytes]);

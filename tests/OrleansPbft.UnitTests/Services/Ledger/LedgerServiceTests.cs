@@ -281,7 +281,7 @@ public sealed class LedgerServiceTests
             ],
             pages.Select(static page => page.Indexes)
         );
-        Assert.Equal([OperationStatus.Done, OperationStatus.NotExecuted], results.Select(static one => one.Status));
+        Assert.Equal([ExecutionStatus.Done, ExecutionStatus.NotExecuted], results.Select(static one => one.Status));
         Assert.InRange(work, 1 << 20, (1 << 20) + (2 * Options.MaxResultBytes));
     }
 
@@ -293,7 +293,7 @@ public sealed class LedgerServiceTests
 
         var results = Decode(ledger.Query(Alice, Enumerable.Repeat(new SignCheckpoint(0), 1000), out var work));
 
-        Assert.Equal(63, results.Count(static one => one.Status == OperationStatus.Done));
+        Assert.Equal(63, results.Count(static one => one.Status == ExecutionStatus.Done));
         Assert.True(work >= 1 << 20);
     }
 

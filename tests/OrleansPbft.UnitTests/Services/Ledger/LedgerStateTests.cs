@@ -22,7 +22,7 @@ public sealed class LedgerStateTests
     {
         var options = Small with { CheckpointInterval = 1 };
         var (random, steady, restored) = (new Random(seed), new LedgerUnderTest(options), new LedgerUnderTest(options));
-        var (model, statuses) = (steady.Model, new HashSet<OperationStatus>());
+        var (model, statuses) = (steady.Model, new HashSet<ExecutionStatus>());
         var (erased, changes) = (new HashSet<long>(), new List<(long Index, string Key)>());
 
         while (model.Count < 8 * Tile)
@@ -73,11 +73,11 @@ public sealed class LedgerStateTests
 
         Assert.True(store.First > 0 && hasBodies && erased.Any(one => one >= store.First));
         Assert.Superset(
-            new HashSet<OperationStatus>
+            new HashSet<ExecutionStatus>
             {
-                OperationStatus.Done,
-                OperationStatus.Rejected,
-                OperationStatus.NotExecuted,
+                ExecutionStatus.Done,
+                ExecutionStatus.Rejected,
+                ExecutionStatus.NotExecuted,
             },
             statuses
         );
@@ -85,7 +85,7 @@ public sealed class LedgerStateTests
         void Note(ReadOnlyMemory<byte> operation, OperationResult result)
         {
             statuses.Add(result.Status);
-            if (result.Status != OperationStatus.Done)
+            if (result.Status != ExecutionStatus.Done)
                 return;
             if (ServiceAddress.IsFor(operation.Span, 2) && LedgerCommand.Decode(operation.Span[1..]) is EraseBody erase)
                 erased.Add(erase.Index);
@@ -261,7 +261,7 @@ public sealed class LedgerStateTests
 
         var refused = ledger.Submit(Put("three"))[0];
 
-        Assert.Equal(OperationStatus.Rejected, refused.Status);
+        Assert.Equal(ExecutionStatus.Rejected, refused.Status);
         Assert.Equal(ledger.Model.Bodies[^1], ledger.ReadBody(refused.LedgerIndex!.Value));
         Assert.Empty(ledger.ReadHistory("three"));
         AssertDone(ledger.Erase(0));

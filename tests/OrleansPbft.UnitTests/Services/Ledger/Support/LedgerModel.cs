@@ -27,11 +27,11 @@ internal sealed class LedgerModel
         {
             var service = addressed.IsEmpty ? null : LedgerUnderTest.Names.ElementAtOrDefault(addressed.Span[0] - 0x80);
             var operation = service is null ? addressed : addressed[1..];
-            var isOmitted = service == ILedger.ServiceName && result.Status == OperationStatus.Done;
+            var isOmitted = service == ILedger.ServiceName && result.Status == ExecutionStatus.Done;
             service ??= "";
             byte[] data = isOmitted ? [] : result.Data.ToArray();
             var needsRight =
-                result.Status == OperationStatus.Done && (!isOmitted || operation.Span.IndexOf("\"erase\""u8) >= 0);
+                result.Status == ExecutionStatus.Done && (!isOmitted || operation.Span.IndexOf("\"erase\""u8) >= 0);
             var isAbridged = !needsRight && operation.Length + data.Length > 1024;
             if (isAbridged)
                 (operation, data) = (SHA256.HashData(operation.Span), [.. data.Take(256)]);

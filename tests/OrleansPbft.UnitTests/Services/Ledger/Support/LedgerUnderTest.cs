@@ -84,13 +84,13 @@ internal sealed class LedgerUnderTest
 
     public static ReadOnlyMemory<byte> AssertDone(OperationResult result)
     {
-        Assert.True(result.Status == OrleansPbft.OperationStatus.Done, result.ToString());
+        Assert.True(result.Status == OrleansPbft.ExecutionStatus.Done, result.ToString());
         return result.Data;
     }
 
     public static void AssertRejected(string reason, OperationResult result)
     {
-        Assert.Equal(OrleansPbft.OperationStatus.Rejected, result.Status);
+        Assert.Equal(OrleansPbft.ExecutionStatus.Rejected, result.Status);
         Assert.Contains(reason, result.ToString(), StringComparison.Ordinal);
     }
 
@@ -128,7 +128,7 @@ internal sealed class LedgerUnderTest
         Assert.Equal(requests.Length, replies.Length);
         foreach (var (request, results) in requests.Zip(replies.Select(static one => Decode(one))))
         {
-            var begun = results.Count(static result => result.Status != OperationStatus.NotExecuted);
+            var begun = results.Count(static result => result.Status != ExecutionStatus.NotExecuted);
             Assert.Equal(
                 request.Operations.Select((_, index) => index < begun ? Model.Count + index : (long?)null),
                 results.Select(static result => result.LedgerIndex)
