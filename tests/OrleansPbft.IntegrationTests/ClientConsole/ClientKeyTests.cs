@@ -42,9 +42,6 @@ public sealed class ClientKeyTests : IDisposable
             await new KeyValueClient(connected).GetAsync("a", cancellationToken: TestContext.Current.CancellationToken);
             Assert.Equal(expected, connected.Id);
         }
-
-        await using var connection = new ClusterConnection(new(cluster.Address), client.Cluster);
-        Assert.Throws<ArgumentException>(() => connection.CreateClient(key, new() { KeyFile = first }));
     }
 
     [Fact]

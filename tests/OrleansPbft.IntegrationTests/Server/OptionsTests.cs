@@ -254,7 +254,10 @@ public sealed class OptionsTests
 
     [Fact]
     public void The_reference_lists_exactly_the_options_of_a_client() =>
-        Assert.Equal(StrictConfiguration.KeysOf(new OrleansPbft.PbftClientOptions()), ListedIn("Client options"));
+        Assert.Equal(
+            typeof(PbftClientOptions).GetProperties().Select(static option => option.Name),
+            ListedIn("Client options")
+        );
 
     [Fact]
     public void A_silo_runs_one_kind_of_cluster_and_tls_needs_an_orleans_cluster()

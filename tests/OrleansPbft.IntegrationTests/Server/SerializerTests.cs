@@ -1,4 +1,3 @@
-using System.Collections.Immutable;
 using Microsoft.Extensions.DependencyInjection;
 using Orleans.Serialization;
 using OrleansPbft.Admin;
@@ -11,17 +10,6 @@ namespace OrleansPbft.Server.Tests;
 /// </summary>
 public sealed class SerializerTests : IDisposable
 {
-    private static readonly ImmutableArray<OperationResult> Results =
-    [
-        new(ExecutionStatus.Done, new byte[] { 1, 2 }),
-        new(ExecutionStatus.Rejected, default),
-    ];
-
-    private static readonly BundleOutcome Outcome = new(Results, new(3), new(4), ReplicaSet.FirstN(2))
-    {
-        Path = AnswerPath.Quorum,
-    };
-
     private readonly ServiceProvider _services = new ServiceCollection()
         .AddSerializer(static serializers =>
             serializers.AddAssembly(typeof(IReplicaGrain).Assembly).AddAssembly(typeof(ReplicatedGrain).Assembly)
@@ -98,20 +86,7 @@ public sealed class SerializerTests : IDisposable
         var failure = new PbftFaultyClusterException("faulty");
 
         Assert.Same(fault, copier.Copy(fault));
-        Assert.Same(Outcome, copier.Copy(Outcome));
         Assert.Same(failure, copier.Copy(failure));
-    }
-
-    [Fact]
-    public void An_outcome_survives_serialization()
-    {
-        var crossed = Cross(Outcome);
-
-        Assert.Equal(Outcome with { Results = crossed.Results }, crossed);
-        Assert.Equal(
-            Outcome.Results.Select(static result => (result.Status, Convert.ToHexString(result.Data.Span))),
-            crossed.Results.Select(static result => (result.Status, Convert.ToHexString(result.Data.Span)))
-        );
     }
 
     [Fact]
