@@ -478,6 +478,21 @@ public sealed partial class SchemaTests : IDisposable
     }
 
     [Fact]
+    public async Task A_result_that_is_first_kept_after_the_check_does_not_block_its_class()
+    {
+        var old = new ReplicatedGrainTester(typeof(First.Teller));
+        await old.GetGrain<First.ITeller>("a").WithCallId("1").Send();
+        var lines = old.Export().Replace("result Send type=string", "result Send type=guid", StringComparison.Ordinal);
+        var service = RestoreUnchecked(lines, typeof(First.Teller));
+        Assert.Contains("result Send has changed", Assert.Single(service.FindLosses(service.State)));
+
+        service.Apply(new GrainCall("Teller", "b", "Send", []).Encode(), NextCallAfter(old));
+
+        Assert.True(service.Values.Contains("Teller/b"));
+        Assert.Empty(service.FindLosses(service.State));
+    }
+
+    [Fact]
     public async Task An_import_compares_the_exported_schema_and_records_one_for_lines_without_it()
     {
         var lines = (await StoreAsync(new Charge(3, 500))).Export().Split('\n');
@@ -541,6 +556,17 @@ public sealed partial class SchemaTests : IDisposable
 
     private static void AssertRefused(string pattern, Action upgrade) =>
         Assert.Matches(pattern, Assert.Throws<InvalidDataException>(upgrade).Message);
+
+    private static ReplicatedGrainService RestoreUnchecked(string lines, Type grain)
+    {
+        var classes = new GrainClasses([grain], ServicesFor(value: null));
+        var service = new ReplicatedGrainService(classes);
+        service.Restore(new TestReplica(classes).Parse(lines));
+        return service;
+    }
+
+    private static OperationContext NextCallAfter(ReplicatedGrainTester old) =>
+        new(new(1), new(old.Time.AddMinutes(1).ToUnixTimeMilliseconds() * 1000), new(99), 0, 0);
 
     private static ServiceProvider ServicesFor(object? value) =>
         new ServiceCollection().AddSingleton<Func<object?>>(() => value).BuildServiceProvider();

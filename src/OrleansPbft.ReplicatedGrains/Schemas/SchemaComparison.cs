@@ -39,11 +39,17 @@ internal sealed class SchemaComparison
             CompareGrain();
     }
 
-    /// <summary>The new schema. It is valid only without <see cref="Conflicts"/>.</summary>
+    /// <summary>The new schema. It is valid only without a <see cref="BlockingConflict"/>.</summary>
     public SchemaLine Schema { get; }
 
     /// <summary>The changes that could give stored bytes another meaning, each with a remedy.</summary>
     public List<string> Conflicts { get; } = [];
+
+    /// <summary>The first conflict for which the calls of the class must fail; null if there is none.</summary>
+    /// <remarks>
+    /// A kept result is no such reason. No grain reads it, and any client can have one kept after the members' checks.
+    /// </remarks>
+    public string? BlockingConflict { get; private set; }
 
     /// <summary>
     /// The changes after which some values cannot be read. <see cref="StoredStateCheck"/> finds out whether any such
@@ -79,7 +85,12 @@ internal sealed class SchemaComparison
         owner.Children.AddRange(sorted);
     }
 
-    private void Conflict(Place place, string problem) => Conflicts.Add($"{place.Path} {problem}");
+    private void Conflict(Place place, string problem)
+    {
+        Conflicts.Add($"{place.Path} {problem}");
+        if (place.Root != SchemaKind.Result)
+            BlockingConflict ??= Conflicts[^1];
+    }
 
     private void Risk(Place place, string problem)
     {

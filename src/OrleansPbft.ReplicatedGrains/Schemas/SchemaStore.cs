@@ -16,6 +16,7 @@ internal sealed record SchemaUpdate(
     HashSet<MessageSlot> Slots,
     string[] Changed,
     IReadOnlyList<string> Conflicts,
+    string? BlockingConflict,
     IReadOnlyList<EnumChange> Enums
 )
 {
@@ -73,7 +74,7 @@ internal sealed class SchemaStore(ServiceState state, GrainClasses classes)
         if (row.IsEmpty && !hasWritten)
             return false;
         var update = GetUpdate(use, row);
-        if (update.Conflicts is [var conflict, ..])
+        if (update.BlockingConflict is { } conflict)
             throw new OperationRejectedException($"This version of the grains would misread stored data. {conflict}");
         if (update.IsNeeded)
             Write(
@@ -149,7 +150,7 @@ internal sealed class SchemaStore(ServiceState state, GrainClasses classes)
     private IEnumerable<(GrainClass Grain, SchemaUpdate Update)> FindOutdated() =>
         Recorded
             .Select(grain => (grain, Update: Compare(new(grain), RowOf(grain), evaluatesDefaults: false)))
-            .Where(static found => found.Update is { IsNeeded: true, Conflicts: [] });
+            .Where(static found => found.Update is { IsNeeded: true, BlockingConflict: null });
 
     private void Write(GrainClass grain, SchemaUpdate update, GrainOperation operation)
     {
@@ -163,7 +164,7 @@ internal sealed class SchemaStore(ServiceState state, GrainClasses classes)
         var grain = use.Grain;
         if (grain.LastSchemaUpdate is not { } update || !row.Span.SequenceEqual(update.Before))
             grain.LastSchemaUpdate = update = Compare(new(grain), row, evaluatesDefaults: true);
-        if (use.Slot is not { } slot || update.Slots.Contains(slot) || update.Conflicts is not [])
+        if (use.Slot is not { } slot || update.Slots.Contains(slot) || update.BlockingConflict is not null)
             return update;
         // No version can find the class of an anonymous event, so none can misread it.
         return slot.Kind == SchemaKind.Event && grain.KnownTypes.Find(slot.Key) is null
@@ -193,12 +194,14 @@ internal sealed class SchemaStore(ServiceState state, GrainClasses classes)
                     ? []
                     : [.. PartsOf(schema).Except(PartsOf(recorded)).Select(static part => part.Member)],
                 comparison.Conflicts,
+                comparison.BlockingConflict,
                 comparison.Enums
             );
         }
         catch (Exception malformed) when (malformed is InvalidDataException or OperationRejectedException)
         {
-            return new(row.ToArray(), [], [], [], [$"{use.Grain.SchemaKey} cannot be used. {malformed.Message}"], []);
+            var conflict = $"{use.Grain.SchemaKey} cannot be used. {malformed.Message}";
+            return new(row.ToArray(), [], [], [], [conflict], conflict, []);
         }
         finally
         {
