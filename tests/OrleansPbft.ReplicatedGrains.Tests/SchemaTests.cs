@@ -492,6 +492,30 @@ public sealed partial class SchemaTests : IDisposable
         Assert.Empty(service.FindLosses(service.State));
     }
 
+    [Theory]
+    [InlineData(typeof(Broken.Teller))] // conflicts with the schema
+    [InlineData(typeof(Crate<int>))] // lacks the receiver
+    public async Task A_one_way_call_waits_for_a_version_that_can_run_it(Type unfit)
+    {
+        var old = new ReplicatedGrainTester(typeof(First.Teller));
+        await old.GetGrain<First.ITeller>("a").Send();
+        var service = RestoreUnchecked(old.Export(), unfit);
+        var remedied = new ReplicatedGrainTester(typeof(Remedied.Teller));
+
+        for (var polls = 1; polls <= 3; polls++)
+        {
+            old.Time += TimeSpan.FromMinutes(1);
+            service.Apply(GrainCall.Remind.Encode(), NextCallAfter(old));
+            Assert.Equal(polls, Assert.Single(new Reminders(service.Values).All).Postponements);
+        }
+
+        remedied.Import(TestReplica.Export(service.State));
+        remedied.Time = old.Time.AddHours(1);
+        remedied.RunReminders();
+
+        Assert.StartsWith("paid 3, owed 500", await remedied.GetGrain<Remedied.ITeller>("a").Send());
+    }
+
     [Fact]
     public async Task An_import_compares_the_exported_schema_and_records_one_for_lines_without_it()
     {

@@ -197,12 +197,37 @@ internal sealed class GrainRunner(GrainClasses classes, ProtocolOptions options,
         catch (OperationRejectedException failure)
         {
             Values.RollbackTo(taken);
+            var isKept = NeedsAnotherVersion(call, work);
+            Values.RollbackTo(taken); // reading arguments may have run constructors
             call.SchemaUses.Clear();
             call.Steps += GrainPrices.StepsPerFailure;
-            scheduler.Fail(work, ordered.OnFailed(failure));
+            var error = ordered.OnFailed(failure);
+            if (isKept)
+                new Reminders(Values).Add(work.Postponed(ordered.Context.Timestamp));
+            else
+                scheduler.Fail(work, error);
             Observer?.OnFailed($"The {work.Describe()} {work.Path}.{work.Name}", failure);
             return Complete(call, new(ordered.Context) { Effects = effects }, True, (work.Path, work.Name));
         }
+    }
+
+    /// <summary>
+    /// True if failed work has met a class that conflicts with its schema, or is a one-way call that this version cannot
+    /// read. Calls go on after the check of an upgrade, so that check cannot rule out either.
+    /// </summary>
+    private bool NeedsAnotherVersion(RunningCall call, ScheduledWork work)
+    {
+        if (call.SchemaUses.Exists(use => Schemas.IsBlocked(use.Grain)))
+            return true;
+        if (work is not OneWayCall)
+            return false;
+        string? loss = null;
+        InTransaction(call, caller: null, transaction =>
+        {
+            loss = new StoredStateCheck(transaction, options, checkEnum: null).FindLoss(work);
+            return default;
+        });
+        return loss is not null;
     }
 
     private ReadOnlyMemory<byte> Execute(RunningCall call, GrainCall request, ClientId? caller)

@@ -44,6 +44,9 @@ internal sealed class SchemaStore(ServiceState state, GrainClasses classes)
     /// <summary>Returns the recorded schema of a class; null if there is none.</summary>
     public SchemaLine? Find(GrainClass grain) => Decode(RowOf(grain));
 
+    /// <summary>True if a class has a <see cref="SchemaComparison.BlockingConflict"/>.</summary>
+    public bool IsBlocked(GrainClass grain) => GetUpdate(new(grain), RowOf(grain)).BlockingConflict is not null;
+
     /// <summary>Lists each grain type for which the current classes have <see cref="SchemaComparison.Conflicts"/>.</summary>
     public IEnumerable<(string Grain, string Conflicts)> FindConflicts() =>
         Recorded

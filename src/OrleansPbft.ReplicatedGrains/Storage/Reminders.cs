@@ -36,7 +36,7 @@ internal abstract record ScheduledWork(string Grain, string Key, string Name, lo
     /// <inheritdoc cref="GrainTransaction.Origin"/>
     public string? Origin { get; init; }
 
-    /// <summary>How often in a row the replicas did not agree on the outcome of this work.</summary>
+    /// <summary>How often in a row the replicas did not agree on this work, or their version could not run it.</summary>
     public int Postponements { get; init; }
 
     /// <summary>When the work was first due, if it has been retried or postponed since; otherwise null.</summary>
