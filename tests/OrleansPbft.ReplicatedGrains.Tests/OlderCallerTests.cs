@@ -45,6 +45,26 @@ public sealed class OlderCallerTests
     }
 
     [Fact]
+    public async Task A_removed_member_of_a_result_does_not_become_a_default()
+    {
+        await Assert.ThrowsAsync<PbftResultUnreadableException>(Older.Removed);
+        for (var attempt = 0; attempt < 2; attempt++)
+            await Assert.ThrowsAsync<PbftResultUnreadableException>(Older.WithCallId("a").Removed);
+    }
+
+    [Fact]
+    public async Task A_kept_result_gets_the_members_that_were_added_since()
+    {
+        await Current.WithCallId("a").Pay(new(1));
+        _grains.Import(_grains.Export().Replace("\\\"note\\\":\\\"paid\\\",", "", StringComparison.Ordinal));
+
+        var repeated = await Current.WithCallId("a").Pay(new(1));
+
+        Assert.Equal(1, repeated.Cents);
+        Assert.Null(repeated.Note);
+    }
+
+    [Fact]
     public async Task An_argument_is_not_rounded()
     {
         Assert.Equal(0.1, await Older.Narrowed(0.1));
@@ -142,6 +162,8 @@ public sealed class OlderCallerTests
 
             Task<Total> Renamed();
 
+            Task<OlderCallerTests.Toll> Removed();
+
             Task<float> Widened();
 
             Task<double> Narrowed(double weight);
@@ -167,6 +189,8 @@ public sealed class OlderCallerTests
 
         Task<Toll> Renamed();
 
+        Task<Version1.Toll> Removed();
+
         Task<double> Widened();
 
         Task<float> Narrowed(float weight);
@@ -186,6 +210,8 @@ public sealed class OlderCallerTests
         public Task Extended(long fee, long cents = 0) => Pay(new(fee + cents));
 
         public Task<Toll> Renamed() => Pay(new(1));
+
+        public Task<Version1.Toll> Removed() => Task.FromResult(new Version1.Toll(_cents));
 
         public Task<double> Widened() => Task.FromResult(++_cents / 3.0);
 

@@ -4,6 +4,7 @@ using System.Runtime.CompilerServices;
 using System.Text.Json;
 using Orleans.Concurrency;
 using OrleansPbft.Client;
+using OrleansPbft.Core;
 using OrleansPbft.Services;
 
 namespace OrleansPbft.ReplicatedGrains;
@@ -280,6 +281,24 @@ internal sealed class GrainMethod
     public ReadOnlyMemory<byte> WriteResult(Task done) =>
         _result is null ? NoResult : ValueWriter.ToJson(_result, ReturnType.ResultOf(done), "The result");
 
+    /// <summary>Gives a result that was kept for a call id the members that an upgrade has added since.</summary>
+    public ReadOnlyMemory<byte> CompleteResult(ReadOnlyMemory<byte> kept, ValueReader reader)
+    {
+        if (_result is null)
+            return kept;
+        var missing = new MissingMembers();
+        try
+        {
+            var value = (reader with { IsExact = true, Missing = missing }).DecodeJson(_result, kept.Span);
+            return missing.IsEmpty ? kept : ValueWriter.ToJson(_result, value, "The result");
+        }
+        // A repetition must not fail. Its caller either can read the old form, or reports that it cannot.
+        catch (Exception failure) when (!ReplicatedState.IsOfThisMachine(failure))
+        {
+            return kept;
+        }
+    }
+
     public object? CopyResult(Task done, ValueReader reader) =>
         _result is null ? null : reader.Copy(_result, ReturnType.ResultOf(done), "The result");
 
@@ -288,7 +307,7 @@ internal sealed class GrainMethod
     {
         try
         {
-            return _result is null ? null : reader.ReadAll(_result, json, "The result");
+            return _result is null ? null : (reader with { RequiresAllMembers = true }).ReadAll(_result, json, "The result");
         }
         catch (Exception failure) // reading may run the application's code, such as GetHashCode
         {

@@ -239,10 +239,23 @@ internal sealed class GrainRunner(GrainClasses classes, ProtocolOptions options,
             transaction.SignIn(request.User); // the user is checked even if a stored result is returned
             return request.Id is null
                 ? Dispatch(call, request, transaction)
-                : new IdempotencyStore(Values, call.Ordered!.Context).GetOrRun(request, FindMethod(request), () =>
-                    Dispatch(call, request, transaction)
-                );
+                : DispatchOnce(call, request, transaction);
         });
+    }
+
+    private ReadOnlyMemory<byte> DispatchOnce(RunningCall call, GrainCall request, GrainTransaction transaction)
+    {
+        var method = FindMethod(request);
+        var hasRun = false;
+        var result = new IdempotencyStore(Values, call.Ordered!.Context).GetOrRun(request, method, () =>
+        {
+            hasRun = true;
+            return Dispatch(call, request, transaction);
+        });
+        if (hasRun || method is null)
+            return result;
+        var completed = method.CompleteResult(result, transaction.Reader);
+        return completed.Length <= options.MaxResultDataBytes ? completed : result;
     }
 
     private ReadOnlyMemory<byte> Dispatch(RunningCall call, GrainCall request, GrainTransaction transaction)

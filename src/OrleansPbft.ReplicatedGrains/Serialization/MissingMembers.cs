@@ -10,6 +10,8 @@ internal sealed class MissingMembers
     /// <summary>The key of the row that is being read.</summary>
     public string Key { get; set; } = "";
 
+    public bool IsEmpty => _missing.Count == 0;
+
     /// <param name="isRead">Which members an object has; null if it has none.</param>
     public void Add(Member[] members, bool[]? isRead)
     {

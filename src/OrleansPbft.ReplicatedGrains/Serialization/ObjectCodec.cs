@@ -247,6 +247,9 @@ internal sealed class ObjectCodec<T> : Codec<T>, IObjectCodec
     {
         decoder.HasUsedDefaults = true;
         var missing = isRead is null ? null : _members.Members[Array.IndexOf(isRead, false)].Name;
+        if (missing is not null && decoder.Reader.RequiresAllMembers)
+            throw new CodecException($"lacks the member '{missing}', which the replicas' version does not send.");
+
         // The feed has every member of the grain's class, so a default would stand for a value that the grain lacks.
         if (missing is not null && decoder.Use == ValueUse.Feed)
             throw new CodecException(

@@ -29,6 +29,11 @@ internal sealed record ValueReader(IGrainReferenceFactory? References, bool IsEx
     /// </summary>
     public bool SkipsUnknownMembers { get; init; }
 
+    /// <summary>
+    /// True for the answer to a call. It has every member of the replicas' types, so a default would be an invented value.
+    /// </summary>
+    public bool RequiresAllMembers { get; init; }
+
     /// <summary>For the arguments of a client, that client. They can have only its own observers.</summary>
     public ClientId? Signer { get; init; }
 
