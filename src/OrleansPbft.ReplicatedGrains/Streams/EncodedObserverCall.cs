@@ -46,5 +46,10 @@ internal sealed class EncodedObserverCall : EncodedRequest
         return Response.Completed;
     }
 
-    protected override GrainMethod Bind(object target) => _call.FindMethod(target.GetType().GetInterfaces(), Name);
+    /// <remarks>Any Orleans client can send this request to any grain, so it must reach only the methods of observers.</remarks>
+    protected override GrainMethod Bind(object target)
+    {
+        var observers = target.GetType().GetInterfaces().Where(typeof(IGrainObserver).IsAssignableFrom);
+        return _call.FindMethod([.. observers.SelectMany(static observer => observer.GetInterfaces().Append(observer))], Name);
+    }
 }
