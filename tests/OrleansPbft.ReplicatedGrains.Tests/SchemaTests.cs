@@ -517,6 +517,20 @@ public sealed partial class SchemaTests : IDisposable
     }
 
     [Fact]
+    public async Task An_import_converts_more_Base64_than_a_call_could()
+    {
+        var bytes = new byte[3 << 20];
+        new Random(1).NextBytes(bytes);
+        var text = Convert.ToBase64String(bytes);
+        var lines = (await StoreAsync(Array.Empty<byte>())).Export();
+        File.WriteAllText(_file, lines.Replace("""{"$base64":""}""", $"\"{text}\"", StringComparison.Ordinal));
+
+        var imported = ImportTests.Export(ImportTests.ImportFile(_file, [typeof(Crate<byte[]>)]));
+
+        Assert.Contains($$"""{"$base64":"{{text}}"}""", imported, StringComparison.Ordinal);
+    }
+
+    [Fact]
     public async Task An_import_compares_the_exported_schema_and_records_one_for_lines_without_it()
     {
         var lines = (await StoreAsync(new Charge(3, 500))).Export().Split('\n');

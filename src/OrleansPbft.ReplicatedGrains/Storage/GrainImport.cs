@@ -118,6 +118,7 @@ internal sealed class GrainImport(GrainClasses classes, OrderedStore store, Prot
     }
 
     /// <summary>The second pass: checks that the grain classes can read the data of a line.</summary>
+    /// <remarks>A value that is too large for a call to convert, such as many bytes in Base64, is converted here.</remarks>
     /// <inheritdoc cref="Write" path="/exception"/>
     public void Check(Row entry)
     {
@@ -125,7 +126,7 @@ internal sealed class GrainImport(GrainClasses classes, OrderedStore store, Prot
             return;
         var key = Missing.Key = KeyOf(entry);
         using var transaction = new GrainTransaction(classes, _state, operation: null, caller: null, budget: null);
-        var check = new StoredStateCheck(transaction, options, _checkEnum, remedy: "", Missing);
+        var check = new StoredStateCheck(transaction, options, _checkEnum, remedy: "", Missing) { Rewritten = [] };
         var problem =
             key.StartsWith(Reminders.ByTime, StringComparison.Ordinal)
                 ? check.FindLoss(StoredRecords.Decode<ScheduledWork>(entry.Value))
@@ -145,6 +146,8 @@ internal sealed class GrainImport(GrainClasses classes, OrderedStore store, Prot
             : null;
         if (problem is not null)
             throw new InvalidDataException($"{key} cannot be read: {problem}");
+        foreach (var (name, current) in check.Rewritten)
+            Rewrite(key, name, current);
     }
 
     /// <summary>Records the schemas, after the second pass.</summary>
@@ -157,6 +160,20 @@ internal sealed class GrainImport(GrainClasses classes, OrderedStore store, Prot
 
     private static bool IsReminder(ReadOnlySpan<byte> json) =>
         JsonElement.Parse(json).TryGetProperty(MemberSet.Discriminator, out var kind) && kind.ValueEquals("reminder");
+
+    /// <summary>Replaces a collection entry, or one member of a grain's record.</summary>
+    private void Rewrite(string key, string member, byte[] value)
+    {
+        if (key.StartsWith(CollectionHeader.Entries, StringComparison.Ordinal))
+        {
+            _state.PutBytes(key, value);
+            return;
+        }
+
+        var record = new GrainRecord(_state.FindBytes(key));
+        record.Set(member, value);
+        record.Save(_state, key);
+    }
 
     /// <remarks>People write such lines, so they are read as strict JSON, which refuses a null for a name.</remarks>
     private void WriteReserved(string key, ReadOnlySpan<byte> json)

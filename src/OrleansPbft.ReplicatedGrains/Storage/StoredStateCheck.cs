@@ -30,6 +30,12 @@ internal sealed class StoredStateCheck(
     // A quarter of a call's limit is left for the call's own changes and its result.
     private readonly int _maxRewriteBytes = (options ?? new() { Cluster = new(4) }).MaxOutcomeBytes / 4 * 3;
 
+    /// <summary>
+    /// If not null, a value that no call could write back is no loss. This list gets its name, and its bytes in the form
+    /// of the current classes.
+    /// </summary>
+    public List<(string Name, byte[] Bytes)>? Rewritten { get; init; }
+
     /// <summary>Compares these classes with the stored schemas, and reads everything that is stored. Nothing changes.</summary>
     /// <returns>One message for each grain type that would lose data, with its conflicts or else its first loss.</returns>
     public static IReadOnlyList<string> FindLosses(
@@ -332,7 +338,14 @@ internal sealed class StoredStateCheck(
         if (bytes.Length < MinRewrittenBytes)
             return value;
         var (encoder, delta) = (new ValueDelta(bytes), new ArrayBufferWriter<byte>());
-        encoder.Write(delta, ValueWriter.Encode(codec, value, ValueUse.State, what), ..);
+        var current = ValueWriter.Encode(codec, value, ValueUse.State, what);
+        encoder.Write(delta, current, ..);
+        if (Rewritten is not null && rewriteBytes + delta.WrittenCount > _maxRewriteBytes)
+        {
+            Rewritten.Add((name, current));
+            return value;
+        }
+
         rewriteBytes += delta.WrittenCount;
         return rewriteBytes <= _maxRewriteBytes
             ? value

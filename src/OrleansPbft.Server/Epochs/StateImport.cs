@@ -65,7 +65,14 @@ internal sealed class StateImport(ReplicatedState empty, IServiceProvider servic
             unsaved = 0;
         });
         _grains?.EndWriting(save: () => Save());
-        Read(path, pass: 1, line => (IsOfGrains(line) ? _grains : null)?.Check(line.Entry));
+        Read(path, pass: 1, line =>
+        {
+            if (!IsOfGrains(line))
+                return;
+            _grains!.Check(line.Entry);
+            if (_stores[line.Service].Store.State.WrittenWeight >= CheckpointBytes)
+                Save();
+        });
         var missing = _grains?.Missing.Describe() ?? [];
         if (missing.Length > 0 && !allowsDefaults)
             throw new InvalidDataException(
