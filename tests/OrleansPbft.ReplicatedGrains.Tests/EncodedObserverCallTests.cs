@@ -10,7 +10,11 @@ public sealed class EncodedObserverCallTests
     {
         using var services = new ServiceCollection().BuildServiceProvider();
         var method = GrainMethod.Of(typeof(ILocalCache).GetMethod(nameof(ILocalCache.Clear))!);
-        using var forged = new EncodedObserverCall(services, new("", ObserverCall.NameOf(typeof(ILocalCache)), [], []), method);
+        using var forged = new EncodedObserverCall(
+            services,
+            new("", ObserverCall.NameOf(typeof(ILocalCache)), [], []),
+            method
+        );
 
         Assert.Throws<PbftResultUnreadableException>(() => forged.SetTarget(new Target()));
     }

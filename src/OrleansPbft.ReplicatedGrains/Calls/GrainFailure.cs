@@ -103,7 +103,8 @@ internal static class GrainFailure
             refusal.Details is { } details
             && Type.GetType(details.Type) is { IsAbstract: false } type
             && type.IsAssignableTo(typeof(Exception))
-            && (reader with { RequiresAllMembers = true }).ReadAll(FieldsOf(type), details.Fields, "The exception") is Exception complete
+            && (reader with { RequiresAllMembers = true }).ReadAll(FieldsOf(type), details.Fields, "The exception")
+                is Exception complete
                 ? Create(complete, details.Parameter, refusal.Message, refusal)
                 : null;
         return grainStack is null

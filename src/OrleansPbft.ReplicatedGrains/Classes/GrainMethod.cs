@@ -307,7 +307,9 @@ internal sealed class GrainMethod
     {
         try
         {
-            return _result is null ? null : (reader with { RequiresAllMembers = true }).ReadAll(_result, json, "The result");
+            return _result is null
+                ? null
+                : (reader with { RequiresAllMembers = true }).ReadAll(_result, json, "The result");
         }
         catch (Exception failure) // reading may run the application's code, such as GetHashCode
         {

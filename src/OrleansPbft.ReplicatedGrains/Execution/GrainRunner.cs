@@ -237,9 +237,7 @@ internal sealed class GrainRunner(GrainClasses classes, ProtocolOptions options,
         return InTransaction(call, caller, transaction =>
         {
             transaction.SignIn(request.User); // the user is checked even if a stored result is returned
-            return request.Id is null
-                ? Dispatch(call, request, transaction)
-                : DispatchOnce(call, request, transaction);
+            return request.Id is null ? Dispatch(call, request, transaction) : DispatchOnce(call, request, transaction);
         });
     }
 

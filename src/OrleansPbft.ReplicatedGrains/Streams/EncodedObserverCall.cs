@@ -50,6 +50,9 @@ internal sealed class EncodedObserverCall : EncodedRequest
     protected override GrainMethod Bind(object target)
     {
         var observers = target.GetType().GetInterfaces().Where(typeof(IGrainObserver).IsAssignableFrom);
-        return _call.FindMethod([.. observers.SelectMany(static observer => observer.GetInterfaces().Append(observer))], Name);
+        return _call.FindMethod(
+            [.. observers.SelectMany(static observer => observer.GetInterfaces().Append(observer))],
+            Name
+        );
     }
 }
