@@ -302,7 +302,7 @@ internal sealed class WebSocketClientTransport : IClientTransport, IAsyncDisposa
                 $"The silo at {Name} accepts no more connections now. Try again later.",
             HttpStatusCode.Conflict =>
                 $"The silo at {Name} has only one replica of a federation, and one replica alone cannot be trusted. "
-                    + "Connect to all of them with a client's folder, such as cluster/client: in a program in place of the address, and in the console with --config.",
+                    + "Connect to all of them with a client's folder, such as cluster/client: in a program set Folder instead of Endpoint, and in the console use --config.",
             HttpStatusCode.Gone =>
                 $"The silo at {Name} has left epoch {_membership.Epoch}, but no valid certificate of the next epoch arrived in time. Try again.",
             HttpStatusCode.BadRequest => DescribeOtherProtocol(),

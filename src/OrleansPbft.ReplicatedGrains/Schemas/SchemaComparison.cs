@@ -171,7 +171,10 @@ internal sealed class SchemaComparison
             else if (_grain.RetiresEvent(old.Name) || _grain.RetiresEvent(old.Key))
                 Insert(Schema, new(old.Kind, old.Key) { Name = old.Name }); // without a type, it reserves the name
             else
-                Risk(place, $"is gone. Keep that class, or discard its events with [RetiredEvent(\"{old.Name}\")].");
+                Risk(
+                    place,
+                    $"is gone. Keep that class, or discard its events with [RetiredEvent(\"{old.Name}\")] on the grain."
+                );
         }
         else if (old is { Kind: SchemaKind.Event, Type: null })
             Conflict(
@@ -319,7 +322,7 @@ internal sealed class SchemaComparison
                 if (!Retires(now, key))
                     Risk(
                         place,
-                        $"was stored as '{key}', which no member reads. Give it {AttributeFor(key)}, or discard its values with {RetirementOf(key)}."
+                        $"was stored as '{key}', which no member reads. If it was renamed, give it {AttributeFor(key)}. To discard its values, put {RetirementOf(key)} on its class."
                     );
             }
             else if (found != reader)

@@ -25,5 +25,10 @@ await File.WriteAllTextAsync("deposit.tlog-proof", receipt.ToString());
 await File.WriteAllTextAsync("cluster.json", teller.Cluster.ToJson());
 Console.WriteLine($"\nThe receipt deposit.tlog-proof proves this:\n{receipt.Verify(teller.Cluster)}");
 
+// A federation needs a client folder instead of an address.
 Task<PbftClient> ConnectAsync(string keyFile) =>
-    PbftClient.ConnectAsync(new() { Endpoint = settings["Pbft:Client:Endpoint"], KeyFile = keyFile });
+    PbftClient.ConnectAsync(
+        settings["Pbft:Client:Folder"] is { } folder
+            ? new() { Folder = folder, KeyFile = keyFile }
+            : new() { Endpoint = settings["Pbft:Client:Endpoint"], KeyFile = keyFile }
+    );
