@@ -59,8 +59,15 @@ public sealed class GrainEvent
         : type.DeclaringType is { } outer ? outer.FullName
         : type.Namespace;
 
-    internal static bool IsOf(Type type, string name, string? @namespace) =>
-        NameOf(type) == name && NamespaceOf(type) == @namespace;
+    /// <summary>As in a schema, a class and its successor match if the alias of one is the full name of the other.</summary>
+    internal static bool IsOf(Type type, string name, string? @namespace)
+    {
+        if (NameOf(type) == name && NamespaceOf(type) == @namespace)
+            return true;
+        return TypeNames.AliasOf(type) is { } alias
+            ? alias == $"{@namespace}.{name}" || alias == $"{@namespace}+{name}"
+            : @namespace is null && type.FullName == name;
+    }
 
     /// <summary>Reads the value of an event or a stream item.</summary>
     internal object? Read(Codec codec)

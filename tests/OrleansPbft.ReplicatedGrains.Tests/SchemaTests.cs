@@ -394,6 +394,18 @@ public sealed partial class SchemaTests : IDisposable
         AssertRefused(problem, () => tester.CheckSchema(_file));
     }
 
+    [Theory]
+    [InlineData(typeof(RenamedEvent), "Repaid", "Bank", true)]
+    [InlineData(typeof(RenamedEvent), "Repaid", "Shop", false)]
+    [InlineData(typeof(RenamedEvent), "Repaid", null, false)]
+    [InlineData(typeof(Added), "OrleansPbft.ReplicatedGrains.Tests.Added", null, true)]
+    [InlineData(typeof(Added), "Added", null, false)]
+    public void An_alias_stands_for_an_events_old_full_name(Type type, string name, string? space, bool matches) =>
+        Assert.Equal(matches, GrainEvent.IsOf(type, name, space));
+
+    [Alias("Bank.Repaid")]
+    public sealed record RenamedEvent(long Cents);
+
     [Fact]
     public void A_retired_event_keeps_its_name_reserved()
     {

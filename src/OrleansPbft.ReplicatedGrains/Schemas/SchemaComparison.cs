@@ -173,7 +173,7 @@ internal sealed class SchemaComparison
             else
                 Risk(
                     place,
-                    $"is gone. Keep that class, or discard its events with [RetiredEvent(\"{old.Name}\")] on the grain."
+                    $"is gone. If it was renamed, give it [Alias(\"{old.Key}\")]. To discard its events, put [RetiredEvent(\"{old.Name}\")] on the grain."
                 );
         }
         else if (old is { Kind: SchemaKind.Event, Type: null })

@@ -300,7 +300,7 @@ internal sealed class StoredStateCheck(
                 || published.Name.Contains('<', StringComparison.Ordinal)
                 || published.Publisher is not null
                 ? null
-                : $"{grain.Name} has kept events of the class {published.Namespace}.{published.Name}, which is gone. Keep it with its name and namespace, or put {retire}.";
+                : $"{grain.Name} has kept events of the class {published.Namespace}.{published.Name}, which is gone. Give a renamed class its old full name as an [Alias], or put {retire}.";
         }
 
         try
