@@ -56,9 +56,10 @@ public sealed class StorageTests
         await using var values = new Values(federation);
         await values.AddAsync(mebibytes: 96);
 
+        // The first transfer may be of an earlier checkpoint, of which the peers' queued messages tell.
         federation.Begin(3);
         await Poll.UntilNoneAsync(async () =>
-            await StorageOfAsync(federation, 3) is { TransferredBytes: > 0, TransferBytes: > 90 << 20 }
+            await StorageOfAsync(federation, 3) is { TransferredBytes: > 0, TransferBytes: > 84 << 20 }
                 ? null
                 : $"replica 3 shows no transfer.\n{federation.Logs()}"
         );

@@ -103,8 +103,12 @@ public sealed class AccessTests
         var orleans = silo.Services.GetRequiredService<IClusterClient>();
         await using (
             PbftClient authority =
-                    await PbftClient.ConnectAsync(new PbftClientOptions { Key = authorityKey }.UseOrleans(orleans)),
-                ann = await PbftClient.ConnectAsync(new PbftClientOptions { Key = annKey }.UseOrleans(orleans))
+                    await PbftClient.ConnectAsync(
+                        new PbftClientOptions { Key = authorityKey }.UseOrleans(orleans),
+                        Cancelled
+                    ),
+                ann =
+                    await PbftClient.ConnectAsync(new PbftClientOptions { Key = annKey }.UseOrleans(orleans), Cancelled)
         )
         {
             var token = ann.GetGrain<IToken>("gold");

@@ -245,7 +245,8 @@ public sealed class CallerTests
         );
         var orleans = silo.Services.GetRequiredService<IClusterClient>();
         await using var web = await PbftClient.ConnectAsync(
-            new PbftClientOptions { Key = key, RequestTimeout = SafetyNet.Limit }.UseOrleans(orleans)
+            new PbftClientOptions { Key = key, RequestTimeout = SafetyNet.Limit }.UseOrleans(orleans),
+            Cancelled
         );
         await web.SetRolesAsync(silo.Services.GetRequiredService<CallerKey>().Keys.ClientId, "silo", [], Cancelled);
         await web.SetRolesAsync(web.Id, "web", ["admin"], Cancelled);

@@ -7,7 +7,6 @@ using System.Security.Cryptography;
 using System.Text;
 using System.Text.Json;
 using System.Text.RegularExpressions;
-using FluentValidation;
 using OrleansPbft.ReplicatedGrains.Tests.Customs;
 using OrleansPbft.ReplicatedGrains.Tests.Insurance;
 using OrleansPbft.Testing;
@@ -34,10 +33,10 @@ public sealed class EverydayTests : IClassFixture<EverydayTests.TwoProcesses>
         Assert.Equal(8500, await policy.Act(theft, ClaimAction.Assess));
         Assert.Equal(7, theft.Value.Version);
         Assert.Equal(["theft Assessed due 2026-02-02", "glass Reported due 2026-02-02"], await policy.Latest(5));
-        var invalid = await Assert.ThrowsAsync<ValidationException>(() =>
+        var invalid = await Assert.ThrowsAsync<PbftOperationException>(() =>
             policy.File("?", "glass", "2025-12-01", -1, "a@example.com")
         );
-        Assert.Equal(["Plate", "Amount"], invalid.Errors.Select(static one => one.PropertyName));
+        Assert.Matches("(?s)Plate.*Amount.*cannot be kept.*attemptedValue", invalid.Message);
         Assert.Contains(
             "No valid leaving transitions",
             (await Assert.ThrowsAsync<InvalidOperationException>(() => policy.Act(theft, ClaimAction.Reject))).Message

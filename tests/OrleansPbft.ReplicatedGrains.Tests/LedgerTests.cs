@@ -101,7 +101,8 @@ public sealed class LedgerTests(LedgerTests.Office office) : IClassFixture<Ledge
         await cluster.DeployAsync(TestContext.Current.CancellationToken);
         using var key = KeyPair.Create();
         await using var own = await PbftClient.ConnectAsync(
-            new PbftClientOptions { Key = key }.UseOrleans(cluster.Client)
+            new PbftClientOptions { Key = key }.UseOrleans(cluster.Client),
+            Cancelled
         );
 
         await cluster.Client.GetGrain<IDeed>("mill").Assign("through orleans");
@@ -270,7 +271,8 @@ public sealed class LedgerTests(LedgerTests.Office office) : IClassFixture<Ledge
                 PbftClient.ConnectAsync(
                     new PbftClientOptions { Key = TestMembers.Key(name), RequestTimeout = SafetyNet.Limit }.UseOrleans(
                         _silo.Services.GetRequiredService<IClusterClient>()
-                    )
+                    ),
+                    TestContext.Current.CancellationToken
                 );
         }
 

@@ -233,7 +233,8 @@ public sealed class NotAgreedTests : LogbookRig
         await using var cluster = builder.Build();
         await cluster.DeployAsync(Cancelled);
         await using var client = await PbftClient.ConnectAsync(
-            new PbftClientOptions { Key = key, RequestTimeout = SafetyNet.Limit }.UseOrleans(cluster.Client)
+            new PbftClientOptions { Key = key, RequestTimeout = SafetyNet.Limit }.UseOrleans(cluster.Client),
+            Cancelled
         );
         await client.SetRolesAsync(client.Id, "web", [], Cancelled);
         await new GrainClient(client).AskAsync(

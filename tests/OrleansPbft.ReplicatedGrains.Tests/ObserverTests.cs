@@ -27,7 +27,8 @@ public sealed class ObserverTests
         await using var cluster = builder.Build();
         await cluster.DeployAsync(Cancelled);
         await using var client = await PbftClient.ConnectAsync(
-            new PbftClientOptions { Key = KeyPair.Create() }.UseOrleans(cluster.Client)
+            new PbftClientOptions { Key = KeyPair.Create() }.UseOrleans(cluster.Client),
+            Cancelled
         );
 
         await ObserveAsync(isThroughOrleans ? cluster.Client : client.GetGrainFactory());

@@ -434,7 +434,8 @@ public sealed class ProjectionTests : IAsyncDisposable
             options.RoleAuthority = $"{key.PublicKey.ClientId}"
         );
         await using var client = await PbftClient.ConnectAsync(
-            new PbftClientOptions { Key = key }.UseOrleans(silo.Services.GetRequiredService<IClusterClient>())
+            new PbftClientOptions { Key = key }.UseOrleans(silo.Services.GetRequiredService<IClusterClient>()),
+            Cancelled
         );
         await client.SetRolesAsync(client.Id, "reports", ["reader"], Cancelled);
         _rig.Client = client;

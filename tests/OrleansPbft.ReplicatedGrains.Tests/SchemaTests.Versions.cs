@@ -108,6 +108,11 @@ public sealed partial class SchemaTests
 
     public sealed record Plain(long Fee, long Cents);
 
+    public sealed record WithRequired(long Fee, long Cents)
+    {
+        public required string Currency { get; init; }
+    }
+
     public sealed record Charge([property: Id(0)] long Fee, [property: Id(1)] long Cents);
 
     public sealed record SwappedIds([property: Id(1)] long Fee, [property: Id(0)] long Cents);
@@ -385,6 +390,66 @@ public sealed partial class SchemaTests
                 Currency = currency;
                 return Task.CompletedTask;
             }
+        }
+    }
+
+    public static class InOrder
+    {
+        public interface IBoard : IGrainObserver
+        {
+            Task Show((long Fee, long Cents) price);
+        }
+
+        public interface IKiosk : IReplicatedGrain, IGrainWithStringKey
+        {
+            Task Open(IBoard? board);
+
+            [ReadOnly]
+            Task<Trip[]> Quote((long Fee, long Cents) price);
+
+            [OneWay]
+            Task Refund(long fee, long cents);
+        }
+
+        public sealed class Kiosk : ReplicatedGrain, IKiosk
+        {
+            private int _openings;
+
+            public Task Open(IBoard? board) => Task.FromResult(++_openings);
+
+            public Task<Trip[]> Quote((long Fee, long Cents) price) => Task.FromResult<Trip[]>([]);
+
+            public Task Refund(long fee, long cents) => Task.CompletedTask;
+        }
+    }
+
+    public static class OutOfOrder
+    {
+        public interface IBoard : IGrainObserver
+        {
+            Task Show((long Cents, long Fee) price);
+        }
+
+        public interface IKiosk : IReplicatedGrain, IGrainWithStringKey
+        {
+            Task Open(IBoard? board);
+
+            [ReadOnly]
+            Task<ReturnTrip[]> Quote((long Cents, long Fee) price);
+
+            [OneWay]
+            Task Refund(long cents, long fee);
+        }
+
+        public sealed class Kiosk : ReplicatedGrain, IKiosk
+        {
+            private int _openings;
+
+            public Task Open(IBoard? board) => Task.FromResult(++_openings);
+
+            public Task<ReturnTrip[]> Quote((long Cents, long Fee) price) => Task.FromResult<ReturnTrip[]>([]);
+
+            public Task Refund(long cents, long fee) => Task.CompletedTask;
         }
     }
 }

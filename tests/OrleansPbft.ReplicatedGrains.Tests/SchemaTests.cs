@@ -332,6 +332,27 @@ public sealed partial class SchemaTests : IDisposable
     }
 
     [Theory]
+    [InlineData(@"Quote\(price\) has the element Fee")]
+    [InlineData(@"Quote\(\)\[].stops has the element From")]
+    [InlineData(@"Open\(board\).Show\(price\) has the element Fee")]
+    [InlineData(@"call Refund\(fee\) has another position")]
+    public async Task What_travels_by_position_keeps_its_order_although_none_of_it_is_stored(string problem)
+    {
+        var old = new ReplicatedGrainTester(typeof(InOrder.Kiosk));
+        await old.GetGrain<InOrder.IKiosk>("a").Open(board: null);
+
+        AssertRefused(problem, () => new ReplicatedGrainTester(typeof(OutOfOrder.Kiosk)).Import(old.Export()));
+    }
+
+    [Fact]
+    public async Task A_new_required_member_gets_no_default()
+    {
+        var old = await StoreAsync(new Plain(3, 500));
+
+        AssertRefused("'currency', which has no default", () => Upgrade(old, typeof(WithRequired)));
+    }
+
+    [Theory]
     [InlineData(
         typeof(Keys<Vote>),
         typeof(Keys<RenumberedVote>),

@@ -277,7 +277,8 @@ public sealed class StreamTests
         await using var client = await PbftClient.ConnectAsync(
             new PbftClientOptions { Key = KeyPair.Create() }.UseOrleans(
                 silo.Services.GetRequiredService<IClusterClient>()
-            )
+            ),
+            TestContext.Current.CancellationToken
         );
         var (counted, began) = (new CountedClient(client, new()), TimeProvider.System.GetTimestamp());
         var subscription = await SongsOf(counted, "jazz").SubscribeAsync(inbox);

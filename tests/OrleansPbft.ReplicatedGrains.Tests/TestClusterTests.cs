@@ -24,7 +24,8 @@ public sealed class TestClusterTests
             .Build();
         await cluster.DeployAsync(Cancelled);
         await using var authority = await PbftClient.ConnectAsync(
-            new PbftClientOptions { Key = Replicas.Authority }.UseOrleans(cluster.Client)
+            new PbftClientOptions { Key = Replicas.Authority }.UseOrleans(cluster.Client),
+            Cancelled
         );
         await authority.SetRolesAsync(authority.Id, "tess", ["teller"], Cancelled);
 

@@ -77,7 +77,8 @@ public sealed class UserTests
             )
         );
         await using var web = await PbftClient.ConnectAsync(
-            new PbftClientOptions { Key = key }.UseOrleans(silo.Services.GetRequiredService<IClusterClient>())
+            new PbftClientOptions { Key = key }.UseOrleans(silo.Services.GetRequiredService<IClusterClient>()),
+            Cancelled
         );
         await web.SetRolesAsync(web.Id, "web", [], Cancelled);
         await web.AllowUsersAsync(web.Id, new("bank-a", ["guest"]), Cancelled);

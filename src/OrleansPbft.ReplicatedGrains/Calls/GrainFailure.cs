@@ -184,8 +184,8 @@ internal static class GrainFailure
 
     private static FieldsCodec FieldsOf(Type type) => Fields.GetValue(type, static type =>
         {
-            var codecs = Codecs.ForExceptions(type.Assembly);
-            var members = Member.Of(type, TypeNames.IsOfPlatform).Where(codecs.Keeps);
+            var codecs = Codecs.For(type.Assembly);
+            var members = Member.Of(type, TypeNames.IsOfPlatform).Where(static member => !member.IsIgnored);
             return new(type, new(members, codecs));
         });
 }

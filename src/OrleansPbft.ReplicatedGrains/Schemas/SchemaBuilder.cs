@@ -71,6 +71,43 @@ internal sealed class SchemaBuilder
     private static IEnumerable<SchemaLine> Retire(IEnumerable<string> keys) =>
         keys.Distinct().Select(static key => new SchemaLine(SchemaKind.Retired, key));
 
+    /// <summary>
+    /// Describes the tuples that a method exchanges with its callers and their observers. Only their elements travel
+    /// without names, so no reader could notice that they have changed places.
+    /// </summary>
+    private static IEnumerable<SchemaLine> DescribeTuples(string name, GrainMethod method, bool isOfObserver = false)
+    {
+        var values = method.Parameters.Concat(
+            method.Result is { } result ? [(method.Info.ReturnParameter, result)] : []
+        );
+        foreach (var (parameter, root) in values)
+        {
+            var start = $"{name}({parameter.Name})";
+            var parts = Codecs.Walk(start, root).ToArray();
+            var members = parts.SelectMany(static part =>
+                ((part.Codec as IObjectCodec)?.Members.Members ?? []).Select(member =>
+                    (part.Path + member.Step, TupleNamesOf(member.Field))
+                )
+            );
+            foreach (var (path, names) in members.Prepend((start, TupleNamesOf(parameter))))
+            {
+                if (names is not null)
+                    yield return new(SchemaKind.Tuple, path) { TupleNames = names };
+            }
+
+            var observed = parts
+                .Select(static part => part.Codec.Type)
+                .Where(type => !isOfObserver && type.IsInterface && type.IsAssignableTo(typeof(IGrainObserver)))
+                .SelectMany(static observer => observer.GetInterfaces().Append(observer))
+                .SelectMany(static observer => observer.GetMethods())
+                .Where(static callback => GrainMethod.FindProblem(callback) is null)
+                .Select(GrainMethod.Of)
+                .SelectMany(callback => DescribeTuples($"{start}.{callback.Name}", callback, isOfObserver: true));
+            foreach (var line in observed.OrderBy(static line => line.TupleNames, StringComparer.Ordinal))
+                yield return line;
+        }
+    }
+
     private static SchemaLine DescribeEnum(Codec codec, string key)
     {
         var fields = codec
@@ -101,6 +138,10 @@ internal sealed class SchemaBuilder
                 SchemaKind.Observer,
                 TypeNames.Describe(observer.GenericTypeArguments[0])
             ));
+        // Any client might cause the first such call between the check of an upgrade and the upgrade.
+        var oneWay = _grain
+            .Methods.Where(static entry => entry.Method.IsOneWay)
+            .Select(static entry => new MessageSlot(SchemaKind.Call, entry.Method.Name));
         // Types with equal names are numbered as they are met, so the order must not depend on the caller.
         List<SchemaLine> lines =
         [
@@ -108,10 +149,14 @@ internal sealed class SchemaBuilder
             .. _grain.Facets.OrderBy(static facet => facet.Name, StringComparer.Ordinal).Select(DescribeFacet),
             .. slots
                 .Union(observed)
+                .Union(oneWay)
                 .OrderBy(static slot => slot.Kind)
                 .ThenBy(static slot => slot.Key, StringComparer.Ordinal)
                 .Select(DescribeSlot)
                 .OfType<SchemaLine>(),
+            .. _grain
+                .Methods.SelectMany(static entry => DescribeTuples(entry.Method.Name, entry.Method))
+                .DistinctBy(static line => line.Key),
             .. Retire(_grain.RetiredStates),
         ];
         for (var i = 0; i < _names.Count; i++)

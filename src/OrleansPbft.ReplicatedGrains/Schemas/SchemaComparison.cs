@@ -47,7 +47,7 @@ internal sealed class SchemaComparison
 
     /// <summary>The first conflict for which the calls of the class must fail; null if there is none.</summary>
     /// <remarks>
-    /// A kept result is no such reason. No grain reads it, and any client can have one kept after the members' checks.
+    /// Kept results and the callers' tuples are no such reason, because no grain would misread what is stored.
     /// </remarks>
     public string? BlockingConflict { get; private set; }
 
@@ -88,7 +88,7 @@ internal sealed class SchemaComparison
     private void Conflict(Place place, string problem)
     {
         Conflicts.Add($"{place.Path} {problem}");
-        if (place.Root != SchemaKind.Result)
+        if (place.Root is not (SchemaKind.Result or SchemaKind.Tuple))
             BlockingConflict ??= Conflicts[^1];
     }
 
@@ -123,6 +123,8 @@ internal sealed class SchemaComparison
                 );
             else if (old.IsMessage)
                 CompareMessage(old);
+            else if (old.Kind == SchemaKind.Tuple && Schema.Find(old.Kind, old.Key) is { } now)
+                CompareTuples(old, now, place.Step($".{old.Key}") with { Root = old.Kind });
         }
     }
 
@@ -209,6 +211,12 @@ internal sealed class SchemaComparison
 
     private void CompareDeclared(SchemaLine old, SchemaLine now, Place place)
     {
+        CompareTuples(old, now, place);
+        CompareTypes(old.Type ?? "", now.Type!, place);
+    }
+
+    private void CompareTuples(SchemaLine old, SchemaLine now, Place place)
+    {
         var names = now.TupleNames?.Split(',') ?? [];
         foreach (var (position, name) in (old.TupleNames?.Split(',') ?? []).Index())
         {
@@ -218,8 +226,6 @@ internal sealed class SchemaComparison
                     $"has the element {name} at another position of its tuple. Keep the order of the elements."
                 );
         }
-
-        CompareTypes(old.Type ?? "", now.Type!, place);
     }
 
     private void CompareTypes(string oldText, string newText, Place place)
@@ -357,7 +363,7 @@ internal sealed class SchemaComparison
         {
             Risk(
                 place,
-                "has no default for the values that were stored without it. Give its parameter a default value, or its class a parameterless constructor."
+                "has no default for the values that were stored without it. Give its parameter a default value, or its class a parameterless constructor. It must not be required."
             );
             return;
         }

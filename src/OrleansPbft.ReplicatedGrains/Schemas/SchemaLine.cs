@@ -18,6 +18,7 @@ internal enum SchemaKind
     Observer,
     Event,
     Result,
+    Tuple,
     Retired,
     Class,
     Enum,

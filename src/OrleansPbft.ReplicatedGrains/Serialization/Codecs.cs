@@ -11,7 +11,6 @@ namespace OrleansPbft.ReplicatedGrains;
 internal sealed class Codecs
 {
     private static readonly ConditionalWeakTable<Assembly, Codecs> ByAssembly = [];
-    private static readonly ConditionalWeakTable<Assembly, Codecs> OfExceptions = [];
 
     private static readonly Dictionary<Type, Codec> Scalars = new Codec[]
     {
@@ -77,10 +76,8 @@ internal sealed class Codecs
 
     private readonly ConcurrentDictionary<Type, Codec> _codecs = new();
     private readonly Assembly _assembly;
-    private readonly bool _dropsUntyped;
 
-    private Codecs(Assembly assembly, bool dropsUntyped = false) =>
-        (_assembly, _dropsUntyped) = (assembly, dropsUntyped);
+    private Codecs(Assembly assembly) => _assembly = assembly;
 
     /// <summary>The codecs of this library's own records.</summary>
     public static Codecs ForRecords { get; } =
@@ -91,16 +88,6 @@ internal sealed class Codecs
 
     /// <summary>Gets the codecs that also know the derived types which this assembly declares.</summary>
     public static Codecs For(Assembly assembly) => ByAssembly.GetValue(assembly, static assembly => new(assembly));
-
-    /// <summary>
-    /// Gets codecs that leave out members of the type <see cref="object"/>, and collections of it. Libraries such as
-    /// FluentValidation have those in their exceptions, where the application cannot mark them.
-    /// </summary>
-    public static Codecs ForExceptions(Assembly assembly) =>
-        OfExceptions.GetValue(assembly, static assembly => new(assembly, dropsUntyped: true));
-
-    /// <summary>False for a member that is not written.</summary>
-    public bool Keeps(Member member) => !member.IsIgnored && !(_dropsUntyped && IsUntyped(member.Field.FieldType));
 
     /// <summary>The type, unless it is abstract, and those that are <see cref="DerivedFrom"/> it.</summary>
     public IEnumerable<Type> ClassesFor(Type type) =>
@@ -210,14 +197,6 @@ internal sealed class Codecs
             ? Unsupported(type, remedy)
             : Make(typeof(ObjectCodec<>), [type], this, null);
     }
-
-    private static bool IsUntyped(Type type) =>
-        type == typeof(object)
-        || type == typeof(object[])
-        || (
-            type.GenericTypeArguments.Contains(typeof(object))
-            && Collections.ContainsKey(type.GetGenericTypeDefinition())
-        );
 
     /// <summary>Names the supported type that is closest to a generic type of .NET or Orleans; null for none.</summary>
     private static string? FindSubstitute(Type type) =>

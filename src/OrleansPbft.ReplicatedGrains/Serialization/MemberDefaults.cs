@@ -1,4 +1,6 @@
+using System.Diagnostics.CodeAnalysis;
 using System.Reflection;
+using System.Runtime.CompilerServices;
 
 namespace OrleansPbft.ReplicatedGrains;
 
@@ -12,18 +14,24 @@ internal sealed class MemberDefaults
     private readonly object?[] _arguments;
     private readonly HashSet<string> _required;
 
-    private MemberDefaults(ConstructorInfo? constructor)
+    private MemberDefaults(Type type, ConstructorInfo? constructor)
     {
         var parameters = constructor?.GetParameters() ?? [];
         _constructor = constructor is null ? null : ConstructorInvoker.Create(constructor);
         _arguments = Array.ConvertAll(parameters, static parameter =>
             parameter is { HasDefaultValue: true, DefaultValue: not null } ? GrainMethod.DefaultOf(parameter) : null
         );
+        var setsRequired = constructor?.IsDefined(typeof(SetsRequiredMembersAttribute)) == true;
         _required =
         [
             .. parameters
                 .Where(static parameter => !parameter.HasDefaultValue)
                 .Select(static parameter => Member.Normalize(parameter.Name!)),
+            .. type.GetMembers(Member.AnyInstance)
+                .Where(member =>
+                    !setsRequired && member is not Type && member.IsDefined(typeof(RequiredMemberAttribute))
+                )
+                .Select(static member => Member.Normalize(member.Name)),
         ];
     }
 
@@ -34,11 +42,11 @@ internal sealed class MemberDefaults
             return null;
         var constructor = type.GetConstructor(Member.AnyInstance, []) ?? PositionalRecord.FindPlainConstructor(type);
         return constructor is not null || (type.IsValueType && type.GetConstructors(Member.AnyInstance) is [])
-            ? new(constructor)
+            ? new(type, constructor)
             : null;
     }
 
-    /// <summary>False for a record's parameter without a default value.</summary>
+    /// <summary>False for a <c>required</c> member, and for a record's parameter without a default value.</summary>
     public bool Has(Member member) => !_required.Contains(member.Declared);
 
     public T Create<T>() => _constructor is null ? default! : (T)_constructor.Invoke(_arguments.AsSpan());

@@ -43,7 +43,7 @@ internal sealed class ObjectCodec<T> : Codec<T>, IObjectCodec
         var type = Type;
         var all = Member.Of(type, static owner => owner == typeof(object)).ToArray();
         _members = new(
-            all.Where(codecs.Keeps),
+            all.Where(static member => !member.IsIgnored),
             codecs,
             Member.RetiredBy(type, static owner => owner == typeof(object))
         );
