@@ -74,8 +74,11 @@ public static class PbftClientServiceCollectionExtensions
     private static ApplicationConnection Connect(IServiceProvider host)
     {
         var setup = host.GetRequiredService<ClientSetup>();
-        var follower = Task.Run(() => setup.ConnectAsync(host, CancellationToken.None)).GetAwaiter().GetResult();
-        return new(setup, follower, host.GetService<ICallIdGuard>());
+        // Only asking a silo waits. A TLS handshake may need this service, and must not wait for another pool thread.
+        var connecting = setup.Options is { Folder: null, Cluster: null } ? Task.Run(ConnectAsync) : ConnectAsync();
+        return new(setup, connecting.GetAwaiter().GetResult(), host.GetService<ICallIdGuard>());
+
+        Task<EpochFollower> ConnectAsync() => setup.ConnectAsync(host, CancellationToken.None);
     }
 
     /// <summary>Makes a wrong address or cluster file fail the host's start instead of the first request.</summary>

@@ -113,6 +113,11 @@ public sealed partial class SchemaTests
         public required string Currency { get; init; }
     }
 
+    public sealed class LateException(Trip trip) : Exception("Late.")
+    {
+        public Trip Trip { get; } = trip;
+    }
+
     public sealed record Charge([property: Id(0)] long Fee, [property: Id(1)] long Cents);
 
     public sealed record SwappedIds([property: Id(1)] long Fee, [property: Id(0)] long Cents);

@@ -352,6 +352,13 @@ public sealed partial class SchemaTests : IDisposable
         AssertRefused("'currency', which has no default", () => Upgrade(old, typeof(WithRequired)));
     }
 
+    [Fact]
+    public void An_exception_with_a_named_tuple_sends_only_its_message() =>
+        Assert.Equal(
+            "Late. The exception cannot be kept: LateException.trip.stops has a tuple with names. Use a record.",
+            GrainFailure.ToRejection(new LateException(new((1, 2))), suffix: "").Message
+        );
+
     [Theory]
     [InlineData(
         typeof(Keys<Vote>),

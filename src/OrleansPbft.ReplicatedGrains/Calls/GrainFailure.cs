@@ -18,6 +18,7 @@ internal static class GrainFailure
 
     private static readonly ConditionalWeakTable<Type, FieldsCodec> Fields = [];
     private static readonly ConditionalWeakTable<Type, FieldInfo[]> DeclaredFields = [];
+    private static readonly ConditionalWeakTable<Type, string> NamedTuples = [];
     private static readonly ConstructorInfo Initialize = typeof(Exception).GetConstructor([
         typeof(string),
         typeof(Exception),
@@ -167,6 +168,8 @@ internal static class GrainFailure
         // generic type has the versions of assemblies, which may differ between replicas.
         if (failure is OperationRejectedException || !CanRebuild(failure) || type.IsGenericType)
             return "";
+        if (NamedTuples.GetValue(type, FindNamedTuple) is [_, ..] tuple)
+            return $" The exception cannot be kept: {tuple} has a tuple with names. Use a record.";
         try
         {
             var fields = ValueWriter.ToElement(FieldsOf(type), failure, "The exception");
@@ -181,6 +184,17 @@ internal static class GrainFailure
             return " " + WithoutSeparator(refusal.Message);
         }
     }
+
+    /// <summary>No schema describes exceptions, so nothing would notice that an upgrade has reordered a tuple.</summary>
+    /// <returns>The path of a member; empty if there is none.</returns>
+    private static string FindNamedTuple(Type type) =>
+        (
+            from part in Codecs.Walk(type.Name, FieldsOf(type))
+            from member in ((part.Codec as IObjectCodec)?.Members ?? (part.Codec as FieldsCodec)?.Members)?.Members
+                ?? []
+            where member.Field.IsDefined(typeof(TupleElementNamesAttribute))
+            select part.Path + member.Step
+        ).FirstOrDefault("");
 
     private static FieldsCodec FieldsOf(Type type) => Fields.GetValue(type, static type =>
         {

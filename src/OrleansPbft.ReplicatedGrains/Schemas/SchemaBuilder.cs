@@ -84,11 +84,12 @@ internal sealed class SchemaBuilder
         {
             var start = $"{name}({parameter.Name})";
             var parts = Codecs.Walk(start, root).ToArray();
-            var members = parts.SelectMany(static part =>
-                ((part.Codec as IObjectCodec)?.Members.Members ?? []).Select(member =>
-                    (part.Path + member.Step, TupleNamesOf(member.Field))
-                )
-            );
+            // A class may get another name, or another first path. So its members have a line for each.
+            var members =
+                from part in parts
+                from member in (part.Codec as IObjectCodec)?.Members.Members ?? []
+                from owner in new[] { part.Path, NameOf(part.Codec.Type) }
+                select (owner + member.Step, TupleNamesOf(member.Field));
             foreach (var (path, names) in members.Prepend((start, TupleNamesOf(parameter))))
             {
                 if (names is not null)
