@@ -148,7 +148,7 @@ public sealed class MembershipTests(ITestOutputHelper output) : IDisposable
             "--option",
             "MaxResultBytes=3000000",
             "--option",
-            "MaxSessionReplyBytes=3000000"
+            "MaxSessionReplyBytes=6000000"
         );
 
         await federation.SettledAsync();
