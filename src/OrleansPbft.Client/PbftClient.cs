@@ -40,7 +40,7 @@ public sealed class PbftClient : IPbftClient, IAsyncDisposable
     private volatile ClientContext _context;
     private EpochRoute _route;
 
-    // Set only by ConnectAsync. The client then disposes of this, and of its connection.
+    // Set only by ConnectAsync. The client then owns the setup and the connection, and disposes of both.
     private ClientSetup? _ownSetup;
     private int _isDisposed;
 
@@ -118,8 +118,8 @@ public sealed class PbftClient : IPbftClient, IAsyncDisposable
         var setup = new ClientSetup(options);
         try
         {
-            var follower = await setup.ConnectAsync(host: null, cancellationToken);
-            return new(follower, setup.Key, setup.Options, time: null) { _ownSetup = setup };
+            var cluster = setup.Cluster ?? await setup.AskSiloAsync(host: null, cancellationToken);
+            return new(setup.Connect(cluster, host: null), setup.Key, setup.Options, time: null) { _ownSetup = setup };
         }
         catch
         {

@@ -70,15 +70,14 @@ public static class PbftClientServiceCollectionExtensions
             : new(options with { SharesKey = true });
     }
 
-    // Dependency injection cannot await. The host runs this code once, while it starts.
     private static ApplicationConnection Connect(IServiceProvider host)
     {
         var setup = host.GetRequiredService<ClientSetup>();
-        // Only asking a silo waits. A TLS handshake may need this service, and must not wait for another pool thread.
-        var connecting = setup.Options is { Folder: null, Cluster: null } ? Task.Run(ConnectAsync) : ConnectAsync();
-        return new(setup, connecting.GetAwaiter().GetResult(), host.GetService<ICallIdGuard>());
-
-        Task<EpochFollower> ConnectAsync() => setup.ConnectAsync(host, CancellationToken.None);
+        // Dependency injection cannot await, so asking a silo blocks once, while the host starts. Task.Run leaves the
+        // caller's scheduler. A silo whose TLS handshakes need this service knows its cluster, and never blocks here.
+        var cluster = setup.Cluster
+            ?? Task.Run(() => setup.AskSiloAsync(host, CancellationToken.None)).GetAwaiter().GetResult();
+        return new(setup, setup.Connect(cluster, host), host.GetService<ICallIdGuard>());
     }
 
     /// <summary>Makes a wrong address or cluster file fail the host's start instead of the first request.</summary>

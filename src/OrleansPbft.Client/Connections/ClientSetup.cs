@@ -45,8 +45,8 @@ internal sealed class ClientSetup : IDisposable
             ? Path.Combine(folder, ConfigFolder.ClientKey)
             : Options.KeyFile;
 
-    /// <summary>Returns the cluster that the options or the folder describe; null if a silo must be asked.</summary>
-    public ClusterInfo? LoadCluster() => Target is { Folder: not null } ? new(Target.LoadFile()) : Options.Cluster;
+    /// <summary>The cluster that the options or the folder describe; null if a silo must be asked.</summary>
+    public ClusterInfo? Cluster => field ??= Target is { Folder: not null } ? new(Target.LoadFile()) : Options.Cluster;
 
     /// <summary>Saves a new epoch in the folder. If that fails, the next run fetches and verifies it again.</summary>
     public void OnFollowed(ClusterInfo epoch)
@@ -59,12 +59,10 @@ internal sealed class ClientSetup : IDisposable
     public Task<ClusterInfo> AskSiloAsync(IServiceProvider? host, CancellationToken cancellationToken) =>
         Options.Gateway?.DescribeAsync(host, cancellationToken) ?? Target!.DescribeAsync(cancellationToken);
 
-    public async Task<EpochFollower> ConnectAsync(IServiceProvider? host, CancellationToken cancellationToken)
-    {
-        var cluster = LoadCluster() ?? await AskSiloAsync(host, cancellationToken);
-        return Options.Gateway?.Connect(cluster, this, host)
-            ?? Target!.Connect(cluster, Key, transport: Options.Transport).Follower;
-    }
+    /// <summary>Prepares a connection, which opens with its first request.</summary>
+    public EpochFollower Connect(ClusterInfo cluster, IServiceProvider? host) =>
+        Options.Gateway?.Connect(cluster, this, host)
+        ?? Target!.Connect(cluster, Key, transport: Options.Transport).Follower;
 
     public void Dispose()
     {

@@ -144,7 +144,7 @@ public sealed class LedgerClient
             );
             foreach (
                 var result in outcome.Results.TakeWhile(
-                    static (candidate, i) => i == 0 || candidate.Status != OrleansPbft.ExecutionStatus.NotExecuted
+                    static (candidate, i) => i == 0 || candidate.Status != ExecutionStatus.NotExecuted
                 )
             )
             {

@@ -17,7 +17,6 @@ internal static class GrainFailure
     private const int MaxMessageChars = 4000;
 
     private static readonly ConditionalWeakTable<Type, FieldsCodec> Fields = [];
-    private static readonly ConditionalWeakTable<Type, FieldInfo[]> DeclaredFields = [];
     private static readonly ConditionalWeakTable<Type, string> NamedTuples = [];
     private static readonly ConstructorInfo Initialize = typeof(Exception).GetConstructor([
         typeof(string),
@@ -122,14 +121,7 @@ internal static class GrainFailure
         // An overridden Message or a parameter name adds text that the received message already contains. A trial
         // exception with a placeholder reveals that text, which is then stripped so that it does not appear twice.
         const string Placeholder = "\u0001";
-        var fields = DeclaredFields.GetValue(source.GetType(), static type =>
-            [
-                .. Member
-                    .Of(type, TypeNames.IsOfPlatform)
-                    .Where(static member => !member.IsIgnored)
-                    .Select(static member => member.Field),
-            ]
-        );
+        var members = FieldsOf(source.GetType()).Members.Members;
         return
             Create(Placeholder, parameterName).Message?.Split(Placeholder) is [var before, var after]
             && message.Length >= before.Length + after.Length
@@ -145,8 +137,8 @@ internal static class GrainFailure
                 InitializeArgument.Invoke(exception, [text, parameter, inner]);
             else
                 Initialize.Invoke(exception, [text, inner]);
-            foreach (var field in fields)
-                field.SetValue(exception, field.GetValue(source));
+            foreach (var member in members)
+                member.Field.SetValue(exception, member.Field.GetValue(source));
             return exception;
         }
     }

@@ -38,6 +38,7 @@ internal sealed class GrainRunner(GrainClasses classes, ProtocolOptions options,
     private readonly HashSet<SchemaUse> _recorded = []; // caches what the schemas of this snapshot cover
     private GrainSettings _settings = getSettings();
     private bool _hasFollowedClasses; // caches that ChangeFeed.FollowClasses has run on this snapshot
+    private bool _hasCurrentSchemas; // caches that earlier calls on this snapshot have updated all schemas
     private bool _isFirstCall; // of this snapshot, which then has only committed rows
 
     // Only an earlier version commits an outdated schema. So once a table has none, it gets none until it is replaced.
@@ -63,6 +64,7 @@ internal sealed class GrainRunner(GrainClasses classes, ProtocolOptions options,
         _mayHaveOutdatedSchemas |= _settings.Restores != restores;
         _isFirstCall = true;
         _recorded.Clear();
+        _hasCurrentSchemas = false;
         _hasFollowedClasses = false;
         Invariant.Require(_store.Restore(snapshot, _settings.MayHaveHidden), "the snapshot is a table of grains");
     }
@@ -323,7 +325,10 @@ internal sealed class GrainRunner(GrainClasses classes, ProtocolOptions options,
         if (classes.Fed.Length > 0)
             new ChangeFeed(Values, classes).Record(ordered, call.Start);
         RecordSchemas(call, ordered);
-        var tried = _mayHaveOutdatedSchemas ? EncodeWithSchemas(call, ordered, result) : Encode(call, ordered, result);
+        var tried =
+            _mayHaveOutdatedSchemas && !_hasCurrentSchemas
+                ? EncodeWithSchemas(call, ordered, result)
+                : Encode(call, ordered, result);
         if (tried.Outcome.Length > options.MaxOutcomeBytes)
             throw new OperationRejectedException(
                 $"{name.Grain}.{name.Method} writes too much. Its changes take {tried.Outcome.Length} bytes, and may take {options.MaxOutcomeBytes}. "
@@ -357,7 +362,11 @@ internal sealed class GrainRunner(GrainClasses classes, ProtocolOptions options,
         call.WaiveCostSince(cost);
         var tried = Encode(call, ordered, result);
         if (tried.Outcome.Length <= options.MaxOutcomeBytes)
+        {
+            _hasCurrentSchemas = Values.Revision == own.Revision;
             return tried;
+        }
+
         Values.RollbackTo(own);
         return Encode(call, ordered, result);
     }
@@ -393,10 +402,9 @@ internal sealed class GrainRunner(GrainClasses classes, ProtocolOptions options,
     /// <param name="bytes">The size of the encoded call.</param>
     private sealed class RunningCall(ServiceState state, GrainOperation? ordered, ICallMonitor? monitor, int bytes)
     {
-        private readonly long _revisionAtStart = state.Revision;
         private long _costAtStart = state.Cost;
 
-        public bool HasWritten => state.Revision != _revisionAtStart;
+        public bool HasWritten => state.Revision != Start.Revision;
 
         public List<SchemaUse> SchemaUses { get; } = [];
 

@@ -454,7 +454,7 @@ internal sealed class GrainTransaction : GrainFactoryBase, IDisposable
         var (grain, key) = call.Path;
         ServiceState.RequireUnicode(key, "The key of a grain");
         var scheduled = ChangeReminders(key.Length);
-        UseSchema(Classes.Get(grain), new(SchemaKind.Call, call.Name));
+        UseSchema(call.Class);
         scheduled.Add(
             new OneWayCall(
                 grain,

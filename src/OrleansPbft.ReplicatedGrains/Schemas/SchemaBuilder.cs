@@ -250,19 +250,27 @@ internal sealed class SchemaBuilder
         {
             Name = NameOf(codec.Type),
             Bases = bases is [] ? null : string.Join(',', bases),
-            Children = [.. members.Members.Zip(members.Children, (member, child) => new SchemaLine(
-                        SchemaKind.Member,
-                        member.StoredName
-                    )
-                    {
-                        Name = member.Declared,
-                        Json = member.Name,
-                        Type = TypeOf(child.Codec),
-                        TupleNames = TupleNamesOf(member.Field),
-                        // An abstract class gets its defaults from each derived class.
-                        Source = codec.Type.IsAbstract ? null : new DefaultProbe(codec, member, child.Codec),
-                    }), .. Retire(members.Retired), .. ((codec as IObjectCodec)?.Derived ?? []).Select(derived => Declare(SchemaKind.Derived, derived.Name, NameOf(derived.Codec.Type), (Codec)derived.Codec))],
+            Children =
+            [
+                .. members.Members.Zip(members.Children, DescribeMember),
+                .. Retire(members.Retired),
+                .. ((codec as IObjectCodec)?.Derived ?? []).Select(DescribeDerived),
+            ],
         };
+
+        SchemaLine DescribeMember(Member member, (string Step, Codec Codec) child) =>
+            new(SchemaKind.Member, member.StoredName)
+            {
+                Name = member.Declared,
+                Json = member.Name,
+                Type = TypeOf(child.Codec),
+                TupleNames = TupleNamesOf(member.Field),
+                // An abstract class gets its defaults from each derived class.
+                Source = codec.Type.IsAbstract ? null : new DefaultProbe(codec, member, child.Codec),
+            };
+
+        SchemaLine DescribeDerived((string Name, IObjectCodec Codec) derived) =>
+            Declare(SchemaKind.Derived, derived.Name, NameOf(derived.Codec.Type), (Codec)derived.Codec);
     }
 
     private SchemaLine Declare(

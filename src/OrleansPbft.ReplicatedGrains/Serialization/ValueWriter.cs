@@ -78,9 +78,9 @@ internal static class ValueWriter
     }
 
     /// <inheritdoc cref="ToJson"/>
-    public static JsonElement ToElement(Codec codec, object? value, in ValueName what, ObjectOwners? owners = null)
+    public static JsonElement ToElement(Codec codec, object? value, in ValueName what)
     {
-        var json = ToJson(codec, value, what, owners);
+        var json = ToJson(codec, value, what);
         Costs.Text(json.Length);
         return JsonElement.Parse(json.Span);
     }

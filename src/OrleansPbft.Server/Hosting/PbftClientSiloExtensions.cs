@@ -121,7 +121,7 @@ public static class PbftClientSiloExtensions
                 : throw new ArgumentException("This silo has a replica, so call UseOrleans() on its client's options.");
         }
 
-        var cluster = client.LoadCluster()
+        var cluster = client.Cluster
             ?? throw new ArgumentException("A silo that calls UseOrleans() must set PbftClientOptions.Folder.");
         return member is null || member.File.Id == cluster.Id
             ? application

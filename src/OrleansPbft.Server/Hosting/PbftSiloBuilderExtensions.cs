@@ -149,7 +149,7 @@ public static class PbftSiloBuilderExtensions
     /// <returns>The same builder, for chaining.</returns>
     /// <exception cref="ArgumentNullException"><paramref name="builder"/> is null.</exception>
     /// <exception cref="InvalidOperationException">
-    /// Neither <see cref="AddPbftReplica"/> nor that method was called before.
+    /// Neither <see cref="AddPbftReplica"/> nor <c>AddPbftClient</c> was called before.
     /// </exception>
     public static ISiloBuilder UseReplicaTls(this ISiloBuilder builder)
     {

@@ -94,7 +94,7 @@ public sealed class KeyValueResult
         };
 
     private static string Show(ReadOnlyMemory<byte> value) =>
-        new OperationResult(OrleansPbft.ExecutionStatus.Done, value).ToString();
+        new OperationResult(ExecutionStatus.Done, value).ToString();
 
     /// <summary>Reads only the outcome of an encoded result. None if the bytes are not valid.</summary>
     internal static KeyValueOutcome OutcomeOf(ReadOnlySpan<byte> encoding) =>

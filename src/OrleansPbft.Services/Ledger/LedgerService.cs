@@ -129,7 +129,7 @@ internal sealed class LedgerService(
         var place = ServiceAddress.Find(operation, names.Count);
         var service = place is null ? [] : _names[place.Value];
         operation = place is null ? operation : operation[1..];
-        var isDone = result.Status == OrleansPbft.ExecutionStatus.Done;
+        var isDone = result.Status == ExecutionStatus.Done;
         // The results of the ledger's own commands are not recorded. They can contain the bodies of other entries, and
         // such copies would survive an erasure.
         if (place == application.Length && isDone)
@@ -224,7 +224,7 @@ internal sealed class LedgerService(
     /// it.
     /// </summary>
     private static bool IsErasure(LedgerBody call) =>
-        call is { Service: ILedger.ServiceName, Result.Status: OrleansPbft.ExecutionStatus.Done, IsAbridged: false }
+        call is { Service: ILedger.ServiceName, Result.Status: ExecutionStatus.Done, IsAbridged: false }
         && LedgerCommand.Decode(call.Operation.Span) is EraseBody;
 
     /// <summary>
