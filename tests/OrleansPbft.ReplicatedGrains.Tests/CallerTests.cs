@@ -1,5 +1,5 @@
+using System.Net;
 using System.Net.Http.Json;
-using System.Text.Json;
 using Microsoft.AspNetCore.Authorization;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Hosting;
@@ -259,13 +259,7 @@ public sealed class CallerTests
             "silo by silo []",
             await silo.Services.GetRequiredService<IPbftClient>().GetGrain<IWitness>("a").Who()
         );
-        var who = ExecutedGrains.CallOf<Witness>(nameof(IWitness.Who));
-        Assert.Equal("silo by silo []", await PostAsync(who, "answer"));
-        Assert.Contains(
-            "may call for no user",
-            await PostAsync(who with { User = new(AdaName, []) }, "detail"),
-            StringComparison.Ordinal
-        );
+        await CheckUsersOverHttpAsync(silo, web);
 
         var ada = ForUser(web, "ada");
         var call = ada.WithReceipt();
@@ -276,13 +270,47 @@ public sealed class CallerTests
         await Assert.ThrowsAsync<NotSupportedException>(() => new LedgerClient(ada).EraseAsync(index, Cancelled));
         await new LedgerClient(web).EraseAsync(index, Cancelled);
         await silo.StopAsync(Cancelled);
+    }
 
-        async Task<string?> PostAsync(GrainCall body, string property)
+    private static async Task CheckUsersOverHttpAsync(IHost silo, IPbftClient authority)
+    {
+        const string Ada = $$"""{"name":"{{AdaName}}","roles":["teller","admin"]}""";
+        const string Eve = """{"name":"\u00e8ve@bank","roles":[]}""";
+        const string Who = "POST grains/Witness/Who?key=a";
+        var address = silo.Services.GetServices<IHostedService>().OfType<EndpointServer>().Single().Urls.First();
+        using var http = new HttpClient { BaseAddress = new($"{address}/v1/") };
+
+        await ExpectAsync(Who, user: null, HttpStatusCode.OK, "silo by silo []");
+        await ExpectAsync(Who, Ada, HttpStatusCode.Forbidden, "may call for no user");
+        await authority.AllowUsersAsync(silo.Services.GetRequiredService<CallerKey>().Keys.ClientId, Grant, Cancelled);
+        await ExpectAsync(Who, Ada, HttpStatusCode.OK, "ada@bank by silo [teller]");
+        await ExpectAsync(Who, Eve, HttpStatusCode.OK, "ève@bank by silo []");
+        await ExpectAsync(Who, """{"name":"ada@rival","roles":[]}""", HttpStatusCode.Forbidden, "@bank");
+        await ExpectAsync("POST grains/Witness/Recur?key=a", Eve, HttpStatusCode.Forbidden, "the role teller");
+
+        await ExpectAsync($"POST grains/Witness/Note?key={AdaName}", Ada, HttpStatusCode.OK, "ledgerIndex");
+        await ExpectAsync($"GET grains/Witness/state?key={AdaName}", Ada, HttpStatusCode.OK, "by silo");
+        await ExpectAsync("GET grains/Witness/keys", user: null, HttpStatusCode.OK, AdaName);
+        foreach (var read in new[] { "state?", "keys?", "events?" })
+            await ExpectAsync($"GET grains/Witness/{read}key={AdaName}", Eve, HttpStatusCode.Forbidden, "may not read");
+
+        // None of these may fall back on the rights of the silo or its operator.
+        foreach (var malformed in new[] { "", "null", AdaName, $"{Eve},{Ada}", """{"name":null,"roles":[]}""" })
+            await ExpectAsync(Who, malformed, HttpStatusCode.BadRequest, "must be JSON");
+        foreach (var ofOperator in new[] { "GET grains/calls", "GET receipts/0", "POST backup" })
+            await ExpectAsync(ofOperator, Ada, HttpStatusCode.BadRequest, "knows no users");
+        var inBody = ExecutedGrains.CallOf<Witness>(nameof(IWitness.Who)) with { User = new(AdaName, []) };
+        using var refused = await http.PostAsJsonAsync("grains", inBody, Cancelled);
+        Assert.Equal(HttpStatusCode.BadRequest, refused.StatusCode);
+
+        async Task ExpectAsync(string line, string? user, HttpStatusCode status, string part)
         {
-            var address = silo.Services.GetServices<IHostedService>().OfType<EndpointServer>().Single().Urls.First();
-            using var http = new HttpClient { BaseAddress = new(address) };
-            using var response = await http.PostAsJsonAsync("/v1/grains", body, Cancelled);
-            return (await response.Content.ReadFromJsonAsync<JsonElement>(Cancelled)).GetProperty(property).GetString();
+            using var request = new HttpRequestMessage(new(line.Split(' ')[0]), line.Split(' ')[1]);
+            if (user is not null)
+                request.Headers.Add(GrainCaller.Header, user);
+            using var response = await http.SendAsync(request, Cancelled);
+            Assert.Contains(part, await response.Content.ReadAsStringAsync(Cancelled), StringComparison.Ordinal);
+            Assert.Equal(status, response.StatusCode);
         }
     }
 

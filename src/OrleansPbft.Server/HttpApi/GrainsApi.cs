@@ -2,7 +2,6 @@ using System.ComponentModel;
 using System.Net.ServerSentEvents;
 using System.Runtime.CompilerServices;
 using System.Text.Json;
-using Microsoft.AspNetCore.Http.HttpResults;
 using Microsoft.AspNetCore.Mvc;
 using OrleansPbft.Client;
 using OrleansPbft.ReplicatedGrains;
@@ -52,57 +51,30 @@ internal static class GrainsApi
             );
         data.MapGet("/profile", static (SiloServices silo) => TypedResults.Ok(silo.GrainClasses.Profiler.Snapshot()))
             .WithSummary("The calls, time, steps and bytes written of each grain method, since this silo has started.");
-        data.MapGet("/{grain}/keys", static (SiloServices silo, string grain, string? after, int limit = 100) =>
-                Show(() =>
-                    silo
-                        .Nodes.TryInspect(
-                            (ReplicatedGrainService grains) =>
-                                new StrongBox<JsonElement>(grains.Inspect(GrainCall.ListKeys(grain, after, limit)))
-                        )
-                        ?.Value
-                )
+        data.MapGet("/{grain}/keys", static (GrainCaller caller, string grain, string? after, int limit = 100) =>
+                caller.ReadAsync(GrainCall.ListKeys(grain, after, limit))
             )
             .Produces<KeyPage>()
-            .WithSummary("A page of the keys of a grain type, as this silo's replica has them.");
-        data.MapGet("/{grain}/state", static (SiloServices silo, string grain, string key) =>
-                Show(() =>
-                    silo
-                        .Nodes.TryInspect((ReplicatedGrainService grains) => grains.CopyRecord(new(grain, key)))
-                        ?.Inspect(GrainCall.GetState(grain, key))
-                )
+            .WithSummary("A page of the keys of a grain type.");
+        data.MapGet("/{grain}/state", static (GrainCaller caller, string grain, string key) =>
+                caller.ReadAsync(GrainCall.GetState(grain, key), grains => grains.CopyRecord(new(grain, key)))
             )
             .Produces<object>()
-            .WithSummary(
-                "The fields and states of a grain, as this silo's replica has them; null if it does not exist."
-            );
+            .WithSummary("The fields and states of a grain; null if it does not exist.");
         data.MapGet("/{grain}/events", WatchAsync)
             .Produces<string>(contentType: "text/event-stream")
             .WithSummary(
                 "The events of a grain type or of one grain as server-sent events, each confirmed by f + 1 replicas."
             )
             .WithDescription(
-                "The silo reads them with its own key, so the class must allow that with [AllowRead]. after or the header Last-Event-ID is the position to resume after. "
+                "The class must let the user, or else the silo's key, read them with [AllowRead]. after or the header Last-Event-ID is the position to resume after. "
                     + "A failure in the stream is an event of the type 'failure', after which the stream ends."
             );
     }
 
-    private static JsonHttpResult<JsonElement> Show(Func<JsonElement?> inspect)
-    {
-        try
-        {
-            return TypedResults.Json(
-                inspect() ?? throw new BadHttpRequestException("This silo runs no replica now. Ask another member.")
-            );
-        }
-        catch (OperationRejectedException refusal)
-        {
-            throw new BadHttpRequestException(GrainClient.SplitDetails(refusal.Message).Message, refusal);
-        }
-    }
-
     private static async Task<IResult> WatchAsync(
         HttpContext http,
-        SiloServices silo,
+        GrainCaller caller,
         IHostApplicationLifetime lifetime,
         string grain,
         string? key,
@@ -114,7 +86,7 @@ internal static class GrainsApi
             after is null ? null
             : EventPosition.TryParse(after, out var parsed) ? parsed
             : throw new BadHttpRequestException("after must be the position of an event, such as 128.3.0.");
-        var client = silo.Clients.Application;
+        var client = new GrainClient(caller.Client);
         // Read once before the stream begins, so that a refusal gets an HTTP error status. A browser does not reconnect
         // after such a status.
         if (
@@ -185,6 +157,7 @@ internal static class GrainsApi
         ]
             string? id,
         Dictionary<string, JsonElement>? arguments,
+        GrainCaller caller,
         SiloServices silo,
         HttpContext http,
         CancellationToken cancelled
@@ -193,7 +166,7 @@ internal static class GrainsApi
         try
         {
             var named = silo.GrainClasses.Get(grain).Get(method).Method.NameArguments(arguments ?? []);
-            return CallAsync(new(grain, key, method, named, id), silo, http, cancelled);
+            return CallAsync(new(grain, key, method, named, id), caller, silo, http, cancelled);
         }
         catch (OperationRejectedException refusal)
         {
@@ -203,23 +176,26 @@ internal static class GrainsApi
 
     private static async Task<IResult> CallAsync(
         GrainCall call,
+        GrainCaller caller,
         SiloServices silo,
         HttpContext http,
         CancellationToken cancelled
     )
     {
+        if (call.User is not null)
+            throw new BadHttpRequestException($"Name the user in the header {GrainCaller.Header}, not in the body.");
         var grain = silo.GrainClasses.Find(call.Grain)
             ?? throw new BadHttpRequestException($"There is no grain '{call.Grain}' here. GET /v1/grains lists all.");
         var method = grain.Find(call.Call)?.Method
             ?? throw new BadHttpRequestException(
                 $"The grain {call.Grain} has no method '{call.Call}'. GET /v1/grains lists all."
             );
-        if (OrderingProblems.FindTooLarge(call.Encode().Length, silo.Cluster) is { } tooLarge)
+        var bytes = (call with { User = caller.User }).Encode().Length;
+        if (OrderingProblems.FindTooLarge(bytes, silo.Cluster) is { } tooLarge)
             return tooLarge;
         // Get the client only after the grain was found, because creating the client requires a cluster with replicated
         // grains.
-        var signer = silo.Clients.Application.Client;
-        var answer = await new GrainClient(ReceiptFilter.Track(http, signer)).AskAsync(
+        var answer = await new GrainClient(ReceiptFilter.Track(http, caller.Client)).AskAsync(
             call,
             method.IsReadOnly,
             cancelled

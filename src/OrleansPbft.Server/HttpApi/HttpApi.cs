@@ -54,20 +54,22 @@ internal static class HttpApi
         services.Configure<RouteHandlerOptions>(static routes => routes.ThrowOnBadRequest = true);
         services.AddProblemDetails(static problems => problems.CustomizeProblemDetails = ProblemMapper.Complete);
         services.AddExceptionHandler<ProblemMapper>();
-        services.AddOpenApi("v1", static openApi => openApi.AddDocumentTransformer(
-                static (document, context, _) =>
-                {
-                    document.Info.Title = "OrleansPbft";
-                    document.Info.Version = ProductVersion.Text;
-                    document.Info.Description =
-                        "A replicated service that stays correct even if f of n = 3f + 1 replicas are faulty. Every answer names the replicas that agreed on it.";
-                    ApiSchemas.Complete(document.Components!.Schemas!);
-                    new GrainOperations(document).Add(
-                        context.ApplicationServices.GetRequiredService<SiloServices>().GrainClasses.All
-                    );
-                    return Task.CompletedTask;
-                }
-            ));
+        services.AddOpenApi("v1", static openApi => openApi
+                .AddOperationTransformer(GrainCaller.DescribeAsync)
+                .AddDocumentTransformer(
+                    static (document, context, _) =>
+                    {
+                        document.Info.Title = "OrleansPbft";
+                        document.Info.Version = ProductVersion.Text;
+                        document.Info.Description =
+                            "A replicated service that stays correct even if f of n = 3f + 1 replicas are faulty. Every answer names the replicas that agreed on it.";
+                        ApiSchemas.Complete(document.Components!.Schemas!);
+                        new GrainOperations(document).Add(
+                            context.ApplicationServices.GetRequiredService<SiloServices>().GrainClasses.All
+                        );
+                        return Task.CompletedTask;
+                    }
+                ));
         services.AddHealthChecks().AddPbft();
         services.AddSingleton(_ => new OperationLimiter(http.MaxOperationsInFlight));
         services.AddSingleton<EventStreams>();
@@ -78,6 +80,7 @@ internal static class HttpApi
         app.UseExceptionHandler();
         app.UseStatusCodePages();
         app.Use(RefuseTooLargeAsync);
+        app.Use(GrainCaller.RefuseIgnoredUserAsync);
         app.Use(app.Services.GetRequiredService<OperationLimiter>().ServeAsync);
         app.MapOpenApi("/openapi/{documentName}.json");
         app.MapHealthApi();

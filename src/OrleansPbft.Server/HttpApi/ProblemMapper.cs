@@ -35,7 +35,7 @@ internal sealed class ProblemMapper : IExceptionHandler
                 await WriteAsync(
                     context,
                     StatusOf(failure),
-                    failure.Code,
+                    IsForbidden(failure) ? "forbidden" : failure.Code,
                     failure.Message,
                     failure.MayHaveExecuted,
                     (failure as PbftOperationException)?.Details
@@ -182,12 +182,16 @@ internal sealed class ProblemMapper : IExceptionHandler
     private static int StatusOf(PbftException failure) =>
         failure switch
         {
+            _ when IsForbidden(failure) => StatusCodes.Status403Forbidden,
             PbftOperationException { Status: ExecutionStatus.Rejected } => StatusCodes.Status400BadRequest,
             PbftOperationException => StatusCodes.Status422UnprocessableEntity,
             PbftCallIdConflictException => StatusCodes.Status409Conflict,
             PbftBusyException => StatusCodes.Status429TooManyRequests,
             _ => StatusCodes.Status503ServiceUnavailable,
         };
+
+    private static bool IsForbidden(PbftException failure) =>
+        (failure as PbftOperationException)?.Details?.ClassName == typeof(UnauthorizedAccessException).FullName;
 
     private static string SecondsOf(TimeSpan wait) =>
         Math.Max(1, (long)Math.Ceiling(wait.TotalSeconds)).ToString(CultureInfo.InvariantCulture);

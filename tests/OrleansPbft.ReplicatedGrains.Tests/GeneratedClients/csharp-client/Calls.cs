@@ -26,8 +26,8 @@ public static class Calls
 
     private static async Task CopyOrderAsync(OrderDeskClient desk)
     {
-        Assert.Null((await desk.LoadAsync("copy", receipt: null)).Answer);
-        OrderDeskLoadAnswer loaded = await desk.LoadAsync(Key, receipt: null);
+        Assert.Null((await desk.LoadAsync("copy", pbft_User: null, receipt: null)).Answer);
+        OrderDeskLoadAnswer loaded = await desk.LoadAsync(Key, pbft_User: null, receipt: null);
         Order order = loaded.Answer;
         Assert.NotEmpty(loaded.Replicas);
         Assert.Equal<long>(Id, order.Id);
@@ -40,20 +40,20 @@ public static class Calls
         Assert.IsType<Remark>(Assert.IsType<RemarkComplaint>(order.Remark).About);
 
         order.Memo = "edited";
-        await desk.SaveAsync("copy", null, null, new OrderDeskSaveArguments { Order = order });
+        await desk.SaveAsync("copy", null, null, null, new OrderDeskSaveArguments { Order = order });
     }
 
     private static async Task PassArgumentsAsync(OrderDeskClient desk)
     {
         for (var attempt = 0; attempt < 2; attempt++)
-            Assert.Equal<long>(Id + 2, (await desk.RenumberAsync(Key, "once", null, new())).Answer);
-        var refusal = await RefusalOfAsync(desk.RenumberAsync(Key, null, null, new() { By = -1 }));
+            Assert.Equal<long>(Id + 2, (await desk.RenumberAsync(Key, "once", null, null, new())).Answer);
+        var refusal = await RefusalOfAsync(desk.RenumberAsync(Key, null, null, null, new() { By = -1 }));
         Assert.Equal(("rejected", "An id cannot shrink."), (refusal.Code, refusal.Detail));
 
-        string nothing = (await desk.DescribeAsync(Key, null, new())).Answer;
+        string nothing = (await desk.DescribeAsync(Key, null, null, new())).Answer;
         Assert.Null(nothing);
         var urgencies = new Dictionary<string, Urgency> { ["a"] = Urgency.VeryHigh };
-        var described = desk.DescribeAsync(Key, null, new() { Urgencies = urgencies });
+        var described = desk.DescribeAsync(Key, null, null, new() { Urgencies = urgencies });
 #if SYSTEM_TEXT_JSON
         Assert.Equal("High", (await described).Answer);
 #else
@@ -75,8 +75,8 @@ public static class Calls
             Call = "Renumber",
             Args = [2],
         };
-        Assert.Equal($"{Id + 4}", $"{(await client.GrainsAsync(null, call)).Answer}");
-        Assert.Null((await client.KeysAsync("OrderDesk", null, null)).Next);
+        Assert.Equal($"{Id + 4}", $"{(await client.GrainsAsync(null, null, call)).Answer}");
+        Assert.Null((await client.KeysAsync("OrderDesk", null, null, null)).Next);
         Assert.Equal(4, (await client.StatusAsync()).Replicas.Count);
     }
 

@@ -1,0 +1,137 @@
+using System.Reflection;
+using System.Runtime.CompilerServices;
+using System.Text;
+using System.Text.Json;
+using Microsoft.AspNetCore.Http.Metadata;
+using Microsoft.AspNetCore.Mvc;
+using Microsoft.AspNetCore.OpenApi;
+using Microsoft.OpenApi;
+using OrleansPbft.Client;
+using OrleansPbft.ReplicatedGrains;
+
+namespace OrleansPbft.Server;
+
+/// <summary>
+/// On whose behalf an HTTP request calls and reads grains: the user that <see cref="Header"/> names, or else the silo's
+/// operator. A route takes a user by having a parameter of this type.
+/// </summary>
+/// <remarks>The silo only claims the user. The replicas check that claim against the <see cref="UserGrant"/> of its key.</remarks>
+internal sealed class GrainCaller(HttpContext http, GrainUser? user) : IEndpointParameterMetadataProvider
+{
+    /// <summary>Has a <see cref="GrainUser"/> as JSON, so that no name can be read as another name or as a role.</summary>
+    public const string Header = "Pbft-User";
+
+    private const string Form = """JSON in ASCII, such as {"name":"ada@bank-a","roles":["teller"]}""";
+
+    /// <summary>Null for the operator.</summary>
+    public GrainUser? User => user;
+
+    /// <summary>Signs with the silo's key, and has only the user's rights if there is a user.</summary>
+    public IPbftClient Client => user is null ? Signer : new UserClient(Signer, user);
+
+    private IPbftClient Signer => SiloServices.Of(http).Clients.Application.Client;
+
+    /// <summary>ASP.NET Core calls this to get a handler's argument.</summary>
+    /// <exception cref="BadHttpRequestException">The header is malformed, empty, or there twice.</exception>
+    public static ValueTask<GrainCaller?> BindAsync(HttpContext http) =>
+        new(new GrainCaller(http, http.Request.Headers.TryGetValue(Header, out var text) ? Parse($"{text}") : null));
+
+    public static void PopulateMetadata(ParameterInfo parameter, EndpointBuilder builder)
+    {
+        builder.Metadata.Add(new TakesUser());
+        builder.Metadata.Add(
+            new ProducesResponseTypeMetadata(
+                StatusCodes.Status403Forbidden,
+                typeof(ProblemDetails),
+                ["application/problem+json"]
+            )
+        );
+    }
+
+    /// <summary>Adds the header to the description of a route, if that route takes a user.</summary>
+    public static Task DescribeAsync(
+        OpenApiOperation operation,
+        OpenApiOperationTransformerContext context,
+        CancellationToken _
+    )
+    {
+        if (context.Description.ActionDescriptor.EndpointMetadata.OfType<TakesUser>().Any())
+            (operation.Parameters ??= []).Add(
+                new OpenApiParameter
+                {
+                    Name = Header,
+                    In = ParameterLocation.Header,
+                    Description =
+                        $"The user for whom the silo calls or reads: {Form}. The silo's key needs a grant for the user's domain.",
+                    Schema = ApiSchemas.ScalarOf(typeof(string)),
+                }
+            );
+        return Task.CompletedTask;
+    }
+
+    /// <summary>Refuses a user at a route that takes none, where the request would have the operator's rights.</summary>
+    public static Task RefuseIgnoredUserAsync(HttpContext http, RequestDelegate next) =>
+        http.Request.Headers.ContainsKey(Header)
+        && http.GetEndpoint() is RouteEndpoint route
+        && route.Metadata.GetMetadata<TakesUser>() is null
+            ? throw new BadHttpRequestException(
+                $"This path knows no users, so the request would have the operator's rights. Send it without {Header}."
+            )
+            : next(http);
+
+    /// <summary>
+    /// Answers a built-in read. For a user, the replicas answer under the grain's rules of access. The operator reads
+    /// everything, from this silo's replica.
+    /// </summary>
+    /// <param name="copy">
+    /// For a read that runs the application's code: copies the rows that it needs (see
+    /// <see cref="ReplicatedGrainService.CopyRecord"/>).
+    /// </param>
+    public async Task<IResult> ReadAsync(
+        GrainCall read,
+        Func<ReplicatedGrainService, ReplicatedGrainService>? copy = null
+    ) =>
+        TypedResults.Json(
+            user is null
+                ? Inspect(read, copy)
+                : await new GrainClient(Client).ReadAsync<JsonElement>(read, http.RequestAborted)
+        );
+
+    private static GrainUser Parse(string text)
+    {
+        try
+        {
+            // Clients disagree on the encoding of other characters in a header, so one name could arrive as another.
+            return Ascii.IsValid(text) && JsonSerializer.Deserialize<GrainUser>(text, GrainClient.Json) is { } user
+                ? user
+                : throw Malformed();
+        }
+        catch (JsonException)
+        {
+            throw Malformed();
+        }
+
+        static BadHttpRequestException Malformed() =>
+            new($"The header {Header} must be {Form}. Write other characters as \\uXXXX.");
+    }
+
+    private JsonElement Inspect(GrainCall read, Func<ReplicatedGrainService, ReplicatedGrainService>? copy)
+    {
+        var nodes = SiloServices.Of(http).Nodes;
+        try
+        {
+            var answer = copy is null
+                ? nodes
+                    .TryInspect((ReplicatedGrainService grains) => new StrongBox<JsonElement>(grains.Inspect(read)))
+                    ?.Value
+                : nodes.TryInspect(copy)?.Inspect(read);
+            return answer ?? throw new BadHttpRequestException("This silo runs no replica now. Ask another member.");
+        }
+        catch (OperationRejectedException refusal)
+        {
+            throw new BadHttpRequestException(GrainClient.SplitDetails(refusal.Message).Message, refusal);
+        }
+    }
+
+    private sealed class TakesUser;
+}
