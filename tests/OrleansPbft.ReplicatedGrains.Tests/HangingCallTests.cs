@@ -223,7 +223,7 @@ public sealed class HangingCallTests : IDisposable
 
         // The tick that abandons the job waits for the disk too.
         var abandoning = Task.Run(() => _time.Advance(TimeLimits.Call + Tick), TestContext.Current.CancellationToken);
-        Assert.True(SpinWait.SpinUntil(() => job.Problem is not null, SafetyNet.Limit));
+        await Poll.UntilAsync(() => job.Problem is not null);
         _time.Advance(TimeSpan.FromMinutes(1));
         disk.Released.SetResult();
         await abandoning.InTime();

@@ -1,9 +1,15 @@
+using System.Runtime.CompilerServices;
+
 namespace OrleansPbft.Tests;
 
-/// <summary>Waits until other processes reach a state by themselves.</summary>
+/// <summary>Waits until other threads or processes reach a state by themselves.</summary>
 internal static class Poll
 {
     private static readonly TimeSpan Pause = TimeSpan.FromMilliseconds(50); // limits the load of polling
+
+    /// <summary>Waits until a condition holds, without blocking a thread.</summary>
+    public static Task UntilAsync(Func<bool> holds, [CallerArgumentExpression(nameof(holds))] string condition = "") =>
+        UntilNoneAsync(() => Task.FromResult(holds() ? null : condition));
 
     /// <summary>Asks until the answer is null. If that takes too long, the error has the last answer.</summary>
     /// <param name="obstacle">Says what is still missing; null if nothing is.</param>

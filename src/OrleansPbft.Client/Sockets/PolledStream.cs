@@ -130,11 +130,11 @@ internal sealed class PolledStream : Stream
     /// The time budget for those continuations. While the budget is exhausted, they run on the thread pool. So a busy
     /// connection uses other cores, and a hostile connection cannot monopolize the poller's thread.
     /// </param>
-    public IAsyncDisposable ContinueOn(SocketPoller poller, TokenBucket share)
+    public Visit ContinueOn(SocketPoller poller, TokenBucket share)
     {
         lock (_gate)
             MoveTo(poller, share);
-        return new Visit(this, poller);
+        return new(this, poller);
     }
 
     [AsyncMethodBuilder(typeof(PoolingAsyncValueTaskMethodBuilder<>))]
@@ -396,16 +396,18 @@ internal sealed class PolledStream : Stream
         private void Cancel(CancellationToken token) => stream.Fail(this, new OperationCanceledException(token));
     }
 
-    /// <summary>
-    /// Undoes <see cref="ContinueOn"/>. Disposal completes on the thread pool, so that the caller's remaining code does
-    /// not run on the poller's thread.
-    /// </summary>
-    private sealed class Visit(PolledStream stream, SocketPoller poller) : IAsyncDisposable
+    /// <summary>Undoes <see cref="ContinueOn"/> at the end of an <c>await using</c>.</summary>
+    internal sealed class Visit(PolledStream stream, SocketPoller poller)
     {
-        public async ValueTask DisposeAsync()
+        /// <summary>Continues on the thread pool, so that the caller's remaining code cannot block the poller.</summary>
+        /// <remarks>
+        /// The result is no task, because a task could complete before the caller awaits it. The caller would then stay
+        /// on its thread.
+        /// </remarks>
+        public ConfiguredTaskAwaitable DisposeAsync()
         {
             stream.Leave(poller);
-            await Task.CompletedTask.ConfigureAwait(ConfigureAwaitOptions.ForceYielding);
+            return Task.CompletedTask.ConfigureAwait(ConfigureAwaitOptions.ForceYielding);
         }
     }
 }

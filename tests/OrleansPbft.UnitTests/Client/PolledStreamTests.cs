@@ -108,12 +108,40 @@ public sealed class PolledStreamTests : IAsyncLifetime
     {
         using PollingThread one = new(),
             two = new();
-        IAsyncDisposable visit = null!;
+        PolledStream.Visit visit = null!;
 
         Assert.True(await ContinuesOnAsync(one, () => _near.ContinueOn(one.Poller, Unlimited)));
         Assert.True(await ContinuesOnAsync(two, () => visit = _near.ContinueOn(two.Poller, Unlimited)));
         await visit.DisposeAsync();
         Assert.False(await ContinuesOnAsync(two));
+    }
+
+    /// <summary>
+    /// The code after a connection's end can be the application's. If it blocked on the poller's thread, all sockets of
+    /// the process would stall.
+    /// </summary>
+    [Fact]
+    public async Task A_reader_that_leaves_continues_on_the_pool_even_if_it_was_preempted()
+    {
+        using var thread = new PollingThread();
+        var leaving = LeaveAsync();
+
+        await _far.WriteAsync(new byte[1], Cancelled);
+
+        var hasStayed = await leaving.InTime();
+        await Task.CompletedTask.ConfigureAwait(ConfigureAwaitOptions.ForceYielding); // a thread cannot join itself
+        Assert.False(hasStayed);
+
+        async Task<bool> LeaveAsync()
+        {
+            var visit = _near.ContinueOn(thread.Poller, Unlimited);
+            await _near.ReadExactlyAsync(new byte[1], Cancelled).ConfigureAwait(false);
+            Assert.True(thread.IsCurrent);
+            var disposal = visit.DisposeAsync();
+            Thread.Sleep(50); // simulates a preemption
+            await disposal;
+            return thread.IsCurrent;
+        }
     }
 
     [Fact]

@@ -290,7 +290,7 @@ public sealed class ClientPortTests
 
         transport.Connect();
 
-        Assert.True(SpinWait.SpinUntil(() => transport.Problem is not null, SafetyNet.Limit));
+        await Poll.UntilAsync(() => transport.Problem is not null);
         Assert.Contains("incompatible release", transport.Problem, StringComparison.Ordinal);
     }
 

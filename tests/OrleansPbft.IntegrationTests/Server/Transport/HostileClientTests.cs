@@ -177,7 +177,7 @@ public sealed class HostileClientTests
                 port.Counted[$"envelopes.rejected/{reason}"]
             )
         );
-        SpinWait.SpinUntil(() => port.Node.Reads >= 4, TimeSpan.FromMinutes(1)); // it counts a read before it delivers it
+        await Poll.UntilAsync(() => port.Node.Reads >= 4); // it counts a read before it delivers it
         Assert.Equal(4, port.Node.Reads);
         Assert.Contains(port.Signer.Client, port.Node.Clients);
         await port.AssertServesReadsAsync();
