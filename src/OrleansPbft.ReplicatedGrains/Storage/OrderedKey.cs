@@ -5,9 +5,12 @@ using System.Runtime.CompilerServices;
 
 namespace OrleansPbft.ReplicatedGrains;
 
-/// <summary>An order-preserving encoding of the keys of durable collections. Equal keys have equal encodings.</summary>
+/// <summary>An order-preserving encoding for durable collections and indexes. Equal keys have equal encodings.</summary>
 internal static class OrderedKey
 {
+    /// <summary>Ends a part of a composite key. It sorts before every escaped character.</summary>
+    public const string Terminator = "\0\0";
+
     private const int MaxDepth = 8;
 
     private static readonly ConditionalWeakTable<Type, FieldInfo[]> Parts = [];
@@ -35,6 +38,15 @@ internal static class OrderedKey
     ];
 
     public static bool Supports(Type type) => Supports(type, depth: 0);
+
+    /// <summary>The fields of a supported tuple or record; empty for any other supported type.</summary>
+    public static FieldInfo[] FieldsOf(Type type) =>
+        Scalars.Contains(type) || type.IsEnum || type.IsInterface || NodaTimeCodec.IsOrdered(type) ? [] : PartsOf(type);
+
+    /// <summary>Removes all terminators from a part, and keeps its order.</summary>
+    /// <param name="depth">How many composite keys enclose the part.</param>
+    public static string Escape(string part, int depth = 1) =>
+        depth == 0 ? part : Escape(part.Replace("\0", "\0\u0001", StringComparison.Ordinal), depth - 1);
 
     /// <summary>
     /// Encodes an integer. All integer types share this encoding, so that an upgrade can widen the type of a key.
@@ -99,14 +111,8 @@ internal static class OrderedKey
             [.. Member.Of(type, static owner => owner == typeof(object)).Select(static member => member.Field)]
         );
 
-    /// <summary>
-    /// Encodes the parts of a composite key. Each part ends with a terminator that sorts before every character, so a
-    /// prefix sorts before a longer part.
-    /// </summary>
     private static string Join(IEnumerable<object?> parts) =>
-        string.Concat(
-            parts.Select(static part => Encode(part).Replace("\0", "\0\u0001", StringComparison.Ordinal) + "\0\0")
-        );
+        string.Concat(parts.Select(static part => Escape(Encode(part)) + Terminator));
 
     /// <summary>
     /// Encodes a decimal. Any decimal times 10^28 is an integer below 2^190 in magnitude, so adding 2^190 gives a

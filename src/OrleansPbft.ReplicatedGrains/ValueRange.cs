@@ -1,0 +1,60 @@
+using OrleansPbft.Client;
+using OrleansPbft.ReplicatedGrains;
+
+namespace OrleansPbft;
+
+/// <summary>Selects values of an index, or keys of a durable collection. Immutable.</summary>
+/// <remarks>
+/// A tuple or a record consists of <em>parts</em>, and any other value is one part. A range fixes some leading parts,
+/// and may limit the next part. Strings are sorted by their UTF-8 bytes, and enums by their numbers.
+/// </remarks>
+/// <example>
+/// For values of the type <c>(string Colour, int Size)</c>:
+/// <code>
+/// ValueRange.Of("red", 5);
+/// ValueRange.Of("red").From(5).Before(10).Descending();
+/// ValueRange.All.StartingWith("dark ");
+/// </code>
+/// </example>
+public sealed class ValueRange
+{
+    private ValueRange(RangeQuery query) => Query = query;
+
+    /// <summary>All values, in ascending order.</summary>
+    public static ValueRange All { get; } = new(RangeQuery.All);
+
+    internal RangeQuery Query { get; }
+
+    /// <summary>Selects the values that begin with these parts.</summary>
+    /// <param name="parts">A whole value, or its leading parts.</param>
+    /// <returns>A range in ascending order.</returns>
+    /// <exception cref="ArgumentException">A part is null, or its type has no stored order.</exception>
+    public static ValueRange Of(params object[] parts)
+    {
+        ArgumentNullException.ThrowIfNull(parts);
+        return new(new([.. parts.SelectMany(KeyLayout.Format)]));
+    }
+
+    /// <summary>Requires that the next part, which must be a string, begins with a text.</summary>
+    /// <returns>A new range.</returns>
+    /// <exception cref="ArgumentException"><paramref name="prefix"/> is null, or is not valid Unicode.</exception>
+    public ValueRange StartingWith(string prefix) => new(Query with { Prefix = FormatOne(prefix) });
+
+    /// <summary>Sets the inclusive lower bound of the next part.</summary>
+    /// <returns>A new range.</returns>
+    /// <exception cref="ArgumentException">The bound is null, has several parts, or has no stored order.</exception>
+    public ValueRange From(object bound) => new(Query with { From = FormatOne(bound) });
+
+    /// <summary>Sets the exclusive upper bound of the next part.</summary>
+    /// <inheritdoc cref="From"/>
+    public ValueRange Before(object bound) => new(Query with { Before = FormatOne(bound) });
+
+    /// <summary>Selects the same values, beginning with the largest.</summary>
+    /// <returns>A new range.</returns>
+    public ValueRange Descending() => new(Query with { Descending = true });
+
+    private static string FormatOne(object bound) =>
+        KeyLayout.Format(bound) is [var part]
+            ? part
+            : throw new ArgumentException("A bound is one part. Pass the parts before it to ValueRange.Of.", nameof(bound));
+}
