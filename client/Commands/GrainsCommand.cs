@@ -13,12 +13,26 @@ internal static class GrainsCommand
         new("grains", "Read the data of grains; manage roles and the outbox.")
         {
             CreateKeys(context),
+            IndexCommands.CreateFind(context),
+            IndexCommands.CreateList(context),
             CreateState(context),
             CreateWatch(context),
             RolesCommand.Create(context),
             OutboxCommand.Create(context),
             QuarantineCommand.Create(context),
         };
+
+    public static CommandOutput ShowKeys(IReadOnlyList<string> keys, string? next, object page, params string[] notes)
+    {
+        string[] end =
+            next is not null ? [$"  There are more: --after {next}"]
+            : keys.Count == 0 ? ["There are none."]
+            : [];
+        return CommandOutput.Done(
+            [.. keys, .. end, .. notes],
+            JsonSerializer.SerializeToElement(page, GrainClient.Json)
+        );
+    }
 
     private static Command CreateKeys(CommandContext context)
     {
@@ -33,12 +47,7 @@ internal static class GrainsCommand
                 GrainCall.ListKeys(parse.GetRequiredValue(grain), parse.GetValue(after), parse.GetValue(limit)),
                 cancelled
             );
-            string[] end =
-                page.Next is not null ? [$"  There are more: --after {page.Next}"]
-                : page.Keys.Count == 0 ? ["There are none."]
-                : [];
-            var json = JsonSerializer.SerializeToElement(page, GrainClient.Json);
-            return CommandOutput.Done([.. page.Keys, .. end], json);
+            return ShowKeys(page.Keys, page.Next, page);
         });
     }
 
@@ -106,7 +115,7 @@ internal static class GrainsCommand
             $"{published.Position}  {published.Time:HH:mm:ss}  {published.Key}  {published.Name} {JsonSerializer.Serialize(published.Data, ConsoleJson.OneLine)}"
         );
 
-    private static Argument<string> AddGrain(Command command, CommandContext context)
+    public static Argument<string> AddGrain(Command command, CommandContext context)
     {
         var grain = command.AddArgument<string>("grain", "The grain type, such as Account.");
         grain.CompletionSources.Add(_ => context.KnownGrains().Select(static contract => contract.Name));

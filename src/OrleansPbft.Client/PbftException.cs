@@ -135,6 +135,11 @@ public sealed class PbftResultUnreadableException(string message, Exception? inn
 public sealed class PbftCallIdConflictException(string message)
     : PbftException("call-id-conflict", message, mayHaveExecuted: true);
 
+/// <summary>A query needs an index that is still being filled. Nothing changed. Try again later.</summary>
+/// <param name="message">Names the index, and says how far the fill has come.</param>
+public sealed class PbftIndexNotReadyException(string message)
+    : PbftException("index-not-ready", message, mayHaveExecuted: false);
+
 /// <summary>
 /// The replicated service refused the operation or failed, or the replicas did not agree on its outcome. Nothing
 /// changed.

@@ -1,3 +1,5 @@
+using OrleansPbft.ReplicatedGrains;
+
 namespace OrleansPbft;
 
 /// <summary>
@@ -86,7 +88,11 @@ public enum GrainData
 /// public sealed class Account : ReplicatedGrain, IAccount { /* ... */ }
 /// </code>
 /// </example>
-[AttributeUsage(AttributeTargets.Class, AllowMultiple = true)]
+/// <remarks>
+/// On a property with an <see cref="IndexedAttribute"/>, the data must be <see cref="GrainData.Keys"/>, and the rule
+/// allows queries of that index. With <see cref="OwnerOnly"/>, a query must fix the first part to the client's name.
+/// </remarks>
+[AttributeUsage(AttributeTargets.Class | AttributeTargets.Property, AllowMultiple = true)]
 public sealed class AllowReadAttribute(GrainData data) : Attribute
 {
     /// <summary>The kinds of data that clients may read.</summary>
@@ -100,4 +106,10 @@ public sealed class AllowReadAttribute(GrainData data) : Attribute
     /// listing keys or watching all grains.
     /// </summary>
     public bool OwnerOnly { get; set; }
+
+    /// <param name="owner">The name for which <see cref="OwnerOnly"/> holds; null for none.</param>
+    internal bool Allows(GrainData wanted, ClientInfo? client, string? owner) =>
+        Data.HasFlag(wanted)
+        && (Roles is null || AccessRule.Split(Roles).Intersect(client?.Roles ?? []).Any())
+        && (!OwnerOnly || (owner is not null && owner == client?.Name));
 }

@@ -36,6 +36,69 @@ public static class GrainDataExtensions
         where TGrain : IReplicatedGrain =>
         ReadAsync<KeyPage>(client, GrainCall.ListKeys(NameOf<TGrain>(), after, limit), cancellationToken);
 
+    /// <summary>Finds grains by the value of a property with an <see cref="IndexedAttribute"/>.</summary>
+    /// <remarks>
+    /// Each page is linearizable, and confirmed by the replicas. A grain whose value changes between two pages may be on
+    /// both, or on neither.
+    /// </remarks>
+    /// <param name="client">The client that signs the read.</param>
+    /// <param name="index">The name of the property.</param>
+    /// <param name="range">The wanted values. A string may have 256 characters.</param>
+    /// <param name="after"><see cref="IndexPage.Next"/> of the previous page; null for the first page.</param>
+    /// <param name="limit">The maximum number of keys, from 1 to 1,000.</param>
+    /// <param name="cancellationToken">Cancels the wait.</param>
+    /// <returns>A page of keys.</returns>
+    /// <exception cref="PbftIndexNotReadyException">The index is being filled.</exception>
+    /// <exception cref="UnauthorizedAccessException">The client may not query this range.</exception>
+    /// <exception cref="PbftOperationException">There is no such index, or an argument does not fit it.</exception>
+    /// <exception cref="PbftException">The cluster did not answer, or refused the request for another reason.</exception>
+    /// <exception cref="ArgumentNullException"><paramref name="range"/> is null.</exception>
+    public static Task<IndexPage> FindKeysAsync<TGrain>(
+        this IPbftClient client,
+        string index,
+        ValueRange range,
+        string? after = null,
+        int limit = 100,
+        CancellationToken cancellationToken = default
+    )
+        where TGrain : IReplicatedGrain
+    {
+        ArgumentNullException.ThrowIfNull(range);
+        return ReadAsync<IndexPage>(
+            client,
+            GrainCall.FindKeys(NameOf<TGrain>(), index, range.Query, after, limit),
+            cancellationToken
+        );
+    }
+
+    /// <summary>Tells how far the indexes of a grain type are filled.</summary>
+    /// <returns>The indexes that this client may query, sorted by name.</returns>
+    /// <exception cref="PbftException">The cluster did not answer, or refused the request for another reason.</exception>
+    public static Task<IReadOnlyList<IndexStatus>> ListIndexesAsync<TGrain>(
+        this IPbftClient client,
+        CancellationToken cancellationToken = default
+    )
+        where TGrain : IReplicatedGrain =>
+        ReadAsync<IReadOnlyList<IndexStatus>>(client, GrainCall.ListIndexes(NameOf<TGrain>()), cancellationToken);
+
+    /// <summary>Lists the grains that <see cref="IndexStatus.Unindexed"/> counts, like <see cref="ListKeysAsync"/>.</summary>
+    /// <returns>A page of keys, sorted by their UTF-8 bytes.</returns>
+    /// <exception cref="UnauthorizedAccessException">The client may not query the whole index.</exception>
+    /// <exception cref="PbftException">The cluster did not answer, or refused the request for another reason.</exception>
+    public static Task<KeyPage> ListUnindexedKeysAsync<TGrain>(
+        this IPbftClient client,
+        string index,
+        string? after = null,
+        int limit = 100,
+        CancellationToken cancellationToken = default
+    )
+        where TGrain : IReplicatedGrain =>
+        ReadAsync<KeyPage>(
+            client,
+            GrainCall.ListUnindexedKeys(NameOf<TGrain>(), index, after, limit),
+            cancellationToken
+        );
+
     /// <summary>Checks whether a grain exists. The grain class must allow <see cref="GrainData.Keys"/>.</summary>
     /// <returns>True if fields, a state or a collection are stored for the grain.</returns>
     /// <exception cref="UnauthorizedAccessException">The client may not read this key.</exception>

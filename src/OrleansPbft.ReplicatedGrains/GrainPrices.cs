@@ -73,6 +73,8 @@ internal static class GrainPrices
     public const int StepsPerExpiredEvent = StepsPerLookup + StepsPerChange;
     public const int StepsPerListing = 4 * (StepsPerLookup + StepsPerChange); // scheduled work has four rows in a lane
     public const int StepsPerFeedEntry = 500;
+    public const int StepsPerIndexChange = 3 * (StepsPerLookup + StepsPerChange); // removes a row, and writes two
+    public const int StepsPerIndexQuery = 1000; // beside the parts and the keys: the status, and a seek
 
     /// <summary>A page for a projection ends after this many steps.</summary>
     public const int MaxPageSteps = MaxSteps / 10;

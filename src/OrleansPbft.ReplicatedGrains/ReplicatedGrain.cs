@@ -108,8 +108,8 @@ public abstract class ReplicatedGrain : IGrainBase
     /// <summary>Gets other replicated grains. Calls join this transaction, unless they are <c>[OneWay]</c>.</summary>
     protected IGrainFactory GrainFactory => Activation.Transaction;
 
-    /// <summary>True if earlier calls have stored anything for this grain.</summary>
-    protected bool Exists => Activation.Exists;
+    /// <summary>True if earlier calls have stored anything for this grain, and always in the getter of an index.</summary>
+    protected bool Exists => Activation.Exists || Activation.Transaction.RunningGetter is not null;
 
     private GrainTransaction Transaction => Activation.UseCall().Transaction;
 
@@ -254,6 +254,28 @@ public abstract class ReplicatedGrain : IGrainBase
             after,
             limit
         );
+
+    /// <summary>Finds grains by the value of a property with an <see cref="IndexedAttribute"/>.</summary>
+    /// <remarks>
+    /// The query sees all changes of this transaction, also those of this grain and of the grains that wait for it. No
+    /// <see cref="AllowReadAttribute"/> applies, so check to whom you return the result.
+    /// </remarks>
+    /// <param name="index">The name of the property.</param>
+    /// <param name="range">The wanted values. A string may have 256 characters.</param>
+    /// <param name="after"><see cref="IndexPage.Next"/> of the previous page; null for the first page.</param>
+    /// <param name="limit">The maximum number of keys, from 1 to 1,000.</param>
+    /// <typeparam name="TGrain">The grains' interface.</typeparam>
+    /// <returns>A page of keys.</returns>
+    /// <exception cref="PbftIndexNotReadyException">The index is being filled.</exception>
+    /// <exception cref="OperationRejectedException">There is no such index, or an argument does not fit it.</exception>
+    /// <exception cref="ArgumentNullException"><paramref name="range"/> is null.</exception>
+    protected IndexPage FindKeys<TGrain>(string index, ValueRange range, string? after = null, int limit = 100)
+        where TGrain : IReplicatedGrain
+    {
+        ArgumentNullException.ThrowIfNull(range);
+        var grain = Transaction.Classes.Get(GrainInterface.Of(typeof(TGrain)).Name);
+        return new IndexQuery(Transaction, grain, reader: null).Find(index, range.Query, after, limit);
+    }
 
     private sealed record ReminderHandle(string ReminderName) : IGrainReminder;
 }

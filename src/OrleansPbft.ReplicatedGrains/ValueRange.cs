@@ -56,5 +56,8 @@ public sealed class ValueRange
     private static string FormatOne(object bound) =>
         KeyLayout.Format(bound) is [var part]
             ? part
-            : throw new ArgumentException("A bound is one part. Pass the parts before it to ValueRange.Of.", nameof(bound));
+            : throw new ArgumentException(
+                "A bound is one part. Pass the parts before it to ValueRange.Of.",
+                nameof(bound)
+            );
 }

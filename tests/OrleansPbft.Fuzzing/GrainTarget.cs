@@ -47,6 +47,8 @@ internal sealed class GrainTarget : ITarget
         Names "Sink/2+b"
         Names "Sink/2","00000000-0000-0000-0000-000000000001","000000000000000000000000000000ff"
         .ListKeys "Sink",null,10
+        .FindKeys "Sink","Parts",{"values":["1+a","1.0"],"before":"2026-01-01T12:00:00Z"},null,10
+        .FindKeys "Sink","Parts",{"values":[],"prefix":"1","descending":true},"Mg",10
         .Exists "Sink","1+a"
         .ReadEvents "Sink","1+a","0.0.0"
         .LatestEvent "Sink","1+a"

@@ -24,6 +24,9 @@ public interface ISink : IReplicatedGrain, IGrainWithIntegerCompoundKey
 [AllowRead(GrainData.Keys | GrainData.State | GrainData.Events)]
 public sealed class Sink : ReplicatedGrain<Stored>, ISink
 {
+    [Indexed]
+    public (string Key, decimal Number, DateTimeOffset Time) Parts => (Key, 1, DateTimeOffset.UnixEpoch);
+
     public Task Numbers(Numbers value) => Task.FromResult(State.Numbers = value);
 
     public Task Texts(Texts value) => Task.FromResult(State.Texts = value);

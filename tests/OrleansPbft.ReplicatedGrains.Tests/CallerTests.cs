@@ -294,6 +294,22 @@ public sealed class CallerTests
         foreach (var read in new[] { "state?", "keys?", "events?" })
             await ExpectAsync($"GET grains/Witness/{read}key={AdaName}", Eve, HttpStatusCode.Forbidden, "may not read");
 
+        const string Find = $"GET grains/Witness/indexes/Notes?value={AdaName}";
+        await ExpectAsync($"{Find}&value=1", Ada, HttpStatusCode.OK, AdaName);
+        await ExpectAsync($"{Find}&from=2", Ada, HttpStatusCode.OK, "[]");
+        await ExpectAsync($"{Find}&before=two", Ada, HttpStatusCode.BadRequest, "Int32");
+        await ExpectAsync($"{Find}&local=true", Eve, HttpStatusCode.Forbidden, "may not query");
+        await ExpectAsync(Find, user: null, HttpStatusCode.Forbidden, "may not query");
+        await ExpectAsync($"{Find}&local=true", user: null, HttpStatusCode.OK, AdaName);
+        await ExpectAsync("GET grains/Witness/indexes", Ada, HttpStatusCode.OK, "Ready");
+        await ExpectAsync("GET grains/Witness/indexes/Notes/unindexed", user: null, HttpStatusCode.OK, "[]");
+        await ExpectAsync(
+            $"GET {HttpApi.OpenApiPath}",
+            user: null,
+            HttpStatusCode.OK,
+            "Notes(String Owner, Int32 Count)"
+        );
+
         // None of these may fall back on the rights of the silo or its operator.
         foreach (var malformed in new[] { "", "null", AdaName, $"{Eve},{Ada}", """{"name":null,"roles":[]}""" })
             await ExpectAsync(Who, malformed, HttpStatusCode.BadRequest, "must be JSON");
@@ -400,6 +416,9 @@ public sealed class CallerTests
     {
         private readonly List<string> _seen = [];
         private IWitness? _kept;
+
+        [Indexed, AllowRead(GrainData.Keys, OwnerOnly = true)]
+        public (string Owner, int Count) Notes => (Key, _seen.Count);
 
         private IWitness Self => GrainFactory.GetGrain<IWitness>(Key);
 

@@ -80,6 +80,15 @@ internal static class GrainAttacks
                 GrainCall.ListKeys(nameof(Archive), "998", limit: 2)
             )
             .OrderedAndRead(),
+        .. Of("FindKeys", "full pages", static _ =>
+                GrainCall.FindKeys(nameof(Archive), nameof(Archive.Text), RangeQuery.All, after: null, limit: 1000)
+            )
+            .OrderedAndRead(),
+        .. Of("ListIndexes", "one index", static _ => GrainCall.ListIndexes(nameof(Archive))).OrderedAndRead(),
+        .. Of("ListUnindexedKeys", "empty pages", static _ =>
+                GrainCall.ListUnindexedKeys(nameof(Archive), nameof(Archive.Text), after: null, limit: 1000)
+            )
+            .OrderedAndRead(),
         .. Of("Exists", "a state of 6 MB", static _ => GrainCall.Exists(nameof(Archive), "large")).OrderedAndRead(),
         .. (
             Of("GetState", "a state of 6 MB, which fits no reply", static _ =>

@@ -101,6 +101,9 @@ public sealed class Archive : ReplicatedGrain, IArchive
 {
     private string _text = "";
 
+    [Indexed]
+    public string Text => _text;
+
     public Task SetText(int chars) => Task.FromResult(_text = new(_text.StartsWith('x') ? 'y' : 'x', chars));
 
     public Task Append(int chars) => Task.FromResult(_text += new string('x', chars));

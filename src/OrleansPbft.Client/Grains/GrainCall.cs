@@ -90,6 +90,17 @@ internal sealed record GrainCall(
     public static GrainCall ListKeys(string grain, string? after, int limit) =>
         With(nameof(ListKeys), grain, after, limit);
 
+    /// <summary>Asks for an <see cref="IndexPage"/> of the grains whose indexed values are in a range.</summary>
+    public static GrainCall FindKeys(string grain, string index, RangeQuery range, string? after, int limit) =>
+        With(nameof(FindKeys), grain, index, range, after, limit);
+
+    /// <summary>Asks for the <see cref="IndexStatus"/> of each index of a grain type that the caller may query.</summary>
+    public static GrainCall ListIndexes(string grain) => With(nameof(ListIndexes), grain);
+
+    /// <summary>Asks for a <see cref="KeyPage"/> of the grains that <see cref="IndexStatus.Unindexed"/> counts.</summary>
+    public static GrainCall ListUnindexedKeys(string grain, string index, string? after, int limit) =>
+        With(nameof(ListUnindexedKeys), grain, index, after, limit);
+
     /// <summary>Asks whether anything is stored for a grain.</summary>
     public static GrainCall Exists(string grain, string key) => With(nameof(Exists), grain, key);
 

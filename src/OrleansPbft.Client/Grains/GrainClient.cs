@@ -92,7 +92,8 @@ internal sealed class GrainClient(IPbftClient client)
             var thrown = JsonSerializer.Deserialize<ExceptionDetails>(details, Json)!;
             throw thrown.ClassName == typeof(PbftCallIdConflictException).FullName
                 ? new PbftCallIdConflictException(message)
-                : new PbftOperationException(refusal.Status, message) { Details = thrown };
+            : thrown.ClassName == typeof(PbftIndexNotReadyException).FullName ? new PbftIndexNotReadyException(message)
+            : new PbftOperationException(refusal.Status, message) { Details = thrown };
         }
     }
 

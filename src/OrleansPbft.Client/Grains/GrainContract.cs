@@ -5,7 +5,13 @@ namespace OrleansPbft.Client;
 /// <param name="Types">
 /// The types of the grain's states, and the members of all records and enums that the grain uses.
 /// </param>
-internal sealed record GrainContract(string Name, string KeyType, MethodContract[] Methods, string[] Types);
+internal sealed record GrainContract(
+    string Name,
+    string KeyType,
+    MethodContract[] Methods,
+    string[] Types,
+    IndexContract[] Indexes
+);
 
 /// <summary>One method of a grain.</summary>
 /// <param name="Result">The type of the result; empty if there is none.</param>
@@ -17,3 +23,13 @@ internal sealed record MethodContract(string Name, ParameterContract[] Parameter
 }
 
 internal sealed record ParameterContract(string Name, string Type, bool IsOptional);
+
+/// <summary>One index of a grain type.</summary>
+internal sealed record IndexContract(string Name, PartContract[] Parts)
+{
+    public override string ToString() =>
+        $"{Name}({string.Join(", ", Parts.Select(static part => $"{part.Type} {part.Name}"))})";
+}
+
+/// <summary>One part of an indexed value.</summary>
+internal sealed record PartContract(string Name, string Type);

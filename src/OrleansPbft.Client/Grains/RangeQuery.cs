@@ -8,7 +8,13 @@ namespace OrleansPbft.Client;
 /// <param name="Prefix">The text with which the next part begins.</param>
 /// <param name="From">The inclusive lower bound of the next part.</param>
 /// <param name="Before">The exclusive upper bound of the next part.</param>
-internal sealed record RangeQuery(string[] Values, string? Prefix = null, string? From = null, string? Before = null, bool Descending = false)
+internal sealed record RangeQuery(
+    string[] Values,
+    string? Prefix = null,
+    string? From = null,
+    string? Before = null,
+    bool Descending = false
+)
 {
     public static RangeQuery All { get; } = new([]);
 }

@@ -61,6 +61,7 @@ internal sealed class GrainClass
         // this version lacks, so every method is also registered under its signature.
         foreach (var entry in Methods)
             _byName.TryAdd(entry.Method.Signature, entry);
+        Indexes = GrainIndex.AllOf(this);
         Callbacks = new(type);
         ImplicitSubscriptions = [.. type.GetCustomAttributes<ImplicitStreamSubscriptionAttribute>(inherit: true)];
         _readers = [.. type.GetCustomAttributes<AllowReadAttribute>(inherit: true)];
@@ -113,6 +114,9 @@ internal sealed class GrainClass
     public GrainFacet[] Facets { get; }
 
     public string[] FacetNames => field ??= Array.ConvertAll(Facets, static facet => facet.Name);
+
+    /// <summary>The indexes, sorted by name.</summary>
+    public GrainIndex[] Indexes { get; }
 
     /// <summary>True if the class has its own <c>OnActivateAsync</c>.</summary>
     public bool HasActivation { get; }
@@ -171,7 +175,8 @@ internal sealed class GrainClass
                     )
                     .Distinct(StringComparer.Ordinal)
                     .Order(StringComparer.Ordinal),
-            ]
+            ],
+            [.. Indexes.Select(static index => index.Contract)]
         );
 
     public (GrainMethod Method, AccessRule Rule)? Find(string method) =>
@@ -180,17 +185,22 @@ internal sealed class GrainClass
     /// <exception cref="OperationRejectedException">There is no such method.</exception>
     public (GrainMethod Method, AccessRule Rule) Get(string method) => Find(method) ?? throw NoSuchMethod(method);
 
+    /// <exception cref="OperationRejectedException">There is no such index.</exception>
+    public GrainIndex GetIndex(string name) =>
+        Array.Find(Indexes, index => index.Name == name)
+        ?? throw new OperationRejectedException(
+            Indexes is []
+                ? $"{Name} has no index. Mark a property of its class with [Indexed]."
+                : $"{Name} has no index {name}. It has: {string.Join(", ", Indexes.Select(static index => index.Name))}."
+        );
+
     /// <summary>
     /// True if an <see cref="AllowReadAttribute"/> of the class lets the client read this kind of data.
     /// </summary>
     /// <param name="client">The client's name and roles; null if the client has no name.</param>
     /// <param name="key">The grain's key in its canonical form; null for all grains.</param>
     public bool AllowsRead(GrainData data, ClientInfo? client, string? key) =>
-        _readers.Any(rule =>
-            rule.Data.HasFlag(data)
-            && (rule.Roles is null || AccessRule.Split(rule.Roles).Intersect(client?.Roles ?? []).Any())
-            && (!rule.OwnerOnly || (key is not null && key == client?.Name))
-        );
+        _readers.Any(rule => rule.Allows(data, client, key));
 
     /// <summary>
     /// True if <see cref="AllowSubscribersAttribute"/> lets another grain class receive the stream items that this

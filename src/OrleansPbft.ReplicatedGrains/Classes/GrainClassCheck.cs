@@ -137,6 +137,9 @@ internal static class GrainClassCheck
                     $"{grain.Type.Name} subscribes with a pattern, a predicate or a mapper, which the build cannot check. Name each namespace in an [ImplicitStreamSubscription]."
                 ),
             .. AccessRule.FindProblems(grain.Type),
+            .. grain.Indexes.Select(static index => index.FindProblem() is { } problem ? $"{index} {problem}" : null),
+            .. Duplicates(grain.Indexes.Select(static index => index.Name))
+                .Select(name => $"{grain.Name} has two indexes {name}. Rename one of the properties."),
             .. Duplicates(grain.Methods.Select(static entry => entry.Method.Name))
                 .Select(name => $"{grain.Name} has two methods {name}. Give one of them an [Alias]."),
             .. Duplicates(grain.Facets.Select(static facet => facet.Name))

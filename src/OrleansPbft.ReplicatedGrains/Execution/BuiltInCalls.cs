@@ -36,6 +36,20 @@ internal sealed class BuiltInCalls(GrainTransaction transaction, ImmutableArray<
                     Argument<int>(call, 2)
                 )
             ),
+            nameof(GrainCall.FindKeys) => Write(
+                IndexesOf(call)
+                    .Find(
+                        Required<string>(call, 1),
+                        Required<RangeQuery>(call, 2),
+                        Argument<string?>(call, 3),
+                        Argument<int>(call, 4)
+                    )
+            ),
+            nameof(GrainCall.ListIndexes) => Write(IndexesOf(call).List()),
+            nameof(GrainCall.ListUnindexedKeys) => Write(
+                IndexesOf(call)
+                    .ListUnindexed(Required<string>(call, 1), Argument<string?>(call, 2), Argument<int>(call, 3))
+            ),
             nameof(GrainCall.Exists) => Write(
                 transaction.State.Contains(PathIn(call, RequireReadable(call, GrainData.Keys, hasKey: true)).ToString())
             ),
@@ -92,6 +106,9 @@ internal sealed class BuiltInCalls(GrainTransaction transaction, ImmutableArray<
 
     private static GrainPath PathIn(GrainCall call, GrainClass grain) =>
         new(grain.Name, grain.Interface.Normalize(Required<string>(call, 1)));
+
+    private IndexQuery IndexesOf(GrainCall call) =>
+        new(transaction, transaction.Classes.Get(Required<string>(call, 0)), transaction.Caller);
 
     private GrainClass RequireReadable(GrainCall call, GrainData data, bool hasKey = false)
     {

@@ -26,6 +26,14 @@ internal sealed class CallStack(GrainTransaction transaction, CallBudget budget,
     /// <summary>The grain that called the running grain; null if no grain did.</summary>
     public GrainPath? Sender => _running is [.., var last] ? last.Sender : null;
 
+    /// <summary>The grains on the stack that may have changes which are not saved yet.</summary>
+    public IEnumerable<GrainActivation> Unsaved =>
+        _running
+            .Where(static call => !call.IsReadOnly)
+            .Select(static call => call.Grain)
+            .OfType<GrainActivation>()
+            .Distinct();
+
     /// <summary>The outermost running read-only method, under which nothing may write; null if none runs.</summary>
     public Invocation? ReadOnlyMethod { get; private set; }
 

@@ -49,6 +49,15 @@ internal sealed class GrainActivation
     /// <summary>True if the replicated state had any data for the grain when the grain was loaded.</summary>
     public bool Exists { get; }
 
+    /// <summary>True if the grain would exist after a <see cref="Save"/> now.</summary>
+    public bool WouldExist =>
+        !_isDeleted
+        && (
+            (HasFields && !_isDeactivated)
+            || Record.Members.Any(static member => member.Name != GrainRecord.Fields)
+            || _facets.SelectMany(static facet => facet.Loaded).Any(static value => value.IsDirty)
+        );
+
     /// <summary>True if the grain's <c>OnActivateAsync</c> must run before the call.</summary>
     public bool NeedsActivation { get; }
 
@@ -87,6 +96,7 @@ internal sealed class GrainActivation
     /// <summary>Sets <see cref="HasUsedCall"/>, and returns this activation.</summary>
     public GrainActivation UseCall()
     {
+        Transaction.RequireNoGetter();
         HasUsedCall = true;
         return this;
     }
@@ -204,6 +214,7 @@ internal sealed class GrainActivation
         }
 
         Record.Save(Transaction.State, _recordKey);
+        IndexStore.OnSaved(this);
     }
 
     public void Close() => _isClosed = true;

@@ -37,6 +37,9 @@ internal sealed class GrainOperation(OperationContext context)
     /// <summary>What the operation may have done so far. Some of that may have been rolled back.</summary>
     public OperationEffects Effects { get; set; }
 
+    /// <summary>True if a query was refused because its index is being filled.</summary>
+    public bool NeedsIndex { get; set; }
+
     public OperationNotes Notes => new(Effects, _topics ?? (IReadOnlyCollection<string>)[]);
 
     /// <summary>

@@ -9,7 +9,9 @@ namespace OrleansPbft.ReplicatedGrains;
 /// outbox. It knows no grain class, so a replay needs no code of the application.
 /// </summary>
 /// <param name="clock">Is told when scheduled work is due; null if nobody polls.</param>
-internal sealed class GrainOutcomeApplier(ReminderClock? clock, IGrainServiceObserver? observer) : IOutcomeApplier
+/// <param name="indexes">Only tells whether a fill needs a poll to begin, because nobody may call.</param>
+internal sealed class GrainOutcomeApplier(ReminderClock? clock, IGrainServiceObserver? observer, IndexCatalog indexes)
+    : IOutcomeApplier
 {
     private const int MaxRecordedOperations = 256;
     private const int MaxChangedTopics = 100_000;
@@ -70,7 +72,7 @@ internal sealed class GrainOutcomeApplier(ReminderClock? clock, IGrainServiceObs
         _batchEffects = OperationEffects.None;
         OnOutboxChanged();
         _oldestWork = new Reminders(Values).Oldest;
-        clock?.OnScheduled(_store.MayHaveHidden ? 0 : NextDue);
+        clock?.OnScheduled(_store.MayHaveHidden || indexes.NeedsFill(Values) ? 0 : NextDue);
         return true;
     }
 
@@ -134,6 +136,9 @@ internal sealed class GrainOutcomeApplier(ReminderClock? clock, IGrainServiceObs
         _batchEffects = OperationEffects.None;
         if (_store.MayHaveHidden)
             clock?.OnScheduled(_lastCalledAt.Microseconds);
+        // The delay keeps a silo that was upgraded before the others from polling without a pause.
+        if (indexes.NeedsFill(Values))
+            clock?.OnScheduled(_lastCalledAt.Plus(TimeSpan.FromSeconds(1)).Microseconds);
     }
 
     public IReadOnlyCollection<string>? TakeChanged()

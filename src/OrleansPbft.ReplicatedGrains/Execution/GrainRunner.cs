@@ -39,6 +39,7 @@ internal sealed class GrainRunner(GrainClasses classes, ProtocolOptions options,
     private GrainSettings _settings = getSettings();
     private bool _hasFollowedClasses; // caches that ChangeFeed.FollowClasses has run on this snapshot
     private bool _hasCurrentSchemas; // caches that earlier calls on this snapshot have updated all schemas
+    private bool _hasCurrentIndexes; // likewise for the catalog of indexes
     private bool _isFirstCall; // of this snapshot, which then has only committed rows
 
     // Only an earlier version commits an outdated schema. So once a table has none, it gets none until it is replaced.
@@ -65,6 +66,7 @@ internal sealed class GrainRunner(GrainClasses classes, ProtocolOptions options,
         _isFirstCall = true;
         _recorded.Clear();
         _hasCurrentSchemas = false;
+        _hasCurrentIndexes = false;
         _hasFollowedClasses = false;
         Invariant.Require(_store.Restore(snapshot, _settings.MayHaveHidden), "the snapshot is a table of grains");
     }
@@ -156,6 +158,7 @@ internal sealed class GrainRunner(GrainClasses classes, ProtocolOptions options,
                 "The replicas did not agree in time on which grains there are. Try again."
             );
 
+        UpdateIndexes(call, ordered);
         var size = Values.Size;
         var result = Execute(call, request, ordered.Context.Client);
 
@@ -174,6 +177,13 @@ internal sealed class GrainRunner(GrainClasses classes, ProtocolOptions options,
         const OperationEffects Ran =
             OperationEffects.Polled | OperationEffects.RanScheduled | OperationEffects.Privileged;
         Clock?.OnPollBegan();
+        // This poll runs no item, because the applier must find the item of a failed poll in the committed state.
+        if (UpdateIndexes(call, ordered))
+        {
+            ordered.Effects = Ran;
+            return Complete(call, ordered, True, name: default);
+        }
+
         var scheduler = new WorkScheduler(Values, _settings.Members, ordered.Context);
         if (scheduler.FindNext() is not { } due)
         {
@@ -191,7 +201,10 @@ internal sealed class GrainRunner(GrainClasses classes, ProtocolOptions options,
             if ((work as Reminder)?.AfterSuccess(ordered.Context.Timestamp) is { } next)
                 new Reminders(Values).Set(next);
             var size = Values.Size;
-            InTransaction(call, caller: null, transaction => transaction.Run(work));
+            if (work is IndexFill fill)
+                Fill(call, fill);
+            else
+                InTransaction(call, caller: null, transaction => transaction.Run(work));
             if (work is Reminder) // all other work was accepted earlier, so it is exempt from the quota
                 StateQuota.Require(ordered.Context, size, Values.Size);
             return Complete(call, ordered, True, (work.Path, work.Name));
@@ -199,7 +212,7 @@ internal sealed class GrainRunner(GrainClasses classes, ProtocolOptions options,
         catch (OperationRejectedException failure)
         {
             Values.RollbackTo(taken);
-            var isKept = NeedsAnotherVersion(call, work);
+            var isKept = ordered.NeedsIndex || NeedsAnotherVersion(call, work);
             Values.RollbackTo(taken); // reading arguments may have run constructors
             call.SchemaUses.Clear();
             call.Steps += GrainPrices.StepsPerFailure;
@@ -211,6 +224,33 @@ internal sealed class GrainRunner(GrainClasses classes, ProtocolOptions options,
             Observer?.OnFailed($"The {work.Describe()} {work.Path}.{work.Name}", failure);
             return Complete(call, new(ordered.Context) { Effects = effects }, True, (work.Path, work.Name));
         }
+    }
+
+    /// <summary>Fits the stored indexes to the classes, before a call can write. Returns false if they fit already.</summary>
+    private bool UpdateIndexes(RunningCall call, GrainOperation ordered)
+    {
+        var cost = Values.Cost;
+        _hasCurrentIndexes = _hasCurrentIndexes || classes.Indexes.IsCurrent(Values);
+        if (!_hasCurrentIndexes) // stays false, because this call may still be rolled back
+            classes.Indexes.Update(Values, ordered);
+
+        call.WaiveCostSince(cost);
+        return !_hasCurrentIndexes;
+    }
+
+    private void Fill(RunningCall call, IndexFill fill)
+    {
+        const int OutcomeBytesPerChar = 16; // three bytes in each of two rows, and room for the rest of the outcome
+        IndexProbe? probe = null;
+        InTransaction(call, caller: null, transaction =>
+        {
+            fill.Run(transaction, probe = new(transaction), options.MaxOutcomeBytes / OutcomeBytesPerChar);
+            return default;
+        });
+
+        call.Steps += probe!.Steps;
+        if (probe.Failure is var (key, reason))
+            Observer?.OnFailed($"The getter of the index {fill.Grain}/{key}.{fill.Name}", reason);
     }
 
     /// <summary>

@@ -162,6 +162,12 @@ internal sealed class GrainTransaction : GrainFactoryBase, IDisposable
     /// </summary>
     public int EnvironmentDefaults { get; private set; }
 
+    /// <summary>The index whose getter runs; null for none.</summary>
+    public GrainIndex? RunningGetter { get; set; }
+
+    /// <inheritdoc cref="CallStack.Unsaved"/>
+    public IEnumerable<GrainActivation> UnsavedGrains => _calls.Unsaved;
+
     // The ordered operation, which supplies the agreed time and random values. An unordered read has none, so the
     // getter stops the call, and the client resubmits the call as an ordered request.
     public GrainOperation Ordered
@@ -279,6 +285,7 @@ internal sealed class GrainTransaction : GrainFactoryBase, IDisposable
     /// <summary>Calls another grain. The arguments and the result are copied unless they are immutable.</summary>
     public override Task<object?> InvokeAsync(GrainPath grain, GrainMethod method, object?[] arguments, string? callId)
     {
+        RequireNoGetter();
         if (!IsOpen || _calls.Running is not { } sender)
             throw CallEnded();
         try
@@ -322,11 +329,23 @@ internal sealed class GrainTransaction : GrainFactoryBase, IDisposable
     /// <exception cref="OperationRejectedException">A read-only method is running.</exception>
     public void RequireWriter(string change)
     {
+        RequireNoGetter();
         if (_calls.ReadOnlyMethod is { } reader)
             throw new OperationRejectedException(
                 $"{reader} is [ReadOnly], so it cannot {change}. Remove the attribute."
             );
     }
+
+    /// <summary>Stops the call if the getter of an index runs. Its value must follow from its grain's stored data.</summary>
+    public void RequireNoGetter()
+    {
+        if (RunningGetter is { } index && IsOpen)
+            throw _budget.Abort(
+                $"The getter of the index {index} may only read its grain's key and stored data. It cannot use the time, random values, the caller or other grains, or change anything. Store such a value in a field."
+            );
+    }
+
+    public void OnIndexNotReady() => _operation?.NeedsIndex = true;
 
     /// <summary>
     /// Prepares a change to a reminder or other scheduled work, and returns the store of that work. Checks that the

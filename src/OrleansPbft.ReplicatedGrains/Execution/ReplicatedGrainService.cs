@@ -35,7 +35,7 @@ internal sealed class ReplicatedGrainService(
 {
     public const string TableName = ExportedEntry.GrainsTable;
 
-    private readonly GrainOutcomeApplier _applier = new(clock, observer);
+    private readonly GrainOutcomeApplier _applier = new(clock, observer, classes.Indexes);
 
     public string Name => TableName;
 

@@ -27,6 +27,22 @@ internal sealed class DefaultProbe(Codec owner, Member member, Codec codec)
     /// <summary>False if an object that lacks the member cannot be read.</summary>
     public bool Exists => owner is FieldsCodec || MemberDefaults.Of(owner.Type)?.Has(member) == true;
 
+    /// <summary>Begins a made-up call, whose time, caller and random numbers follow from its number.</summary>
+    public static GrainTransaction Begin(GrainClasses classes, ServiceState state, int number, CallBudget budget)
+    {
+        var call = new OperationContext(
+            new((uint)number),
+            new(number * MicrosecondsBetweenProbes),
+            new(number),
+            0,
+            (uint)number
+        );
+        return new(classes, state, new(call), call.Client, budget)
+        {
+            ClientInfo = new($"{call.Client}", $"caller-{number}", []),
+        };
+    }
+
     /// <summary>Returns the default as JSON, or its digest if that is long, or one of the constants above.</summary>
     public string Evaluate(GrainClasses classes, GrainClass grain) =>
         Enumerable
@@ -61,18 +77,8 @@ internal sealed class DefaultProbe(Codec owner, Member member, Codec codec)
 
     private string Probe(GrainClasses classes, int number, Func<GrainTransaction, object?> getValue)
     {
-        var call = new OperationContext(
-            new((uint)number),
-            new(number * MicrosecondsBetweenProbes),
-            new(number),
-            0,
-            (uint)number
-        );
         using var scope = ExecutionScope.Enter();
-        using var probe = new GrainTransaction(classes, new(new OrderedStore()), new(call), call.Client, new())
-        {
-            ClientInfo = new($"{call.Client}", $"caller-{number}", []),
-        };
+        using var probe = Begin(classes, new(new OrderedStore()), number, new());
         try
         {
             var json = StoredForm.ToJson(ValueWriter.Encode(codec, getValue(probe), ValueUse.State, member.Name));

@@ -75,6 +75,7 @@ internal sealed class FailureCodec(IValueSerializer<FailureSurrogate> serializer
             "result-dropped" => new PbftResultDroppedException(new(surrogate.Sequence)),
             "result-unreadable" => new PbftResultUnreadableException(surrogate.Message),
             "call-id-conflict" => new PbftCallIdConflictException(surrogate.Message),
+            "index-not-ready" => new PbftIndexNotReadyException(surrogate.Message),
             "faulty-cluster" => new PbftFaultyClusterException(surrogate.Message),
             "events-expired" => new PbftEventsExpiredException(
                 EventPosition.Parse(surrogate.ResumeAfter!),

@@ -32,6 +32,7 @@ internal sealed class GrainImport(GrainClasses classes, OrderedStore store, Prot
         "~room/",
         "~old/",
         "~feed",
+        IndexCatalog.Prefix,
         Reminders.PollKey,
         Reminders.ByAge,
         FairQueue.Prefix,
@@ -97,6 +98,10 @@ internal sealed class GrainImport(GrainClasses classes, OrderedStore store, Prot
     /// <inheritdoc cref="ExportedEntry.JoinFragments" path="/exception"/>
     public void EndWriting(Action save)
     {
+        // No row of an index is imported, and a new index may get the prefix of a deleted one.
+        _hidden.RemoveAll(static prefix =>
+            prefix.AsSpan().TrimStart(ServiceState.FurtherPart).StartsWith(Encoding.UTF8.GetBytes(IndexCatalog.Prefix))
+        );
         _hidden.ForEach(prefix => store.DeletePrefix(prefix));
         foreach (var keys in _fragmented.Chunk(JoinedPerSave))
         {
@@ -158,8 +163,8 @@ internal sealed class GrainImport(GrainClasses classes, OrderedStore store, Prot
             ? Encoding.UTF8.GetString(entry.KeySpan)
             : throw new InvalidDataException("Its key is not UTF-8.");
 
-    private static bool IsReminder(ReadOnlySpan<byte> json) =>
-        JsonElement.Parse(json).TryGetProperty(MemberSet.Discriminator, out var kind) && kind.ValueEquals("reminder");
+    private static bool IsOfKind(ReadOnlySpan<byte> json, string wanted) =>
+        JsonElement.Parse(json).TryGetProperty(MemberSet.Discriminator, out var kind) && kind.ValueEquals(wanted);
 
     /// <summary>Replaces a collection entry, or one member of a grain's record.</summary>
     private void Rewrite(string key, string member, byte[] value)
@@ -181,6 +186,8 @@ internal sealed class GrainImport(GrainClasses classes, OrderedStore store, Prot
         bool Begins(string prefix) => key.StartsWith(prefix, StringComparison.Ordinal);
         if (json.SequenceEqual("null"u8))
             throw new InvalidDataException("Its json is null.");
+        if (Begins(Reminders.ByTime) && IsOfKind(json, IndexFill.Kind))
+            return; // the new cluster fills all indexes again
         if (Begins(ClientDirectory.ById))
         {
             var client = ServiceJson.Decode<ClientInfo>(json);
@@ -195,7 +202,7 @@ internal sealed class GrainImport(GrainClasses classes, OrderedStore store, Prot
             new Subscriptions(_state).Set(stream, grain, ServiceJson.Decode<Subscription>(json));
         else if (
             Begins(Reminders.ByTime)
-            && IsReminder(json)
+            && IsOfKind(json, "reminder")
             && ServiceJson.Decode<ScheduledWork>(json) is Reminder reminder
         )
             new Reminders(_state).Set(

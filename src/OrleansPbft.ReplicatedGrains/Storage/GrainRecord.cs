@@ -13,9 +13,6 @@ internal sealed class GrainRecord
     /// <summary>The name of the member that has the grain's fields.</summary>
     public const string Fields = "$fields";
 
-    private const int MaxListedKeys = 1000;
-    private const int MaxListedChars = 16_000; // so that a page fits into a result, even if every character is escaped
-
     private readonly List<(string Name, ReadOnlyMemory<byte> Bytes)> _members = new(capacity: 1); // in the order of their names
     private bool _hasChanged;
 
@@ -52,22 +49,8 @@ internal sealed class GrainRecord
 
     /// <summary>Lists the grains of a class that exist.</summary>
     /// <exception cref="OperationRejectedException">The limit is out of range.</exception>
-    public static KeyPage ListKeys(ServiceState state, GrainClass grain, string? after, int limit)
-    {
-        if (limit is < 1 or > MaxListedKeys)
-            throw new OperationRejectedException($"A page has 1 to {MaxListedKeys} keys, not {limit}.");
-        var (keys, chars) = (new List<string>(), 0);
-        foreach (var key in state.Keys(grain.Name + "/", after is null ? "" : after + '\0'))
-        {
-            if (keys.Count == limit || chars > MaxListedChars)
-                return new(keys, Next: keys[^1]);
-            GrainMeter.Charge(GrainPrices.StepsPerLookup + key.Length);
-            keys.Add(key);
-            chars += key.Length + 1;
-        }
-
-        return new(keys, Next: null);
-    }
+    public static KeyPage ListKeys(ServiceState state, GrainClass grain, string? after, int limit) =>
+        KeyPages.List(state, grain.Name + "/", after, limit);
 
     /// <summary>Joins members that are encoded already into a map.</summary>
     public static byte[] Join(List<(string Name, ReadOnlyMemory<byte> Bytes)> members)

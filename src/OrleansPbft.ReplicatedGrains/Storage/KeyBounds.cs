@@ -42,8 +42,13 @@ internal readonly record struct KeyBounds(string From, string? To, bool IsDescen
 
         GrainMeter.ChargeEncoded(cursor.Length);
         var bytes = new byte[Base64Url.GetMaxDecodedLength(cursor.Length)];
-        if (Base64Url.DecodeFromChars(cursor, bytes, out _, out var length) != OperationStatus.Done || !Utf8.IsValid(bytes.AsSpan(0, length)))
-            throw new OperationRejectedException("The cursor is malformed. Pass the 'next' of the previous page as 'after'.");
+        if (
+            Base64Url.DecodeFromChars(cursor, bytes, out _, out var length) != OperationStatus.Done
+            || !Utf8.IsValid(bytes.AsSpan(0, length))
+        )
+            throw new OperationRejectedException(
+                "The cursor is malformed. Pass the 'next' of the previous page as 'after'."
+            );
 
         var key = Encoding.UTF8.GetString(bytes, 0, length);
         return IsDescending ? Below(key) : AtLeast(key + '\0');

@@ -32,7 +32,11 @@ internal sealed class KeyLayout
     /// <summary>The layout of a value whose parts are joined as one flat tuple, so that other text can follow.</summary>
     /// <param name="maxChars">The longest part that a query may have.</param>
     public static KeyLayout OfFlattened(Type value, Codecs codecs, int maxChars) =>
-        new(OfCollection(value, codecs).Parts.Select(static part => part with { Depth = 1, End = OrderedKey.Terminator }), maxChars);
+        new(
+            OfCollection(value, codecs)
+                .Parts.Select(static part => part with { Depth = 1, End = OrderedKey.Terminator }),
+            maxChars
+        );
 
     /// <summary>Converts the parts of a value to the texts of a <see cref="RangeQuery"/>.</summary>
     /// <exception cref="ArgumentException">A part is null, or its type has no stored order.</exception>
@@ -45,12 +49,22 @@ internal sealed class KeyLayout
         return value switch
         {
             null => throw new ArgumentNullException(nameof(value), "A range cannot have a part that is null."),
-            string part => ServiceState.IsUnicode(part) ? [part] : throw new ArgumentException("A part of the range is not valid Unicode."),
+            string part => ServiceState.IsUnicode(part)
+                ? [part]
+                : throw new ArgumentException("A part of the range is not valid Unicode."),
             IAddressable grain => [$"{GrainPath.Of(grain)}"],
-            _ when !OrderedKey.Supports(value.GetType()) => throw new ArgumentException($"A {TypeNames.Describe(value.GetType())} has no stored order. Pass a value of the part's own type."),
-            _ when OrderedKey.FieldsOf(value.GetType()) is [_, ..] fields => [.. fields.SelectMany(part => Format(part.GetValue(value)))],
+            _ when !OrderedKey.Supports(value.GetType()) => throw new ArgumentException(
+                $"A {TypeNames.Describe(value.GetType())} has no stored order. Pass a value of the part's own type."
+            ),
+            _ when OrderedKey.FieldsOf(value.GetType()) is [_, ..] fields =>
+            [
+                .. fields.SelectMany(part => Format(part.GetValue(value))),
+            ],
             bool flag => [flag ? "true" : "false"],
-            _ => [$"{ValueWriter.ToElement(Codecs.For(value.GetType().Assembly).Of(value.GetType()), value, "The range")}"],
+            _ =>
+            [
+                $"{ValueWriter.ToElement(Codecs.For(value.GetType().Assembly).Of(value.GetType()), value, "The range")}",
+            ],
         };
     }
 
@@ -60,11 +74,17 @@ internal sealed class KeyLayout
         var next = query.Values.Length;
         var used = (query.Prefix ?? query.From ?? query.Before) is null ? next : next + 1;
         if (used > Parts.Length)
-            throw new OperationRejectedException($"The range uses {used} parts, but there are only these: {string.Join(", ", Parts.Select(static part => TypeNames.Describe(part.Codec.Type)))}. A prefix or a bound applies to the part after the values.");
+            throw new OperationRejectedException(
+                $"The range uses {used} parts, but there are only these: {string.Join(", ", Parts.Select(static part => TypeNames.Describe(part.Codec.Type)))}. A prefix or a bound applies to the part after the values."
+            );
         if (query.Prefix is not null && Parts[next].Codec.Type != typeof(string))
-            throw new OperationRejectedException($"Part {next + 1} is no string, so it has no prefix. Use a lower and an upper bound.");
+            throw new OperationRejectedException(
+                $"Part {next + 1} is no string, so it has no prefix. Use a lower and an upper bound."
+            );
 
-        var head = string.Concat(query.Values.Select((value, index) => Encode(index, value, reader) + Parts[index].End));
+        var head = string.Concat(
+            query.Values.Select((value, index) => Encode(index, value, reader) + Parts[index].End)
+        );
         var bounds = new KeyBounds(head, To: null, query.Descending).StartingWith(head);
         if (next == 1 && Parts[0].End is "")
             bounds = bounds.Below(head + '\0'); // without a terminator, longer keys have the same prefix
@@ -81,14 +101,16 @@ internal sealed class KeyLayout
     {
         var fields = OrderedKey.FieldsOf(whole.Codec.Type);
         var terminator = OrderedKey.Escape(OrderedKey.Terminator, whole.Depth);
-        return fields is [] ? [whole] : fields.SelectMany(member =>
-        {
-            var part = whole with { Name = Member.Normalize(member.Name), Codec = codecs.Of(member.FieldType) };
-            // The last field of a long tuple holds further elements of the same tuple.
-            var isRest = part.Name == "rest" && TypeNames.IsOfPlatform(whole.Codec.Type);
-            var end = member == fields[^1] ? terminator + whole.End : terminator;
-            return Split(isRest ? part : part with { Depth = whole.Depth + 1, End = end }, codecs);
-        });
+        return fields is []
+            ? [whole]
+            : fields.SelectMany(member =>
+            {
+                var part = whole with { Name = Member.Normalize(member.Name), Codec = codecs.Of(member.FieldType) };
+                // The last field of a long tuple holds further elements of the same tuple.
+                var isRest = part.Name == "rest" && TypeNames.IsOfPlatform(whole.Codec.Type);
+                var end = member == fields[^1] ? terminator + whole.End : terminator;
+                return Split(isRest ? part : part with { Depth = whole.Depth + 1, End = end }, codecs);
+            });
     }
 
     private string Encode(int index, string? text, ValueReader reader)
@@ -99,7 +121,7 @@ internal sealed class KeyLayout
 
         GrainMeter.Charge(GrainPrices.StepsPerLookup + text.Length);
         var (_, codec, depth, _) = Parts[index];
-        var isQuoted =  !codec.Type.IsPrimitive && codec.Type != typeof(decimal) && codec is not IObjectCodec;
+        var isQuoted = !codec.Type.IsPrimitive && codec.Type != typeof(decimal) && codec is not IObjectCodec;
         try
         {
             var json = isQuoted ? ServiceJson.Encode(text) : Encoding.UTF8.GetBytes(text);

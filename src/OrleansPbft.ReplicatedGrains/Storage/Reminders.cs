@@ -18,6 +18,7 @@ namespace OrleansPbft.ReplicatedGrains;
 [JsonDerivedType(typeof(OneWayCall), "call")]
 [JsonDerivedType(typeof(StreamItem), "item")]
 [JsonDerivedType(typeof(OutboxCallback), "callback")]
+[JsonDerivedType(typeof(IndexFill), IndexFill.Kind)]
 internal abstract record ScheduledWork(string Grain, string Key, string Name, long Due)
 {
     [JsonIgnore]
@@ -399,7 +400,15 @@ internal sealed class Reminders(ServiceState state)
     private static string IdOf(GrainPath grain, string name) => $"~reminder/{grain.Prefix}{name}";
 
     private static string IdOf(ScheduledWork work) =>
-        FairQueue.IdOf(work.Due, work is QueuedWork queued ? queued.Position.ToSortable() : IdOf(work.Path, work.Name));
+        FairQueue.IdOf(
+            work.Due,
+            work switch
+            {
+                QueuedWork queued => queued.Position.ToSortable(),
+                IndexFill fill => fill.Prefix,
+                _ => IdOf(work.Path, work.Name),
+            }
+        );
 
     private static string AgeKeyOf(ScheduledWork work) =>
         ByAge + FairQueue.IdOf(work.WaitingSince ?? work.Due, IdOf(work));

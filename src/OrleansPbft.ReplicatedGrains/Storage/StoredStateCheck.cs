@@ -72,7 +72,11 @@ internal sealed class StoredStateCheck(
         foreach (var (key, bytes) in records)
         {
             var path = GrainPath.Parse(key)!.Value;
-            if (!losses.ContainsKey(path.Name) && check.FindLoss(path, new(bytes), readsEntries: true) is { } loss)
+            if (
+                !losses.ContainsKey(path.Name)
+                && (check.FindLoss(path, new(bytes), readsEntries: true) ?? IndexStore.FindMismatch(scan, path))
+                    is { } loss
+            )
                 losses.Add(path.Name, $"{path}: {loss}");
         }
 
@@ -123,7 +127,8 @@ internal sealed class StoredStateCheck(
         FindLoss(path, grain => FindLoss(grain, path, record, readsEntries));
 
     /// <summary>Describes why the current classes cannot run scheduled work; null if they can.</summary>
-    public string? FindLoss(ScheduledWork work) => FindLoss(work.Path, grain => FindLoss(grain, work));
+    public string? FindLoss(ScheduledWork work) =>
+        work is IndexFill ? null : FindLoss(work.Path, grain => FindLoss(grain, work));
 
     /// <summary>
     /// Describes why the current classes cannot receive the items of a stream subscription; null if they can.

@@ -12,6 +12,9 @@ internal sealed class TrackedValue(GrainActivation activation, Codec codec, stri
 
     public object? Value { get; set; }
 
+    /// <summary>True if <see cref="WriteIfChanged"/> would return bytes.</summary>
+    public bool IsDirty => !Encode(Value).AsSpan().SequenceEqual(_clean.Span);
+
     private ValueName What => activation.StateName;
 
     public TrackedValue Load(ReadOnlyMemory<byte> bytes)

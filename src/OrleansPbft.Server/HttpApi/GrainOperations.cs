@@ -33,6 +33,7 @@ internal sealed partial class GrainOperations(OpenApiDocument document)
         document.Paths.Remove(Route);
         foreach (var grain in classes)
         {
+            Array.ForEach(grain.Indexes, AddIndex);
             foreach (var (method, _) in grain.Methods.Where(static entry => !entry.Rule.IsOnlyForGrains))
             {
                 var title = ToIdentifier(grain.Name + method.Name);
@@ -69,6 +70,21 @@ internal sealed partial class GrainOperations(OpenApiDocument document)
         new() { ["application/json"] = new() { Schema = schema } };
 
     private static string ToIdentifier(string name) => NotInNames().Replace(name, "_").TrimEnd('_');
+
+    /// <summary>Adds an operation that names the parts of one index.</summary>
+    private void AddIndex(GrainIndex index)
+    {
+        var general = document.Paths[IndexesApi.Route].Operations![HttpMethod.Get];
+        var operation = new OpenApiOperation(general)
+        {
+            OperationId = ToIdentifier($"{index.Grain.Name}Index_{index.Name}"),
+            Summary = $"Finds grains by {index.Contract}",
+            Parameters = [.. general.Parameters!.Where(static parameter => parameter.In != ParameterLocation.Path)],
+        };
+        document.Paths[
+            $"/v1/grains/{Uri.EscapeDataString(index.Grain.Name)}/indexes/{Uri.EscapeDataString(index.Name)}"
+        ] = new OpenApiPathItem { Operations = new() { [HttpMethod.Get] = operation } };
+    }
 
     /// <remarks>
     /// An optional parameter is nullable. Otherwise a generated class could not leave the argument out, and would send

@@ -61,6 +61,7 @@ internal static class GrainsApi
             )
             .Produces<object>()
             .WithSummary("The fields and states of a grain; null if it does not exist.");
+        data.MapIndexesApi();
         data.MapGet("/{grain}/events", WatchAsync)
             .Produces<string>(contentType: "text/event-stream")
             .WithSummary(

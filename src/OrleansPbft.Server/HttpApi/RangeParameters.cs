@@ -6,7 +6,8 @@ namespace OrleansPbft.Server;
 
 /// <summary>A <see cref="RangeQuery"/> in the query string of a URL.</summary>
 internal sealed record RangeParameters(
-    [FromQuery(Name = "value"), Description("The value, or the leading parts of a tuple, one after the other.")] string[]? Values,
+    [FromQuery(Name = "value"), Description("The value, or the leading parts of a tuple, one after the other.")]
+        string[]? Values,
     [FromQuery(Name = "prefix"), Description("The text with which the next part begins.")] string? Prefix,
     [FromQuery(Name = "from"), Description("The inclusive lower bound of the next part.")] string? From,
     [FromQuery(Name = "before"), Description("The exclusive upper bound of the next part.")] string? Before,

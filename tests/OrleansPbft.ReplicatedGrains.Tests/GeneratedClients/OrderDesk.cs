@@ -89,6 +89,9 @@ public sealed class OrderDesk : ReplicatedGrain, IOrderDesk
 {
     private Order? _order;
 
+    [Indexed]
+    public string? Memo => _order?.Memo;
+
     public Task<Order?> Load() => Task.FromResult(_order);
 
     public Task Save(Order order)

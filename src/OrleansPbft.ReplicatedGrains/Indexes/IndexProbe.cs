@@ -1,0 +1,53 @@
+using OrleansPbft.Core;
+
+namespace OrleansPbft.ReplicatedGrains;
+
+/// <summary>Computes the terms of stored grains in made-up calls, each of which has the full limits and changes nothing.</summary>
+internal sealed class IndexProbe(GrainTransaction outer)
+{
+    /// <summary>The cost of all probes so far.</summary>
+    public long Steps { get; private set; }
+
+    /// <summary>The grain and the reason of the last <see cref="IndexStore.Failed"/>. Only for logs.</summary>
+    public (string Key, Exception Reason)? Failure { get; private set; }
+
+    /// <returns>The term; null if the grain is not to be listed; or <see cref="IndexStore.Failed"/>.</returns>
+    public string? TermOf(GrainIndex index, string key)
+    {
+        try
+        {
+            var (term, mayVary) = Run(index, key, number: 1);
+            return !mayVary || Run(index, key, number: 2).Term == term
+                ? term
+                : throw new OperationRejectedException(
+                    "The value comes from a default that depends on the call, and no call has stored that default yet."
+                );
+        }
+        catch (Exception failure) when (!ReplicatedState.IsOfThisMachine(failure))
+        {
+            Steps += GrainPrices.StepsPerFailure;
+            Failure = (key, failure);
+            return IndexStore.Failed;
+        }
+    }
+
+    private (string? Term, bool MayVary) Run(GrainIndex index, string key, int number)
+    {
+        var budget = new CallBudget();
+        var savepoint = outer.State.Save();
+        using var scope = ExecutionScope.Enter();
+        using var probe = DefaultProbe.Begin(outer.Classes, outer.State, number, budget);
+        try
+        {
+            var grain = new GrainActivation(probe, index.Grain, new(index.Grain.Name, key));
+            var term = index.TermOf(grain);
+            scope.ThrowIfEscaped();
+            return (term, probe.EnvironmentReads > 0 || grain.HasUsedCall);
+        }
+        finally
+        {
+            Steps += GrainPrices.StepsPerNestedCall + budget.Steps;
+            outer.State.RollbackTo(savepoint);
+        }
+    }
+}

@@ -1,0 +1,85 @@
+using System.Globalization;
+using OrleansPbft.Client;
+
+namespace OrleansPbft.ReplicatedGrains;
+
+/// <summary>Answers the queries of the indexes of one class.</summary>
+/// <param name="reader">The client to whom the rules of access apply; null for a grain, or for the replica's operator.</param>
+internal sealed class IndexQuery(GrainTransaction transaction, GrainClass grain, ClientId? reader)
+{
+    /// <exception cref="PbftIndexNotReadyException">The index is being filled.</exception>
+    /// <exception cref="UnauthorizedAccessException">The reader may not query this range.</exception>
+    /// <exception cref="OperationRejectedException">There is no such index, or an argument does not fit it.</exception>
+    public IndexPage Find(string name, RangeQuery range, string? after, int limit)
+    {
+        GrainMeter.Charge(GrainPrices.StepsPerIndexQuery);
+        var index = RequireReadable(name, range.Values.FirstOrDefault());
+        var bounds = index.Layout.Resolve(range, transaction.Reader).After(after);
+        var status = RequireReady(index);
+        var store = Open(index);
+        var savepoint = transaction.State.Save();
+        try
+        {
+            // A grain is saved only when its call ends, so the running grains are listed for this query alone.
+            foreach (var running in transaction.UnsavedGrains.Where(unsaved => unsaved.Class == grain))
+                store?.Set(running.Path.Key, CurrentTermOf(running, index));
+
+            var page = KeyPages.Take(store?.Scan(bounds) ?? [], limit);
+            return new(page.Keys, page.Next is null ? null : KeyBounds.CursorOf(page.Next), status.Unindexed);
+        }
+        finally
+        {
+            transaction.State.RollbackTo(savepoint);
+        }
+    }
+
+    /// <summary>Lists the indexes of which the reader may query some range.</summary>
+    public IndexStatus[] List() =>
+        [.. grain.Indexes.Where(index => MayQuery(index, transaction.CallerInfo?.Name)).Select(StatusOf)];
+
+    public KeyPage ListUnindexed(string name, string? after, int limit) =>
+        Open(RequireReadable(name, owner: null))?.ListUnindexed(after, limit) ?? KeyPages.Take([], limit);
+
+    private static string? CurrentTermOf(GrainActivation running, GrainIndex index)
+    {
+        string? term = null;
+        if (running.WouldExist && !running.TryRead(() => term = index.TermOf(running)))
+            GrainMeter.Refuse($"The getter of the index {index} changes its grain. Let it only compute a value.");
+        return term;
+    }
+
+    /// <returns>Null in a read before the first outcome of this version.</returns>
+    private IndexStore? Open(GrainIndex index) => transaction.Classes.Indexes.Open(transaction.State, index);
+
+    private IndexStatus StatusOf(GrainIndex index) =>
+        Open(index)?.Status ?? IndexStore.InitialStatus(transaction.State, index);
+
+    private bool MayQuery(GrainIndex index, string? owner) =>
+        reader is null || index.AllowsQuery(transaction.CallerInfo, owner);
+
+    private GrainIndex RequireReadable(string name, string? owner) =>
+        grain.GetIndex(name) is var index && MayQuery(index, owner)
+            ? index
+            : throw new UnauthorizedAccessException(
+                $"The client {reader} may not query {index} in this range. That needs [AllowRead(GrainData.Keys | GrainData.State)] on the class or [AllowRead(GrainData.Keys)] on the index, and one of the roles that it names. With OwnerOnly on the index, the first value must be the client's name."
+            );
+
+    private IndexStatus RequireReady(GrainIndex index)
+    {
+        var status = StatusOf(index);
+        if (status.State == IndexState.Ready)
+            return status;
+
+        transaction.OnIndexNotReady();
+        var advice =
+            status.State == IndexState.Paused
+                ? "It is paused until the state is below its quota, and the class can read its stored data."
+                : "Try again later.";
+        throw new PbftIndexNotReadyException(
+            string.Create(
+                CultureInfo.InvariantCulture,
+                $"The index {index} is being filled, and has scanned {status.Scanned:N0} grains. {advice}"
+            )
+        );
+    }
+}

@@ -1,0 +1,52 @@
+using System.ComponentModel;
+using OrleansPbft.Client;
+
+namespace OrleansPbft.Server;
+
+/// <summary><c>/v1/grains/{grain}/indexes</c>: finds grains by their indexed values.</summary>
+internal static class IndexesApi
+{
+    /// <summary>The route that serves all indexes.</summary>
+    public const string Route = "/v1/grains/{grain}/indexes/{index}";
+
+    public static void MapIndexesApi(this RouteGroupBuilder grains)
+    {
+        var indexes = grains.MapGroup("/{grain}/indexes");
+        indexes
+            .MapGet("", static (GrainCaller caller, string grain) => caller.ReadAsync(GrainCall.ListIndexes(grain)))
+            .Produces<IndexStatus[]>()
+            .WithSummary("The indexes of a grain type, and how far each is filled.");
+        indexes
+            .MapGet("/{index}", FindAsync)
+            .WithMetadata(OperationLimiter.Marker)
+            .Produces<IndexPage>()
+            .ProducesOrderingProblems()
+            .WithSummary("A page of the grains whose indexed values are in a range, confirmed by the replicas.");
+        indexes
+            .MapGet(
+                "/{index}/unindexed",
+                static (GrainCaller caller, string grain, string index, string? after, int limit = 100) =>
+                    caller.ReadAsync(GrainCall.ListUnindexedKeys(grain, index, after, limit))
+            )
+            .Produces<KeyPage>()
+            .WithSummary("A page of the grains for which the getter of an index fails.");
+    }
+
+    private static async Task<IResult> FindAsync(
+        GrainCaller caller,
+        HttpContext http,
+        string grain,
+        string index,
+        [AsParameters] RangeParameters range,
+        [Description("The 'next' of the previous page.")] string? after,
+        int limit = 100,
+        [Description("True to ask only this silo's replica, with the operator's rights. Ignored for a user.")]
+            bool local = false
+    )
+    {
+        var query = GrainCall.FindKeys(grain, index, range.ToQuery(), after, limit);
+        return local
+            ? await caller.ReadAsync(query)
+            : TypedResults.Ok(await new GrainClient(caller.Client).ReadAsync<IndexPage>(query, http.RequestAborted));
+    }
+}
