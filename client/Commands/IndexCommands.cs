@@ -60,11 +60,7 @@ internal static class IndexCommands
             var type = parse.GetRequiredValue(grain);
             var grains = await context.ConnectToGrainsAsync(parse, cancelled);
             var indexes = await grains.ReadAsync<IndexStatus[]>(GrainCall.ListIndexes(type), cancelled);
-            var declared = IndexesOf(await grains.DescribeAsync(cancelled), type)
-                .ToDictionary(static contract => contract.Name, static contract => $"{contract}");
-            var lines = indexes.Select(status =>
-                $"{declared.GetValueOrDefault(status.Name, status.Name)}: {Describe(status)}"
-            );
+            var lines = indexes.Select(static status => $"{status.Name}: {Describe(status)}");
             return CommandOutput.Done(
                 lines.DefaultIfEmpty("There is no index that this key may query."),
                 new { indexes = JsonSerializer.SerializeToNode(indexes, GrainClient.Json) }

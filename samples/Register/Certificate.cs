@@ -43,6 +43,10 @@ public sealed class CertificateState
 [AllowRead(GrainData.Keys | GrainData.Events | GrainData.History)]
 public sealed class Certificate : ReplicatedGrain<CertificateState>, ICertificate
 {
+    /// <summary>Lets everybody find the certificates that expire in some period. Revoked ones are not listed.</summary>
+    [Indexed, AllowRead(GrainData.Keys)]
+    public DateOnly? ValidUntil => State.Entry is { Revoked: null } entry ? entry.ValidUntil : null;
+
     /// <inheritdoc/>
     public Task<Entry> Issue(string part, DateOnly validUntil)
     {

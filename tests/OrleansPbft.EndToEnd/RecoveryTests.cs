@@ -76,6 +76,10 @@ public sealed class RecoveryTests
         File.Copy(document, old.PathOf("client", ConfigFolder.Cluster), overwrite: true);
         await IssueAsync("Washer");
         Assert.Equal("Bolt\nNut\nWasher\n", (await old.AskAsync("grains", "keys", "Certificate")).Output);
+        Assert.Equal(
+            "Bolt\nNut\nWasher\n",
+            (await old.AskAsync("grains", "find", "Certificate", "ValidUntil", "2030-12-31")).Output
+        );
 
         async Task IssueAsync(string part)
         {

@@ -103,6 +103,21 @@ public sealed class ReplicatedGrainTests
         );
         Assert.Equal($"{first}\n{resumed}", watcher.Output, ignoreLineEndingDifferences: true);
         Assert.Equal("Bolt\nNut\nWasher\n", (await register.AskAsync("grains", "keys", "Certificate")).Output);
+        Assert.Equal(
+            "Washer\nNut\nBolt\n",
+            (
+                await register.AskAsync(
+                    "grains",
+                    "find",
+                    "Certificate",
+                    "ValidUntil",
+                    "--before",
+                    "2031-01-01",
+                    "--descending"
+                )
+            ).Output
+        );
+        Assert.Equal("ValidUntil: ready\n", (await register.AskAsync("grains", "indexes", "Certificate")).Output);
 
         using var api = await register.ApiOfAsync(1);
         api.DefaultRequestHeaders.Add("Last-Event-ID", first.Split(' ')[0]);

@@ -5,6 +5,7 @@ using System.Runtime.CompilerServices;
 using System.Text;
 using OrleansPbft.Client;
 using OrleansPbft.Core;
+using OrleansPbft.Services;
 
 namespace OrleansPbft.ReplicatedGrains;
 

@@ -200,7 +200,7 @@ internal static class AgreedExtensions
 [JsonSerializable(typeof(ReplicatedGrains.MethodProfile))]
 [JsonSerializable(typeof(IndexPage))]
 [JsonSerializable(typeof(IndexStatus[]))]
-[JsonSerializable(typeof(string[]))]
+[JsonSerializable(typeof(bool?))]
 [JsonSerializable(typeof(KeyPage))]
 [JsonSerializable(typeof(HistoryList))]
 [JsonSerializable(typeof(Server.LinkStatus[]))]

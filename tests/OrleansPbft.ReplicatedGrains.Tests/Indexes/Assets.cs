@@ -150,7 +150,7 @@ public sealed class DatedAsset : AssetBase
     [Indexed]
     public string? Owner => Exists ? Facts?.Owner : null;
 
-    [Indexed]
+    [Indexed, Id(0)]
     public DateTime Created { get; } = DateTime.UtcNow;
 }
 

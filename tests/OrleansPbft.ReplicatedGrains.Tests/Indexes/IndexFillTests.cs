@@ -212,13 +212,14 @@ public sealed class IndexFillTests
     public async Task A_page_scans_only_its_rows_and_a_write_scans_none()
     {
         var service = Restore<IndexedAsset>(await StoreAsync<IndexedAsset>(Enumerable.Repeat("ann", 100)), clock: null);
+        var runner = (GrainRunner)
+            service.CreateRunner(service.Options, static (_, failure) => Assert.Fail($"{failure}"));
+        runner.Open(service.State);
         var before = service.State.RowsScanned;
 
-        service.Inspect(GrainCall.FindKeys("Asset", "Owner", Ann.Query, KeyBounds.CursorOf("ann\0\05"), limit: 10));
+        runner.Inspect(GrainCall.FindKeys("Asset", "Owner", Ann.Query, KeyBounds.CursorOf("ann\0\05"), limit: 10));
         Assert.Equal(1 + 10 + 1, service.State.RowsScanned - before); // a seek, the page, and whether there is more
 
-        var runner = service.CreateRunner(service.Options, static (_, failure) => Assert.Fail($"{failure}"));
-        runner.Open(service.State);
         Assert.Equal(0, CountWrites("ann"));
         before = service.State.RowsScanned;
         Assert.Equal(1 + 3, CountWrites("bob"));
