@@ -1,5 +1,3 @@
-using OrleansPbft.Core;
-
 namespace OrleansPbft.ReplicatedGrains;
 
 /// <summary>The next slice of the fill of an index. Each slice schedules its successor.</summary>
