@@ -17,6 +17,8 @@ internal static class GrainsCommand
             IndexCommands.CreateList(context),
             CreateState(context),
             CreateWatch(context),
+            HistoryCommands.CreateHistory(context),
+            HistoryCommands.CreateProve(context),
             RolesCommand.Create(context),
             OutboxCommand.Create(context),
             QuarantineCommand.Create(context),

@@ -23,6 +23,7 @@ internal static class LedgerCommand
             CreateReceipt(context),
             CreateVerify(context),
             CreateHistory(context),
+            CreateFind(context),
             AuditCommand.Create(context),
             CreateErase(context),
             CreateCompare(context),
@@ -93,6 +94,7 @@ internal static class LedgerCommand
                         cluster = $"{proven.Cluster}",
                         proven.Epoch,
                         proven.Signers,
+                        history = proven.History is { } page ? HistoryCommands.ToJson(page) : (object?)null,
                     }
                 );
             }
@@ -108,9 +110,8 @@ internal static class LedgerCommand
 
     private static Command CreateHistory(CommandContext context)
     {
-        var command = new Command("history", "List the calls that changed a key or a grain, the newest first.");
-        var name = command.AddArgument<string>("name", "A key of the key-value store, or a grain such as Account.");
-        var key = command.AddOptionalArgument<string>("key", "The grain's key.");
+        var command = new Command("history", "List the calls that changed a key of the store, the newest first.");
+        var key = command.AddArgument<string>("key", "A key of the key-value store.");
         var before = command.AddOption<long?>("--before", "index", "Only entries with a lower index.");
         var limit = command.AddOption("--limit", "number", "The most entries to list.", 20);
         var receipts = command.AddOption<DirectoryInfo?>("--receipts", "folder", "Save each entry's receipt there.");
@@ -121,13 +122,11 @@ internal static class LedgerCommand
                 throw new UsageException($"--limit must be 1 to {MaxHistoryEntries}, but is {count}.");
             var client = await context.ConnectAsync(parse, cancelled);
             var (ledger, end) = (new LedgerClient(client), parse.GetValue(before) ?? long.MaxValue);
-            if (parse.GetValue(key) is null && !client.Cluster.Services.Contains(nameof(KeyValueStore)))
+            if (!client.Cluster.Services.Contains(nameof(KeyValueStore)))
                 throw new UsageException(
-                    "This cluster has no key-value store. Name a grain and its key, such as: ledger history Account alice"
+                    "This cluster has no key-value store. For a grain, use: grains history Account alice"
                 );
-            var history = parse.GetValue(key) is { } grainKey
-                ? ledger.GetGrainHistoryAsync(parse.GetRequiredValue(name), grainKey, end, cancelled)
-                : ledger.GetKeyHistoryAsync(parse.GetRequiredValue(name), end, cancelled);
+            var history = ledger.GetKeyHistoryAsync(parse.GetRequiredValue(key), end, cancelled);
             var page = HistoryList.Of(await history.Take(count + 1).ToArrayAsync(cancelled), count);
             var first = (await ledger.GetRangeAsync(cancelled)).First;
             await context.OnAnsweredAsync();
@@ -145,6 +144,27 @@ internal static class LedgerCommand
                         : $"  Each has a receipt, such as: ledger receipt {newest.Index}"
                 );
             return CommandOutput.Done(lines, page);
+        });
+    }
+
+    private static Command CreateFind(CommandContext context)
+    {
+        var command = new Command("find", "Find the call that an event, or an entry of a grain's history, comes from.");
+        var transaction = command.AddArgument<string>(
+            "transaction",
+            "Such as 128.3 from 'grains history', or an event's position."
+        );
+        return context.WithAction(command, async (parse, cancelled) =>
+        {
+            var text = parse.GetRequiredValue(transaction);
+            if (!EventPosition.TryParse(text, out var position) && !EventPosition.TryParse($"{text}.0", out position))
+                throw new UsageException(
+                    "Give a transaction such as 128.3, or the position of an event such as 128.3.0."
+                );
+            var ledger = new LedgerClient(await context.ConnectAsync(parse, cancelled));
+            return await ledger.FindAsync(position.Sequence, position.Operation, cancelled) is { } index
+                ? CommandOutput.Done([$"ledger entry {index}"], new { index })
+                : CommandOutput.Error(ExitCode.NotFound, "not-found", "The ledger retains no entry of this call.");
         });
     }
 
@@ -239,9 +259,7 @@ internal static class LedgerCommand
 
     private static string Describe(LedgerEntryDocument entry)
     {
-        var call = entry.Call is null
-            ? "(erased, or withheld from this key)"
-            : $"{Shorten(entry.Call)} -> {Shorten(entry.Result!)}";
+        var call = entry.Call is null ? "(erased)" : $"{Shorten(entry.Call)} -> {Shorten(entry.Result!)}";
         return FormattableString.Invariant($"{entry.Index}  {entry.Time:u}  {entry.Client[..8]}  {call}");
 
         static string Shorten(string text) => text.Length <= MaxShownChars ? text : $"{text[..MaxShownChars]}...";

@@ -74,7 +74,7 @@ internal sealed class ReceiptOption
         }
     }
 
-    private static void RequireNew(FileInfo file)
+    public static void RequireNew(FileInfo file)
     {
         if (Path.Exists(file.FullName))
             throw new IOException($"{file} exists already. Nothing is overwritten.");

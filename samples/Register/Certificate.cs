@@ -40,6 +40,7 @@ public sealed class CertificateState
 }
 
 /// <inheritdoc cref="ICertificate"/>
+[KeepHistory]
 [AllowRead(GrainData.Keys | GrainData.Events | GrainData.History)]
 public sealed class Certificate : ReplicatedGrain<CertificateState>, ICertificate
 {

@@ -64,8 +64,9 @@ public enum GrainData
     Events = 4,
 
     /// <summary>
-    /// The operations that changed each grain, from the cluster's log of operations (the ledger), and the arguments and
-    /// results of other clients' calls to the grain.
+    /// Who changed each grain, when, and through which method (<see cref="KeepHistoryAttribute"/>). The values and events
+    /// in a history also need <see cref="State"/> and <see cref="Events"/>. In the ledger, this right shows the arguments
+    /// and results of other clients' direct calls to the grain.
     /// </summary>
     History = 8,
 

@@ -32,6 +32,9 @@ public sealed class GrainEvent
     /// <summary>The event as JSON, with the names that its members had when it was published.</summary>
     public JsonElement Data => _event.Data;
 
+    /// <summary>True if the grain has erased the event. Its name is then <c>$erased</c>, and its data is null.</summary>
+    public bool IsErased => Name == StoredEvent.ErasedName;
+
     /// <summary>
     /// Deserializes the event if its class is <typeparamref name="T"/>, or a derived class in the same assembly.
     /// </summary>

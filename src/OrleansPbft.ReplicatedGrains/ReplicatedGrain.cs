@@ -210,10 +210,19 @@ public abstract class ReplicatedGrain : IGrainBase
 
     /// <summary>
     /// Deletes the grain's fields, states, collections, reminders and subscriptions when this call ends. Even very
-    /// large collections are cheap to delete. The events that the grain has published remain.
+    /// large collections are cheap to delete. Its history and its events remain, unless it calls
+    /// <see cref="EraseHistory"/> too.
     /// </summary>
     /// <exception cref="OperationRejectedException">The call is read-only.</exception>
     protected void DeleteGrain() => Activation.Delete();
+
+    /// <summary>
+    /// Erases the grain's history, and the events that it has published so far. That is cheap, however many there are.
+    /// The history goes on with an entry that names this call's caller, but has none of its values.
+    /// </summary>
+    /// <remarks>The ledger, stream items and the results of call ids may have other copies (docs/guides/erasure.md).</remarks>
+    /// <exception cref="OperationRejectedException">The call is read-only.</exception>
+    protected void EraseHistory() => Transaction.History.Erase(Activation);
 
     /// <summary>
     /// Checks a role of the user on whose behalf <see cref="Caller"/> calls, or of the client itself if there is no

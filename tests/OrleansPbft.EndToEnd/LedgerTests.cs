@@ -72,7 +72,7 @@ public sealed class LedgerTests
             cluster.PathOf("replica-7", ConfigFolder.Cluster)
         );
         await VerifyAsync(cluster.PathOf("Nut"), "Nut", "--audit", copy);
-        Assert.Equal([bolt], await HistoryAsync("Bolt"));
+        Assert.Equal(bolt, await FindLastChangeAsync("Bolt"));
         audit.Signal(ProgramProcess.Interrupt);
         Assert.True(await audit.ExitAsync() == 0, audit.Errors);
 
@@ -88,7 +88,16 @@ public sealed class LedgerTests
         var recovered = cluster.PathOf("successor", ConfigFolder.Cluster);
         await AskAsync("call", "Certificate", "Bolt", "Revoke", "Rusty", "--receipt", cluster.PathOf("revoked"));
         var revoked = await RunAsync("ledger", "verify", cluster.PathOf("revoked"), "--cluster", recovered);
-        Assert.Equal([revoked.GetProperty("index").GetInt64()], await HistoryAsync("Bolt"));
+        Assert.Equal(revoked.GetProperty("index").GetInt64(), await FindLastChangeAsync("Bolt"));
+
+        // The history has outlived the old ledger, and its proof names the earlier cluster.
+        var proof = cluster.PathOf("issued.tlog-proof");
+        await AskAsync("grains", "prove", "Certificate", "Bolt", "1", proof, "--events");
+        var shown = await AskAsync("ledger", "verify", proof);
+        var issued = shown.GetProperty("history").GetProperty("entries")[0];
+        Assert.Equal("Bolt", issued.GetProperty("events")[0].GetProperty("data").GetProperty("part").GetString());
+        Assert.NotEqual(shown.GetProperty("cluster").GetString(), issued.GetProperty("cluster").GetString());
+
         Assert.True(revoked.GetProperty("index").GetInt64() < PinnedSize() - 40);
         Assert.Contains(
             "Give it a new folder.",
@@ -132,11 +141,16 @@ public sealed class LedgerTests
                 .Deserialize<string[]>()!;
         }
 
-        async Task<IEnumerable<long>> HistoryAsync(string part) =>
-            (await AskAsync("ledger", "history", "Certificate", part))
-                .GetProperty("entries")
-                .EnumerateArray()
-                .Select(static one => one.GetProperty("index").GetInt64());
+        async Task<long> FindLastChangeAsync(string part)
+        {
+            var newest = (await AskAsync("grains", "history", "Certificate", part)).GetProperty("entries")[0];
+            var found = await AskAsync(
+                "ledger",
+                "find",
+                $"{newest.GetProperty("sequence")}.{newest.GetProperty("operation")}"
+            );
+            return found.GetProperty("index").GetInt64();
+        }
 
         long PinnedSize() =>
             Path.Combine(copy, "checkpoint") is var checkpoint && File.Exists(checkpoint)

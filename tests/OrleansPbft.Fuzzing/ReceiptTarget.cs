@@ -74,7 +74,8 @@ internal sealed class ReceiptTarget : ITarget
             new ReadTiles(0, 32, 64),
             new ReadTiles(null, 1, 100),
             new ReadEntry(12, 0),
-            new ReadHistory(nameof(KeyValueStore), "1", 100, 5),
+            new FindEntry(1, 1),
+            new ReadHistory("1", 100, 5),
             new EraseBody(12),
             new SignCheckpoint(270),
         ];

@@ -32,7 +32,7 @@ public sealed partial class LayerTests
         ),
         ["ReplicatedGrains"] = (
             Client,
-            ". Calls Classes CompilerServices Execution Indexes Schemas Serialization Storage Streams | Testing"
+            ". Calls Classes CompilerServices Execution History Indexes Schemas Serialization Storage Streams | Testing"
         ),
         ["Projections"] = ($"{Client} ReplicatedGrains", "."),
         ["Admin"] = (Client, "Exporters | Documents | ."),

@@ -16,6 +16,7 @@ internal sealed class ExecutedGrains
 
     private readonly Dictionary<ClientId, long> _numbers = [];
     private readonly ReplicatedState[] _states;
+    private Instant _sessionStart = new(0);
 
     public ExecutedGrains(params Type[] grains)
         : this(replicas: 1, new ServiceCollection(), grains) { }
@@ -34,6 +35,8 @@ internal sealed class ExecutedGrains
     public ReplicatedGrainService Service => (ReplicatedGrainService)_states[0].Services[0];
 
     public LedgerService Ledger => (LedgerService)_states[0].Services[1];
+
+    public ReplicatedState State => _states[0];
 
     public ReminderClock Clock { get; } = new();
 
@@ -79,7 +82,7 @@ internal sealed class ExecutedGrains
     {
         var number = _numbers[client] = _numbers.GetValueOrDefault(client) + 1;
         return new(
-            new(client, SessionId.Create(new Instant(0).Plus(TimeSpan.FromMinutes(5)), 1), number),
+            new(client, SessionId.Create(_sessionStart.Plus(TimeSpan.FromMinutes(5)), 1), number),
             [.. operations.Select(static operation => ServiceAddress.Add(operation, 0, 2))],
             new byte[1]
         );
@@ -136,6 +139,13 @@ internal sealed class ExecutedGrains
 
     /// <summary>Makes the first replica forget all that is not in its state.</summary>
     public void RestartFirst() => Assert.True(Service.Restore(Service.State));
+
+    /// <summary>Advances the time, and gives all clients new sessions.</summary>
+    public void Wait(TimeSpan time)
+    {
+        _sessionStart = Now = Now.Plus(time);
+        _numbers.Clear();
+    }
 
     private ImmutableArray<OperationResult> ResultsOf(Core.Request request)
     {

@@ -1,3 +1,4 @@
+using System.Net;
 using System.Net.Http.Json;
 using System.Security.Cryptography;
 using System.Text;
@@ -186,6 +187,46 @@ public sealed class LedgerTests(LedgerTests.Office office) : IClassFixture<Ledge
     }
 
     [Fact]
+    public async Task A_proof_shows_an_outsider_one_entry_with_only_the_selected_parts()
+    {
+        await office.Ann.GetGrain<INotary>("proof").Convey("tower", "first owner");
+        await office.Ann.GetGrain<IDeed>("tower").Assign("second owner");
+
+        var full = await office.Auditor.GetHistoryProofAsync<IDeed>("tower", 1, HistoryParts.Values, Cancelled);
+        var bare = await office.Auditor.GetHistoryProofAsync<IDeed>("tower", 1, HistoryParts.None, Cancelled);
+
+        var proven = Receipt.Verify($"{full}", office.Bob.Cluster);
+        Assert.Equal($"{proven.Cluster}", Assert.Single(proven.History!.Entries).Cluster);
+        Assert.Contains($"Assign, from Notary/proof, signed by {office.Ann.Id}", $"{proven}", StringComparison.Ordinal);
+        Assert.Contains("state.owner = \"first owner\"", $"{proven}", StringComparison.Ordinal);
+        Assert.DoesNotContain("owner", Encoding.UTF8.GetString(bare.Body.Span), StringComparison.Ordinal);
+        Assert.Null((await office.Bob.GetReceiptAsync(full.Index, Cancelled)).Verify(office.Bob.Cluster).Entry.Call);
+        await Assert.ThrowsAsync<UnauthorizedAccessException>(() =>
+            office.Bob.GetHistoryProofAsync<IDeed>("tower", 1, HistoryParts.Values, Cancelled)
+        );
+    }
+
+    [Fact]
+    public async Task The_result_of_a_grain_method_never_passes_for_a_history()
+    {
+        var call = office.Ann.WithReceipt();
+        await call.GetGrain<IDeed>("forged").ReadHistory();
+
+        Assert.Null((await call.GetReceiptAsync(Cancelled)).Verify(office.Ann.Cluster).History);
+    }
+
+    [Fact]
+    public async Task A_read_that_the_ledger_abridges_is_not_returned_as_a_proof()
+    {
+        var key = new string('k', 1000);
+        await office.Ann.GetGrain<IDeed>(key).Assign("ann");
+
+        await Assert.ThrowsAsync<PbftNoReceiptException>(() =>
+            office.Ann.GetHistoryProofAsync<IDeed>(key, 1, HistoryParts.None, Cancelled)
+        );
+    }
+
+    [Fact]
     public async Task A_private_call_is_shown_only_to_its_caller_and_to_the_roles_that_its_class_names()
     {
         var call = office.Ann.WithReceipt();
@@ -214,7 +255,8 @@ public sealed class LedgerTests(LedgerTests.Office office) : IClassFixture<Ledge
         var refused = JsonElement.Parse("""{"grain":"Deed","key":"barn","call":"Assign","args":[""]}""");
 
         using var response = await http.PostAsJsonAsync("/v1/grains?receipt=true", refused, Cancelled);
-        var history = await http.GetFromJsonAsync<JsonElement>("/v1/history?grain=Notary&key=http", Cancelled);
+        // The operator reads from one replica of this process, the most advanced one.
+        var history = await http.GetFromJsonAsync<JsonElement>("/v1/grains/Notary/history?key=http", Cancelled);
 
         var receipt = (await response.Content.ReadFromJsonAsync<JsonElement>(Cancelled)).GetProperty("receipt");
         var proven = Receipt.Verify(receipt.GetString()!, office.Ann.Cluster).Entry.Call!;
@@ -222,18 +264,46 @@ public sealed class LedgerTests(LedgerTests.Office office) : IClassFixture<Ledge
             ("Deed[\"barn\"].Assign(\"\")", ExecutionStatus.Rejected),
             (proven.OperationText, proven.Result.Status)
         );
+        var entry = Assert.Single(history.GetProperty("entries").EnumerateArray());
+        Assert.Equal("""[{"name":"fees","kind":"Set","value":1}]""", $"{entry.GetProperty("changes")}");
+        var call = await http.GetStringAsync(
+            $"/v1/receipts/{entry.GetProperty("sequence")}/{entry.GetProperty("operation")}",
+            Cancelled
+        );
         Assert.Equal(
             """Notary["http"].Convey(deed: "barn", owner: "ann")""",
-            Assert.Single(history.GetProperty("entries").EnumerateArray()).GetProperty("call").GetString()
+            Receipt.Verify(call, office.Ann.Cluster).Entry.Call!.OperationText
         );
+
+        using var proof = await http.PostAsJsonAsync(
+            "/v1/grains/Deed/history/proof",
+            new { key = "barn", number = 1 },
+            Cancelled
+        );
+        using var forbidden = await http.PostAsJsonAsync(
+            "/v1/grains/Notary/history/proof",
+            new { key = "http", number = 1 },
+            Cancelled
+        );
+        var page = Receipt.Verify(await proof.Content.ReadAsStringAsync(Cancelled), office.Ann.Cluster).History!;
+        Assert.Equal("Notary/http", Assert.Single(page.Entries).CallingGrain);
+        Assert.Equal(HttpStatusCode.Forbidden, forbidden.StatusCode);
     }
 
     private static void KeepLedger(PbftOptions options) => options.Protocol = options.Protocol with { LedgerMiB = 16 };
 
-    internal static async Task<LedgerEntry[]> HistoryAsync(IPbftClient reader, string grain, string key) =>
-        await new LedgerClient(reader)
-            .GetGrainHistoryAsync(grain, key, cancellationToken: Cancelled)
-            .ToArrayAsync(Cancelled);
+    /// <summary>Follows each entry of a grain's history to its call in the ledger.</summary>
+    internal static async Task<LedgerEntry[]> HistoryAsync(PbftClient reader, string grain, string key)
+    {
+        List<LedgerEntry> calls = [];
+        foreach (var entry in (await new GrainClient(reader).ReadHistoryAsync(grain, key, new(), Cancelled)).Entries)
+        {
+            var index = await new LedgerClient(reader).FindAsync(entry.Sequence, entry.Operation, Cancelled);
+            calls.Add((await reader.GetReceiptAsync(index!.Value, Cancelled)).Verify(reader.Cluster).Entry);
+        }
+
+        return [.. calls];
+    }
 
     /// <summary>A silo with a ledger, and three clients. Only the auditor has a role.</summary>
     public sealed class Office : IAsyncLifetime
@@ -296,6 +366,8 @@ public sealed class LedgerTests(LedgerTests.Office office) : IClassFixture<Ledge
 
         Task Idle();
 
+        Task<LookalikePage> ReadHistory();
+
         Task Lapse();
 
         Task Cancel();
@@ -309,6 +381,9 @@ public sealed class LedgerTests(LedgerTests.Office office) : IClassFixture<Ledge
         Task<bool> Convey(string deed, string owner);
     }
 
+    [GenerateSerializer]
+    public sealed record LookalikePage(string Grain, string Key, int[] Entries);
+
     public sealed class DeedState
     {
         public string Owner { get; set; } = "";
@@ -318,7 +393,7 @@ public sealed class LedgerTests(LedgerTests.Office office) : IClassFixture<Ledge
         public string Map { get; set; } = "";
     }
 
-    [AllowRead(GrainData.History)]
+    [KeepHistory, AllowRead(GrainData.History), AllowRead(GrainData.State, Roles = "auditor")]
     public sealed class Deed([FromKeyedServices("notes")] IDurableDictionary<int, string> notes)
         : ReplicatedGrain<DeedState>,
             IDeed,
@@ -338,6 +413,8 @@ public sealed class LedgerTests(LedgerTests.Office office) : IClassFixture<Ledge
 
         public Task Idle() => Task.CompletedTask;
 
+        public Task<LookalikePage> ReadHistory() => Task.FromResult(new LookalikePage("Deed", Key, []));
+
         public Task Lapse() =>
             RegisterOrUpdateReminder("lapse", TimeSpan.FromMilliseconds(1), Timeout.InfiniteTimeSpan);
 
@@ -348,7 +425,7 @@ public sealed class LedgerTests(LedgerTests.Office office) : IClassFixture<Ledge
         public Task ReceiveReminder(string reminderName, TickStatus status) => Assign("nobody");
     }
 
-    [AllowRead(GrainData.History, Roles = "auditor")]
+    [KeepHistory, AllowRead(GrainData.History, Roles = "auditor")]
     public sealed class Notary : ReplicatedGrain, INotary
     {
         [Id(0)]

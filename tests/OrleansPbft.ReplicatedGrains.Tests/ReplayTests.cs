@@ -59,11 +59,11 @@ public sealed class ReplayTests : IDisposable
             await kettle.Boil(); // with a reminder
             await HostTests.EventuallyAsync(kettle.HasBoiled);
 
-            // The grain's class decides who may read its entries and its history.
+            // The grain's class decides who may read its entries.
             var ledger = silo.Services.GetRequiredService<IPbftClient>().For(ILedger.ServiceName);
-            var history = new ReadHistory(GrainCall.Service, "Kettle/kitchen", long.MaxValue, 9).Encode();
-            var read = await ledger.SubmitAsync([new ReadEntry(0, 0).Encode(), history], Cancelled);
-            var mixed = await ledger.SubmitAsync([new ReadLedgerRange().Encode(), history], Cancelled);
+            var entry = new ReadEntry(0, 0).Encode();
+            var read = await ledger.SubmitAsync([entry], Cancelled);
+            var mixed = await ledger.SubmitAsync([new ReadLedgerRange().Encode(), entry], Cancelled);
             Assert.Equal(ExecutionStatus.Done, read.Results[0].Status);
             Assert.Equal(ExecutionStatus.NotExecuted, mixed.Results[1].Status);
 

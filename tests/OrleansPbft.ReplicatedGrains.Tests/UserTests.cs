@@ -133,7 +133,7 @@ public interface IGuestbook : IReplicatedGrain, IGrainWithStringKey
     Task<string?> Last();
 }
 
-[AllowRead(GrainData.History)]
+[KeepHistory, AllowRead(GrainData.History)]
 public sealed class Guestbook : ReplicatedGrain, IGuestbook
 {
     private string? _last;

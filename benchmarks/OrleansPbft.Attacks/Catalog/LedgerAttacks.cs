@@ -19,12 +19,12 @@ internal static class LedgerAttacks
         .. Of("entry", "scattered entries", static index => new ReadEntry(index, Offset: int.MaxValue))
             .OrderedAndRead(),
         .. Of("history", "a name that never occurs", static index => new ReadHistory(
-                KeyValueAttacks.Service,
                 "absent",
                 index,
                 ReadHistory.MaxLimit
             ))
             .OrderedAndRead(),
+        .. Of("find", "scattered calls", static index => new FindEntry(index, Operation: 0)).OrderedAndRead(),
         Of("sign", "scattered entries", static index => new SignCheckpoint(index)).AsRead(),
         Of("erase", "scattered entries", static index => new EraseBody(index)),
     ];

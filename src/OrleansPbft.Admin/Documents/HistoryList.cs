@@ -1,6 +1,6 @@
 namespace OrleansPbft.Admin;
 
-/// <summary>A page of the calls that changed a key or grain, as the HTTP API and the console write it.</summary>
+/// <summary>A page of the calls that changed a key, as the HTTP API and the console write it.</summary>
 /// <param name="Entries">The calls, the newest first.</param>
 /// <param name="Next">The value of <c>before</c> for the next page; null if there is none.</param>
 internal sealed record HistoryList(LedgerEntryDocument[] Entries, long? Next)

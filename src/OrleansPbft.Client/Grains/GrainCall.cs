@@ -128,6 +128,10 @@ internal sealed record GrainCall(
     /// </summary>
     public static GrainCall LatestEvent(string log, string? key = null) => With(nameof(LatestEvent), log, key);
 
+    /// <summary>Asks for a <see cref="GrainHistoryPage"/>.</summary>
+    public static GrainCall ReadHistory(string grain, string key, HistoryQuery query) =>
+        With(nameof(ReadHistory), grain, key, query);
+
     /// <summary>
     /// Asks for the stored grain data that has changed after a position in the log of changes. The result is a
     /// <see cref="FeedAnswer{T}"/> with a <see cref="ChangePage"/>.

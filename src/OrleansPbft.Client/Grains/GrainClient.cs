@@ -66,6 +66,16 @@ internal sealed class GrainClient(IPbftClient client)
     public Task<BundleOutcome> PollAsync(int items, CancellationToken cancellationToken) =>
         _service.SubmitAsync([.. Enumerable.Repeat(GrainCall.Remind.Encode(), items)], cancellationToken);
 
+    public async Task<GrainHistoryPage> ReadHistoryAsync(
+        string grain,
+        string key,
+        HistoryQuery query,
+        CancellationToken cancellationToken
+    ) =>
+        HistoryJson.Decode(
+            (await AskAsync(GrainCall.ReadHistory(grain, key, query), isReadOnly: true, cancellationToken)).Json.Span
+        );
+
     /// <summary>
     /// Splits the reason for a refusal into the message and the JSON of the exception's details, if any.
     /// </summary>

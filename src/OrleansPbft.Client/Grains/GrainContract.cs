@@ -11,7 +11,10 @@ internal sealed record GrainContract(
     MethodContract[] Methods,
     string[] Types,
     IndexContract[] Indexes
-);
+)
+{
+    public bool KeepsHistory { get; init; }
+}
 
 /// <summary>One method of a grain.</summary>
 /// <param name="Result">The type of the result; empty if there is none.</param>

@@ -56,32 +56,35 @@ public sealed class LedgerClient
     /// The cluster has no key-value store, or the replicas dropped an entry while it was being read.
     /// </exception>
     /// <exception cref="PbftException">The client got no accepted answer. The derived type says why.</exception>
-    public IAsyncEnumerable<LedgerEntry> GetKeyHistoryAsync(
+    public async IAsyncEnumerable<LedgerEntry> GetKeyHistoryAsync(
         string key,
         long before = long.MaxValue,
-        CancellationToken cancellationToken = default
-    ) => GetHistoryAsync(nameof(KeyValueStore), key, before, cancellationToken);
+        [EnumeratorCancellation] CancellationToken cancellationToken = default
+    )
+    {
+        for (long? next = before; next is { } index; )
+        {
+            var answer = await AskAsync(new ReadHistory(key, index, EntriesInRead), cancellationToken);
+            var page = JsonSerializer.Deserialize(answer.Span, LedgerJson.Default.HistoryPage)!;
+            foreach (
+                var (at, (leaf, body)) in page.Indexes.Zip(await ReadEntriesAsync(page.Indexes, cancellationToken))
+            )
+                yield return LedgerEntry.Of(at, leaf, body);
+            next = page.Next;
+        }
+    }
 
-    /// <summary>
-    /// Lists the retained calls that changed a grain, directly or through other grains, the newest first. The grain's
-    /// class must allow this with <c>[AllowRead(GrainData.History)]</c>.
-    /// </summary>
-    /// <param name="grain">The name of the grain's interface without the leading I, such as <c>Account</c>.</param>
-    /// <param name="key">The grain's key.</param>
-    /// <param name="before">The exclusive upper limit for the entries' indexes. By default there is no limit.</param>
+    /// <summary>Finds the call that a <see cref="HistoryEntry"/> or an <see cref="EventPosition"/> of this cluster comes from.</summary>
+    /// <param name="sequence">The sequence number of the call's batch.</param>
+    /// <param name="operation">The call's index in that batch.</param>
     /// <param name="cancellationToken">Cancels the wait for the answer.</param>
-    /// <returns>The ledger entries, which are fetched page by page during the enumeration.</returns>
-    /// <exception cref="PbftOperationException">
-    /// The grain type is unknown, this client may not read its history, or the replicas dropped an entry while it was
-    /// being read.
-    /// </exception>
+    /// <returns>The <see cref="LedgerEntry.Index"/>; null if the replicas retain no such entry.</returns>
     /// <exception cref="PbftException">The client got no accepted answer. The derived type says why.</exception>
-    public IAsyncEnumerable<LedgerEntry> GetGrainHistoryAsync(
-        string grain,
-        string key,
-        long before = long.MaxValue,
-        CancellationToken cancellationToken = default
-    ) => GetHistoryAsync(GrainCall.Service, $"{grain}/{key}", before, cancellationToken);
+    public async Task<long?> FindAsync(long sequence, int operation, CancellationToken cancellationToken = default) =>
+        JsonSerializer.Deserialize(
+            (await AskAsync(new FindEntry(sequence, operation), cancellationToken)).Span,
+            LedgerJson.Default.NullableInt64
+        );
 
     /// <summary>
     /// Erases the call and the result of a ledger entry at all replicas. Their hash remains in the ledger's Merkle
@@ -156,25 +159,6 @@ public sealed class LedgerClient
         return entries;
     }
 
-    internal async IAsyncEnumerable<LedgerEntry> GetHistoryAsync(
-        string service,
-        string name,
-        long before,
-        [EnumeratorCancellation] CancellationToken cancellationToken
-    )
-    {
-        for (long? next = before; next is { } index; )
-        {
-            var answer = await AskAsync(new ReadHistory(service, name, index, EntriesInRead), cancellationToken);
-            var page = JsonSerializer.Deserialize(answer.Span, LedgerJson.Default.HistoryPage)!;
-            foreach (
-                var (at, (leaf, body)) in page.Indexes.Zip(await ReadEntriesAsync(page.Indexes, cancellationToken))
-            )
-                yield return LedgerEntry.Of(at, leaf, body);
-            next = page.Next;
-        }
-    }
-
     private async Task<ReadOnlyMemory<byte>> CompleteAsync(
         long index,
         EntryPart part,
@@ -197,7 +181,7 @@ public sealed class LedgerClient
 
     /// <summary>
     /// Sends a read, and repeats it once if its replies were lost. With grains, the replicas keep no results of entries
-    /// and histories that had to be ordered.
+    /// that had to be ordered.
     /// </summary>
     private async Task<BundleOutcome> QueryAsync(ReadOnlyMemory<byte>[] operations, CancellationToken cancellationToken)
     {

@@ -95,11 +95,11 @@ public sealed record LedgerCall(string Service, ReadOnlyMemory<byte> Operation, 
     /// <returns><see cref="OperationText"/> and <see cref="ResultText"/>, separated by an arrow.</returns>
     public override string ToString() => $"{OperationText} -> {ResultText}";
 
+    internal static string ToReadableJson<T>(T value) => EscapeInvisible(JsonSerializer.Serialize(value, Readable));
+
     // All text that comes from a client is quoted, so that a crafted key or value cannot look like a different call.
     private static string Quote(ReadOnlySpan<byte> bytes) =>
-        Utf8.IsValid(bytes)
-            ? EscapeInvisible(JsonSerializer.Serialize(Encoding.UTF8.GetString(bytes), Readable))
-            : $"0x{Convert.ToHexStringLower(bytes)}";
+        Utf8.IsValid(bytes) ? ToReadableJson(Encoding.UTF8.GetString(bytes)) : $"0x{Convert.ToHexStringLower(bytes)}";
 
     // Escapes format characters: a bidi override reverses the rest of a line, and others make two keys look the same.
     private static string EscapeInvisible(string json) =>

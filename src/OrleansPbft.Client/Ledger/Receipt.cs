@@ -113,6 +113,7 @@ public sealed class Receipt
             );
         return new(LedgerEntry.Of(Index, Leaf, Body), trusted.Id, epoch.Epoch, epoch.NamesOf(signers))
         {
+            History = HistoryProof.FindPage(this),
             ClientName = epoch.Configuration?.Clients.FirstOrDefault(client => client.Key.ClientId == Leaf.Client).Name,
         };
     }
@@ -151,13 +152,22 @@ public sealed record VerifiedReceipt(LedgerEntry Entry, ClusterId Cluster, long 
     /// <summary>The client's name in the cluster file; null if it has none there.</summary>
     public string? ClientName { get; init; }
 
+    /// <summary>
+    /// The entries of a grain's history that the receipt proves; null if it is the receipt of another call. Check the
+    /// grain and its key. If an entry's cluster is not <see cref="Cluster"/>, only the founders vouch for that entry.
+    /// </summary>
+    public GrainHistoryPage? History { get; init; }
+
     /// <summary>Describes the proven facts for display.</summary>
     /// <returns>Several lines that name the time, the client, the call, the result and the signers.</returns>
     public override string ToString()
     {
         var client = ClientName is null ? $"{Entry.Client}" : $"{Entry.Client} ({ClientName})";
-        var what = Entry.Call is { } call
-            ? $"called\n  {call.OperationText}\nThe result was\n  {call.ResultText}"
+        var what =
+            History is { } page
+                ? $"read this in the history of {HistoryText.Show($"{page.Grain}/{page.Key}")}:\n  "
+                    + string.Join("\n  ", HistoryText.Describe(page, Cluster))
+            : Entry.Call is { } call ? $"called\n  {call.OperationText}\nThe result was\n  {call.ResultText}"
             : "made a call.\nThe receipt does not say which one: that was erased, or withheld from whoever got it.";
         return $"At {Entry.TimeText}, the client {client} {what}\n"
             + $"This is entry {Entry.Index} in the ledger of the cluster {Cluster}.\n"

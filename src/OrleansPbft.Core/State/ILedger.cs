@@ -48,17 +48,9 @@ internal interface ILedger
     );
 }
 
-/// <summary>A service that tells the ledger what its operations change, and who may read them.</summary>
-internal interface IHistorySource
+/// <summary>A service that tells the ledger who may read its operations.</summary>
+internal interface ILedgerAccess
 {
-    /// <summary>The keys or grains that the last operation changed if it succeeded, each once, in UTF-8.</summary>
-    IEnumerable<ReadOnlyMemory<byte>> LastChanged { get; }
-
-    /// <summary>Converts the name of a key or grain to the form that <see cref="LastChanged"/> uses.</summary>
-    /// <param name="reader">The client that asks for the history; null for this replica's operator.</param>
-    /// <exception cref="OperationRejectedException">The name is invalid, or the reader has no access.</exception>
-    string ResolveForHistory(string name, ClientId? reader);
-
     /// <summary>Returns true if <paramref name="reader"/> may read another client's operation and its result.</summary>
     bool MayRead(ClientId reader, ReadOnlySpan<byte> operation);
 

@@ -62,6 +62,7 @@ internal sealed class GrainClass
         foreach (var entry in Methods)
             _byName.TryAdd(entry.Method.Signature, entry);
         Indexes = GrainIndex.AllOf(this);
+        History = type.GetCustomAttribute<KeepHistoryAttribute>(inherit: true);
         Callbacks = new(type);
         ImplicitSubscriptions = [.. type.GetCustomAttributes<ImplicitStreamSubscriptionAttribute>(inherit: true)];
         _readers = [.. type.GetCustomAttributes<AllowReadAttribute>(inherit: true)];
@@ -131,6 +132,9 @@ internal sealed class GrainClass
 
     public GrainCallbacks Callbacks { get; }
 
+    /// <summary>Null if the class keeps no history.</summary>
+    public KeepHistoryAttribute? History { get; }
+
     public ImplicitStreamSubscriptionAttribute[] ImplicitSubscriptions { get; }
 
     /// <summary>
@@ -177,7 +181,10 @@ internal sealed class GrainClass
                     .Order(StringComparer.Ordinal),
             ],
             [.. Indexes.Select(static index => index.Contract)]
-        );
+        )
+        {
+            KeepsHistory = History is not null,
+        };
 
     public (GrainMethod Method, AccessRule Rule)? Find(string method) =>
         _byName.TryGetValue(method, out var found) ? found : null;

@@ -71,6 +71,8 @@ internal static class GrainClassCheck
             )
         )
             yield return $"{type.Name} has several grain interfaces, so they must be public and have the same kind of key.";
+        if (type.GetCustomAttribute<KeepHistoryAttribute>() is { Days: < 0 or > KeepHistoryAttribute.MaxDays } history)
+            yield return $"{type.Name} keeps its history for {history.Days} days. Choose 1 to {KeepHistoryAttribute.MaxDays}, or leave Days out.";
         if (type.GetConstructors().Length != 1)
             yield return $"{type.Name} must have exactly one public constructor.";
     }

@@ -57,6 +57,7 @@ internal sealed class BuiltInCalls(GrainTransaction transaction, ImmutableArray<
             nameof(GrainCall.ReadEvents) => Write(ReadEvents(call)),
             nameof(GrainCall.WaitForEvents) => WaitForEvents(call),
             nameof(GrainCall.LatestEvent) => Write(GetLatestEvent(call)),
+            nameof(GrainCall.ReadHistory) => HistoryJson.Encode(ReadHistory(call)),
             nameof(GrainCall.ReadChanges) => AskFeed(call, feed => feed.ReadChanges(Argument<EventPosition?>(call, 2))),
             nameof(GrainCall.ScanValues) => AskFeed(call, feed => feed.Scan(Required<string>(call, 2))),
             nameof(GrainCall.ReadValue) => ReadValue(call),
@@ -205,6 +206,12 @@ internal sealed class BuiltInCalls(GrainTransaction transaction, ImmutableArray<
         }
 
         return (new(transaction.State, name), key);
+    }
+
+    private GrainHistoryPage ReadHistory(GrainCall call)
+    {
+        var grain = RequireReadable(call, GrainData.History, hasKey: true);
+        return transaction.History.Read(grain, PathIn(call, grain), Required<HistoryQuery>(call, 2));
     }
 
     private EventPosition GetLatestEvent(GrainCall call)

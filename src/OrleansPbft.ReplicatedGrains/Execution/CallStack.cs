@@ -71,9 +71,13 @@ internal sealed class CallStack(GrainTransaction transaction, CallBudget budget,
                     $"{call} cannot go on after the failure of a call that had entered {call.Path} again. Let the exception pass."
                 );
             if (call.IsReadOnly && transaction.EnvironmentDefaults == defaults)
+            {
                 RollBack(); // discards the writes of OnActivateAsync, which the next call will run again
-            else
-                grain.Save();
+                return;
+            }
+
+            grain.Save();
+            grain.History?.Append(call);
         }
         catch (Exception problem)
         {
@@ -200,6 +204,7 @@ internal sealed class CallStack(GrainTransaction transaction, CallBudget budget,
         }
 
         _reentered.Add(grain);
+        grain.History?.OnReentered(call);
         return call.Grain = grain;
     }
 

@@ -27,6 +27,7 @@ internal sealed class GrainActivation
         _recordKey = path.ToString();
         Record = new(isBlank ? null : transaction.State.FindBytes(_recordKey));
         Exists = isBlank || Record.Members.Count > 0;
+        History = grain.History is null || transaction.HistoryPeriods is null ? null : new(this);
         _facets = grain.Facets is [] ? [] : Array.ConvertAll(grain.Facets, facet => facet.Create(this, facet));
         _injected = grain.Constructor.Resolve(this);
         Instance = Construct();
@@ -45,6 +46,11 @@ internal sealed class GrainActivation
     public GrainRecord Record { get; }
 
     public ReplicatedGrain Instance { get; }
+
+    /// <summary>Null if the class keeps no history.</summary>
+    public HistoryRecorder? History { get; }
+
+    public bool IsDeleted => _isDeleted;
 
     /// <summary>True if the replicated state had any data for the grain when the grain was loaded.</summary>
     public bool Exists { get; }

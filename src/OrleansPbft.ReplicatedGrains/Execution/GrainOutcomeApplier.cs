@@ -21,7 +21,6 @@ internal sealed class GrainOutcomeApplier(ReminderClock? clock, IGrainServiceObs
     private HashSet<string> _changed = [];
     private bool _hasAllChanged;
     private Instant _lastCalledAt;
-    private RowChange[] _lastChanges = [];
     private OperationEffects _batchEffects; // of the operations that the current batch has applied so far
     private volatile ImmutableSortedDictionary<string, int> _waiting = ImmutableSortedDictionary<string, int>.Empty;
     private volatile WaitingWork? _oldestWork;
@@ -49,10 +48,6 @@ internal sealed class GrainOutcomeApplier(ReminderClock? clock, IGrainServiceObs
     /// <summary>True if the last call has changed more than the stored results of calls with ids.</summary>
     public bool WasLastPrivileged { get; private set; }
 
-    /// <summary>The grains whose records or collections the last call has changed.</summary>
-    public IEnumerable<GrainPath> LastChanged =>
-        ServiceState.KeysIn(_lastChanges).Select(ChangeFeed.OwnerOf).OfType<GrainPath>().Distinct();
-
     /// <summary>Names the scheduled work that has last failed without an outcome; null for none. Only for reports.</summary>
     public string? LastDiscarded { get; private set; }
 
@@ -60,7 +55,10 @@ internal sealed class GrainOutcomeApplier(ReminderClock? clock, IGrainServiceObs
     /// When the next poll for scheduled work is needed, in microseconds on the replicated clock; null if nothing is
     /// scheduled. A poll is due at once if outbox requests wait for a former member, because the poll ends that wait.
     /// </summary>
-    private long? NextDue => _waiting.Keys.Except(Members.Names).Any() ? 0 : new Reminders(Values).FirstDue;
+    private long? NextDue =>
+        _waiting.Keys.Except(Members.Names).Any()
+            ? 0
+            : new[] { new Reminders(Values).FirstDue, new HistorySweeper(Values).FirstDue }.Min();
 
     /// <inheritdoc cref="IReplicatedService.Restore"/>
     public bool Restore(StateTable state)
@@ -82,7 +80,6 @@ internal sealed class GrainOutcomeApplier(ReminderClock? clock, IGrainServiceObs
         _store.OnWritten(changes);
         Invariant.Require(_store.Revision >= revision + changes.Length, "each write of an outcome has a new revision");
         _lastCalledAt = context.Timestamp;
-        _lastChanges = changes;
         Follow(OperationNotes.Read(notes));
         if (trace is List<GrainCallTrace> calls)
             Record(context, calls);
@@ -92,6 +89,7 @@ internal sealed class GrainOutcomeApplier(ReminderClock? clock, IGrainServiceObs
     {
         if (!WorkScheduler.IsPoll(operation))
             return;
+        _lastCalledAt = context.Timestamp;
         Follow(new(OperationEffects.Polled | OperationEffects.RanScheduled | OperationEffects.ChangedOutbox, []));
         var scheduler = new WorkScheduler(Values, Members, context);
         if (scheduler.FindNext() is not { } work)
@@ -123,7 +121,12 @@ internal sealed class GrainOutcomeApplier(ReminderClock? clock, IGrainServiceObs
         // Finding the next due work takes several scans, so that is done once for the whole batch.
         if (_batchEffects.HasFlag(OperationEffects.Polled))
         {
-            clock?.OnPolled(NextDue, hasRun: _batchEffects.HasFlag(OperationEffects.RanScheduled));
+            var revision = Values.Revision;
+            new HistorySweeper(Values).Sweep(_lastCalledAt);
+            clock?.OnPolled(
+                NextDue,
+                hasRun: Values.Revision != revision || _batchEffects.HasFlag(OperationEffects.RanScheduled)
+            );
             _store.Purge();
         }
         else if (_batchEffects.HasFlag(OperationEffects.Scheduled))

@@ -18,7 +18,11 @@ internal sealed record GrainSettings(
     MemberKeys Members,
     bool MayHaveHidden,
     int Restores
-);
+)
+{
+    /// <summary>The cluster's id, as the entries of histories have it.</summary>
+    public required string Cluster { get; init; }
+}
 
 /// <summary>
 /// Runs grain calls. Each call from outside, and each item of scheduled work, is one <see cref="GrainTransaction"/> with
@@ -37,6 +41,7 @@ internal sealed class GrainRunner(GrainClasses classes, ProtocolOptions options,
     private readonly ArrayBufferWriter<byte> _notes = new();
     private readonly HashSet<SchemaUse> _recorded = []; // caches what the schemas of this snapshot cover
     private GrainSettings _settings = getSettings();
+    private HistoryPeriods? _periods; // of this snapshot
     private bool _hasFollowedClasses; // caches that ChangeFeed.FollowClasses has run on this snapshot
     private bool _hasCurrentSchemas; // caches that earlier calls on this snapshot have updated all schemas
     private bool _hasCurrentIndexes; // likewise for the catalog of indexes
@@ -56,6 +61,8 @@ internal sealed class GrainRunner(GrainClasses classes, ProtocolOptions options,
 
     private ServiceState Values => field ??= new(_store, GrainMeter.ChargeLoaded);
 
+    private Func<HistoryPeriods> GetPeriods => field ??= () => _periods ??= new(Values, classes);
+
     private SchemaStore Schemas => field ??= new(Values, classes);
 
     public void Open(StateTable snapshot)
@@ -64,6 +71,7 @@ internal sealed class GrainRunner(GrainClasses classes, ProtocolOptions options,
         _settings = getSettings();
         _mayHaveOutdatedSchemas |= _settings.Restores != restores;
         _isFirstCall = true;
+        _periods = null;
         _recorded.Clear();
         _hasCurrentSchemas = false;
         _hasCurrentIndexes = false;
@@ -164,7 +172,7 @@ internal sealed class GrainRunner(GrainClasses classes, ProtocolOptions options,
 
         // An outbox answer is exempt from the quota, because its request was accepted earlier.
         if (request is not { Grain: "", Call: nameof(GrainCall.Answer) })
-            StateQuota.Require(ordered.Context, size, Values.Size);
+            RequireQuota(ordered, size, call.Start);
         var tried = Complete(call, ordered, result, (new(request.Grain, request.Key), request.Call));
         if (ordered.NestedFailure is var (nested, caught))
             Observer?.OnFailed($"The nested call {nested}", caught);
@@ -201,12 +209,14 @@ internal sealed class GrainRunner(GrainClasses classes, ProtocolOptions options,
             if ((work as Reminder)?.AfterSuccess(ordered.Context.Timestamp) is { } next)
                 new Reminders(Values).Set(next);
             var size = Values.Size;
+            var start = Values.Save();
+            call.WasAccepted = work is not Reminder;
             if (work is IndexFill fill)
                 Fill(call, fill);
             else
                 InTransaction(call, caller: null, transaction => transaction.Run(work));
             if (work is Reminder) // all other work was accepted earlier, so it is exempt from the quota
-                StateQuota.Require(ordered.Context, size, Values.Size);
+                RequireQuota(ordered, size, start);
             return Complete(call, ordered, True, (work.Path, work.Name));
         }
         catch (OperationRejectedException failure)
@@ -328,6 +338,8 @@ internal sealed class GrainRunner(GrainClasses classes, ProtocolOptions options,
         {
             ListedClients = _settings.ListedClients,
             Monitor = call.Monitor,
+            Cluster = _settings.Cluster,
+            HistoryPeriods = GetPeriods,
             DecodedStates = _decodedStates,
             SchemaUses = call.SchemaUses,
         };
@@ -361,7 +373,13 @@ internal sealed class GrainRunner(GrainClasses classes, ProtocolOptions options,
     )
     {
         if (!_hasFollowedClasses)
+        {
             new ChangeFeed(Values, classes).FollowClasses(ordered);
+            var cost = Values.Cost;
+            GetPeriods().Save(Values);
+            call.WaiveCostSince(cost);
+        }
+
         if (classes.Fed.Length > 0)
             new ChangeFeed(Values, classes).Record(ordered, call.Start);
         RecordSchemas(call, ordered);
@@ -369,6 +387,15 @@ internal sealed class GrainRunner(GrainClasses classes, ProtocolOptions options,
             _mayHaveOutdatedSchemas && !_hasCurrentSchemas
                 ? EncodeWithSchemas(call, ordered, result)
                 : Encode(call, ordered, result);
+        if (
+            tried.Outcome.Length > options.MaxOutcomeBytes
+            && (call.WasAccepted || HistoryLimits.IsDeletion(tried.Changes))
+        )
+        {
+            HistoryLimits.Abridge(Values, tried.Changes);
+            tried = Encode(call, ordered, result);
+        }
+
         if (tried.Outcome.Length > options.MaxOutcomeBytes)
             throw new OperationRejectedException(
                 $"{name.Grain}.{name.Method} writes too much. Its changes take {tried.Outcome.Length} bytes, and may take {options.MaxOutcomeBytes}. "
@@ -376,6 +403,12 @@ internal sealed class GrainRunner(GrainClasses classes, ProtocolOptions options,
             );
         _hasFollowedClasses = true;
         return tried;
+    }
+
+    private void RequireQuota(GrainOperation ordered, long sizeAtStart, Savepoint start)
+    {
+        if (ordered.Context.IsStateFull && !HistoryLimits.IsDeletion(Values.ChangesSince(start)))
+            StateQuota.Require(ordered.Context, sizeAtStart, Values.Size);
     }
 
     private void RecordSchemas(RunningCall call, GrainOperation? ordered)
@@ -453,6 +486,9 @@ internal sealed class GrainRunner(GrainClasses classes, ProtocolOptions options,
         public GrainOperation? Ordered => ordered;
 
         public ICallMonitor? Monitor => monitor;
+
+        /// <summary>True for work that an earlier call has queued, and whose sender cannot react to a failure.</summary>
+        public bool WasAccepted { get; set; }
 
         /// <inheritdoc cref="BuiltInCalls.Awaited"/>
         public string[]? Awaited { get; set; }

@@ -22,7 +22,6 @@ internal sealed class GrainTransaction : GrainFactoryBase, IDisposable
     private readonly int _thread = Environment.CurrentManagedThreadId;
     private IServiceScope? _scope;
     private Func<ClientInfo?>? _findCaller;
-    private ScheduledWork? _work;
     private bool _isOver;
 
     /// <summary>Begins a transaction on this thread.</summary>
@@ -67,7 +66,7 @@ internal sealed class GrainTransaction : GrainFactoryBase, IDisposable
     /// the quarantine. The origin gives no rights.
     /// </summary>
     public string? Origin =>
-        _work is not null ? _work.Origin
+        Work is not null ? Work.Origin
         : Caller is { } client ? new WorkOrigin(client, User?.Name).ToString()
         : null;
 
@@ -99,6 +98,17 @@ internal sealed class GrainTransaction : GrainFactoryBase, IDisposable
 
     public MemberKeys Members { get; }
 
+    /// <summary>The scheduled work that the transaction runs; null for a call from outside.</summary>
+    public ScheduledWork? Work { get; private set; }
+
+    public TransactionHistory History => new(this);
+
+    /// <inheritdoc cref="GrainSettings.Cluster"/>
+    public string Cluster { get; init; } = "";
+
+    /// <summary>Null if the transaction stores nothing.</summary>
+    public Func<HistoryPeriods>? HistoryPeriods { get; init; }
+
     /// <summary>Receives what <see cref="UseSchema"/> is told; null if the transaction stores nothing.</summary>
     public List<SchemaUse>? SchemaUses { get; init; }
 
@@ -111,7 +121,7 @@ internal sealed class GrainTransaction : GrainFactoryBase, IDisposable
 
     /// <summary>Why the transaction's outermost call runs.</summary>
     public InvocationKind Kind =>
-        _work is not null ? InvocationKind.Scheduled
+        Work is not null ? InvocationKind.Scheduled
         : _operation is null ? InvocationKind.Read
         : InvocationKind.Ordered;
 
@@ -195,7 +205,7 @@ internal sealed class GrainTransaction : GrainFactoryBase, IDisposable
     /// <inheritdoc cref="ICallMonitor.OnCall"/>
     public void Announce(GrainPath grain, string method)
     {
-        var (client, user) = WorkOrigin.Parse(_work?.Origin) ?? new(Caller ?? default, User?.Name);
+        var (client, user) = WorkOrigin.Parse(Work?.Origin) ?? new(Caller ?? default, User?.Name);
         Monitor?.OnCall(new($"{grain.Name}.{method}", grain.Key, client, user));
     }
 
@@ -224,7 +234,7 @@ internal sealed class GrainTransaction : GrainFactoryBase, IDisposable
     public ReadOnlyMemory<byte> Run(ScheduledWork work)
     {
         Invariant.Require(Caller is null, "scheduled work does not get the rights of the client that polls for it");
-        _work = work;
+        Work = work;
         var sender = work is QueuedWork { Sender: { } name } ? GrainPath.Parse(name) : null;
         var (grain, path) = Classes.Resolve(work.Path);
         if (work is OneWayCall call)
@@ -391,13 +401,19 @@ internal sealed class GrainTransaction : GrainFactoryBase, IDisposable
         var type = @event.GetType();
         var data = ValueWriter.ToPayload(publisher.Class.Codecs.Of(type), @event, "The event");
         UseSchema(publisher.Class, MessageSlot.OfEvent(type));
-        Append(
-            publisher.Path.Name,
-            new(default, default, publisher.Path.Key, GrainEvent.NameOf(type), data, GrainEvent.NamespaceOf(type))
-            {
-                Class = KnownTypes.NameIfGeneric(type),
-            }
-        );
+        var published = new StoredEvent(
+            default,
+            default,
+            publisher.Path.Key,
+            GrainEvent.NameOf(type),
+            data,
+            GrainEvent.NamespaceOf(type)
+        )
+        {
+            Class = KnownTypes.NameIfGeneric(type),
+        };
+        var position = Append(publisher.Path.Name, published);
+        publisher.History?.OnPublished(new(position.Index, published.Name, published.Namespace, data));
     }
 
     /// <summary>

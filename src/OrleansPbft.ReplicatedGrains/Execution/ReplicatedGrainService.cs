@@ -31,7 +31,7 @@ internal sealed class ReplicatedGrainService(
     GrainClasses classes,
     ReminderClock? clock = null,
     IGrainServiceObserver? observer = null
-) : IEndorsedService, IHistorySource, ICallRecorder, IWatchedService, IPrefetchedService, IBacklogSource
+) : IEndorsedService, ILedgerAccess, ICallRecorder, IWatchedService, IPrefetchedService, IBacklogSource
 {
     public const string TableName = ExportedEntry.GrainsTable;
 
@@ -44,6 +44,9 @@ internal sealed class ReplicatedGrainService(
     public StateTable State => _applier.State;
 
     public ServiceState Values => _applier.Values;
+
+    /// <summary>The cluster that new entries of histories name.</summary>
+    public ClusterId Cluster { get; set; }
 
     /// <summary>The clients that may give names and roles. They are part of the cluster's configuration.</summary>
     public ImmutableArray<ClientId> RoleAuthority { get; set; } = [];
@@ -68,9 +71,6 @@ internal sealed class ReplicatedGrainService(
     public WaitingWork? OldestRequest => _applier.OldestRequest;
 
     public bool WasLastPrivileged => _applier.WasLastPrivileged;
-
-    IEnumerable<ReadOnlyMemory<byte>> IHistorySource.LastChanged =>
-        _applier.LastChanged.Select(static path => new ReadOnlyMemory<byte>(Encoding.UTF8.GetBytes(path.ToString())));
 
     public bool Restore(StateTable state) => _applier.Restore(state);
 
@@ -123,22 +123,12 @@ internal sealed class ReplicatedGrainService(
         return copy;
     }
 
-    string IHistorySource.ResolveForHistory(string name, ClientId? reader)
-    {
-        var (grain, path) = classes.Resolve(
-            GrainPath.Parse(name) ?? throw new OperationRejectedException("Name a grain such as Account/alice.")
-        );
-        return reader is not { } client || AllowsHistory(grain, path.Key, client)
-            ? path.ToString()
-            : throw new OperationRejectedException(grain.DescribeRefusal(GrainData.History, client));
-    }
-
     /// <remarks>
     /// Decides whether a client may see another client's call in the ledger. Only the read rules of the directly called
     /// grain count. Otherwise a less protected grain that the call also changed would expose the call's arguments and
     /// result.
     /// </remarks>
-    bool IHistorySource.MayRead(ClientId reader, ReadOnlySpan<byte> operation)
+    bool ILedgerAccess.MayRead(ClientId reader, ReadOnlySpan<byte> operation)
     {
         try
         {
@@ -155,7 +145,7 @@ internal sealed class ReplicatedGrainService(
         }
     }
 
-    bool IHistorySource.IsNamed(ClientId client) => new ClientDirectory(Values).Contains(client);
+    bool ILedgerAccess.IsNamed(ClientId client) => new ClientDirectory(Values).Contains(client);
 
     /// <summary>
     /// Returns the key of the called grain's record: <c>Account/alice</c> for <c>Account/alice.Deposit</c>.
@@ -169,5 +159,8 @@ internal sealed class ReplicatedGrainService(
         grain.AllowsRead(GrainData.History, new ClientDirectory(Values).Find(reader), key);
 
     private GrainSettings GetSettings() =>
-        new(RoleAuthority, ListedClients, Members, _applier.MayHaveHidden, _applier.Restores);
+        new(RoleAuthority, ListedClients, Members, _applier.MayHaveHidden, _applier.Restores)
+        {
+            Cluster = $"{Cluster}",
+        };
 }

@@ -63,7 +63,7 @@ internal abstract class MemberSet
     public string Shape =>
         $"{{ {string.Join(", ", Members.Select(static one => $"{(one.StoredName == one.Name ? "" : $"[{one.StoredName}] ")}{one.Name}: {TypeNames.Describe(one.Field.FieldType)}"))} }}";
 
-    protected Codec[] FieldCodecs => _codecs.Value;
+    public Codec[] FieldCodecs => _codecs.Value;
 
     /// <summary>The keys of the members in UTF-8.</summary>
     protected byte[][] KeysFor(ValueUse use) => _keys[(int)use] ??= EncodeKeys(use);

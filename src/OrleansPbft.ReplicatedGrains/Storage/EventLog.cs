@@ -17,6 +17,11 @@ internal sealed record StoredEvent(
     string? Namespace = null
 )
 {
+    public const string ErasedName = "$erased";
+
+    /// <summary>What is left of an erased event. Subscribers may still resume at its position.</summary>
+    public StoredEvent Erased => new(Position, Time, Key, ErasedName, Payload.Null);
+
     /// <inheritdoc cref="GrainEventDocument.Publisher"/>
     public string? Publisher { get; init; }
 
@@ -82,12 +87,17 @@ internal sealed class EventLog(ServiceState state, string log, int capacity = Ev
 
     private readonly string _prefix = $"~event/{log}/"; // followed by the position, a slash, and the key
     private readonly string _header = HeaderPrefix + log;
+    private bool? _hasErasures; // usually false, which saves a look-up for each event
 
     /// <summary>The position of the newest event; the default if there was none.</summary>
     public EventPosition Latest => Load().Latest;
 
-    /// <summary>The events that are kept.</summary>
-    public IEnumerable<StoredEvent> All => state.Range<StoredEvent>(_prefix).Select(static entry => entry.Value);
+    /// <summary>The events that are kept, and not erased.</summary>
+    public IEnumerable<StoredEvent> All =>
+        state
+            .Range<StoredEvent>(_prefix)
+            .Select(entry => AsVisible(entry.Value))
+            .Where(static published => published.Name != StoredEvent.ErasedName);
 
     /// <summary>The names of the logs that have ever had an event.</summary>
     public static IEnumerable<string> PublishersIn(ServiceState state) => state.Keys(HeaderPrefix);
@@ -182,6 +192,32 @@ internal sealed class EventLog(ServiceState state, string log, int capacity = Ev
     public void Expire(EventPosition position) =>
         state.Put(_header, new Header(Load().Bytes, position, position, Total: 0, position, position));
 
+    /// <summary>Erases the events of a key for all readers. The <see cref="HistorySweeper"/> then overwrites their rows.</summary>
+    public void Erase(string key)
+    {
+        if (state.Keys(IndexOf(key)).Any())
+            new HistorySweeper(state).EraseEvents(new(log, key), through: Latest);
+        _hasErasures = null;
+    }
+
+    /// <summary>Returns the position of a key's next kept event; null if there is none.</summary>
+    public EventPosition? FindNext(string key, EventPosition after) =>
+        state.Keys(IndexOf(key), after.ToSortable() + AfterSlash).FirstOrDefault() is { } next
+            ? EventPosition.Parse(next)
+            : null;
+
+    /// <summary>Removes the data from the row of a kept event, and returns how many bytes the row had.</summary>
+    public int Overwrite(string key, EventPosition position)
+    {
+        var row = $"{_prefix}{position.ToSortable()}/{key}";
+        var stored = state.FindBytes(row)!.Value;
+        var erased = StoredRecords.Encode(StoredRecords.Decode<StoredEvent>(stored).Erased);
+        var header = Load();
+        state.PutBytes(row, erased);
+        state.Put(_header, header with { Bytes = header.Bytes + erased.Length - stored.Length });
+        return stored.Length;
+    }
+
     /// <summary>Returns true if this log has had the position, and still keeps all later events.</summary>
     public bool Accepts(EventPosition position) => Accepts(Load(), position);
 
@@ -226,7 +262,9 @@ internal sealed class EventLog(ServiceState state, string log, int capacity = Ev
             if (bytes > MaxPageBytes || events.Count == limit)
                 return new(events, events[^1].Position, HasMore: true, IsExpired: false);
             GrainMeter.Charge(GrainPrices.StepsPerLookup);
-            events.Add(state.GetExisting<StoredEvent>(_prefix + entry, "an indexed event is kept").ToDocument());
+            events.Add(
+                AsVisible(state.GetExisting<StoredEvent>(_prefix + entry, "an indexed event is kept")).ToDocument()
+            );
             bytes += ServiceJson.Encode(events[^1]).Length;
         }
 
@@ -237,6 +275,12 @@ internal sealed class EventLog(ServiceState state, string log, int capacity = Ev
         entry.Split('/', 2) is [var position, var key]
             ? (EventPosition.Parse(position), key)
             : throw new FormatException($"{entry} is not the key of an event.");
+
+    private StoredEvent AsVisible(StoredEvent stored) =>
+        (_hasErasures ??= state.Keys($"{HistorySweeper.Erasures}{log}/").Any())
+        && stored.Position <= new HistorySweeper(state).FindErasure(new(log, stored.Key))?.Through
+            ? stored.Erased
+            : stored;
 
     private bool Accepts(Header header, EventPosition position) =>
         position == header.Latest

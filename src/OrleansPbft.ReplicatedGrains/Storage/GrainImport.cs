@@ -29,6 +29,7 @@ internal sealed class GrainImport(GrainClasses classes, OrderedStore store, Prot
         "~event-of/",
         EventLog.HeaderPrefix,
         EventLog.MarkerPrefix,
+        HistorySweeper.Prefix,
         "~room/",
         "~old/",
         "~feed",
@@ -37,7 +38,7 @@ internal sealed class GrainImport(GrainClasses classes, OrderedStore store, Prot
         Reminders.ByAge,
         FairQueue.Prefix,
     ];
-    private static readonly string[] History = ["~event/", "~call/"];
+    private static readonly string[] Transient = ["~event/", "~call/"];
 
     private readonly ServiceState _state = new(store);
     private readonly List<byte[]> _hidden = [];
@@ -74,6 +75,8 @@ internal sealed class GrainImport(GrainClasses classes, OrderedStore store, Prot
             new SchemaStore(_state, classes).Import(text, entry.Value);
         else if (store.Find(entry.KeySpan) is not null)
             throw new InvalidDataException($"An earlier line has the same key, {text}.");
+        else if (text == HistoryPeriods.Key || text.StartsWith(HistoryStore.Prefix, StringComparison.Ordinal))
+            _state.PutBytes(KeyOf(entry), entry.Value.Span);
         else if (entry.KeySpan is [ServiceState.FurtherPart, _, ..])
             store.Put(entry.KeySpan, entry.Value.Span);
         else if (
@@ -130,6 +133,8 @@ internal sealed class GrainImport(GrainClasses classes, OrderedStore store, Prot
         if (entry.KeySpan is [OrderedStore.HiddenMark, ..] or [ServiceState.FurtherPart, ..])
             return;
         var key = Missing.Key = KeyOf(entry);
+        if (key == HistoryPeriods.Key)
+            new HistoryPeriods(_state, classes).Save(_state);
         using var transaction = new GrainTransaction(classes, _state, operation: null, caller: null, budget: null);
         var check = new StoredStateCheck(transaction, options, _checkEnum, remedy: "", Missing) { Rewritten = [] };
         var problem =
@@ -138,6 +143,8 @@ internal sealed class GrainImport(GrainClasses classes, OrderedStore store, Prot
             : key.StartsWith(Subscriptions.ByGrain, StringComparison.Ordinal)
             && Subscriptions.Parse(key) is var (grain, stream)
                 ? check.FindLoss(grain, new Subscriptions(_state).Find(stream, grain)!)
+            : key.StartsWith(HistoryStore.Prefix, StringComparison.Ordinal) && _state.Contains(key)
+                ? new HistoryStore(_state, GrainPath.OfPrefix(key[HistoryStore.Prefix.Length..])).CompleteImport(key)
             : !key.StartsWith('~')
                 ? FindProblem(
                     check,
@@ -214,7 +221,7 @@ internal sealed class GrainImport(GrainClasses classes, OrderedStore store, Prot
             throw new InvalidDataException(
                 "It is work that was under way. Export again once that has ended, use 'cluster recover', or delete the line to give it up."
             );
-        else if (History.Any(Begins))
+        else if (Transient.Any(Begins))
             LeftOut++;
         else
             throw new InvalidDataException("No grain's key begins with a tilde.");

@@ -78,6 +78,10 @@ internal static class ApiSchemas
 
         var text = ScalarOf(typeof(string));
         var counter = OrNull(new OpenApiSchema { Type = JsonSchemaType.Integer, Format = "int64" });
+        schemas[nameof(EventPosition)] = ScalarOf(typeof(string));
+        schemas[nameof(HistoryEvent)].Properties!["data"] = new OpenApiSchema();
+        schemas[nameof(HistoryChange)].Properties!["key"] = new OpenApiSchema();
+        schemas[nameof(HistoryChange)].Properties!["value"] = new OpenApiSchema();
         schemas["ReadOnlyMemoryOfbyte"] = ScalarOf(typeof(byte[]));
         schemas[nameof(IncrementRequest)].Properties!["by"] = OrNull(ScalarOf(typeof(long)));
         schemas[nameof(EntryIncremented)].Properties!["value"] = ScalarOf(typeof(long));

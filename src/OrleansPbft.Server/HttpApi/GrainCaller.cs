@@ -94,7 +94,9 @@ internal sealed class GrainCaller(HttpContext http, GrainUser? user) : IEndpoint
         TypedResults.Json(
             user is null
                 ? Inspect(read, copy)
-                : await new GrainClient(Client).ReadAsync<JsonElement>(read, http.RequestAborted)
+                : JsonElement.Parse(
+                    (await new GrainClient(Client).AskAsync(read, isReadOnly: true, http.RequestAborted)).Json.Span
+                )
         );
 
     private static GrainUser Parse(string text)

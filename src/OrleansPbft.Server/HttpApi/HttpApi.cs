@@ -95,6 +95,7 @@ internal static class HttpApi
         api.MapGrainsApi();
         api.MapOutboxApi();
         api.MapLedgerApi();
+        api.MapGrainHistoryApi();
     }
 
     /// <summary>

@@ -7,7 +7,7 @@ namespace OrleansPbft.Server;
 
 /// <summary>
 /// The endpoints of the ledger, which is the log of executed operations. <c>/v1/receipts</c> returns a quorum's signed
-/// proof of one entry, and <c>/v1/history</c> lists the calls that changed a key or grain. The operator may read all
+/// proof of one entry, and <c>/v1/history</c> lists the calls that changed a key. The operator may read all
 /// entries that this silo's replica has.
 /// </summary>
 internal static class LedgerApi
@@ -32,9 +32,15 @@ internal static class LedgerApi
                 "The receipt of the operation with this ledgerIndex: a C2SP tlog-proof that a quorum has signed."
             );
         ledger
+            .MapGet("/receipts/{sequence:long}/{operation:int}", FindReceiptAsync)
+            .Produces<string>(contentType: "text/plain")
+            .ProducesProblem(StatusCodes.Status404NotFound)
+            .ProducesOrderingProblems()
+            .WithSummary("The receipt of the call that an event, or an entry of a grain's history, comes from.");
+        ledger
             .MapGet("/history", GetHistoryAsync)
             .ProducesProblem(StatusCodes.Status400BadRequest)
-            .WithSummary("The calls that changed a key or a grain, newest first, as this silo's replica has them.");
+            .WithSummary("The calls that changed a key, newest first, as this silo's replica has them.");
     }
 
     /// <summary>Returns a 404 response if the cluster keeps no ledger; otherwise null.</summary>
@@ -55,10 +61,23 @@ internal static class LedgerApi
         return TypedResults.Text(receipt.ToString(), "text/plain; charset=utf-8");
     }
 
+    private static async Task<IResult> FindReceiptAsync(
+        long sequence,
+        int operation,
+        SiloServices silo,
+        CancellationToken cancelled
+    ) =>
+        await OwnLedger(silo).FindAsync(sequence, operation, cancelled) is { } index
+            ? await GetReceiptAsync(index, silo, cancelled)
+            : ProblemMapper.Answer(
+                StatusCodes.Status404NotFound,
+                "not-found",
+                "The ledger retains no entry of this call."
+            );
+
     private static async Task<Ok<HistoryList>> GetHistoryAsync(
         SiloServices silo,
-        [Description("The key of an entry of the key-value store, or of a grain.")] string key,
-        [Description("The grain's name, such as Account. Without it, the key is one of the store.")] string? grain,
+        [Description("The key of an entry of the key-value store.")] string key,
         CancellationToken cancelled,
         [Description("Only entries with a lower index. This is next of the previous page.")] long? before = null,
         [Description("The most entries to list: 1 to 1000.")] int limit = 20
@@ -66,9 +85,7 @@ internal static class LedgerApi
     {
         if (limit is < 1 or > MaxHistoryEntries)
             throw new BadHttpRequestException($"The limit is {limit}; 1 to {MaxHistoryEntries} is allowed.");
-        var history = grain is null
-            ? OwnLedger(silo).GetKeyHistoryAsync(key, before ?? long.MaxValue, cancelled)
-            : OwnLedger(silo).GetGrainHistoryAsync(grain, key, before ?? long.MaxValue, cancelled);
+        var history = OwnLedger(silo).GetKeyHistoryAsync(key, before ?? long.MaxValue, cancelled);
         return TypedResults.Ok(HistoryList.Of(await history.Take(limit + 1).ToArrayAsync(cancelled), limit));
     }
 

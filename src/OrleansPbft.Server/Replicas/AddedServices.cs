@@ -64,6 +64,7 @@ internal sealed class AddedServices(IServiceProvider services, IEnumerable<Servi
         var own = CreateNamed(cluster.Configuration?.Service ?? cluster.Service);
         foreach (var grains in own.OfType<ReplicatedGrainService>())
         {
+            grains.Cluster = cluster.Id;
             grains.Options = cluster.Options;
             grains.RoleAuthority = cluster.RoleAuthority;
             grains.Members = new(

@@ -11,7 +11,7 @@ namespace OrleansPbft.Services;
 /// key. So an entry that is deleted and written again never gets a version that it had before, and a condition on a
 /// version matches only one value.
 /// </remarks>
-internal sealed class KeyValueStore : IStateMachine, ICountedService, IHistorySource, IPrefetchedService
+internal sealed class KeyValueStore : IStateMachine, ICountedService, ILedgerAccess, IPrefetchedService
 {
     /// <summary>The longest key, in bytes of UTF-8.</summary>
     public const int MaxKeyBytes = 1024;
@@ -50,8 +50,9 @@ internal sealed class KeyValueStore : IStateMachine, ICountedService, IHistorySo
                 (_store.BytesVisited / Work.RowBytesPerUnit) + (_store.RowsScanned * Work.OfScannedRow)
             );
 
-    IEnumerable<ReadOnlyMemory<byte>> IHistorySource.LastChanged =>
-        Array.ConvertAll(_store.ChangesSince(_beforeLast), static change => change.After.Key);
+    /// <summary>The key that the last operation changed if it succeeded, in UTF-8; empty for none.</summary>
+    public ReadOnlySpan<byte> LastChangedKey =>
+        _store.ChangesSince(_beforeLast) is [var change] ? change.After.KeySpan : [];
 
     public void Apply(ReadOnlySpan<byte> operation, in OperationContext context, IBufferWriter<byte> result)
     {
@@ -90,9 +91,7 @@ internal sealed class KeyValueStore : IStateMachine, ICountedService, IHistorySo
     }
 
     // Every client that the cluster serves may read every key.
-    string IHistorySource.ResolveForHistory(string name, ClientId? reader) => name;
-
-    bool IHistorySource.MayRead(ClientId reader, ReadOnlySpan<byte> operation) => true;
+    bool ILedgerAccess.MayRead(ClientId reader, ReadOnlySpan<byte> operation) => true;
 
     private void Run(ReadOnlySpan<byte> operation, IBufferWriter<byte> result, bool mayWrite)
     {

@@ -12,6 +12,7 @@ namespace OrleansPbft.Services;
 [JsonDerivedType(typeof(ReadLedgerRange), "range")]
 [JsonDerivedType(typeof(ReadTiles), "tiles")]
 [JsonDerivedType(typeof(ReadEntry), "entry")]
+[JsonDerivedType(typeof(FindEntry), "find")]
 [JsonDerivedType(typeof(ReadHistory), "history")]
 [JsonDerivedType(typeof(EraseBody), "erase")]
 [JsonDerivedType(typeof(SignCheckpoint), "sign")]
@@ -49,8 +50,11 @@ internal sealed record ReadTiles(int? Level, long Offset, int Length) : LedgerCo
 /// </summary>
 internal sealed record ReadEntry(long Index, int Offset) : LedgerCommand;
 
-/// <summary>Asks for a <see cref="HistoryPage"/> of the entries that changed a key or grain.</summary>
-internal sealed record ReadHistory(string Service, string Name, long Before, int Limit) : LedgerCommand
+/// <summary>Asks for the index of the entry of one operation of a batch. The result is null if none is retained.</summary>
+internal sealed record FindEntry(long Sequence, int Operation) : LedgerCommand;
+
+/// <summary>Asks for a <see cref="HistoryPage"/> of the entries that changed a key of the key-value store.</summary>
+internal sealed record ReadHistory(string Key, long Before, int Limit) : LedgerCommand
 {
     public const int MaxLimit = 100;
 }
@@ -107,4 +111,5 @@ internal readonly record struct EntryPart(LedgerLeaf Leaf, long BodyBytes, ReadO
 [JsonSerializable(typeof(LedgerCommand))]
 [JsonSerializable(typeof(LedgerRange))]
 [JsonSerializable(typeof(HistoryPage))]
+[JsonSerializable(typeof(long?))]
 internal sealed partial class LedgerJson : JsonSerializerContext;

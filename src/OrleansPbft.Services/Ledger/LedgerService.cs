@@ -10,7 +10,7 @@ namespace OrleansPbft.Services;
 
 /// <summary>
 /// The ledger: the replicated service that records ordered operations in a Merkle log (ADR 0055). It answers queries
-/// for entries, for inclusion proofs, and for the entries that changed a key or grain (its history). An entry's body is
+/// for entries, for inclusion proofs, and for the entries that changed a key of the key-value store. An entry's body is
 /// the operation and its result, with a salt that keeps outsiders from guessing the body from its public hash.
 /// </summary>
 /// <remarks>
@@ -42,9 +42,7 @@ internal sealed class LedgerService(
     private const int MaxAbridgedReasonBytes = 256;
 
     private readonly byte[][] _names = [.. names.Select(Encoding.UTF8.GetBytes)];
-    private readonly bool _hasGrains = application.Any(static service =>
-        service is IEndorsedService and IHistorySource
-    );
+    private readonly bool _hasGrains = application.Any(static service => service is IEndorsedService and ILedgerAccess);
     private LedgerStore _store = LedgerStore.Open(new())!;
     private byte[] _body = [];
     private ReadOnlyMemory<byte> _salts; // the salts for the remaining operations of the request
@@ -149,8 +147,8 @@ internal sealed class LedgerService(
         LedgerBody.Write(_body, _salts.Span, service, operation, result, isAbridged);
         _salts = _salts[LedgerBody.SaltBytes..];
         _store.Append(context, _body.AsSpan(0, length));
-        foreach (var name in isDone && SourceAt(place) is { } source ? source.LastChanged : [])
-            _store.AppendChange(place!.Value, name.Span);
+        if (isDone && SourceAt(place) is KeyValueStore { LastChangedKey: [_, ..] key })
+            _store.AppendChange(key);
         return true;
     }
 
@@ -250,15 +248,15 @@ internal sealed class LedgerService(
         return true;
     }
 
-    private bool DependsOnProgram(LedgerCommand command) => _hasGrains && command is ReadEntry or ReadHistory;
+    private bool DependsOnProgram(LedgerCommand command) => _hasGrains && command is ReadEntry;
 
-    private bool IsNamed(ClientId client) => application.OfType<IHistorySource>().Any(source => source.IsNamed(client));
+    private bool IsNamed(ClientId client) => application.OfType<ILedgerAccess>().Any(source => source.IsNamed(client));
 
     private int RoomIn(IBufferWriter<byte> result) =>
         (result as OperationResultsBuilder)?.Remaining ?? options.MaxResultBytes;
 
-    private IHistorySource? SourceAt(int? place) =>
-        place is >= 0 and var at && at < application.Length ? application[at] as IHistorySource : null;
+    private ILedgerAccess? SourceAt(int? place) =>
+        place is >= 0 and var at && at < application.Length ? application[at] as ILedgerAccess : null;
 
     private int IndexOfService(string service) => names.Take(application.Length).ToList().IndexOf(service);
 
@@ -297,10 +295,11 @@ internal sealed class LedgerService(
             case ReadEntry entry:
                 WriteEntry(Retained(entry.Index), entry.Offset, reader, result);
                 break;
+            case FindEntry call:
+                result.Write(JsonSerializer.SerializeToUtf8Bytes(_store.Find(call), LedgerJson.Default.NullableInt64));
+                break;
             case ReadHistory history:
-                result.Write(
-                    JsonSerializer.SerializeToUtf8Bytes(Find(history, reader), LedgerJson.Default.HistoryPage)
-                );
+                result.Write(JsonSerializer.SerializeToUtf8Bytes(Find(history), LedgerJson.Default.HistoryPage));
                 break;
             default:
                 throw new OperationRejectedException(
@@ -343,16 +342,11 @@ internal sealed class LedgerService(
         return IsErasure(call) || SourceAt(IndexOfService(call.Service))?.MayRead(client, call.Operation.Span) == true;
     }
 
-    private HistoryPage Find(ReadHistory history, ClientId? reader)
+    private HistoryPage Find(ReadHistory history)
     {
         Require(history.Limit is >= 1 and <= ReadHistory.MaxLimit, $"A page has 1 to {ReadHistory.MaxLimit} entries.");
-        var place = IndexOfService(history.Service);
-        var source = SourceAt(place)
-            ?? throw new OperationRejectedException(
-                $"Only grains and key-value stores have a history, and this cluster has none with the name {history.Service}."
-            );
-        var name = Encoding.UTF8.GetBytes(source.ResolveForHistory(history.Name, reader));
-        return _store.FindChanges(place, name, history, Work.OfCommandsInRequest);
+        Require(application.OfType<KeyValueStore>().Any(), "This cluster has no key-value store.");
+        return _store.FindChanges(Encoding.UTF8.GetBytes(history.Key), history, Work.OfCommandsInRequest);
     }
 
     /// <remarks>

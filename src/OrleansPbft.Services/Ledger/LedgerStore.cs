@@ -1,12 +1,11 @@
 using System.Buffers.Binary;
-using System.Numerics;
 using OrleansPbft.Core;
 
 namespace OrleansPbft.Services;
 
 /// <summary>
 /// The replicated state of the ledger, the log whose entries are the ordered operations. It holds the Merkle tree, the
-/// entries' bodies (operation and result), and an index of the keys and grains that each entry changed. Not
+/// entries' bodies (operation and result), and an index of the keys that each entry changed. Not
 /// thread-safe.
 /// </summary>
 /// <remarks>
@@ -16,8 +15,8 @@ namespace OrleansPbft.Services;
 /// </remarks>
 internal sealed class LedgerStore : MerkleLog
 {
-    /// <summary>The bytes that an entry needs besides its body: leaf, leaf hash, offset and length.</summary>
-    public const int EntryOverheadBytes = LedgerLeaf.BundledBytes + Digest.Bytes + (2 * sizeof(long));
+    /// <summary>The bytes that an entry needs besides its body: leaf, leaf hash, offset, position and length.</summary>
+    public const int EntryOverheadBytes = LedgerLeaf.BundledBytes + Digest.Bytes + (3 * sizeof(long));
 
     private const int BodyBlockBytes = 16 << 10;
     private const int ChangeBytes = sizeof(long) + sizeof(uint);
@@ -35,6 +34,7 @@ internal sealed class LedgerStore : MerkleLog
         TileWidth * sizeof(long),
         BodyBlockBytes,
         1024 * ChangeBytes,
+        TileWidth * sizeof(long),
     ];
 
     private static readonly int HeaderBytes = ((BlockBytes.Length * 2) + 1) * sizeof(long);
@@ -108,17 +108,14 @@ internal sealed class LedgerStore : MerkleLog
     /// <summary>Where each entry's record begins in <see cref="Records"/> (i64).</summary>
     private BlockStream Offsets => _streams[Levels + 1];
 
-    /// <summary>
-    /// Each entry's record: length (i64) ‖ body ‖ any number of (length (u16) ‖ name of a changed key or grain). An
-    /// erased record is all zeroes.
-    /// </summary>
+    /// <summary>Each entry's record: length (i64) ‖ body ‖ the changed key, if any. An erased record is all zeroes.</summary>
     private BlockStream Records => _streams[Levels + 2];
 
-    /// <summary>
-    /// The history index. For each changed key or grain: the entry's index (i64) ‖ CRC-32C of the service's index and
-    /// the name (u32).
-    /// </summary>
+    /// <summary>The history index. For each change of the key-value store: the entry's index (i64) ‖ CRC-32C of the key (u32).</summary>
     private BlockStream Changes => _streams[Levels + 3];
+
+    /// <summary>Each entry's <see cref="OperationContext.Position"/> (i64). Some operations of a batch have no entry.</summary>
+    private BlockStream Positions => _streams[Levels + 4];
 
     /// <summary>
     /// Opens the ledger in a table (a key-value map of the replicated state), and takes ownership of the table. Returns
@@ -142,21 +139,20 @@ internal sealed class LedgerStore : MerkleLog
         AppendLeaf(Count, leaf);
         Leaves.Append(LedgerLeaf.BundlePrefix);
         Leaves.Append(leaf);
+        Positions.Append(context.Position);
         Offsets.Append(Records.Length);
         Records.Append(body.Length);
         Records.Append(body);
     }
 
-    /// <summary>Notes that the last entry has changed a key or grain of a service.</summary>
-    public void AppendChange(int service, ReadOnlySpan<byte> name)
+    /// <summary>Notes that the last entry has changed a key of the key-value store.</summary>
+    public void AppendChange(ReadOnlySpan<byte> key)
     {
-        Span<byte> number = stackalloc byte[sizeof(uint)];
-        BinaryPrimitives.WriteUInt16LittleEndian(number, (ushort)name.Length);
-        Records.Append(number[..sizeof(ushort)]);
-        Records.Append(name);
-        BinaryPrimitives.WriteUInt32LittleEndian(number, ChecksumOf(service, name));
+        Span<byte> checksum = stackalloc byte[sizeof(uint)];
+        BinaryPrimitives.WriteUInt32LittleEndian(checksum, Crc32C.Of(key));
+        Records.Append(key);
         Changes.Append(Count - 1);
-        Changes.Append(number);
+        Changes.Append(checksum);
     }
 
     /// <summary>
@@ -181,6 +177,25 @@ internal sealed class LedgerStore : MerkleLog
         return leaf;
     }
 
+    /// <summary>Binary-searches the retained entries for an operation; null if it has none.</summary>
+    public long? Find(FindEntry call)
+    {
+        for (var (low, high) = (First, Count); low < high; )
+        {
+            var middle = (low + high) / 2;
+            var leaf = new WireReader(ReadLeaf(middle));
+            var order = (
+                LedgerLeaf.Read(ref leaf).Sequence.Value,
+                Positions.ReadInt64(middle * sizeof(long))
+            ).CompareTo((call.Sequence, call.Operation));
+            if (order == 0)
+                return middle;
+            (low, high) = order < 0 ? (middle + 1, high) : (low, middle);
+        }
+
+        return null;
+    }
+
     /// <summary>Reads the body of a retained entry; empty if it was erased or dropped.</summary>
     public byte[] ReadBody(long index)
     {
@@ -191,7 +206,7 @@ internal sealed class LedgerStore : MerkleLog
         return body;
     }
 
-    /// <summary>Erases the body of an entry, and the names of the keys and grains that the entry changed.</summary>
+    /// <summary>Erases the body of an entry, and the key that the entry changed.</summary>
     /// <remarks>
     /// The oldest block may still contain records of dropped entries, whose offsets are no longer known. Erasing any
     /// dropped entry erases all of those records.
@@ -202,14 +217,13 @@ internal sealed class LedgerStore : MerkleLog
         Records.Clear(Math.Max(Records.Start, from), to);
     }
 
-    /// <summary>Finds the entries before an index that changed a key or grain, the newest first.</summary>
+    /// <summary>Finds the entries before an index that changed a key, the newest first.</summary>
     /// <param name="maxBytesVisited">The page ends early once the search has read about this many bytes.</param>
-    public HistoryPage FindChanges(int service, ReadOnlySpan<byte> name, ReadHistory query, long maxBytesVisited)
+    public HistoryPage FindChanges(ReadOnlySpan<byte> key, ReadHistory query, long maxBytesVisited)
     {
-        var checksum = ChecksumOf(service, name);
+        var checksum = Crc32C.Of(key);
         var next = query.Before;
         var found = new List<long>();
-        var compared = -1L; // the last entry compared, which may have several names with this checksum
         Span<byte> change = stackalloc byte[ChangeBytes];
         for (var at = FindFirstChange(query.Before) - ChangeBytes; at >= Changes.Start; at -= ChangeBytes)
         {
@@ -217,14 +231,11 @@ internal sealed class LedgerStore : MerkleLog
             if (index < First)
                 break;
             var isOverBudget = Changes.BytesVisited + Offsets.BytesVisited + Records.BytesVisited > maxBytesVisited;
-            if (index < next && next < query.Before && (isOverBudget || found.Count == query.Limit))
+            if (next < query.Before && (isOverBudget || found.Count == query.Limit))
                 return new([.. found], next);
             next = index;
             var isCandidate = BinaryPrimitives.ReadUInt32LittleEndian(change[sizeof(long)..]) == checksum;
-            if (!isCandidate || index == compared)
-                continue;
-            compared = index;
-            if (HasChanged(index, name))
+            if (isCandidate && HasChanged(index, key))
                 found.Add(index);
         }
 
@@ -239,16 +250,6 @@ internal sealed class LedgerStore : MerkleLog
         Span<byte> bytes = stackalloc byte[Digest.Bytes];
         hash.CopyTo(bytes);
         Hashes(level).Append(bytes);
-    }
-
-    // Records store names without their service, so the checksum must tell services apart. It always does: the inputs
-    // for one name in two services differ in a single byte, and a CRC detects every such difference.
-    private static uint ChecksumOf(int service, ReadOnlySpan<byte> name)
-    {
-        var checksum = BitOperations.Crc32C(uint.MaxValue, (byte)service);
-        foreach (var nameByte in name)
-            checksum = BitOperations.Crc32C(checksum, nameByte);
-        return checksum;
     }
 
     private long OffsetOf(long index) => index < Count ? Offsets.ReadInt64(index * sizeof(long)) : Records.Length;
@@ -270,14 +271,10 @@ internal sealed class LedgerStore : MerkleLog
     }
 
     /// <summary>
-    /// Confirms a matching checksum by comparing the names in the entry's record. An erased record has no names left,
-    /// and counts as a match.
+    /// Confirms a matching checksum by comparing the key in the entry's record. An erased record has no key left, and
+    /// counts as a match. A dropped record does not.
     /// </summary>
-    /// <remarks>
-    /// A dropped record never counts as a match. Every record is eventually dropped, so anybody could otherwise learn a
-    /// private history by querying a made-up name with the same checksum.
-    /// </remarks>
-    private bool HasChanged(long index, ReadOnlySpan<byte> name)
+    private bool HasChanged(long index, ReadOnlySpan<byte> key)
     {
         var start = OffsetOf(index);
         if (start < Records.Start)
@@ -285,15 +282,7 @@ internal sealed class LedgerStore : MerkleLog
         if (Records.ReadInt64(start) is not (> 0 and var bodyBytes))
             return true;
         start += sizeof(long) + bodyBytes;
-        var names = new byte[OffsetOf(index + 1) - start];
-        Records.Read(start, names);
-        for (var reader = new WireReader(names); reader.TryReadUInt16(out var length); )
-        {
-            if (reader.TryReadBytes(length, out var changed) && changed.Span.SequenceEqual(name))
-                return true;
-        }
-
-        return false;
+        return Records.Read(start, new byte[OffsetOf(index + 1) - start]).SequenceEqual(key);
     }
 
     /// <summary>
@@ -305,14 +294,14 @@ internal sealed class LedgerStore : MerkleLog
         if (!Leaves.TryDropFirstBlock(Leaves.Length))
             return false;
         Offsets.TryDropFirstBlock(Offsets.Length);
+        Positions.TryDropFirstBlock(Positions.Length);
         for (var level = 0; level < Levels; level++)
             Hashes(level).TryDropFirstBlock((First >> (level * TileHeight)) * Digest.Bytes);
         return true;
     }
 
     /// <summary>
-    /// Drops the oldest block of the history index if it refers only to dropped entries. Blocks are dropped singly,
-    /// because the entries of one tile can have changed millions of names.
+    /// Drops the oldest block of the history index if it refers only to dropped entries.
     /// </summary>
     private bool TryDropStaleChanges() =>
         Changes.FirstBlockEnd <= Changes.Length

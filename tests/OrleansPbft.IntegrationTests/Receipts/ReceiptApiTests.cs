@@ -107,7 +107,6 @@ public sealed class ReceiptApiTests(LedgerSilo silo) : IClassFixture<LedgerSilo>
     [InlineData("/v1/receipts/1000000", 400, "The ledger has no entry 1000000.")]
     [InlineData("/v1/kv/a?receipt=please", 400, "receipt must be true or false")]
     [InlineData("/v1/history?key=a&limit=0", 400, "1 to 1000")]
-    [InlineData("/v1/history?key=a&grain=Account", 400, "has none with the name Grains")]
     public async Task A_wrong_request_is_refused_with_the_reason(string path, int status, string reason)
     {
         var (actual, problem) = await SendAsync(silo, $"GET {path}");

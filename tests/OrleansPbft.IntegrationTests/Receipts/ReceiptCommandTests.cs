@@ -151,7 +151,7 @@ public sealed class ReceiptCommandTests(LedgerSilo silo) : IClassFixture<LedgerS
         Assert.Contains("does not say what was called", again.Errors, StringComparison.Ordinal);
         await VerifyAsync(after).Says("made a call.", $"entry {index} in");
         await VerifyAsync(before).Says("secret");
-        await silo.RunAsync("ledger", "history", "person").Says("(erased, or withheld from this key)");
+        await silo.RunAsync("ledger", "history", "person").Says("(erased)");
         await ConsoleRun
             .OfAsync("ledger", "compare", before, after, "--cluster", silo.ClusterFile)
             .Says("the same root");

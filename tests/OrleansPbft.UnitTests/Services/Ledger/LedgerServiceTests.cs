@@ -1,4 +1,5 @@
 using System.Security.Cryptography;
+using System.Text;
 using System.Text.Json;
 using OrleansPbft.Core.Tests;
 using OrleansPbft.Tests;
@@ -10,7 +11,6 @@ namespace OrleansPbft.Services.Tests.Ledger;
 public sealed class LedgerServiceTests
 {
     private const int Tile = MerkleLog.TileWidth;
-    private const string Store = nameof(KeyValueStore);
 
     [Fact]
     public void Its_tiles_and_entry_bundles_are_those_of_the_specification()
@@ -70,7 +70,7 @@ public sealed class LedgerServiceTests
     [InlineData("""{"$type":"\ud800"}""", "no command")]
     [InlineData("""{"$type":"entry","index":0}""", "no command")]
     [InlineData("""{"$type":"entry","index":0,"index":1,"offset":0}""", "no command")]
-    [InlineData("""{"$type":"history","service":"Diary","name":null,"before":1,"limit":1}""", "no command")]
+    [InlineData("""{"$type":"history","key":null,"before":1,"limit":1}""", "no command")]
     [InlineData("""{"$type":"entry","index":-1,"offset":0}""", "has no entry -1")]
     [InlineData("""{"$type":"entry","index":3,"offset":0}""", "has no entry 3")]
     [InlineData("""{"$type":"entry","index":0,"offset":-1}""", "negative")]
@@ -80,9 +80,8 @@ public sealed class LedgerServiceTests
     [InlineData("""{"$type":"tiles","level":0,"offset":-1,"length":1}""", "no longer retain")]
     [InlineData("""{"$type":"tiles","level":0,"offset":1,"length":96}""", "does not have")]
     [InlineData("""{"$type":"tiles","level":0,"offset":9223372036854775807,"length":9}""", "does not have")]
-    [InlineData("""{"$type":"history","service":"Diary","name":"a","before":1,"limit":0}""", "1 to 100")]
-    [InlineData("""{"$type":"history","service":"Diary","name":"a","before":1,"limit":101}""", "1 to 100")]
-    [InlineData("""{"$type":"history","service":"TransparencyLog","name":"a","before":1,"limit":1}""", "has none")]
+    [InlineData("""{"$type":"history","key":"a","before":1,"limit":0}""", "1 to 100")]
+    [InlineData("""{"$type":"history","key":"a","before":1,"limit":101}""", "1 to 100")]
     public void A_wrong_command_is_rejected_with_the_same_reason_whether_it_is_ordered_or_not(
         string json,
         string reason
@@ -171,23 +170,28 @@ public sealed class LedgerServiceTests
     }
 
     [Fact]
-    public void A_history_has_the_access_rules_and_the_spelling_of_its_service_but_the_operator_sees_all()
+    public void The_operator_reads_a_private_call()
     {
         var ledger = new LedgerUnderTest();
-        ledger.Submit(ForDiary("a b"), Put("a"), ForDiary("b"));
-        var query = new ReadHistory(nameof(Diary), "b", long.MaxValue, Limit: 10);
+        ledger.Submit(ForDiary("private"));
 
-        Assert.Equal([0], ledger.ReadHistory(" a ", nameof(Diary), Diary.Friend));
-        AssertRejected("Only for friends", ledger.Ask(query));
-        AssertRejected("Only for friends", ledger.Submit(ForLedger(query))[0]);
-        Assert.Equal(
-            [2, 0],
-            JsonSerializer.Deserialize(ledger.Service.Inspect(query.Encode()), LedgerJson.Default.HistoryPage)!.Indexes
-        );
         Assert.Equal(
             ledger.Model.Bodies[0],
             EntryPart.Read(ledger.Service.Inspect(new ReadEntry(0, 0).Encode())).Part.ToArray()
         );
+    }
+
+    [Fact]
+    public void An_operation_is_found_by_its_batch_and_position_also_after_its_erasure()
+    {
+        var ledger = new LedgerUnderTest().Fill(600);
+        ledger.Erase(299);
+
+        Assert.All([0, 1, 255, 256, 299, 599], index => Assert.Equal($"{index}", Find((index / 100) + 1, index % 100)));
+        Assert.All([Find(0, 0), Find(1, 100), Find(2, -1), Find(8, 0)], static found => Assert.Equal("null", found));
+
+        string Find(long sequence, int operation) =>
+            Encoding.UTF8.GetString(AssertDone(ledger.Ask(new FindEntry(sequence, operation))).Span);
     }
 
     [Fact]
@@ -231,17 +235,6 @@ public sealed class LedgerServiceTests
             Make.Bytes(name).Aggregate(0u, static (sum, one) => System.Numerics.BitOperations.Crc32C(sum, one));
     }
 
-    [Fact]
-    public void An_erased_entry_is_in_no_history_of_another_service()
-    {
-        var ledger = new LedgerUnderTest();
-        ledger.Submit(ForDiary("0 1 2 3"));
-
-        ledger.Erase(0);
-
-        Assert.Empty(ledger.ReadHistory("0"));
-    }
-
     [Theory]
     [InlineData(1, 20)]
     [InlineData(7, long.MaxValue)]
@@ -249,12 +242,12 @@ public sealed class LedgerServiceTests
     [InlineData(100, 899)]
     [InlineData(100, 0)]
     [InlineData(100, long.MinValue)]
-    public void Pages_list_each_entry_once_also_if_it_changed_several_names(int limit, long before)
+    public void Pages_list_each_entry_once(int limit, long before)
     {
         var ledger = new LedgerUnderTest();
-        ledger.Submit([.. Enumerable.Range(0, 900).Select(static i => ForDiary(i % 3 == 1 ? "x y" : "x a y a"))]);
+        ledger.Submit([.. Enumerable.Range(0, 900).Select(static i => Put(i % 3 == 1 ? "x" : "a"))]);
 
-        var pages = ledger.ReadPages(new(nameof(Diary), "a", before, limit), Diary.Friend);
+        var pages = ledger.ReadPages(new("a", before, limit));
 
         Assert.Equal(
             Enumerable.Range(0, 900).Where(i => i % 3 != 1 && i < before).Select(static i => (long)i).Reverse(),
@@ -267,19 +260,17 @@ public sealed class LedgerServiceTests
     public void A_long_search_is_cut_into_pages_of_bounded_work()
     {
         var ledger = new LedgerUnderTest();
-        ledger.Submit(Put("old"));
-        ledger.Submit([.. Enumerable.Repeat(ForDiary(string.Join(' ', Enumerable.Repeat("x", 1000))), 120)]);
-        var query = new ReadHistory(Store, "old", long.MaxValue, Limit: 100);
+        for (var i = 0; i < 50; i++)
+            ledger.Submit(Put("old", 32 << 10));
+        var query = new ReadHistory("old", long.MaxValue, Limit: 100);
 
         var pages = ledger.ReadPages(query);
         var results = Decode(ledger.Query(Alice, [query, query], out var work));
 
+        Assert.InRange(pages.Count, 2, 3);
         Assert.Equal(
-            [
-                [],
-                [0],
-            ],
-            pages.Select(static page => page.Indexes)
+            Enumerable.Range(0, 50).Reverse(),
+            pages.SelectMany(static page => page.Indexes).Select(static index => (int)index)
         );
         Assert.Equal([ExecutionStatus.Done, ExecutionStatus.NotExecuted], results.Select(static one => one.Status));
         Assert.InRange(work, 1 << 20, (1 << 20) + (2 * Options.MaxResultBytes));
@@ -311,7 +302,7 @@ public sealed class LedgerServiceTests
             new ReadEntry(3, 0),
             new ReadEntry((5 * Tile) - 1, 0),
             new ReadTiles(Level: 0, Offset: 100, Length: 20_000),
-            new ReadHistory(Store, "key 3", Before: 1200, Limit: 5),
+            new ReadHistory("key 3", Before: 1200, Limit: 5),
             new EraseBody(3),
         ];
 

@@ -141,7 +141,11 @@ public sealed class LedgerStateTests
     public void Erasing_removes_call_and_names_from_all_pages_and_changes_nothing_else(int padding, int later)
     {
         var ledger = new LedgerUnderTest().Fill(10);
-        ledger.Submit(ForDiary(string.Join(' ', Enumerable.Repeat("secret", 1 + padding))));
+        ledger.Submit(
+            ForStore(
+                KeyValueOperation.Put("secret", Make.Bytes(string.Join(' ', Enumerable.Repeat("secret", 1 + padding))))
+            )
+        );
         ledger.Fill(later + 1);
         Assert.True(Has(ledger, "secret"));
 
@@ -152,7 +156,7 @@ public sealed class LedgerStateTests
         Assert.Equal(0, restarted.ReadEntry(10).BodyBytes);
         Assert.All([9, 11, later + 12], i => Assert.Equal(ledger.Model.Bodies[i], restarted.Store.ReadBody(i)));
         AssertProven(restarted.Store, ledger.Model, index: 10, ledger.Model.Count);
-        Assert.Equal([10], restarted.ReadHistory("secret", nameof(Diary), Diary.Friend));
+        Assert.Equal([10], restarted.ReadHistory("secret"));
     }
 
     [Fact]
@@ -278,7 +282,7 @@ public sealed class LedgerStateTests
         [
             new ReadEntry(3, 0),
             new ReadTiles(Level: 0, Offset: 0, Length: 100),
-            new ReadHistory(nameof(KeyValueStore), "key 3", long.MaxValue, Limit: 1),
+            new ReadHistory("key 3", long.MaxValue, Limit: 1),
         ];
         Assert.True(sound.State.Restore(snapshot));
         var request = sound.NextRequest(Authority, ForLedger(new EraseBody(3)), Put("key"));
@@ -362,7 +366,7 @@ public sealed class LedgerStateTests
             < 8 => ForLedger("nonsense"u8.ToArray()),
             < 20 => ForLedger(new EraseBody(recent)),
             < 26 => ForLedger(new ReadEntry(recent, 0)),
-            < 30 => ForLedger(new ReadHistory(nameof(KeyValueStore), key, recent, Limit: 10)),
+            < 30 => ForLedger(new ReadHistory(key, recent, Limit: 10)),
             < 33 => ForLedger(new ReadTiles(Level: null, recent * LedgerLeaf.BundledBytes, Length: 10_000)),
             < 40 => ForStore(KeyValueOperation.Get(key)),
             < 60 => ForDiary($"{key} {key}"),

@@ -184,12 +184,12 @@ internal sealed class LedgerUnderTest
     }
 
     /// <summary>Reads all pages of a history.</summary>
-    public List<HistoryPage> ReadPages(ReadHistory query, ClientId? reader = null)
+    public List<HistoryPage> ReadPages(ReadHistory query)
     {
         List<HistoryPage> pages = [];
         for (long? next = query.Before; next is { } before; next = pages[^1].Next)
         {
-            var answer = AssertDone(Ask(query with { Before = before }, reader));
+            var answer = AssertDone(Ask(query with { Before = before }));
             pages.Add(JsonSerializer.Deserialize(answer.Span, LedgerJson.Default.HistoryPage)!);
             Assert.False(pages[^1].Next >= before, "A page must make progress.");
         }
@@ -197,8 +197,8 @@ internal sealed class LedgerUnderTest
         return pages;
     }
 
-    public long[] ReadHistory(string name, string service = nameof(KeyValueStore), ClientId? reader = null) =>
-        [.. ReadPages(new(service, name, long.MaxValue, Limit: 100), reader).SelectMany(static one => one.Indexes)];
+    public long[] ReadHistory(string key) =>
+        [.. ReadPages(new(key, long.MaxValue, Limit: 100)).SelectMany(static one => one.Indexes)];
 
     /// <summary>Makes a receipt that some replicas of a file's last epoch sign, by default the first quorum.</summary>
     /// <param name="file">The cluster.</param>
@@ -225,8 +225,8 @@ internal sealed class LedgerUnderTest
     }
 }
 
-/// <summary>A stateless service. Each word of an operation is a name that it changes. Only a friend may read.</summary>
-internal sealed class Diary : IStateMachine, IHistorySource
+/// <summary>A stateless service that accepts every operation. Only a friend may read.</summary>
+internal sealed class Diary : IStateMachine, ILedgerAccess
 {
     public static readonly ClientId Friend = Make.Client(4);
 
@@ -234,21 +234,12 @@ internal sealed class Diary : IStateMachine, IHistorySource
 
     public StateTable State { get; } = new();
 
-    public IEnumerable<ReadOnlyMemory<byte>> LastChanged { get; private set; } = [];
-
-    public void Apply(ReadOnlySpan<byte> operation, in OperationContext context, IBufferWriter<byte> result) =>
-        LastChanged = Encoding
-            .UTF8.GetString(operation)
-            .Split(' ')
-            .Select(static word => new ReadOnlyMemory<byte>(Make.Bytes(word)));
+    public void Apply(ReadOnlySpan<byte> operation, in OperationContext context, IBufferWriter<byte> result) { }
 
     public void Query(ReadOnlySpan<byte> operation, IBufferWriter<byte> result) =>
         throw new OperationRejectedException("A diary has no queries.");
 
     public bool Restore(StateTable state) => state.Count == 0;
-
-    public string ResolveForHistory(string name, ClientId? reader) =>
-        reader is null || reader == Friend ? name.Trim() : throw new OperationRejectedException("Only for friends.");
 
     public bool MayRead(ClientId reader, ReadOnlySpan<byte> operation) => reader == Friend;
 }

@@ -1,0 +1,87 @@
+using static System.FormattableString;
+
+namespace OrleansPbft;
+
+/// <summary>Describes a history for people. Text that a client may have chosen is quoted, so it cannot pass for a line.</summary>
+internal static class HistoryText
+{
+    private static readonly (HistoryNotes Note, string Text)[] Notes =
+    [
+        (HistoryNotes.FollowsGap, "The history was off for some time before this entry."),
+        (HistoryNotes.CallerRevoked, "The caller had lost its access when this ran."),
+        (HistoryNotes.Deleted, "It deleted the grain."),
+        (HistoryNotes.ErasedHistory, "It erased the earlier history. Its own changes are not kept."),
+        (HistoryNotes.Abridged, "Its values and events were too large to keep."),
+        (HistoryNotes.Continued, "The next entry has more of this call."),
+    ];
+
+    /// <param name="cluster">The cluster that has answered.</param>
+    public static IEnumerable<string> Describe(GrainHistoryPage page, ClusterId cluster)
+    {
+        foreach (var entry in page.Entries)
+        {
+            yield return Invariant($"{entry.Number}  {entry.Time:u}  {string.Join(", ", DescribeCall(entry))}");
+            foreach (var detail in DescribeDetails(entry, cluster))
+                yield return $"     {detail}";
+        }
+
+        if (page.ErasedThrough > 0)
+            yield return Invariant($"The grain has erased its entries up to {page.ErasedThrough}.");
+        if (page.ExpiredThrough > page.ErasedThrough)
+            yield return Invariant($"The entries up to {page.ExpiredThrough} have expired.");
+        if (page.EndsWithGap)
+            yield return "The history has been off, so the grain's latest changes may be missing.";
+    }
+
+    /// <summary>Quotes a name, unless it has only harmless characters.</summary>
+    public static string Show(string name) =>
+        name.Length > 0
+        && name.All(static character => char.IsAsciiLetterOrDigit(character) || "_-.@/$~".Contains(character))
+            ? name
+            : LedgerCall.ToReadableJson(name);
+
+    private static IEnumerable<string> DescribeCall(HistoryEntry entry)
+    {
+        yield return string.Join(" and ", (entry.ReentrantMethods ?? []).Prepend(entry.Method).Select(Show));
+        if (entry.CallingGrain is { } grain)
+            yield return $"from {Show(grain)}";
+        if (entry.Cause != HistoryCause.Call)
+            yield return entry.Cause switch
+            {
+                HistoryCause.OneWayCall => "in a one-way call",
+                HistoryCause.Reminder => $"at the reminder {Show(entry.Source ?? "")}",
+                HistoryCause.StreamItem => $"for an item of the stream {Show(entry.Source ?? "")}",
+                _ => $"at the end of the outbox request {Show(entry.Source ?? "")}",
+            };
+        if (entry.Caller is not { } caller)
+            yield break;
+        var signer = caller.ClientName is { } name ? $"{Show(name)} ({Show(caller.Client)})" : Show(caller.Client);
+        yield return caller.User is { } user ? $"for {Show(user)}, as claimed by {signer}" : $"signed by {signer}";
+    }
+
+    private static IEnumerable<string> DescribeDetails(HistoryEntry entry, ClusterId cluster) =>
+        [
+            .. entry.Changes?.Select(Describe) ?? ["(values withheld)"],
+            .. entry.Events?.Select(static published =>
+                $"event {Show(published.Name)} {LedgerCall.ToReadableJson(published.Data)}"
+            )
+                ?? ["(events withheld)"],
+            .. Notes.Where(known => entry.Notes.HasFlag(known.Note)).Select(static known => known.Text),
+            entry.Cluster == $"{cluster}"
+                ? Invariant($"transaction {entry.Sequence}.{entry.Operation}")
+                : $"This entry is from the earlier cluster {Show(entry.Cluster)}. Only the founders of this cluster vouch for it.",
+        ];
+
+    private static string Describe(HistoryChange change)
+    {
+        var place = Show(change.Name) + (change.Key is { } key ? $"[{LedgerCall.ToReadableJson(key)}]" : "");
+        return change switch
+        {
+            { Kind: HistoryChangeKind.Removed } => $"{place} removed",
+            { Kind: HistoryChangeKind.Cleared } => $"{place} cleared",
+            { Digest: { } digest } => $"{place} = (a large value with the SHA-256 {Show(digest)})",
+            { Key: not null, Value: null } => $"{place} set",
+            _ => $"{place} = {LedgerCall.ToReadableJson(change.Value)}",
+        };
+    }
+}

@@ -1,0 +1,206 @@
+using System.Globalization;
+using OrleansPbft.Core;
+using OrleansPbft.Services;
+
+namespace OrleansPbft.ReplicatedGrains;
+
+/// <summary>Says which entries a history has.</summary>
+/// <param name="Last">The number of the newest entry.</param>
+/// <param name="Erased">See <see cref="GrainHistoryPage.ErasedThrough"/>.</param>
+/// <param name="Expired">See <see cref="GrainHistoryPage.ExpiredThrough"/>.</param>
+/// <param name="Period">The class's period (<see cref="HistoryPeriods"/>) at the newest entry.</param>
+/// <param name="Days">The <see cref="KeepHistoryAttribute.Days"/> at the newest entry.</param>
+/// <param name="Due">When the <see cref="HistorySweeper"/> will expire entries, in microseconds; 0 for never.</param>
+internal readonly record struct HistoryHeader(long Last, long Erased, long Expired, int Period, int Days, long Due)
+{
+    /// <summary>The number of the oldest entry that is kept, or else of the next entry.</summary>
+    public long First => Math.Max(Erased, Expired) + 1;
+}
+
+/// <summary>The history of one <i>subject</i>: a grain, or a built-in thing whose name begins with a tilde (ADR 0078).</summary>
+/// <remarks>
+/// The header and each entry are one row, and an entry's key follows from its number. So appending writes two rows, a
+/// page reads one row for each entry, and neither scans. The keys include <see cref="HistoryHeader.Erased"/>, so an
+/// erasure deletes one prefix, and the later entries get another.
+/// </remarks>
+internal sealed class HistoryStore(ServiceState state, GrainPath subject)
+{
+    public const string Prefix = "~history/";
+
+    private const int MaxPageBytes = 64 << 10;
+
+    private readonly string _header = Prefix + subject.Prefix;
+
+    /// <summary>The default if the subject has never had an entry.</summary>
+    public HistoryHeader Header => state.Get<HistoryHeader>(_header);
+
+    /// <summary>True for the key of an entry of any history.</summary>
+    public static bool IsEntry(string key) => key.StartsWith(Prefix, StringComparison.Ordinal) && !key.EndsWith('/');
+
+    /// <param name="existed">True if the subject existed before the call.</param>
+    /// <returns>True if the sweeper has new work.</returns>
+    public bool Append(StoredEntry call, int period = 0, int days = 0, bool existed = false)
+    {
+        var header = Header;
+        foreach (var entry in call.Split())
+        {
+            var followsGap = header.Last == 0 ? existed : header.Period != period;
+            header = header with { Last = header.Last + 1, Period = period };
+            state.Put(
+                KeyOf(header, header.Last),
+                followsGap ? entry with { Notes = entry.Notes | HistoryNotes.FollowsGap } : entry
+            );
+        }
+
+        var reschedules = header.Days != days || (days > 0 && header.Due == 0);
+        state.Put(_header, reschedules ? Reschedule(header with { Days = days }) : header);
+        return reschedules;
+    }
+
+    /// <summary>Hides all entries at once, however many there are. Returns false if there were none.</summary>
+    public bool Erase()
+    {
+        var header = Header;
+        if (header.First > header.Last)
+            return false;
+        state.DeletePrefix(EntriesOf(header));
+        state.Put(_header, Reschedule(header with { Erased = header.Last }));
+        return true;
+    }
+
+    /// <summary>Deletes the oldest entries while they have expired, and returns the rest of a budget of bytes.</summary>
+    public int Expire(Instant now, int budget)
+    {
+        var header = Header;
+        while (
+            budget > 0
+            && header.First <= header.Last
+            && Load(header, header.First) is var oldest
+            && ExpiryOf(oldest, header) <= now.Microseconds
+        )
+        {
+            state.Delete(KeyOf(header, header.First));
+            header = header with { Expired = header.First };
+            budget -= Work.SeekBytes + oldest.Length;
+        }
+
+        state.Put(_header, Reschedule(header));
+        return budget;
+    }
+
+    /// <summary>Reads a page. The caller has checked the reader's access to the query's parts, which by default are all.</summary>
+    /// <exception cref="OperationRejectedException">The limit is out of range, or the selected entry is not kept.</exception>
+    public GrainHistoryPage Read(HistoryQuery query)
+    {
+        if (query.Limit is < 1 or > HistoryQuery.MaxLimit)
+            throw new OperationRejectedException(
+                $"A page has 1 to {HistoryQuery.MaxLimit} entries, not {query.Limit}."
+            );
+        var header = Header;
+        var (low, high) = BoundsOf(query, header);
+        List<HistoryEntry> entries = [];
+        for (var bytes = 0; entries.Count < query.Limit && entries.Count <= high - low; )
+        {
+            var number = query.OldestFirst ? low + entries.Count : high - entries.Count;
+            var stored = Load(header, number);
+            GrainMeter.Charge(GrainPrices.StepsPerLookup);
+            var entry = state.Decode<StoredEntry>(stored).ToDocument(number, query.Parts ?? HistoryParts.All);
+            bytes += HistoryJson.Encode(entry).Length;
+            if (bytes > MaxPageBytes && entries.Count > 0)
+                break;
+            entries.Add(entry);
+        }
+
+        return new(subject.Name, subject.Key, entries)
+        {
+            Next = entries.Count <= high - low ? entries[^1].Number : null,
+            ErasedThrough = header.Erased,
+            ExpiredThrough = header.Expired,
+        };
+    }
+
+    /// <summary>Checks one row after an import has written all rows, and schedules the expiry of a header's entries.</summary>
+    /// <returns>What is wrong with the row; null if nothing is.</returns>
+    public string? CompleteImport(string key)
+    {
+        var header = Header;
+        if (
+            header
+                is not {
+                    Last: > 0 and <= WireLimits.MaxNumber,
+                    Erased: >= 0,
+                    Expired: >= 0,
+                    Days: >= 0 and <= KeepHistoryAttribute.MaxDays
+                }
+            || Math.Max(header.Erased, header.Expired) > header.Last
+        )
+            return $"the header {_header} is missing, or its numbers are out of range.";
+        if (key != _header)
+            return
+                long.TryParse(key.AsSpan(key.LastIndexOf('/') + 1), CultureInfo.InvariantCulture, out var own)
+                && own >= header.First
+                && own <= header.Last
+                && key == KeyOf(header, own)
+                ? FindProblem(state.Get<StoredEntry>(key))
+                : $"the header {_header} counts no such entry.";
+        for (var number = header.First; number <= header.Last; number++)
+        {
+            if (state.Get<StoredEntry>(KeyOf(header, number)) is null)
+                return $"its entry {number} is missing.";
+        }
+
+        state.Put(_header, Reschedule(header with { Due = 0 }));
+        return null;
+    }
+
+    /// <summary>Makes sure that an imported entry cannot keep its page from being read.</summary>
+    private static string? FindProblem(StoredEntry? entry)
+    {
+        if (
+            entry is not { Time: >= 0 and <= WireLimits.MaxTimestamp, Changes: not null, Events: not null }
+            || entry.Changes.Any(static change => change?.Name is null)
+            || entry.Events.Any(static published => published?.Name is null)
+        )
+            return "it needs a valid time, and lists of changes and events.";
+        HistoryJson.Decode(HistoryJson.Encode(new GrainHistoryPage("", "", [entry.ToDocument(1, HistoryParts.All)])));
+        return entry.Split().Skip(1).Any() ? "it is too large. Divide it into several entries." : null;
+    }
+
+    private static (long Low, long High) BoundsOf(HistoryQuery query, HistoryHeader header) =>
+        query switch
+        {
+            { Number: { } number } when number >= header.First && number <= header.Last => (number, number),
+            { Number: { } number } => throw new OperationRejectedException(
+                number < 1 || number > header.Last ? $"The history has no entry {number}."
+                : number <= header.Erased ? $"The grain has erased its entries up to {header.Erased}."
+                : $"The entry {number} has expired."
+            ),
+            { OldestFirst: true } => (Math.Clamp(query.After ?? 0, header.First - 1, header.Last) + 1, header.Last),
+            _ => (header.First, Math.Clamp(query.After ?? long.MaxValue, header.First, header.Last + 1) - 1),
+        };
+
+    /// <summary>Entries expire at full hours, so that a busy class does not keep the silos polling.</summary>
+    private long ExpiryOf(ReadOnlyMemory<byte> entry, HistoryHeader header) =>
+        (((state.Decode<StoredEntry>(entry).Time / TimeSpan.MicrosecondsPerHour) + 1) * TimeSpan.MicrosecondsPerHour)
+        + (header.Days * TimeSpan.MicrosecondsPerDay);
+
+    private HistoryHeader Reschedule(HistoryHeader header)
+    {
+        var due = header.Days > 0 && header.First <= header.Last ? ExpiryOf(Load(header, header.First), header) : 0;
+        new HistorySweeper(state).MoveExpiry(subject, header.Due, due);
+        return header with { Due = due };
+    }
+
+    private ReadOnlyMemory<byte> Load(HistoryHeader header, long number)
+    {
+        var stored = state.FindBytes(KeyOf(header, number));
+        Invariant.Require(stored is not null, "a history has each entry that its header counts");
+        return stored.Value;
+    }
+
+    private string EntriesOf(HistoryHeader header) =>
+        string.Create(CultureInfo.InvariantCulture, $"{_header}{header.Erased}/");
+
+    private string KeyOf(HistoryHeader header, long number) =>
+        string.Create(CultureInfo.InvariantCulture, $"{EntriesOf(header)}{number:D10}");
+}

@@ -1,0 +1,128 @@
+using System.Text.Json;
+using OrleansPbft.Services;
+
+namespace OrleansPbft.ReplicatedGrains;
+
+/// <summary>The row of a <see cref="HistoryEntry"/>. Reading it needs no class of the application.</summary>
+/// <param name="Time">The agreed time, in microseconds.</param>
+internal sealed record StoredEntry(
+    long Time,
+    string Cluster,
+    long Sequence,
+    int Operation,
+    string Method,
+    HistoryCause Cause,
+    string? Source,
+    HistoryCaller? Caller,
+    HistoryNotes Notes,
+    StoredChange[] Changes,
+    StoredHistoryEvent[] Events,
+    string? Sender = null,
+    string[]? Reentries = null
+)
+{
+    /// <summary>The most JSON that the changes and events of one entry take. The rest of a result is for long keys and names.</summary>
+    public const int MaxDetailBytes = 90 << 10;
+
+    /// <summary>A stored byte or a character takes at most so many bytes of JSON, as an escape or as <c>false,</c>.</summary>
+    public const int JsonBytesPerByte = 6;
+
+    /// <summary>The JSON around a change or an event, with its digest or its position.</summary>
+    public const int JsonBytesPerDetail = 128;
+
+    /// <summary>Divides the entry into entries that each fit into a result.</summary>
+    public IEnumerable<StoredEntry> Split()
+    {
+        var (change, @event) = (0, 0);
+        for (var isLast = false; !isLast; )
+        {
+            var (firstChange, firstEvent, bytes) = (change, @event, 0);
+            while (change < Changes.Length && Fits(Changes[change].MaxJsonBytes, ref bytes))
+                change++;
+            while (@event < Events.Length && Fits(Events[@event].MaxJsonBytes, ref bytes))
+                @event++;
+            isLast = change == Changes.Length && @event == Events.Length;
+            yield return this with
+            {
+                Changes = Changes[firstChange..change],
+                Events = Events[firstEvent..@event],
+                Notes = isLast ? Notes : Notes | HistoryNotes.Continued,
+            };
+        }
+
+        static bool Fits(int size, ref int total) => (total += size) <= Math.Max(size, MaxDetailBytes);
+    }
+
+    public HistoryEntry ToDocument(long number, HistoryParts parts) =>
+        new(number, new Instant(Time).ToDateTimeOffset(), Cluster, Sequence, Operation, Method, Cause)
+        {
+            Source = Source,
+            CallingGrain = Sender,
+            Caller = Caller,
+            ReentrantMethods = Reentries,
+            Notes = Notes,
+            Changes = parts.HasFlag(HistoryParts.Values)
+                ? Array.ConvertAll(Changes, static change => change.ToDocument())
+                : null,
+            Events = parts.HasFlag(HistoryParts.Events)
+                ? Array.ConvertAll(Events, published => published.ToDocument(Sequence, Operation))
+                : null,
+        };
+}
+
+/// <summary>The stored form of a <see cref="HistoryChange"/>. Its key and its value have names in place of ids.</summary>
+internal sealed record StoredChange(
+    string Name,
+    HistoryChangeKind Kind,
+    Payload Key,
+    Payload Value,
+    string? Digest = null
+)
+{
+    public int MaxJsonBytes =>
+        StoredEntry.JsonBytesPerDetail
+        + (StoredEntry.JsonBytesPerByte * (Name.Length + Key.Bytes.Length + Value.Bytes.Length));
+
+    /// <summary>Describes a new value of a built-in subject. The value must be small.</summary>
+    public static StoredChange Of<T>(string name, T value) =>
+        new(name, HistoryChangeKind.Set, Payload.Null, new(StoredRecords.Encode(value)));
+
+    public static StoredChange Removed(string name) => new(name, HistoryChangeKind.Removed, Payload.Null, Payload.Null);
+
+    public HistoryChange ToDocument() =>
+        new(Name, Kind)
+        {
+            Key = ToJson(Key),
+            Value = ToJson(Value),
+            Digest = Digest,
+        };
+
+    private static JsonElement? ToJson(Payload value) =>
+        value == Payload.Null ? null : JsonElement.Parse(StoredForm.ToJson(value.Bytes));
+}
+
+/// <summary>The stored form of a <see cref="HistoryEvent"/>. It is a copy, because other grains displace an event from its log.</summary>
+/// <param name="Index">The <see cref="EventPosition.Index"/>.</param>
+internal sealed record StoredHistoryEvent(int Index, string Name, string? Namespace, Payload Data)
+{
+    /// <summary>The log has limited the event's JSON. The stored form may come beside it, in Base64.</summary>
+    public int MaxJsonBytes =>
+        StoredEntry.JsonBytesPerDetail
+        + Math.Min(
+            EventLog.MaxEventBytes,
+            StoredEntry.JsonBytesPerByte * (Name.Length + (Namespace?.Length ?? 0) + Data.Bytes.Length)
+        )
+        + (2 * Data.Bytes.Length);
+
+    public HistoryEvent ToDocument(long sequence, int operation)
+    {
+        var published = new StoredEvent(
+            new(sequence, operation, Index),
+            Time: default,
+            Key: "",
+            Name,
+            Data
+        ).ToDocument();
+        return new(published.Position, Name, published.Data, Namespace) { Stored = published.Stored };
+    }
+}
