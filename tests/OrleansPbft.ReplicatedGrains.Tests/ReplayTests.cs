@@ -1,6 +1,5 @@
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Hosting;
-using OrleansPbft.Client;
 using OrleansPbft.Core;
 using OrleansPbft.Node;
 using OrleansPbft.Security;

@@ -1,7 +1,6 @@
 using System.Diagnostics;
 using Microsoft.Extensions.DependencyInjection;
 using Orleans.Concurrency;
-using OrleansPbft.Core;
 using OrleansPbft.Services;
 
 namespace OrleansPbft.ReplicatedGrains.Tests;

@@ -1,5 +1,4 @@
 using System.Security.Claims;
-using OrleansPbft.Client;
 using OrleansPbft.Testing;
 
 namespace OrleansPbft.ReplicatedGrains.Tests;

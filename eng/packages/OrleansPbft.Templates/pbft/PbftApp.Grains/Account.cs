@@ -23,11 +23,15 @@ public interface IAccount : IReplicatedGrain, IGrainWithStringKey
     Task<long> Balance();
 }
 
+/// <summary>An incoming payment. The payee can prove this event without revealing the balance.</summary>
+public sealed record Received(string Payer, long Cents);
+
 /// <summary>
 /// The replicas run each call, and agree on its outcome. They store the fields after each call, and a call that throws
 /// changes nothing.
 /// </summary>
-[AllowRead(GrainData.History, OwnerOnly = true)]
+[KeepHistory]
+[AllowRead(GrainData.History | GrainData.Events | GrainData.State, OwnerOnly = true)]
 public sealed class Account : ReplicatedGrain, IAccount
 {
     private long _cents;
@@ -43,8 +47,13 @@ public sealed class Account : ReplicatedGrain, IAccount
         return to.Receive(cents);
     }
 
-    public Task Receive(long cents) =>
-        Exists ? Task.FromResult(Add(cents)) : throw new InvalidOperationException($"There is no account {Key}.");
+    public Task Receive(long cents)
+    {
+        if (!Exists)
+            throw new InvalidOperationException($"There is no account {Key}.");
+        Publish(new Received(CallingGrain!.GetPrimaryKeyString(), cents));
+        return Task.FromResult(Add(cents));
+    }
 
     public Task<long> Balance()
     {

@@ -25,6 +25,22 @@ public class AccountTests
     }
 
     [Fact]
+    public async Task The_payee_sees_who_has_paid()
+    {
+        await OpenAccountsAsync();
+        await Alice.Transfer(Bob, 30);
+        _grains.SignInAs("bob");
+
+        var history = await _grains.GetHistoryAsync<IAccount>(
+            "bob",
+            cancellationToken: TestContext.Current.CancellationToken
+        );
+
+        Assert.True(history.Entries[0].Events![0].TryGet<Received>(out var payment));
+        Assert.Equal(new("alice", 30), payment);
+    }
+
+    [Fact]
     public async Task Nobody_pays_more_than_they_have_or_less_than_a_cent()
     {
         await OpenAccountsAsync();
