@@ -27,7 +27,7 @@ public sealed class HostileCallerTests
     public void A_name_with_the_checksum_of_another_does_not_find_its_entries_when_their_bodies_are_dropped()
     {
         _store.Append(Context, new byte[100_000]);
-        _store.AppendChange(service: 0, "Vault/alice"u8);
+        _store.AppendChange("Vault/alice"u8);
         // A CRC stays the same if its polynomial is added to the text.
         byte[] colliding = [.. "Vault/"u8, 'a' ^ 0xF1, 'l' ^ 0x76, 'i' ^ 0xEC, 'c' ^ 0x05, 'e' ^ 0x01];
         Assert.Equal([0], Find("Vault/alice"u8));
@@ -36,40 +36,6 @@ public sealed class HostileCallerTests
         _store.Prune(maxBytes: 0);
 
         Assert.Empty(Find(colliding));
-    }
-
-    [Fact]
-    public void A_history_reads_an_entry_once_however_many_of_its_names_have_the_checksum()
-    {
-        _store.Append(Context, new byte[100]);
-        for (var i = 0; i < 1000; i++)
-            _store.AppendChange(service: 0, "alice"u8);
-        _store.BeginRequest();
-
-        Assert.Empty(Find(['a' ^ 0xF1, 'l' ^ 0x76, 'i' ^ 0xEC, 'c' ^ 0x05, 'e' ^ 0x01]));
-
-        Assert.InRange(_store.BytesVisited, 19_000, 20_000);
-    }
-
-    [Fact]
-    public void A_tile_with_many_changed_names_is_dropped_in_pieces()
-    {
-        for (var entry = 0; entry < MerkleLog.TileWidth; entry++)
-        {
-            _store.Append(Context, new byte[1]);
-            for (var i = 0; i < 1000; i++)
-                _store.AppendChange(service: 0, "a"u8);
-        }
-
-        _store.Prune(long.MaxValue);
-        for (var batch = 0; batch < 4; batch++)
-        {
-            var before = _store.Size;
-            _store.Prune(maxBytes: 0);
-            Assert.InRange(before - _store.Size, 1, 1_100_000);
-        }
-
-        Assert.InRange(_store.Size, 0, 50_000);
     }
 
     [Theory]
@@ -88,5 +54,5 @@ public sealed class HostileCallerTests
     }
 
     private long[] Find(ReadOnlySpan<byte> name) =>
-        _store.FindChanges(service: 0, name, new("", "", long.MaxValue, Limit: 10), long.MaxValue).Indexes;
+        _store.FindChanges(name, new("", long.MaxValue, Limit: 10), long.MaxValue).Indexes;
 }

@@ -1,6 +1,5 @@
 using System.Security.Cryptography;
 using System.Text;
-using System.Text.Json;
 using OrleansPbft.Core.Tests;
 using OrleansPbft.Tests;
 using static OrleansPbft.Services.Tests.Ledger.LedgerUnderTest;

@@ -150,13 +150,15 @@ public sealed class LedgerStateTests
         Assert.True(Has(ledger, "secret"));
 
         AssertDone(ledger.Erase(10));
+        var deletion = ledger.Submit(ForStore(KeyValueOperation.Delete("secret")))[0].LedgerIndex!.Value;
+        AssertDone(ledger.Erase(deletion));
 
         Assert.False(Has(ledger, "secret"));
         var restarted = ledger.Restart();
         Assert.Equal(0, restarted.ReadEntry(10).BodyBytes);
         Assert.All([9, 11, later + 12], i => Assert.Equal(ledger.Model.Bodies[i], restarted.Store.ReadBody(i)));
         AssertProven(restarted.Store, ledger.Model, index: 10, ledger.Model.Count);
-        Assert.Equal([10], restarted.ReadHistory("secret"));
+        Assert.Equal([deletion, 10], restarted.ReadHistory("secret"));
     }
 
     [Fact]
@@ -215,7 +217,7 @@ public sealed class LedgerStateTests
         while (store.Count < (Tile + 4) * Tile)
         {
             store.Append(new(Alice, new(1), new(1), position: 0, seed: 0), [1]);
-            store.AppendChange(service: 0, "key"u8);
+            store.AppendChange("key"u8);
             leaves.Add(store.ReadLeaf(store.Count - 1));
             if (store.Count % Tile is not (0 or 100))
                 continue;

@@ -31,10 +31,7 @@ public class AccountTests
         await Alice.Transfer(Bob, 30);
         _grains.SignInAs("bob");
 
-        var history = await _grains.GetHistoryAsync<IAccount>(
-            "bob",
-            cancellationToken: TestContext.Current.CancellationToken
-        );
+        var history = await _grains.GetHistoryAsync<IAccount>("bob");
 
         Assert.True(history.Entries[0].Events![0].TryGet<Received>(out var payment));
         Assert.Equal(new("alice", 30), payment);
