@@ -77,8 +77,8 @@ public sealed class LineCompleterTests
             context.Seen.Replicas = 4;
             context.Seen.Grains =
             [
-                new("Account", "String", [new("Balance", [], "", true), new("Deposit", [], "", false)], []),
-                new("Lot", "String", [new("Bid", [], "", false)], []),
+                new("Account", "String", [new("Balance", [], "", true), new("Deposit", [], "", false)], [], []),
+                new("Lot", "String", [new("Bid", [], "", false)], [], []),
             ];
             Completer = new(new Commands.ConsoleRoot(context), CommandPrompt.Words);
         }

@@ -100,6 +100,7 @@ public sealed class SerializerTests : IDisposable
             new PbftResultDroppedException(new(7)),
             new PbftResultUnreadableException("executed"),
             new PbftCallIdConflictException("used"),
+            new PbftIndexNotReadyException("filling"),
             new PbftFaultyClusterException("faulty"),
             new PbftConnectionException("gone", mayHaveExecuted: true),
             new PbftNotListedException(new ClientId(5), mayHaveExecuted: true),
