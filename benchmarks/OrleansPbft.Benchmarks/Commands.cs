@@ -63,6 +63,12 @@ internal static class Commands
             Business(),
             Cores(),
             Define(
+                "pages",
+                "A page of an index and of a history, among a million grains and among 10,000.",
+                [Rounds],
+                parsed => PageReport.RunAsync(parsed.GetValue(Rounds))
+            ),
+            Define(
                 "projection",
                 "Projections into SQLite and PostgreSQL, compared with the baseline.",
                 [Rounds],

@@ -41,6 +41,13 @@ internal sealed class BusinessClient(PbftClient client)
             WorkloadKind.Read => RunTimedAsync(_ => ReadAsync(Random.Shared.Next(keys))),
             WorkloadKind.NewOrder => RunTimedAsync(_ => NewOrderAsync(keys)),
             WorkloadKind.Audit => RunOnceAsync(_ => AuditAsync()),
+
+#if !BEFORE_RC3
+            WorkloadKind.OpenAssets or WorkloadKind.FindAssets or WorkloadKind.ReadHistory => AssetLoad.RunAsync(
+                client,
+                workload
+            ),
+#endif
             _ => throw new NotSupportedException($"{workload.Kind} is work for a key-value store."),
         };
 

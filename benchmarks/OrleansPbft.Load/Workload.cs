@@ -15,6 +15,9 @@ internal enum WorkloadKind
     Read,
     OpenWarehouses,
     NewOrder,
+    OpenAssets,
+    FindAssets,
+    ReadHistory,
 
     /// <summary>Fails unless the grains' balances and quantities add up to all acknowledged calls.</summary>
     Audit,

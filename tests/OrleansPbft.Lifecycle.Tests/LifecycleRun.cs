@@ -257,7 +257,7 @@ internal sealed class LifecycleRun : IAsyncDisposable
         AssertNone(
             differences.FindAll(static difference =>
                 difference
-                    is { Fact.Feature: Feature.State }
+                    is { Fact.Feature: Feature.State or Feature.History }
                         or { IsMissing: false, Fact.Feature: not Feature.Projection }
             )
         );

@@ -12,6 +12,8 @@ internal enum Feature
     OutboxHandler,
     OutboxCallback,
     Projection,
+    History,
+    Index,
 }
 
 /// <summary>Something that a feature has delivered or stored.</summary>
@@ -62,7 +64,8 @@ internal sealed record Model
         var sale = DescribeSale(number, cents);
         var next = Deliver(Feature.SubscribingGrain, shop, sale)
             .Deliver(Feature.SubscribingClient, shop, sale)
-            .Deliver(Feature.Observer, "client", sale);
+            .Deliver(Feature.Observer, "client", sale)
+            .Deliver(Feature.History, shop, $"Sell {number}");
         foreach (var auditor in Following.Where(auditor => auditor.Shop == shop))
             next = next.Deliver(Feature.SubscribingGrain, auditor.Key, sale);
         return next with { Sales = Sales.Add((shop, number, cents, sale)) };
@@ -92,7 +95,9 @@ internal sealed record Model
     /// <summary>Finds facts that are lost, wrong or repeated, or out of order where the feature promises an order.</summary>
     public List<Difference> CompareWith(IEnumerable<Fact> facts)
     {
-        var expected = Numbered(Delivered.Concat(Contents(Feature.State)).Concat(Contents(Feature.Projection)));
+        var expected = Numbered(
+            Delivered.Concat(Contents(Feature.State)).Concat(Contents(Feature.Projection)).Concat(IndexRows())
+        );
         var actual = Numbered(facts);
         return
         [
@@ -112,16 +117,25 @@ internal sealed record Model
         ];
 
     private static bool IsOrdered(Feature feature) =>
-        feature is Feature.SubscribingGrain or Feature.SubscribingClient or Feature.Observer;
+        feature is Feature.SubscribingGrain or Feature.SubscribingClient or Feature.Observer or Feature.History;
+
+    /// <summary>Each shop is found by its summary, and is listed once among all shops.</summary>
+    private IEnumerable<Fact> IndexRows() =>
+        ShopKeys.SelectMany<string, Fact>(shop =>
+            [new(Feature.Index, shop, SummaryOf(shop)), new(Feature.Index, shop, "listed")]
+        );
+
+    private string SummaryOf(string shop)
+    {
+        var total = Sales.Where(sale => sale.Shop == shop).Sum(static sale => sale.Cents);
+        return Version == 1 ? $"total {total}" : $"total {total} of 500";
+    }
 
     private IEnumerable<Fact> Contents(Feature feature)
     {
         foreach (var sale in Sales)
             yield return new(feature, sale.Shop, sale.Text);
         foreach (var shop in ShopKeys)
-        {
-            var total = Sales.Where(sale => sale.Shop == shop).Sum(static sale => sale.Cents);
-            yield return new(feature, shop, Version == 1 ? $"total {total}" : $"total {total} of 500");
-        }
+            yield return new(feature, shop, SummaryOf(shop));
     }
 }

@@ -74,7 +74,10 @@ internal sealed class ShopClient : IWatcher, IAsyncDisposable
         foreach (var key in Model.ShopKeys)
         {
             var shop = Session.GetGrain<IShop>(key);
-            reads.Add(ReadAsync(Feature.State, key, shop.Contents()));
+            var contents = shop.Contents();
+            reads.Add(ReadAsync(Feature.State, key, contents));
+            reads.Add(ReadAsync(Feature.Index, key, FindAsync(key, contents)));
+            reads.Add(ReadAsync(Feature.History, key, ReadChangedSalesAsync(key)));
             reads.Add(ReadAsync(Feature.Reminder, key, shop.Ticks()));
             reads.Add(ReadAsync(Feature.OutboxCallback, key, shop.Outcomes()));
             reads.Add(ReadAsync(Feature.SubscribingGrain, key, Session.GetGrain<IBook>(key).Items()));
@@ -109,6 +112,49 @@ internal sealed class ShopClient : IWatcher, IAsyncDisposable
             await session.DisposeAsync();
         await _connection.DisposeAsync();
         _key.Dispose();
+    }
+
+    /// <summary>Names each query that finds a shop. There is none while the index is being filled.</summary>
+    private async Task<string[]> FindAsync(string shop, Task<string[]> contents)
+    {
+        var summary = (await contents)[^1];
+        try
+        {
+            var equal = await Session.FindKeysAsync<IShop>(nameof(Shop.Summary), ValueRange.Of(summary));
+            var all = await Session.FindKeysAsync<IShop>(nameof(Shop.Summary), ValueRange.All);
+            Assert.True(equal.Keys.Contains(shop), $"{Feature.Index}: '{summary}' does not find {shop}");
+            return [summary, .. all.Keys.Where(key => key == shop).Select(static _ => "listed")];
+        }
+        catch (PbftIndexNotReadyException)
+        {
+            return [];
+        }
+    }
+
+    private async Task<string[]> ReadChangedSalesAsync(string shop)
+    {
+        List<string> changes = [];
+        for (long? after = 0; after is not null; )
+        {
+            var page = await Session.GetHistoryAsync<IShop>(
+                shop,
+                new()
+                {
+                    After = after,
+                    OldestFirst = true,
+                    Limit = 100,
+                }
+            );
+            foreach (var entry in page.Entries)
+                changes.AddRange(
+                    entry
+                        .Changes!.Where(static change => change.Name == "sales")
+                        .Select(change => $"{entry.Method} {change.Key}")
+                );
+            after = page.Next;
+        }
+
+        return [.. changes];
     }
 
     private IAsyncStream<Sale> StreamOf(string shop) =>

@@ -98,7 +98,10 @@ internal sealed class Workload(Random random, Func<PbftClient> client, IReadOnly
         if (sales.IsEmpty)
             return Task.CompletedTask;
         var cancelled = Pick(sales);
-        Model = Model with { Sales = Model.Sales.Remove(cancelled) };
+        Model = Model.Deliver(Feature.History, cancelled.Shop, $"Cancel {cancelled.Number}") with
+        {
+            Sales = Model.Sales.Remove(cancelled),
+        };
         return ShopOf(cancelled.Shop).Cancel(cancelled.Number, cancelled.Cents);
     }
 

@@ -135,6 +135,19 @@ public sealed class Account(
             case StepKind.ClearQueue:
                 queue.Clear();
                 break;
+            case StepKind.PaintAsset:
+                await AssetOf(step).Paint(Look.Of(_hash ^ step.Target));
+                break;
+            case StepKind.DeleteAsset:
+                await AssetOf(step).Delete();
+                break;
+            case StepKind.EraseAssetHistory:
+                await AssetOf(step).Erase();
+                break;
+            case StepKind.FindAssets:
+                var colour = ValueRange.Of(Look.Colours[step.Target]);
+                Note(string.Join(' ', FindKeys<IAsset>(nameof(Asset.Colour), colour, limit: Asset.Count).Keys));
+                break;
         }
     }
 
@@ -164,6 +177,8 @@ public sealed class Account(
 
     private IAsyncStream<Script> StreamOf(int account) =>
         this.GetStreamProvider("any").GetStream<Script>(Streams, $"{account}");
+
+    private IAsset AssetOf(ScriptStep step) => GrainFactory.GetGrain<IAsset>(Asset.KeyOf(step.Target));
 
     private void Note(string text) => _hash = AccountState.Mix(_hash, text);
 }

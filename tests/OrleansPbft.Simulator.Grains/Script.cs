@@ -73,6 +73,14 @@ public enum StepKind
     Enqueue,
     Dequeue,
     ClearQueue,
+
+    /// <summary>Gives the asset Target a look that follows from the account's hash.</summary>
+    PaintAsset,
+    DeleteAsset,
+    EraseAssetHistory,
+
+    /// <summary>Queries the assets of one colour inside the transaction.</summary>
+    FindAssets,
 }
 
 public sealed record ScriptStep(StepKind Kind, int Target, Script? Script = null)

@@ -38,7 +38,8 @@ public interface IShop : IReplicatedGrain, IGrainWithStringKey
     Task<string[]> Outcomes();
 }
 
-[AllowRead(GrainData.Events | GrainData.Changes)]
+[AllowRead(GrainData.Events | GrainData.Changes | GrainData.Keys | GrainData.State | GrainData.History)]
+[KeepHistory]
 public sealed class Shop([FromKeyedServices("sales")] IDurableDictionary<int, Sale> sales)
     : ReplicatedGrain<ShopState>,
         IShop,
@@ -49,6 +50,10 @@ public sealed class Shop([FromKeyedServices("sales")] IDurableDictionary<int, Sa
     private readonly List<string> _ticks = [];
     private readonly List<string> _outcomes = [];
     private IWatcher? _watcher;
+
+    /// <summary>The versions write this text differently, so the upgrade fills the index again.</summary>
+    [Indexed]
+    public string Summary => State.ToString();
 
     public Task Watch(IWatcher watcher) => Task.FromResult(_watcher = watcher);
 

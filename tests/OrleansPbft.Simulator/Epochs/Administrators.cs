@@ -76,6 +76,9 @@ internal sealed class Administrators(EpochRun run, EpochClient client)
                 );
                 _hasTakenEffect = () => Current.Options.MaxSessions >= raised;
                 return true;
+            case EpochChange.Upgrade:
+                Want([new(SimulatedProgram.VersionSetting, $"{SimulatedProgram.VersionOf(Current) + 1}")], []);
+                return true;
             case EpochChange.AddMember or EpochChange.RemoveMember or EpochChange.ReplaceMember:
                 ChangeMembers(adds: change != EpochChange.RemoveMember, removes: change != EpochChange.AddMember);
                 return true;

@@ -23,6 +23,9 @@ internal enum EpochChange
 
     /// <summary>A member starts with a copy of its directory from before the last two changes. It needs no new epoch.</summary>
     RestoreOldCopy,
+
+    /// <summary>All members restart with the next version of the grains.</summary>
+    Upgrade,
 }
 
 /// <summary>What goes wrong when the last batch of an epoch is proposed, or a few messages later.</summary>
@@ -110,7 +113,9 @@ internal sealed record EpochPlan(ulong Seed, IReadOnlyList<EpochChange> Changes)
         var (changes, size) = (new List<EpochChange>(), founders);
         for (var count = random.Between(3, 7); changes.Count < count; )
         {
-            var change = random.Pick<EpochChange>(Enum.GetValues<EpochChange>().AsSpan()[..^1]);
+            var change = random.Pick<EpochChange>(
+                Enum.GetValues<EpochChange>().AsSpan()[..(int)EpochChange.RestoreOldCopy]
+            );
             var next = size + (change == EpochChange.AddMember ? 1 : 0) - (change == EpochChange.RemoveMember ? 1 : 0);
             if (next is < MinMembers or > MaxMembers)
                 continue;
@@ -170,7 +175,8 @@ internal sealed record EpochPlan(ulong Seed, IReadOnlyList<EpochChange> Changes)
             Founders = founders,
             Changes =
             [
-                random.Pick(EpochChange.RaiseOption, EpochChange.RenewKey, EpochChange.LoseDisk),
+                EpochChange.Upgrade,
+                random.Pick(EpochChange.Upgrade, EpochChange.RaiseOption, EpochChange.RenewKey, EpochChange.LoseDisk),
                 random.Pick(EpochChange.ReplaceMember, resize),
             ],
             HasGrains = true,

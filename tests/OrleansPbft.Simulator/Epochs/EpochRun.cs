@@ -127,7 +127,7 @@ internal sealed class EpochRun : Observer, IDisposable
         try
         {
             run.Run();
-            run.Report.TraceHash = run._network.TraceHash ^ (ulong)(run.Grains?.History.Hash ?? 0);
+            run.Report.TraceHash = run._network.TraceHash ^ (ulong)(run.Grains?.Log.Hash ?? 0);
             return run.Report;
         }
         catch (Exception failure) when (failure is not OutOfMemoryException)
@@ -356,6 +356,7 @@ internal sealed class EpochRun : Observer, IDisposable
         Every(TimeSpan.FromMilliseconds(500), () => _members.ForEach(Faulty.Redraw));
         if (Grains is not null)
             Every(TimeSpan.FromMilliseconds(60), () => CallAndCrash(Grains));
+        Grains?.CreateAssets();
         _reader.StaysBehind = true;
         RunUntil(() => Administrators.IsDone);
         // The last handover has faults, too. It ends with the deletion of the old journal.

@@ -59,8 +59,18 @@ internal sealed class SimulatedMemberNetwork(EpochRun run, SimulatedSilo silo) :
         PbftOperationException.ThrowUnlessDone(result);
     }
 
-    public Task<Proposal[]> ReadProposalsAsync() =>
-        throw new NotSupportedException("No plan changes a program or an identity key.");
+    public async Task<Proposal[]> ReadProposalsAsync()
+    {
+        await TravelAsync();
+        return !silo.IsCutOff && run.Administrators.Furthest is { } furthest
+            ?
+            [
+                .. furthest
+                    .File.Current.Members.Select(one => furthest.Configuration.RecordOf(one.Name).Open)
+                    .OfType<Proposal>(),
+            ]
+            : [];
+    }
 
     private bool Reaches(SimulatedSilo other) => !silo.IsCutOff && !other.IsCutOff;
 

@@ -53,7 +53,7 @@ internal sealed class SimulatedProcess : INodeEnvironment, ILogger
 
     ILogger INodeEnvironment.Log => this;
 
-    public IReadOnlyDictionary<string, string> Program => ClusterConfiguration.BuiltInProgram;
+    public IReadOnlyDictionary<string, string> Program => SimulatedProgram.Of(_silo.Version);
 
     public ProtocolOptions Options => _run.Options;
 
@@ -110,9 +110,15 @@ internal sealed class SimulatedProcess : INodeEnvironment, ILogger
         _silo.OnEntered(cluster.File!, left);
     }
 
-    public Task<bool> CheckUpgradeAsync(long epoch, StateLease lease) => throw NoUpgrades();
+    public Task<bool> CheckUpgradeAsync(long epoch, StateLease lease)
+    {
+        using var held = lease;
+        var losses = Replica!.Grains!.FindLosses(lease.State);
+        _run.Checker.Require(losses is [], $"Upgrade: {string.Join(' ', losses)}");
+        return Task.FromResult(true);
+    }
 
-    public void StopForUpgrade() => throw NoUpgrades();
+    public void StopForUpgrade() => _silo.RestartAfter(TimeSpan.Zero);
 
     public void OnSafeToStop() => _run.OnSafeToStop(_silo);
 
@@ -158,8 +164,6 @@ internal sealed class SimulatedProcess : INodeEnvironment, ILogger
         )
             _run.Report.Count(Slip.ValueNotReady);
     }
-
-    private static NotSupportedException NoUpgrades() => new("No plan changes the program.");
 
     /// <summary>A node wakes itself as soon as it knows a later epoch, before it writes anything for it.</summary>
     private void OnWoken()

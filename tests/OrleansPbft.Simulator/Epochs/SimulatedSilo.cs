@@ -21,6 +21,7 @@ internal sealed class SimulatedSilo : IMemberFolder
     private HandoverCrash? _crash; // the planned crash, with the number of disk operations left before it
     private long _entered = -1; // the newest epoch that it has entered with this disk
     private long _lastLeft = -1; // the newest epoch that it has tried to leave
+    private int _installed; // the version for the next start: that of the epoch which it has entered last
     private bool _isLost; // until its operator has made a new directory
     private ProvenKey? _keyOfNewDirectory;
     private (SimulatedStorage Disk, ClusterFile File)? _copy;
@@ -60,6 +61,9 @@ internal sealed class SimulatedSilo : IMemberFolder
     public SimulatedProcess? Process { get; private set; }
 
     public ReplicaProbe? Replica => Process?.Replica;
+
+    /// <summary>The version of the application with which the silo was started last.</summary>
+    public int Version { get; private set; }
 
     /// <summary>The history of epochs up to the silo's current epoch; null while the silo is down.</summary>
     public ClusterFile? Entered => Process?.Node.Epochs!.Cluster.File;
@@ -110,6 +114,17 @@ internal sealed class SimulatedSilo : IMemberFolder
         _disk = _disk.AfterCrash(_run.Random, planned?.Outcome ?? _run.Random.Pick(Enum.GetValues<CrashOutcome>()));
         (Process, _crash) = (null, null);
         _run.Time.After(TimeSpan.FromMilliseconds(_run.Random.Pick(5, 50, 500)), Boot);
+    }
+
+    /// <summary>Ends the running process after a delay, unless it has ended by then.</summary>
+    public void RestartAfter(TimeSpan delay)
+    {
+        var running = Process;
+        _run.Time.After(delay, () =>
+        {
+            if (Process == running)
+                Crash();
+        });
     }
 
     /// <summary>Crashes the silo, and deletes its journals or its whole disk.</summary>
@@ -203,6 +218,9 @@ internal sealed class SimulatedSilo : IMemberFolder
             $"Handover: {Name} has lost its voting key."
         );
         _entered = epoch;
+        _installed = SimulatedProgram.VersionOf(file.Current);
+        if (_installed != Version && left is null) // a node that ran a replica stops by itself
+            RestartAfter(OperatorDelay);
         RequireErased(file);
         Client.Enter(file.Current);
         if (Replica is { } replica)
@@ -230,7 +248,7 @@ internal sealed class SimulatedSilo : IMemberFolder
 
     KeyPair? IMemberFolder.LoadIdentityOf(ClusterConfiguration configuration) => KeyPair.FromPem(Identity.ToPem());
 
-    IReadOnlyDictionary<string, string>? IMemberFolder.LoadNextProgram() => null;
+    IReadOnlyDictionary<string, string>? IMemberFolder.LoadNextProgram() => SimulatedProgram.Of(Version + 1);
 
     string? IMemberFolder.TryUpdate(ClusterFile file)
     {
@@ -244,6 +262,7 @@ internal sealed class SimulatedSilo : IMemberFolder
 
     private void Boot()
     {
+        Version = _installed;
         if (!_run.IsHealed && _run.Random.Chance(_run.Plan.StartCrashPerMille))
             StartWithoutVolume();
         if (!_run.IsHealed && _run.Plan.HasSlips && _run.Random.Chance(200))

@@ -8,15 +8,22 @@ namespace OrleansPbft.Simulator.Grains;
 internal sealed record WorkItem(Trigger Trigger, int Account, Script Script, ClientId Origin)
 {
     /// <summary>The transaction that has scheduled the work; null for a client's call.</summary>
-    public HistoryEntry? Cause { get; init; }
+    public CommittedTransaction? Cause { get; init; }
 
     public DateTimeOffset NotBefore { get; init; }
+
+    /// <summary>False if a reminder, a stream or a callback lies between the origin and this work.</summary>
+    public bool HasCaller
+    {
+        get => field && Trigger is Trigger.Client or Trigger.OneWayCall;
+        init;
+    } = true;
 
     /// <summary>Names the work among which this work must stay in order; null if no order is promised.</summary>
     public string? Channel { get; init; }
 
     /// <summary>What else the model checks and does when the work runs, before the script's steps.</summary>
-    public Action<HistoryEntry>? OnRun { get; init; }
+    public Action<CommittedTransaction>? OnRun { get; init; }
 
     public string Name => Script.Name;
 
@@ -27,14 +34,14 @@ internal sealed record WorkItem(Trigger Trigger, int Account, Script Script, Cli
 internal sealed class ExpectedWork(EpochChecker checker, OutcomeChecker outcomes, EpochReport report)
 {
     private readonly Dictionary<string, WorkItem> _waiting = [];
-    private readonly Dictionary<string, HistoryEntry> _done = [];
+    private readonly Dictionary<string, CommittedTransaction> _done = [];
     private readonly Dictionary<string, List<WorkItem>> _channels = []; // with the work that has run
     private readonly HashSet<string> _optional = [];
 
     /// <summary>The work that must still run.</summary>
     public IEnumerable<WorkItem> Owed => _waiting.Values.Where(work => !_optional.Contains(work.Name));
 
-    public HistoryEntry? FindDone(string name) => _done.GetValueOrDefault(name);
+    public CommittedTransaction? FindDone(string name) => _done.GetValueOrDefault(name);
 
     public void Add(WorkItem work)
     {
@@ -63,7 +70,7 @@ internal sealed class ExpectedWork(EpochChecker checker, OutcomeChecker outcomes
     }
 
     /// <summary>Checks that a transaction was allowed to run, and returns its work.</summary>
-    public WorkItem Take(HistoryEntry entry)
+    public WorkItem Take(CommittedTransaction entry)
     {
         var attempt = entry.Record.Attempt;
         checker.Require(

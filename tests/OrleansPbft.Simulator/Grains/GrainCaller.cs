@@ -17,6 +17,8 @@ internal sealed class GrainCaller(EpochRun run, GrainWorkload grains, string nam
     {
         if (run.Random.Chance(150))
             Read(grains.Scripts.DrawAccount());
+        else if (run.Random.Chance(100))
+            grains.Queries.ReadAs(Client);
         else
             Send([.. Enumerable.Range(0, run.Random.Pick(1, 1, 2, 4)).Select(_ => Draw())]);
     }
@@ -144,6 +146,7 @@ internal sealed class GrainCaller(EpochRun run, GrainWorkload grains, string nam
             $"Results: {call.Name} returned {result}, which no replica has executed."
         );
         grains.Model.Seen(call.Account, done.Record.After);
+        grains.Queries.OnAcknowledged(done.Sequence);
         if (call.IsRepeated)
             run.Report.Count(
                 done.Sequence == sequence ? GrainWitness.CallIdsRetriedAfterFailure

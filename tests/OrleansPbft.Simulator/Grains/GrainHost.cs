@@ -40,7 +40,7 @@ internal sealed class GrainHost : IServiceThread, ICallMonitor
     private readonly ReplicaProbe _replica;
     private readonly GrainWorkload _grains;
     private readonly ReplicatedGrainService _service;
-    private SequenceNumber _compared; // with the history
+    private SequenceNumber _compared; // with the log of transactions
     private ServiceJob? _job;
     private TimeSpan _duration; // of the job's calls so far
 
@@ -51,7 +51,7 @@ internal sealed class GrainHost : IServiceThread, ICallMonitor
         _replica = replica;
         _grains = run.Grains!;
         var epoch = replica.File.Current;
-        _service = new(_grains.Classes, clock)
+        _service = new(_grains.ClassesOf(silo.Version), clock)
         {
             Members = new([.. epoch.Members.Select(static member => member.Name)], epoch.Membership.Replicas),
         };
@@ -60,7 +60,7 @@ internal sealed class GrainHost : IServiceThread, ICallMonitor
     public IReplicatedService Service => _service;
 
     /// <summary>True if the replica has all transactions that any replica has executed.</summary>
-    public bool IsUpToDate => _compared >= _grains.History.LastChanged;
+    public bool IsUpToDate => _compared >= _grains.Log.LastChanged;
 
     private bool HasState => !((IReplicaState)_replica.Machine).NeedsState;
 
@@ -79,6 +79,12 @@ internal sealed class GrainHost : IServiceThread, ICallMonitor
     /// <summary>Lists the keys that exist only while scheduled work or a request of the outbox waits.</summary>
     public string[] ListRowsOfWork() =>
         [.. RowsOfWork.SelectMany(prefix => _service.Values.Keys(prefix).Select(key => prefix + key))];
+
+    public void CompareAllAssets() => _grains.Queries.Compare(_service.Inspect, _compared, _silo.Version, isAll: true);
+
+    /// <summary>Lists what the classes cannot read in the state with which an upgrade begins.</summary>
+    public IReadOnlyList<string> FindLosses(StateSnapshot state) =>
+        _service.FindLosses(state.OpenTables()[1 + Array.IndexOf(_replica.Services, _service)]);
 
     public void OnRequest(RequestId request) { }
 
@@ -100,7 +106,7 @@ internal sealed class GrainHost : IServiceThread, ICallMonitor
     /// <summary>Counts the cases that a step has covered, and sometimes crashes a primary that sends a draft.</summary>
     public void OnStepped(in Input input, ReadOnlySpan<Effect> effects)
     {
-        CompareHistory();
+        CompareWithModel();
         if (input.Kind == InputKind.Outcomes)
             _run.Report.Count(EndorsementWitness.OutcomesFetched);
         if (input.PeerMessage is FetchedBatch { Batch.Outcome: not null })
@@ -189,12 +195,16 @@ internal sealed class GrainHost : IServiceThread, ICallMonitor
             AccountState.Mix(trial.Draft.Timestamp.Microseconds, $"{trial.Sequence.Value} {position}");
     }
 
-    private void CompareHistory()
+    private void CompareWithModel()
     {
         var executed = _replica.Machine.LastExecuted;
         if (executed <= _compared || !HasState)
             return;
-        _grains.History.Compare(_silo.Name, _replica.File.Current, _compared, executed, ReadEvents);
+        _grains.Log.Compare(_silo.Name, _replica.File.Current, _compared, executed, ReadEvents);
+
+        // A replica that has skipped batches has a state from its disk, a peer or the last epoch.
+        if (executed != _compared.Next || _run.Random.Chance(100))
+            _grains.Queries.Compare(_service.Inspect, executed, _silo.Version, isAll: false);
         _compared = executed;
     }
 

@@ -16,11 +16,13 @@ internal sealed class GrainModel(EpochChecker checker, OutcomeChecker outcomes, 
 
     public OutboxModel Outbox { get; } = new(checker, report);
 
+    public AssetModel Assets { get; } = new(report);
+
     public IEnumerable<int> Accounts => _accounts.Keys;
 
     public AccountState StateOf(int account) => AccountOf(account).State;
 
-    public void Apply(HistoryEntry entry)
+    public void Apply(CommittedTransaction entry)
     {
         var work = Work.Take(entry);
         outcomes.Committed(entry.Record, entry.Sequence);
@@ -32,6 +34,7 @@ internal sealed class GrainModel(EpochChecker checker, OutcomeChecker outcomes, 
         );
         foreach (var account in _accounts.Values.Where(static account => account.Versions[^1] != account.State))
             account.Versions.Add(account.State);
+        Assets.Commit(entry.Sequence);
     }
 
     /// <summary>The number of the newest state of an account that any client has seen.</summary>
@@ -64,9 +67,17 @@ internal sealed class GrainModel(EpochChecker checker, OutcomeChecker outcomes, 
         foreach (var (index, step) in call.Script.Steps.Index())
         {
             if (call.Script.Spawn(index, call.Cause!.Time) is { } script)
-                Call(account, step, new(call.Trigger, call.Account, script, call.Origin) { Cause = call.Cause });
+                Call(
+                    account,
+                    step,
+                    new(call.Trigger, call.Account, script, call.Origin)
+                    {
+                        Cause = call.Cause,
+                        HasCaller = call.HasCaller,
+                    }
+                );
             else
-                Change(call.Account, step);
+                Change(call, step);
         }
 
         return account.State;
@@ -81,6 +92,8 @@ internal sealed class GrainModel(EpochChecker checker, OutcomeChecker outcomes, 
             case StepKind.NestedCall when work.Script.Ending == Ending.Throws:
                 caller.Note(Account.ErrorOf(work.Name, noise: 0));
                 report.Count(GrainWitness.NestedCallsRolledBack);
+                if (work.Script.Steps.Any(static undone => undone.Kind == StepKind.PaintAsset))
+                    report.Count(GrainWitness.AssetsRolledBack);
                 break;
             case StepKind.NestedCall:
                 caller.Note($"{Run(work with { Account = work.Account + step.Target }, noise: 0).Hash}");
@@ -122,8 +135,9 @@ internal sealed class GrainModel(EpochChecker checker, OutcomeChecker outcomes, 
     }
 
     /// <summary>Applies a step without a script.</summary>
-    private void Change(int number, ScriptStep step)
+    private void Change(WorkItem call, ScriptStep step)
     {
+        var number = call.Account;
         var account = AccountOf(number);
         switch (step.Kind)
         {
@@ -149,6 +163,22 @@ internal sealed class GrainModel(EpochChecker checker, OutcomeChecker outcomes, 
             case StepKind.ClearQueue when account.Queue.Count > 0:
                 account.Queue.Clear();
                 report.Count(GrainWitness.QueuesCleared);
+                break;
+            case StepKind.PaintAsset:
+                Assets.Paint(call, step.Target, Look.Of(account.Hash ^ step.Target));
+                break;
+            case StepKind.DeleteAsset:
+                Assets.Delete(call, step.Target);
+                break;
+            case StepKind.EraseAssetHistory:
+                Assets.Erase(call, step.Target);
+                break;
+            case StepKind.FindAssets:
+                var found = Enumerable
+                    .Range(0, Asset.Count)
+                    .Where(asset => Assets.Current[asset].Look?.Colour == Look.Colours[step.Target]);
+                account.Note(string.Join(' ', found.Select(Asset.KeyOf)));
+                report.Count(GrainWitness.QueriesInTransactions);
                 break;
         }
     }
@@ -189,7 +219,7 @@ internal sealed class GrainModel(EpochChecker checker, OutcomeChecker outcomes, 
         AccountOf(reminder.Account).NextTicks[slot] = tick.Name;
         Work.Add(tick);
 
-        void Repeat(HistoryEntry ran)
+        void Repeat(CommittedTransaction ran)
         {
             var due = reminder.NotBefore;
             while (due <= ran.Time) // missed ticks are skipped

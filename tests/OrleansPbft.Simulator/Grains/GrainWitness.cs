@@ -27,6 +27,16 @@ internal enum GrainWitness
     EntriesDequeued,
     QueuesCleared,
 
+    AssetsRolledBack,
+    AssetsDeleted,
+    HistoriesErased,
+    HistoryEntriesOfScheduledWork,
+    QueriesInTransactions,
+    QueriesOfClients,
+    QueriesWithSeveralPages,
+    QueriesDuringFill,
+    QueriesAfterFill,
+
     CallIdsRepeated,
     CallIdsRepeatedInLaterEpoch,
     CallIdsRetriedAfterFailure,

@@ -13,19 +13,24 @@ internal sealed class GrainWorkload : IMachine
 
     private readonly EpochRun _run;
     private readonly GrainCaller[] _callers;
+    private readonly GrainClasses[] _versions;
 
     public GrainWorkload(EpochRun run)
     {
         _run = run;
-        Classes = new([typeof(Account)], new ServiceCollection().AddSingleton<IMachine>(this).BuildServiceProvider());
+        var services = new ServiceCollection().AddSingleton<IMachine>(this).BuildServiceProvider();
+        _versions =
+        [
+            new([typeof(Account), typeof(EvenAsset)], services),
+            new([typeof(Account), typeof(OddAsset)], services),
+        ];
         Scripts = new(run.Random.Fork());
         Outcomes = new(run.Checker, run.Report);
         Model = new(run.Checker, Outcomes, run.Report);
-        History = new(run.Checker, Model.Apply);
+        Queries = new(run, Model.Assets, Scripts);
+        Log = new(run.Checker, Model.Apply);
         _callers = [.. "abcd".Select(name => new GrainCaller(run, this, $"{name}"))];
     }
-
-    public GrainClasses Classes { get; }
 
     public ScriptGenerator Scripts { get; }
 
@@ -33,12 +38,18 @@ internal sealed class GrainWorkload : IMachine
 
     public GrainModel Model { get; }
 
-    public GrainHistory History { get; }
+    public AssetQueries Queries { get; }
+
+    public TransactionLog Log { get; }
 
     /// <summary>The replica whose job is running; null between jobs.</summary>
     public GrainHost? Running { get; set; }
 
     public IEnumerable<EpochClient> Clients => _callers.Select(static caller => caller.Client);
+
+    public GrainClasses ClassesOf(int version) => _versions[version % 2];
+
+    public void CreateAssets() => _callers[0].Run(ScriptGenerator.PaintingAllAssets());
 
     /// <summary>Starts what a silo does for the grains, whenever it has a replica and a network.</summary>
     public void StartWorkers(SimulatedSilo silo)
@@ -128,6 +139,9 @@ internal sealed class GrainWorkload : IMachine
             _callers[0].Read(account, state => states[account] = state);
             Await(_callers[0], "a read");
         }
+
+        foreach (var member in _run.Checker.History.Current.Members)
+            _run.MemberNamed(member.Name).Replica!.Grains!.CompareAllAssets();
 
         var total = states.Values.Sum(static state => state.Balance);
         _run.Checker.Require(total == 0, $"Conservation: the balances add up to {total}.");

@@ -7,7 +7,7 @@ internal sealed class OutboxModel(EpochChecker checker, EpochReport report)
 {
     private readonly Dictionary<string, SentRequest> _requests = [];
 
-    public void Sent(string name, ScriptStep step, HistoryEntry cause)
+    public void Sent(string name, ScriptStep step, CommittedTransaction cause)
     {
         string[] members = [.. cause.Epoch.Members.Select(static member => member.Name)];
         var deadline = cause.Time + step.Time;
@@ -42,7 +42,7 @@ internal sealed class OutboxModel(EpochChecker checker, EpochReport report)
     }
 
     /// <summary>Checks what a callback has received.</summary>
-    public void Ended(HistoryEntry callback)
+    public void Ended(CommittedTransaction callback)
     {
         var name = callback.Record.Attempt.Name;
         var request = _requests[name];

@@ -20,6 +20,8 @@ internal sealed class ScriptGenerator(Prng random)
         StepKind.Publish,
         StepKind.Subscribe,
         StepKind.Subscribe,
+        StepKind.PaintAsset,
+        StepKind.PaintAsset,
     ];
 
     /// <summary>Makes a deterministic script that schedules work of each kind.</summary>
@@ -31,7 +33,13 @@ internal sealed class ScriptGenerator(Prng random)
             new(StepKind.AskAllMembers, 0, new([])) { Time = TimeSpan.FromSeconds(5) },
         ]);
 
+    public static Script PaintingAllAssets() =>
+        new([.. Enumerable.Range(0, Asset.Count).Select(static asset => new ScriptStep(StepKind.PaintAsset, asset))]);
+
     public int DrawAccount() => random.Between(0, Accounts - 1);
+
+    /// <summary>Draws one of a few assets, which are in the first and the last slice of a fill.</summary>
+    public int DrawAsset() => random.Pick(0, 1, Asset.Count - 2, Asset.Count - 1);
 
     public Script DrawCall() => Draw(depth: 0, DrawFinalFailure());
 
@@ -89,6 +97,10 @@ internal sealed class ScriptGenerator(Prng random)
                 };
             case StepKind.Enqueue:
                 return new(kind, random.Pick(1, 2, 3, 40)); // the entries of a long queue are purged after it is cleared
+            case StepKind.PaintAsset or StepKind.DeleteAsset or StepKind.EraseAssetHistory:
+                return new(kind, DrawAsset());
+            case StepKind.FindAssets:
+                return new(kind, random.Between(0, Look.Colours.Length - 1));
             default:
                 return new(kind, DrawAccount());
         }

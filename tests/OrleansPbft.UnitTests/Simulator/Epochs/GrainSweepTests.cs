@@ -18,6 +18,7 @@ public sealed class GrainSweepTests(ITestOutputHelper output)
     /// <summary>The cases that a few runs may lack.</summary>
     private static readonly GrainWitness[] Rare =
     [
+        GrainWitness.AssetsRolledBack,
         GrainWitness.CallsSentAgain,
         GrainWitness.DisputedWorkOvertaken,
         GrainWitness.EndlessLoopsStopped,

@@ -5,7 +5,11 @@ using OrleansPbft.Simulator.Epochs;
 namespace OrleansPbft.Simulator.Grains;
 
 /// <summary>A transaction that has committed.</summary>
-internal sealed record HistoryEntry(EventPosition Position, ClusterConfiguration Epoch, TransactionRecord Record)
+internal sealed record CommittedTransaction(
+    EventPosition Position,
+    ClusterConfiguration Epoch,
+    TransactionRecord Record
+)
 {
     public SequenceNumber Sequence => new(Position.Sequence);
 
@@ -14,7 +18,7 @@ internal sealed record HistoryEntry(EventPosition Position, ClusterConfiguration
 
 /// <summary>Checks that all replicas have one history of transactions, also after restarts and state transfers.</summary>
 /// <param name="onCommitted">Gets each transaction once, from the first replica that has executed it.</param>
-internal sealed class GrainHistory(EpochChecker checker, Action<HistoryEntry> onCommitted)
+internal sealed class TransactionLog(EpochChecker checker, Action<CommittedTransaction> onCommitted)
 {
     private readonly List<GrainEventDocument> _events = [];
     private SequenceNumber _lastExecuted;
