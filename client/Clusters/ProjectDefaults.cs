@@ -7,14 +7,11 @@ namespace OrleansPbft.ClientConsole.Clusters;
 /// <param name="Orleans">
 /// The default of --orleans, which joins the silos into one Orleans cluster instead of running them independently.
 /// </param>
-/// <param name="RoleAuthorityKey">
-/// The key file of the role authority, the client that assigns roles to other clients. The file is created if it is
-/// missing.
-/// </param>
+/// <param name="Domains">The default of --role-authority.</param>
 /// <param name="Options">
 /// Values of --option, such as LedgerMiB=256. Values on the command line override these values.
 /// </param>
-internal sealed record ProjectDefaults(bool Orleans = false, string? RoleAuthorityKey = null, string[]? Options = null)
+internal sealed record ProjectDefaults(bool Orleans = false, DomainDefaults[]? Domains = null, string[]? Options = null)
 {
     public const string FileName = "cluster-defaults.json";
 
@@ -26,11 +23,19 @@ internal sealed record ProjectDefaults(bool Orleans = false, string? RoleAuthori
         var folder = project is FileInfo file ? file.DirectoryName : project?.FullName;
         if (folder is null || SettingsFile.Load<ProjectDefaults>(Path.Combine(folder, FileName)) is not { } defaults)
             return new();
-        return defaults.RoleAuthorityKey is { } key
-            ? defaults with
-            {
-                RoleAuthorityKey = Path.GetFullPath(key, folder),
-            }
-            : defaults;
+        if (defaults.Domains?.Any(static domain => string.IsNullOrEmpty(domain?.KeyFile)) == true)
+            throw new InvalidDataException($"Each domain in {FileName} needs a name and a keyFile.");
+        return defaults with { Domains = Array.ConvertAll(defaults.Domains ?? [], domain => domain with { KeyFile = Path.GetFullPath(domain.KeyFile, folder) }) };
     }
+
+    /// <summary>Creates the domains' key files if they are missing, and returns the values of --role-authority.</summary>
+    public string[] CreateAuthorities() =>
+        Array.ConvertAll(Domains ?? [], static domain =>
+        {
+            using var key = KeyFile.LoadOrCreate(domain.KeyFile);
+            return $"domain={domain.Name} keys={key.ClientId} roles={string.Join(',', domain.Roles ?? [])}";
+        });
 }
+
+/// <param name="KeyFile">The key of the domain's role authority.</param>
+internal sealed record DomainDefaults(string Name, string KeyFile, string[]? Roles = null);

@@ -41,7 +41,7 @@ internal sealed class StartOptions
             "A setting for every silo, such as Pbft:FaultInjection:Enabled=true. It can be repeated."
         );
         (_replicas, _port, _httpPort) = KeysCommand.AddLayout(command);
-        _founding = new(command);
+        _founding = new(command, isTrial: true);
     }
 
     /// <exception cref="UsageException">An unknown option or more than one folder precedes <c>--</c>.</exception>

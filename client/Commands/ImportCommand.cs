@@ -26,6 +26,7 @@ internal static class ImportCommand
             "--allow-defaults",
             "Accept values that lack members, which then get their defaults."
         );
+        var defaultDomain = command.AddOption<string?>("--default-domain", "domain", "The domain whose authority looks after the imported names that have none.");
         var clients = KeysCommand.AddClients(command, "--client");
         var founding = new FoundingOptions(command);
         return context.WithAction(command, async (parse, cancelled) =>
@@ -43,6 +44,7 @@ internal static class ImportCommand
             {
                 Import = source.FullName,
                 AllowsDefaults = parse.GetValue(allowsDefaults),
+DefaultDomain = parse.GetValue(defaultDomain),
             };
             var report = (await silo.RunAsync(parse.GetRequiredValue(build), task, context.Io, cancelled)).Report;
             var file = ClusterFile.Load(silo.PathOf(ConfigFolder.Cluster), allowsUnsigned: true);
@@ -53,11 +55,12 @@ internal static class ImportCommand
             using (var moved = FileSharing.Retry(() => File.OpenHandle(recovered, access: FileAccess.Write)))
                 FileSync.Flush(moved, recovered);
             file.Save(Path.Combine(folder.FullName, ConfigFolder.Cluster));
+            ComputedDigest.Save(file, parse.GetValue(members)!);
             return CommandOutput.Done(
                 [
                     .. report,
                     .. KeyDescription.LinesOf(file),
-                    $"Send {folder} and {source.Name} to the founders. Each runs this command too, compares the state's digest with that of 'keys show', and runs 'keys sign'.",
+                    $"Send {folder} and {source.Name} to the founders. Each checks the lines, runs this command too, and then runs 'keys sign', which compares the results.",
                 ],
                 KeyDescription.JsonOf(file),
                 new { state = file.Founding.Recovered.Digest.ToHex(), report }

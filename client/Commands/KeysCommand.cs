@@ -24,6 +24,7 @@ internal static class KeysCommand
             CreateSign(context),
             CreateClient(context),
             CreateId(context),
+CreateConsent(context),
             CreateShow(context),
             CreateAllow(context),
             CreateRemove(context),
@@ -42,7 +43,7 @@ internal static class KeysCommand
         var host = command.AddOption("--host", "host", "The host of all replicas, without --address.", "127.0.0.1");
         var client = command.AddOption("--client", "name", "The name of the first client.", "client");
         var (replicas, port, httpPort) = AddLayout(command);
-        var founding = new FoundingOptions(command);
+        var founding = new FoundingOptions(command, isTrial: true);
         return context.WithAction(command, parse =>
         {
             var all = AddressesOf(
@@ -138,7 +139,7 @@ internal static class KeysCommand
         );
 
     internal static ListedClient[] ClientsOf(ParseResult parse, Option<string[]> option) =>
-        [.. (parse.GetValue(option) ?? []).Select(static client => ClientOf([client]))];
+        [.. (parse.GetValue(option) ?? []).Select(ClientOf)];
 
     /// <exception cref="UsageException">The text is not a host and a port.</exception>
     internal static ReplicaAddress AddressOf(string text) =>
@@ -167,7 +168,7 @@ internal static class KeysCommand
 
     private static Command CreateClient(CommandContext context)
     {
-        var command = new Command("client", "Make a client's key, and print the line with which others allow it.");
+        var command = new Command("client", "Make a client's folder with a new key.");
         var name = command.AddRequired<string>("--name", "name", "The name of the client.");
         var (output, cluster) = AddNewFolder(command);
         return context.WithAction(command, parse =>
@@ -196,21 +197,52 @@ internal static class KeysCommand
         });
     }
 
+    private static Command CreateConsent(CommandContext context)
+    {
+        var command = new Command("consent", "Print a key's consent that one organisation names and allows it.");
+        var file = command.AddArgument<string>("file", "The client's folder, or its key file, which is created if it is missing.");
+        var organisation = command.AddArgument<string>("organisation", "A domain. For 'keys allow' alone, the name of a member will do too.");
+        return context.WithAction(command, parse =>
+        {
+            var (path, name) = (parse.GetRequiredValue(file), RequireName(parse.GetRequiredValue(organisation)));
+            using var key = Directory.Exists(path) ? LoadKey(path) : KeyFile.LoadOrCreate(path);
+            var consent = $"{KeyConsent.Create(key, name)}";
+            return CommandOutput.Done([consent], new { client = key.ClientId, consent });
+        });
+    }
+
     private static Command CreateAllow(CommandContext context)
     {
         var command = new Command("allow", "Let a client use the cluster, at all replicas at once.");
-        var words = command.AddArgument<string[]>(
-            "client",
-            "The client's folder, its key file, or the line that 'keys client' printed."
-        );
+        var client = command.AddArgument<string>("client", "What 'keys consent' has printed. Or the client's folder or key file, if you have it.");
+        var label = command.AddOptionalArgument<string>("name", "Its name on the list. By default that of the folder or file, or else its id.");
         return context.WithAction(command, async (parse, cancelled) =>
         {
-            var client = ClientOf(parse.GetValue(words)!);
-            await ChangeAsync(context, parse, new AllowClient($"{client.Key.ClientId}", client.Name), cancelled);
-            var json = new { client = client.Key.ClientId, client.Name };
-            return CommandOutput.Done([$"{client.Name} may use the cluster"], json);
+            var given = parse.GetRequiredValue(client);
+            if (!KeyConsent.TryParse(given, out var consent) && !Path.Exists(given))
+                throw new UsageException($"'{given}' is neither a client's folder, nor a key file, nor a consent. The key's holder makes one with 'keys consent'.");
+            var name = RequireName(parse.GetValue(label) ?? consent?.Client.ToString() ?? NameOf(given));
+            consent ??= await ConsentToAsync(await context.ConnectAsync(parse, cancelled), given, cancelled);
+            await ChangeAsync(context, parse, new AllowClient($"{consent.Client}", name, $"{consent}"), cancelled);
+            return CommandOutput.Done([$"{name} may use the cluster"], new { consent.Client, name });
         });
     }
+
+    private static async Task<KeyConsent> ConsentToAsync(PbftClient sender, string path, CancellationToken cancelled)
+    {
+        using var key = LoadKey(path);
+        // Any other sender's name is chosen by whoever has allowed it, and could be that of a rival.
+        return await ListOf(sender).FindAsync(sender.Id, cancelled) is { MayChange: true } own
+            ? KeyConsent.Create(key, own.Name)
+            : throw new PbftOperationException(ExecutionStatus.Rejected, ClientRegister.OnlyPermanentClients);
+    }
+
+    /// <param name="path">A client's folder or key file.</param>
+    private static KeyPair LoadKey(string path) =>
+        KeyFile.Load(Directory.Exists(path) ? Path.Combine(path, ConfigFolder.ClientKey) : path);
+
+    private static string NameOf(string path) =>
+        Directory.Exists(path) ? new DirectoryInfo(path).Name : Path.GetFileNameWithoutExtension(path);
 
     private static Command CreateRemove(CommandContext context)
     {
@@ -269,24 +301,18 @@ internal static class KeysCommand
             : throw new UsageException("This cluster serves every client that has a key, so it has no list.");
 
     /// <summary>Reads a client's folder, its key file, or the line that 'keys client' printed.</summary>
-    internal static ListedClient ClientOf(string[] words)
+    internal static ListedClient ClientOf(string given)
     {
-        if (words is [var folder] && Directory.Exists(folder))
+        if (Path.Exists(given))
         {
-            using var key = KeyFile.Load(Path.Combine(folder, ConfigFolder.ClientKey));
-            return new(key.PublicKey, RequireName(new DirectoryInfo(folder).Name));
+            using var key = LoadKey(given);
+            return new(key.PublicKey, RequireName(NameOf(given)));
         }
 
-        if (words is [var file] && File.Exists(file))
-        {
-            using var key = KeyFile.Load(file);
-            return new(key.PublicKey, RequireName(Path.GetFileNameWithoutExtension(file)));
-        }
-
-        return ClientList.TryParse(string.Join(' ', words), out var clients, out _) && clients is [var client]
+        return ClientList.TryParse(given, out var clients, out _) && clients is [var client]
             ? client
             : throw new UsageException(
-                $"'{string.Join(' ', words)}' is neither a client's folder, nor a key file, nor a line that 'keys client' printed. "
+                $"'{given}' is neither a client's folder, nor a key file, nor a line that 'keys client' printed. "
                     + "Make a client with: keys client --name alice"
             );
     }

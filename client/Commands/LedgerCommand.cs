@@ -172,7 +172,7 @@ internal static class LedgerCommand
     {
         var command = new Command(
             "erase",
-            "Erase a call and its result. Its receipts stay valid. Needs the role authority's key."
+            "Erase a call and its result. Its receipts stay valid. Needs the key of the caller's role authority."
         );
         var entry = AddIndex(command);
         return context.WithAction(command, async (parse, cancelled) =>

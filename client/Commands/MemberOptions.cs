@@ -251,6 +251,8 @@ internal sealed class ProposalDraft(ClusterConfiguration current, Member propose
 
     public Member Proposer => proposer;
 
+    public string[] Members => Settings[Setting.Members].Split(',');
+
     public Dictionary<string, string> Settings { get; } = new(current.Settings);
 
     /// <summary>The signatures that prove possession of the new keys, by key fingerprint.</summary>
@@ -273,7 +275,7 @@ internal sealed class ProposalDraft(ClusterConfiguration current, Member propose
             Proofs[key] = proof;
     }
 
-    /// <summary>Removes a member, and removes the client key of the member's silo from the listed clients.</summary>
+    /// <summary>Removes a member, the client key of its silo, and the keys and roles of its domains.</summary>
     public void Remove(string name)
     {
         foreach (var setting in Require(name).Settings)
@@ -281,8 +283,15 @@ internal sealed class ProposalDraft(ClusterConfiguration current, Member propose
         Settings.Remove(Setting.Client + name);
         Settings[Setting.Members] = string.Join(
             ',',
-            Settings[Setting.Members].Split(',').Where(member => member != name)
-        );
+            Members.Where(member => member != name));
+        SetAuthority(current.RoleAuthority.RestrictTo(Members));
+    }
+
+    public void SetAuthority(RoleAuthorityList authority)
+    {
+        foreach (var (name, _) in current.RoleAuthority.Settings)
+            Settings.Remove(name);
+        Set(authority.Settings);
     }
 
     public void Set(IEnumerable<KeyValuePair<string, string>> settings)

@@ -40,7 +40,7 @@ internal static class ProposalCommands
 
     public static Command CreatePropose(CommandContext context)
     {
-        var command = new Command("propose", "Propose other options, clients or a new role authority.");
+        var command = new Command("propose", "Propose other options, clients or role authorities.");
         var options = FoundingOptions.AddSettings(command);
         var authority = FoundingOptions.AddRoleAuthority(command);
         var added = KeysCommand.AddClients(command, "--add-client");
@@ -54,7 +54,7 @@ internal static class ProposalCommands
             {
                 var changed = FoundingOptions.Apply(draft.Current.Options, parse.GetValue(options));
                 draft.Set(ClusterConfiguration.SettingsOf(changed));
-                draft.Set(FoundingOptions.RoleAuthorityOf(parse.GetValue(authority)));
+                draft.SetAuthority(FoundingOptions.Apply(draft.Current.RoleAuthority, parse.GetValue(authority), draft.Members, defaultMembers: [draft.Proposer.Name]));
                 foreach (var name in parse.GetValue(removed) ?? [])
                 {
                     if (!draft.Settings.Remove(Setting.Client + name))

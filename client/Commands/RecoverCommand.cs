@@ -62,7 +62,7 @@ internal static class RecoverCommand
             var founders = Array.ConvertAll(parse.GetValue(members)!, static path => MemberFile.Load(path.FullName));
             using var storage = new RecoveryStorage();
             var program = parse.GetValue(build) ?? [];
-            var (old, state, report, lost) = await RecoverStateAsync(sources, storage, program, context.Io, cancelled);
+            var (old, state, report, lost, changed) = await RecoverStateAsync(sources, storage, program, context.Io, cancelled);
             var time = TimeOf(state, context.Io.Time.GetUtcNow(), parse.GetValue(resetTime));
             if (time != state.Header.Timestamp)
                 report =
@@ -74,12 +74,15 @@ internal static class RecoverCommand
             KeyFolder.Create(folder.FullName);
             BackupFile.Save(Path.Combine(folder.FullName, ConfigFolder.RecoveredState), file, start);
             file.Save(Path.Combine(folder.FullName, ConfigFolder.Cluster));
-            report = [.. report, .. ListOutgoing(state, lost, context.Io.Time.GetUtcNow(), folder)];
+            ComputedDigest.Save(file, parse.GetValue(members)!);
+            report = [.. report, .. ListOutgoing(state, lost, context.Io.Time.GetUtcNow(), folder),
+                .. RevivedKeys.FindSettings(file.Founding, StateRecovery.ConfigurationAfter(state, old), old.Current),
+                .. changed is null ? [] : ListRevived(start, file.Founding.Access, changed, folder)];
             return CommandOutput.Done(
                 [
                     .. report,
                     .. KeyDescription.LinesOf(file),
-                    $"Send {folder} to the founders. Each checks it, and runs 'keys sign'. It has all data, so keep it from others.",
+                    $"Send {folder} to the founders. Each runs this command too, and then 'keys sign', which compares the results. It has all data, so keep it from others.",
                     $"This is a new cluster. Each client needs the signed {ConfigFolder.Cluster}, and must not repeat a call whose outcome it does not know.",
                 ],
                 KeyDescription.JsonOf(file),
@@ -105,14 +108,14 @@ internal static class RecoverCommand
         {
             var recovery = new StateRecovery(sources, storage);
             var recovered = recovery.Run(CreateBuiltIn);
-            var lost = OutgoingWork.FindLost(recovery.FindLeftOut(recovered));
-            return new(recovery.Cluster, recovered, [.. recovery.Report], lost);
+            var leftOut = recovery.FindLeftOut(recovered);
+            return new(recovery.Cluster, recovered, [.. recovery.Report], OutgoingWork.FindLost(leftOut), RevivedKeys.FindChanged(leftOut));
         }
 
         using var silo = new SiloProgram();
         var result = await silo.RunAsync(command, new(sources, IsRecovery: true), io, cancelled);
         using var state = BackupFile.Open(silo.PathOf(OfflineTask.StateFile), isCertified: false);
-        return new(state.Cluster, state.CopyTo(storage.Create()), result.Report, result.LostRequests);
+        return new(state.Cluster, state.CopyTo(storage.Create()), result.Report, result.LostRequests, result.LostRoleChanges);
     }
 
     /// <summary>Saves what the grains may already have sent to external systems, and returns a summary.</summary>
@@ -127,10 +130,22 @@ internal static class RecoverCommand
         if (grains < 0)
             return [];
         var agreed = state.Header.Timestamp.ToDateTimeOffset();
-        var path = Path.Combine(folder.FullName, OutgoingWork.FileName);
+        return SaveList(folder, OutgoingWork.FileName, writer => OutgoingWork.Write(state.OpenTables()[grains], lost, agreed > now ? agreed : now, writer));
+    }
+
+    private static List<string> ListRevived(StateSnapshot start, AccessMode access, string[] changed, DirectoryInfo folder)
+    {
+        var tables = start.OpenTables();
+        var grains = tables.ElementAtOrDefault(IndexOf(ExportedEntry.GrainsTable, start));
+        return SaveList(folder, RevivedKeys.FileName, writer => RevivedKeys.Write(grains, access == AccessMode.Listed ? tables[^2] : null, changed, writer));
+    }
+
+    private static List<string> SaveList(DirectoryInfo folder, string name, Func<TextWriter, List<string>> write)
+    {
+        var path = Path.Combine(folder.FullName, name);
         using var file = PrivateFiles.Create(path);
         using var writer = new StreamWriter(file) { NewLine = "\n" };
-        var summary = OutgoingWork.Write(state.OpenTables()[grains], lost, agreed > now ? agreed : now, writer);
+        var summary = write(writer);
         writer.Flush();
         FileSync.Flush(file.SafeFileHandle, path);
         FileSync.FlushDirectory(folder.FullName);
@@ -149,7 +164,7 @@ internal static class RecoverCommand
             throw new UsageException(
                 "The console lacks this cluster's services. Add -- and the command that starts its silo. A repaired build will do."
             );
-        var clients = configuration.Access == AccessMode.Listed ? RegisterOf(configuration.Clients) : null;
+        var clients = configuration.Access == AccessMode.Listed ? new ClientRegister(configuration.PermanentClients) : null;
         IReplicatedService[] own =
         [
             .. configuration
@@ -171,7 +186,7 @@ internal static class RecoverCommand
                         configuration.Options,
                         configuration.AllServices.Split(','),
                         own,
-                        configuration.RoleAuthority
+                        configuration.RoleAuthority, clients
                     ),
                 },
             .. clients is null ? [] : new[] { clients },
@@ -222,6 +237,8 @@ internal static class RecoverCommand
                 last.Find(client.Name) is null && !founders.Any(founder => founder.Name == client.Name)
             ),
         ];
+        var clients = last.Access == AccessMode.Listed ? staying : null;
+        var authority = last.RoleAuthority.RestrictTo([.. founders.Select(static founder => founder.Name)]);
         var sequence = state.Sequence.RoundUp(last.Options.CheckpointInterval);
         // Start a new ledger. The old ledger may have grown beyond this state, so continuing from here could contradict
         // the signed proofs of its entries that clients already hold.
@@ -230,14 +247,9 @@ internal static class RecoverCommand
         new SessionTable(last.Options).State.CommitTo(buffer.Tables[0]);
         if (last.Access == AccessMode.Listed)
         {
-            var register = RegisterOf([]);
+            var register = new ClientRegister([]);
             register.Restore(new(buffer.Tables[^2]));
-            register.SetPermanent(
-                founders
-                    .Select(static founder => founder.ToClient())
-                    .Concat(staying)
-                    .Select(static client => (client.Key.ClientId, client.Name))
-            );
+            register.SetPermanent(FoundingOptions.Found(founders, last.Service, last.Options, clients, authority.Settings).Founding.PermanentClients);
             register.State.CommitTo(buffer.Tables[^2]);
         }
 
@@ -247,7 +259,7 @@ internal static class RecoverCommand
             new(Setting.RecoveredFrom, old.Id.ToString()),
             new(Setting.RecoveredSequence, $"{sequence.Value}"),
             new(Setting.RecoveredState, start.Digest.ToHex()),
-            .. last.Settings.Where(static setting => setting.Key == Setting.RoleAuthority),
+            .. authority.Settings,
             // The "program" settings name the build that all replicas must run. Keep them only if the cluster has just
             // the built-in services. Otherwise leave them out, so that the new cluster adopts the build that a quorum
             // of its silos runs, which may be a repaired build.
@@ -255,17 +267,13 @@ internal static class RecoverCommand
                 ? last.Program
                 : last.Program.Clear(),
         ];
-        var clients = last.Access == AccessMode.Listed ? staying : null;
         return (FoundingOptions.Found(founders, last.Service, last.Options, clients, more), start);
     }
-
-    private static ClientRegister RegisterOf(IEnumerable<ListedClient> clients) =>
-        new(clients.Select(static client => (client.Key.ClientId, client.Name)));
 
     private sealed record Recovered(
         ClusterFile Cluster,
         StateSnapshot State,
         string[] Report,
-        JsonObject[]? LostRequests
+        JsonObject[]? LostRequests, string[]? LostRoleChanges
     );
 }

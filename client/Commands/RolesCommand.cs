@@ -1,6 +1,7 @@
 using System.CommandLine;
 using System.Text.Json;
 using OrleansPbft.Client;
+using OrleansPbft.Services;
 
 namespace OrleansPbft.ClientConsole.Commands;
 
@@ -10,7 +11,7 @@ internal static class RolesCommand
     private const string ClientDescription = "The client's id, as 'keys id' prints it.";
 
     public static Command Create(CommandContext context) =>
-        new("roles", "Give clients names and roles. All but 'show' need the role authority's key.")
+        new("roles", "Give clients names and roles. Changes need the key of the domain's role authority.")
         {
             WithCall(
                 context,
@@ -18,7 +19,7 @@ internal static class RolesCommand
                 static _ => GrainCall.WhoAmI,
                 isReadOnly: true
             ),
-            context.WithAction(new("list", "List all named clients."), async (parse, cancelled) =>
+            context.WithAction(new("list", "List all named clients. Members and role authorities can."), async (parse, cancelled) =>
             {
                 var grains = await context.ConnectToGrainsAsync(parse, cancelled);
                 return Describe(await grains.ListClientsAsync(cancelled), "No client has a name.");
@@ -31,13 +32,18 @@ internal static class RolesCommand
     private static Command CreateSet(CommandContext context)
     {
         var command = new Command("set", "Replace a client's name and roles.");
-        var client = command.AddArgument<string>("client", ClientDescription);
-        var name = command.AddArgument<string>("name", "A name that no other client has.");
+        var client = command.AddArgument<string>("client", $"{ClientDescription} For a key that joins a domain, what 'keys consent' prints. That key is allowed too.");
+        var name = command.AddArgument<string>("name", "A name that no other client has, such as ada@bank.");
         var roles = command.AddArgument<string[]>("roles", "All its roles.");
-        return WithCall(context, command, CallOf, isReadOnly: false);
-
-        GrainCall CallOf(ParseResult parse) =>
-            GrainCall.SetRoles(parse.GetValue(client)!, parse.GetValue(name)!, parse.GetValue(roles) ?? []);
+        return context.WithAction(command, async (parse, cancelled) =>
+        {
+            var (key, newName) = (parse.GetRequiredValue(client), parse.GetRequiredValue(name));
+            var grains = await context.ConnectToGrainsAsync(parse, cancelled);
+            var answer = await grains.AskAsync(GrainCall.SetRoles(key, newName, parse.GetValue(roles) ?? []), isReadOnly: false, cancelled);
+            if (KeyConsent.TryParse(key, out var consent))
+                await ClientListClient.AllowNamedAsync(await context.ConnectAsync(parse, cancelled), consent, newName, cancelled);
+            return Describe(answer);
+        });
     }
 
     private static Command CreateUsers(CommandContext context)
@@ -76,10 +82,14 @@ internal static class RolesCommand
     ) => context.WithAction(command, async (parse, cancelled) =>
         {
             var grains = await context.ConnectToGrainsAsync(parse, cancelled);
-            var answer = await grains.AskAsync(callOf(parse), isReadOnly, cancelled);
-            var client = answer.Value.Deserialize<ClientInfo>(GrainClient.Json);
-            return Describe(client is null ? [] : [client], "This client has no name and no roles.");
+            return Describe(await grains.AskAsync(callOf(parse), isReadOnly, cancelled));
         });
+
+    private static CommandOutput Describe(GrainAnswer answer) =>
+        Describe(answer.Value.Deserialize<ClientInfo>(GrainClient.Json) is { } client ? [client] : [], "This client has no name and no roles.");
+
+    private static string NameOf(ClientInfo client) =>
+        client.Domain == Domain.In(client.Name) ? client.Name : $"{client.Name} (of {client.Domain})";
 
     private static string Describe(IReadOnlyList<string> roles) =>
         roles.Count == 0 ? "no roles" : string.Join(", ", roles);
@@ -87,7 +97,7 @@ internal static class RolesCommand
     private static CommandOutput Describe(IReadOnlyList<ClientInfo> clients, string ifNone)
     {
         var lines = clients.Select(static client =>
-            $"{client.Id}  {client.Name}  {Describe(client.Roles)}{(client.Users is { } users ? $"; calls for *@{users.Domain}, with {Describe(users.Roles)}" : "")}"
+            $"{client.Id}  {NameOf(client)}  {Describe(client.Roles)}{(client.Users is { } users ? $"; calls for *@{users.Domain}, with {Describe(users.Roles)}" : "")}"
         );
         return CommandOutput.Done(lines.DefaultIfEmpty(ifNone), new { clients });
     }

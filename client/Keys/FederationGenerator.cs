@@ -142,6 +142,7 @@ internal static class FederationGenerator
             );
         if (!file.Signatures.ContainsKey(own.Name))
         {
+            ComputedDigest.Require(file, folder);
             using var admin = KeyFile.Load(adminKey);
             file = file.WithSignature(own.Name, SigningInput.Founding(file.Founding).Sign(admin));
         }
@@ -174,7 +175,8 @@ internal static class FederationGenerator
         return CommandOutput.Done(
             [
                 $"made {Path.Combine(folder.ToString(), ConfigFolder.ClientKey)}, the private key of the client {name}. Only the client may have it",
-                "If the cluster serves only listed clients, somebody who is in its cluster file must allow this one with 'keys allow' and this line:",
+                "If the cluster serves only listed clients, run 'keys consent' for a member or a domain, which then runs 'keys allow'.",
+ "For a client in the cluster file, give this line to --client or --add-client instead:",
                 line,
                 .. needed,
             ],

@@ -11,7 +11,8 @@ namespace OrleansPbft.ClientConsole.Keys;
 /// The command-line options for the first configuration of a new cluster, except its members (the organisations that
 /// run the replicas).
 /// </summary>
-internal sealed class FoundingOptions(Command command)
+/// <param name="isTrial">True if this machine makes the keys of all members, so that any of them can own a domain.</param>
+internal sealed class FoundingOptions(Command command, bool isTrial = false)
 {
     private const string BuiltInServices = "KeyValueStore";
 
@@ -34,28 +35,33 @@ internal sealed class FoundingOptions(Command command)
     public static Option<string[]> AddRoleAuthority(Command command) =>
         command.AddOption<string[]>(
             "--role-authority",
-            "id",
-            "The id of a client that may give clients names and roles, or several with commas."
+            "domain", "Who may give which names and roles: \"domain=bank keys=ID roles=teller,auditor member=alice\". Repeat it for each domain. An Orleans cluster may have client ids instead."
         );
 
     public static Option<string[]> AddSettings(Command command) =>
         command.AddOption<string[]>("--option", "name=value", "An option that all replicas share: LogWindow=512.");
 
-    /// <summary>
-    /// Converts the values of --role-authority (the clients that may assign roles to other clients) to a configuration
-    /// setting. The result is empty if there are no values.
-    /// </summary>
-    /// <exception cref="UsageException">A value is empty, or is not a client id.</exception>
-    public static KeyValuePair<string, string>[] RoleAuthorityOf(string[]? values)
+    /// <summary>Applies the values of --role-authority to a cluster's authorities.</summary>
+    /// <param name="members">
+    /// A new domain that names no member belongs to the one of its own name. Otherwise it belongs to one of the
+    /// <paramref name="defaultMembers"/>, which take turns.
+    /// </param>
+    /// <exception cref="UsageException">A value is empty or malformed.</exception>
+    public static RoleAuthorityList Apply(RoleAuthorityList authority, string[]? values, string[] members, string[] defaultMembers)
     {
-        if (values is null or [])
-            return [];
         // An unset shell variable must not leave a cluster in which nobody can have a role.
-        if (values.Any(string.IsNullOrWhiteSpace))
-            throw new UsageException("--role-authority is empty. Give a client id, or leave the option out.");
-        return RoleAuthorityList.TryParse(string.Join(',', values), out var ids, out var problem)
-            ? [new(Setting.RoleAuthority, RoleAuthorityList.Format(ids.AsSpan()))]
-            : throw new UsageException($"--role-authority: {problem}");
+        if (values?.Any(string.IsNullOrWhiteSpace) == true)
+            throw new UsageException($"--role-authority is empty. Write {RoleAuthorityList.Example}, or leave the option out.");
+        try
+        {
+            return authority
+                .With(string.Join(';', values ?? []))
+                .WithDefaultMembers((domain, index) => members.Contains(domain.Name) || defaultMembers is [] ? domain.Name : defaultMembers[index % defaultMembers.Length]);
+        }
+        catch (FormatException wrong)
+        {
+            throw new UsageException($"--role-authority: {wrong.Message}");
+        }
     }
 
     /// <summary>Applies assignments such as LogWindow=512 to protocol options.</summary>
@@ -139,13 +145,12 @@ internal sealed class FoundingOptions(Command command)
             new() { Cluster = new(1) },
             [.. defaults?.Options ?? [], .. parse.GetValue(_settings) ?? []]
         );
-        var authority = parse.GetValue(_authority);
-        if (!parse.Has(_authority) && defaults?.RoleAuthorityKey is { } file)
-        {
-            using var key = KeyFile.LoadOrCreate(file);
-            authority = [key.ClientId.ToString()];
-        }
-
+        var names = Array.ConvertAll(members, static member => member.Name);
+        var domains = parse.Has(_authority) ? parse.GetValue(_authority) : defaults?.CreateAuthorities();
+        var authority = Apply([], domains, names, defaultMembers: isTrial ? names : []);
+        // With open access, only the silos know whether they are a federation.
+        if (!authority.Unconfined.IsEmpty && clients is not null && access == AccessMode.Listed)
+            throw new UsageException(RoleAuthorityList.FederationRule);
         services = parse.GetValue(_service) ?? services;
         return Found(
             members,
@@ -155,7 +160,7 @@ internal sealed class FoundingOptions(Command command)
             // The "program" settings name the build that all replicas must run. The console knows them only for the
             // built-in services. For other services, the cluster adopts the build that a quorum of silos reports at
             // start.
-            [.. RoleAuthorityOf(authority), .. services is null ? ClusterConfiguration.BuiltInProgram.ToArray() : []]
+            [.. authority.Settings, .. services is null ? ClusterConfiguration.BuiltInProgram.ToArray() : []]
         );
     }
 }

@@ -56,7 +56,8 @@ internal static class KeyDescription
             $"cluster {file.Id}, epoch {current.Epoch}: n = {size.Replicas}, f = {size.MaxFaulty}; {current.Service}; access {current.Access}",
             .. current.Members.SelectMany(LinesOf).Select(static line => $"  {line}"),
             .. current.Clients.Select(static client => $"  client {client.Name}, key {client.Key.Fingerprint}"),
-            .. current.RoleAuthority.Select(static id => $"  role authority {id}"),
+            .. current.RoleAuthority.Unconfined.Select(static id => $"  role authority {id}"),
+.. current.RoleAuthority.Domains.Select(static domain => $"  role authority {domain}"),
             $"  options {string.Join(", ", AgreedParameters.Names.Zip(AgreedParameters.ValuesOf(current.Options), static (name, value) => $"{name}={value}"))}",
             .. current
                 .Program.Select(static setting => $"  {setting.Key} {setting.Value}")
@@ -86,7 +87,7 @@ internal static class KeyDescription
             file.Current.Epoch,
             n = file.Current.Members.Length,
             members = file.Current.Members.Select(JsonOf),
-            file.Current.RoleAuthority,
+            roleAuthority = file.Current.RoleAuthority.ToArray(),
             file.Unsigned,
         };
 

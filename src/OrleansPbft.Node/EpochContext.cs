@@ -38,7 +38,7 @@ internal sealed class EpochContext : IReplicaEpoch
             .. file?.ValuesOf(Setting.Members).SelectMany(static members => members.Split(',')).Distinct() ?? [],
         ];
         _access = Configuration is { Access: AccessMode.Listed }
-            ? ClientAccess.Listed(Configuration.Clients.Select(static client => client.Key.ClientId))
+            ? ClientAccess.Listed(Configuration.PermanentClients.Select(static permanent => permanent.Client))
             : ClientAccess.Open;
         _verifiers = new EnvelopeVerifier?[keys.Length];
         Signatures = signatures ?? new(new SignatureCache());
@@ -74,9 +74,9 @@ internal sealed class EpochContext : IReplicaEpoch
     public string Service => Info.Service;
 
     /// <summary>
-    /// The only clients that may assign names and roles to clients, in ascending order. Empty if roles are not used.
+    /// The only clients that may assign names and roles to clients. Empty if roles are not used.
     /// </summary>
-    public ImmutableArray<ClientId> RoleAuthority { get; private init; }
+    public RoleAuthorityList RoleAuthority { get; private init; } = [];
 
     /// <summary>
     /// The replicas that this process hosts, in the order of their ids. A local cluster hosts all replicas, and any
@@ -100,12 +100,12 @@ internal sealed class EpochContext : IReplicaEpoch
         ProtocolOptions options,
         string service,
         ImmutableArray<KeyPair> keys,
-        ImmutableArray<ClientId> roleAuthority
+        RoleAuthorityList roleAuthority
     )
     {
         var membership = new Membership(
             [.. keys.Select(static key => key.PublicKey)],
-            AgreedParameters.DigestOf(service, options, roleAuthority.AsSpan())
+            AgreedParameters.DigestOf(service, options, roleAuthority)
         );
         return new(new(membership, options, service), file: null, [.. options.Cluster.All], [.. keys], options)
         {
@@ -191,7 +191,7 @@ internal sealed class EpochContext : IReplicaEpoch
     internal ClientRegister CreateRegister()
     {
         var register = new ClientRegister(
-            Configuration!.Clients.Select(static client => (client.Key.ClientId, client.Name))
+            Configuration!.PermanentClients
         );
         _access.Follow(register);
         return register;

@@ -199,18 +199,20 @@ public static class GrainDataExtensions
         ReadAsync<EventPosition>(client, GrainCall.LatestEvent(NameOf<TGrain>(), key), cancellationToken);
 
     /// <summary>Replaces the name and the roles of a client.</summary>
+    /// <remarks>In a cluster with domains, a key gets its first name with <see cref="EnrollAsync"/>.</remarks>
     /// <param name="authority">
     /// A client that the cluster's configuration names as a role authority, which may assign names and roles.
     /// </param>
     /// <param name="client">The client that receives the name and the roles.</param>
     /// <param name="name">
-    /// A name that no other client has: 1 to 64 ASCII letters, digits and the signs <c>- _ . @ :</c>.
+    /// A name that no other client has: 1 to 64 ASCII letters, digits and the signs <c>- _ . :</c>, including
+    /// one <c>@</c> and the authority's domain at the end. An authority without a domain may leave those out.
     /// </param>
     /// <param name="roles">Up to 32 roles, each in the same format as a name.</param>
     /// <param name="cancellationToken">Cancels the wait.</param>
     /// <returns>A task that completes when the replicas have executed the change.</returns>
     /// <exception cref="UnauthorizedAccessException">
-    /// <paramref name="authority"/> is not the role authority.
+    /// <paramref name="authority"/> is not a role authority, or the change reaches beyond its domain and roles.
     /// </exception>
     /// <exception cref="PbftOperationException">The name is in use, or the name or the roles are invalid.</exception>
     /// <exception cref="PbftException">
@@ -225,6 +227,26 @@ public static class GrainDataExtensions
     ) => ChangeAsync(authority, GrainCall.SetRoles($"{client}", name, [.. roles]), cancellationToken);
 
     /// <summary>
+    /// Takes a key into the authority's domain for ever, and gives it a name and roles. If the cluster serves only
+    /// listed clients, also lists the key. After a failure you can repeat the call.
+    /// </summary>
+    /// <param name="authority">A client with the key of a role authority.</param>
+    /// <param name="consent">The key's consent to the authority's domain.</param>
+    /// <param name="name">A name that no other client has, such as <c>ada@bank</c>. See <see cref="SetRolesAsync"/>.</param>
+    /// <param name="roles">Up to 32 of the domain's roles.</param>
+    /// <param name="cancellationToken">Cancels the wait.</param>
+    /// <returns>A task that completes when the key can call under its name.</returns>
+    /// <inheritdoc cref="SetRolesAsync" path="/exception"/>
+    public static async Task EnrollAsync(this PbftClient authority, KeyConsent consent, string name, IEnumerable<string> roles, CancellationToken cancellationToken = default)
+    {
+        ArgumentNullException.ThrowIfNull(authority);
+        ArgumentNullException.ThrowIfNull(consent);
+        ArgumentNullException.ThrowIfNull(name);
+        await ChangeAsync(authority, GrainCall.SetRoles($"{consent}", name, [.. roles]), cancellationToken);
+        await ClientListClient.AllowNamedAsync(authority, consent, name, cancellationToken);
+    }
+
+    /// <summary>
     /// Lets a named client make calls on behalf of users, with <see cref="UserClientExtensions.ForUser"/>.
     /// </summary>
     /// <param name="authority">A client with the key of the cluster's role authority.</param>
@@ -235,7 +257,7 @@ public static class GrainDataExtensions
     /// <param name="cancellationToken">Cancels the wait.</param>
     /// <returns>A task that completes when the replicas have executed the change.</returns>
     /// <exception cref="UnauthorizedAccessException">
-    /// <paramref name="authority"/> is not the role authority.
+    /// <paramref name="authority"/> is not a role authority, or the change reaches beyond its domain and roles.
     /// </exception>
     /// <exception cref="PbftOperationException">The client has no name, or the grant is malformed.</exception>
     /// <exception cref="PbftException">
@@ -254,7 +276,7 @@ public static class GrainDataExtensions
     /// </summary>
     /// <returns>A task that completes when the replicas have executed the change.</returns>
     /// <exception cref="UnauthorizedAccessException">
-    /// <paramref name="authority"/> is not the role authority.
+    /// <paramref name="authority"/> is not a role authority, or the change reaches beyond its domain and roles.
     /// </exception>
     /// <exception cref="PbftException">
     /// The cluster did not answer, or refused the request for another reason.
@@ -268,7 +290,7 @@ public static class GrainDataExtensions
     /// <summary>Lists all clients that have a name.</summary>
     /// <returns>The clients with their names and roles, sorted by id.</returns>
     /// <exception cref="UnauthorizedAccessException">
-    /// <paramref name="authority"/> is not the role authority.
+    /// <paramref name="authority"/> is neither a role authority nor a member.
     /// </exception>
     /// <exception cref="PbftException">
     /// The cluster did not answer, or refused the request for another reason.

@@ -89,6 +89,12 @@ public abstract class ReplicatedGrain : IGrainBase
     protected string? CallerName => Transaction.CallerInfo?.Name;
 
     /// <summary>
+    /// The organisation that vouches for <see cref="CallerName"/>, such as <c>bank-a</c>; null if there is no name, or
+    /// the name has no domain. A role means the same in all domains, so check this too if several have the role.
+    /// </summary>
+    protected string? CallerDomain => Transaction.CallerInfo?.Domain;
+
+    /// <summary>
     /// The name that the role authority (a client that may assign names and roles) gave to <see cref="Caller"/> itself;
     /// null if it has none.
     /// </summary>

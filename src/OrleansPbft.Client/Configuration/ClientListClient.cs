@@ -12,6 +12,22 @@ internal sealed class ClientListClient(IPbftClient client)
     public async Task<ListedEntry[]> ListAsync(string after, CancellationToken cancellationToken) =>
         Decode(await _service.QueryAsync([new ListClients(after).Encode()], cancellationToken));
 
+    /// <summary>Gets a client's entry; null if it is not listed.</summary>
+    public async Task<ListedEntry?> FindAsync(ClientId id, CancellationToken cancellationToken) =>
+        Array.Find(await ListAsync(after: $"{id}"[..^1], cancellationToken), entry => entry.Client == $"{id}");
+
+    /// <summary>Lists a key that an authority has named, unless it is listed already or the cluster has no list.</summary>
+    /// <inheritdoc cref="ChangeAsync"/>
+    public static async Task AllowNamedAsync(PbftClient authority, KeyConsent consent, string name, CancellationToken cancellationToken)
+    {
+        if (!authority.Cluster.Services.Contains(IClientList.ServiceName))
+            return;
+        var list = new ClientListClient(authority);
+        var label = name.Replace('@', '.').Replace(':', '.');
+        if (await list.FindAsync(consent.Client, cancellationToken) is null)
+            await list.ChangeAsync(new AllowClient($"{consent.Client}", label, $"{consent}"), cancellationToken);
+    }
+
     /// <exception cref="PbftOperationException">The replicas refuse the change.</exception>
     public async Task<ListedEntry[]> ChangeAsync(ClientCommand change, CancellationToken cancellationToken) =>
         Decode(await _service.SubmitAsync([change.Encode()], cancellationToken));

@@ -182,6 +182,7 @@ internal sealed record GrainCall(
     public static GrainCall ListClients(string after) => With(nameof(ListClients), after);
 
     /// <summary>Replaces the name and the roles of a client.</summary>
+    /// <param name="client">The client's id. To join a domain, its <see cref="KeyConsent"/> instead.</param>
     public static GrainCall SetRoles(string client, string name, string[] roles) =>
         With(nameof(SetRoles), client, name, roles);
 

@@ -23,11 +23,18 @@ public sealed record ClientInfo(string Id, string Name, IReadOnlyList<string> Ro
     /// </summary>
     [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingNull)]
     public UserGrant? Users { get; init; }
+
+    /// <summary>
+    /// The organisation that vouches for the name: what follows its <c>@</c>, or the domain to which an import has
+    /// assigned a name without one. Null for other names.
+    /// </summary>
+    [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingNull)]
+    public string? Domain { get; init; }
 }
 
 /// <summary>Allows a client, such as a web server, to call grains on behalf of the users of one domain.</summary>
 /// <param name="Domain">
-/// The part of the users' names after the <c>@</c>: 1 to 64 ASCII letters, digits or the characters <c>- _ . :</c>.
+/// The part of the users' names after the <c>@</c>: 1 to 64 small letters, digits, dots, dashes and underscores.
 /// </param>
 /// <param name="Roles">The roles that the client may claim for its users, at most 32.</param>
 public sealed record UserGrant(string Domain, IReadOnlyList<string> Roles);

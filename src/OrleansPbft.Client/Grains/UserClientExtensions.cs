@@ -18,7 +18,8 @@ public static class UserClientExtensions
     /// </param>
     /// <param name="domain">
     /// The name of a group of users, such as <c>bank-a</c>, which must equal the grant's
-    /// <see cref="UserGrant.Domain"/>. Grains see the user's name as <c>NAME@domain</c>.
+    /// <see cref="UserGrant.Domain"/>. Grains see the user's name as <c>NAME@domain</c>. An <c>@</c> or a <c>%</c>
+    /// in NAME is written as <c>%40</c> or <c>%25</c>, as in RFC 7565.
     /// </param>
     /// <returns>
     /// A client that never has the rights of <paramref name="client"/> itself. Calls of services other than the
@@ -48,6 +49,7 @@ public static class UserClientExtensions
         var roles = identities
             .SelectMany(static identity => identity.FindAll(identity.RoleClaimType))
             .Select(static claim => claim.Value);
+        name = name.Replace("%", "%25", StringComparison.Ordinal).Replace("@", "%40", StringComparison.Ordinal);
         return new UserClient(client, new($"{name}@{domain}", [.. roles.Distinct().Order(StringComparer.Ordinal)]));
     }
 }

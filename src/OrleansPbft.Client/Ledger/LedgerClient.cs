@@ -96,7 +96,8 @@ public sealed class LedgerClient
     /// </param>
     /// <returns>A task that completes when f + 1 replicas have confirmed the erasure.</returns>
     /// <exception cref="PbftOperationException">
-    /// This client is not the role authority, the entry does not exist, or the entry itself records an erasure.
+    /// This client is not the role authority of the entry's caller, the entry does not exist, or it records an erasure
+    /// or a change of rights.
     /// </exception>
     /// <exception cref="PbftException">The client got no accepted answer. The derived type says why.</exception>
     public async Task EraseAsync(long index, CancellationToken cancellationToken = default) =>

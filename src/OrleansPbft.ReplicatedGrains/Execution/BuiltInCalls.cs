@@ -1,4 +1,3 @@
-using System.Collections.Immutable;
 using System.Text.Json;
 using OrleansPbft.Client;
 using OrleansPbft.Services;
@@ -12,10 +11,9 @@ namespace OrleansPbft.ReplicatedGrains;
 /// <param name="transaction">
 /// The running transaction. If it has no caller, it acts for this replica's operator, who may read everything.
 /// </param>
-/// <param name="authority">The clients that may assign names and roles.</param>
-internal sealed class BuiltInCalls(GrainTransaction transaction, ImmutableArray<ClientId> authority)
+internal sealed class BuiltInCalls(GrainTransaction transaction)
 {
-    private readonly ClientDirectory _clients = new(transaction.State);
+    private readonly RoleCalls _roles = new(transaction);
 
     /// <summary>
     /// Set if the call waits for new events. The replica then holds the reply back until one of these topics, which
@@ -75,10 +73,10 @@ internal sealed class BuiltInCalls(GrainTransaction transaction, ImmutableArray<
                 )
             ),
             nameof(GrainCall.WhoAmI) => Write(transaction.CallerInfo),
-            nameof(GrainCall.ListClients) => Write(RequireAuthority().List(Required<string>(call, 0))),
-            nameof(GrainCall.SetRoles)
-            or nameof(GrainCall.AllowUsers)
-            or nameof(GrainCall.RemoveRoles) when isOrdered => ChangeRoles(call),
+            nameof(GrainCall.ListClients) => Write(_roles.List(Required<string>(call, 0))),
+            nameof(GrainCall.SetRoles) when isOrdered => Write(_roles.SetRoles(Required<string>(call, 0), Required<string>(call, 1), Required<string[]>(call, 2))),
+            nameof(GrainCall.AllowUsers) when isOrdered => Write(_roles.AllowUsers(Required<string>(call, 0), Argument<UserGrant?>(call, 1))),
+            nameof(GrainCall.RemoveRoles) when isOrdered => Write(_roles.RemoveRoles(Required<string>(call, 0))),
             _ => throw new OperationRejectedException(
                 isOrdered ? "The call names no grain." : $"{call.Call} is not read-only."
             ),
@@ -156,29 +154,6 @@ internal sealed class BuiltInCalls(GrainTransaction transaction, ImmutableArray<
         throw new OperationRejectedException(
             $"{name} has no {(member.EndsWith('/') ? "collection" : "state")} '{member.TrimEnd('/')}'. {grain.Name} has: {string.Join(", ", existing)}."
         );
-    }
-
-    private ClientDirectory RequireAuthority() =>
-        transaction.Caller is not { } caller || (authority.Contains(caller) && transaction.User is null)
-            ? _clients
-            : throw new UnauthorizedAccessException(
-                authority.IsEmpty
-                    ? "This cluster was founded without a role authority, so nobody can have roles. Found one with Pbft:RoleAuthority, or with 'keys init --role-authority'."
-                    : $"Only the role authority ({string.Join(", ", authority)}) may list and change roles, and the client {caller} is not it."
-            );
-
-    private byte[] ChangeRoles(GrainCall call)
-    {
-        var clients = RequireAuthority();
-        if (!ClientId.TryParse(Required<string>(call, 0), out var client))
-            throw new OperationRejectedException("A client's id has 32 hexadecimal digits.");
-        if (call.Call == nameof(GrainCall.SetRoles))
-            clients.Set(client, Required<string>(call, 1), Required<string[]>(call, 2));
-        else if (call.Call == nameof(GrainCall.AllowUsers))
-            clients.AllowUsers(client, Argument<UserGrant?>(call, 1));
-        else
-            clients.Remove(client);
-        return Write(clients.Find(client));
     }
 
     /// <summary>

@@ -40,6 +40,9 @@ internal sealed class GrainOperation(OperationContext context)
     /// <summary>True if a query was refused because its index is being filled.</summary>
     public bool NeedsIndex { get; set; }
 
+    /// <summary>True if the operation may enlarge a state that has reached its quota.</summary>
+    public bool IsExemptFromQuota { get; set; }
+
     public OperationNotes Notes => new(Effects, _topics ?? (IReadOnlyCollection<string>)[]);
 
     /// <summary>

@@ -1,5 +1,4 @@
 using System.Buffers;
-using System.Collections.Immutable;
 using System.Text;
 using OrleansPbft.Client;
 using OrleansPbft.Core;
@@ -13,7 +12,7 @@ namespace OrleansPbft.ReplicatedGrains;
 /// <param name="MayHaveHidden">See <see cref="OrderedStore.MayHaveHidden"/>.</param>
 /// <param name="Restores">See <see cref="GrainOutcomeApplier.Restores"/>.</param>
 internal sealed record GrainSettings(
-    ImmutableArray<ClientId> RoleAuthority,
+    RoleAuthorityList RoleAuthority,
     IClientList? ListedClients,
     MemberKeys Members,
     bool MayHaveHidden,
@@ -171,7 +170,7 @@ internal sealed class GrainRunner(GrainClasses classes, ProtocolOptions options,
         var result = Execute(call, request, ordered.Context.Client);
 
         // An outbox answer is exempt from the quota, because its request was accepted earlier.
-        if (request is not { Grain: "", Call: nameof(GrainCall.Answer) })
+        if (request is not { Grain: "", Call: nameof(GrainCall.Answer) } && !ordered.IsExemptFromQuota)
             RequireQuota(ordered, size, call.Start);
         var tried = Complete(call, ordered, result, (new(request.Grain, request.Key), request.Call));
         if (ordered.NestedFailure is var (nested, caught))
@@ -311,7 +310,7 @@ internal sealed class GrainRunner(GrainClasses classes, ProtocolOptions options,
     private ReadOnlyMemory<byte> Dispatch(RunningCall call, GrainCall request, GrainTransaction transaction)
     {
         var revision = Values.Revision;
-        var builtIn = request.Grain.Length == 0 ? new BuiltInCalls(transaction, _settings.RoleAuthority) : null;
+        var builtIn = request.Grain.Length == 0 ? new BuiltInCalls(transaction) : null;
         var result = builtIn is null
             ? transaction.Run(request)
             : builtIn.Run(request, isOrdered: call.Ordered is not null);
@@ -336,6 +335,7 @@ internal sealed class GrainRunner(GrainClasses classes, ProtocolOptions options,
         using var scope = ExecutionScope.Enter();
         using var transaction = new GrainTransaction(classes, Values, call.Ordered, caller, budget, _settings.Members)
         {
+            RoleAuthority = _settings.RoleAuthority,
             ListedClients = _settings.ListedClients,
             Monitor = call.Monitor,
             Cluster = _settings.Cluster,

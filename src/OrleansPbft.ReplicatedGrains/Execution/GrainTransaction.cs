@@ -79,7 +79,7 @@ internal sealed class GrainTransaction : GrainFactoryBase, IDisposable
     /// <summary>The name and roles of the caller's key; null if it has none.</summary>
     public ClientInfo? ClientInfo
     {
-        get => field ??= Caller is { } caller ? new ClientDirectory(State).Find(caller) : null;
+        get => field ??= Caller is { } caller ? Clients.Find(caller) : null;
         init;
     }
 
@@ -95,6 +95,10 @@ internal sealed class GrainTransaction : GrainFactoryBase, IDisposable
 
     /// <summary>The clients that may use the cluster; null if all may.</summary>
     public IClientList? ListedClients { get; init; }
+
+    public RoleAuthorityList RoleAuthority { get => field ??= []; init; }
+
+    public ClientDirectory Clients => field ??= new(State, RoleAuthority);
 
     public MemberKeys Members { get; }
 
@@ -200,7 +204,7 @@ internal sealed class GrainTransaction : GrainFactoryBase, IDisposable
     /// </summary>
     /// <inheritdoc cref="ClientDirectory.Admit"/>
     public void SignIn(GrainUser? user) =>
-        User = user is null ? null : new ClientDirectory(State).Admit(Caller!.Value, user);
+        User = user is null ? null : Clients.Admit(Caller!.Value, user);
 
     /// <inheritdoc cref="ICallMonitor.OnCall"/>
     public void Announce(GrainPath grain, string method)
@@ -242,7 +246,7 @@ internal sealed class GrainTransaction : GrainFactoryBase, IDisposable
             // The client that caused this one-way call may have lost its access since. The call then still runs, but
             // without a caller and so without that client's rights. Dropping the call could leave work half done, such
             // as a transfer that has debited one account but not credited the other.
-            if (new ClientDirectory(State).Readmit(call.Caller, ListedClients) is { } caller)
+            if (Clients.Readmit(call.Caller, ListedClients) is { } caller)
                 (Caller, User) = caller;
             var invocation = new OneWayInvocation(grain, path, call, sender);
             Announce(path, invocation.Name);
@@ -474,9 +478,8 @@ internal sealed class GrainTransaction : GrainFactoryBase, IDisposable
         var publisher = Classes.Find(publisherName);
         if (publisher?.AllowsSubscriber(subscriber) == true)
             return null;
-        var clients = new ClientDirectory(State);
-        var reader = clients.Readmit(subscription.Caller, ListedClients) is var (client, user)
-            ? user ?? clients.Find(client)
+        var reader = Clients.Readmit(subscription.Caller, ListedClients) is var (client, user)
+            ? user ?? Clients.Find(client)
             : null;
         return publisher?.AllowsRead(GrainData.Events, reader, stream.Key) == true
             ? null

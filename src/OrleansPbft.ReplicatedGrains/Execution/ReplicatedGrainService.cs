@@ -1,4 +1,3 @@
-using System.Collections.Immutable;
 using System.Text;
 using System.Text.Json;
 using OrleansPbft.Client;
@@ -31,7 +30,7 @@ internal sealed class ReplicatedGrainService(
     GrainClasses classes,
     ReminderClock? clock = null,
     IGrainServiceObserver? observer = null
-) : IEndorsedService, ILedgerAccess, ICallRecorder, IWatchedService, IPrefetchedService, IBacklogSource
+) : IEndorsedService, ILedgerAccess, ICallRecorder, IWatchedService, IPrefetchedService, IBacklogSource, IDomainSource
 {
     public const string TableName = ExportedEntry.GrainsTable;
 
@@ -49,7 +48,7 @@ internal sealed class ReplicatedGrainService(
     public ClusterId Cluster { get; set; }
 
     /// <summary>The clients that may give names and roles. They are part of the cluster's configuration.</summary>
-    public ImmutableArray<ClientId> RoleAuthority { get; set; } = [];
+    public RoleAuthorityList RoleAuthority { get; set; } = [];
 
     /// <summary>The clients that may use the cluster; null if all may.</summary>
     public IClientList? ListedClients { get; set; }
@@ -145,7 +144,7 @@ internal sealed class ReplicatedGrainService(
         }
     }
 
-    bool ILedgerAccess.IsNamed(ClientId client) => new ClientDirectory(Values).Contains(client);
+    bool ILedgerAccess.IsNamed(ClientId client) => ClientDirectory.Contains(Values, client);
 
     /// <summary>
     /// Returns the key of the called grain's record: <c>Account/alice</c> for <c>Account/alice.Deposit</c>.
@@ -155,8 +154,19 @@ internal sealed class ReplicatedGrainService(
             ? Encoding.UTF8.GetBytes(name, 0, length)
             : [];
 
+    string? IDomainSource.DomainOf(ClientId client) => new ClientDirectory(Values, RoleAuthority).DomainOf(client);
+
+    string? IDomainSource.AuthorOf(ReadOnlySpan<byte> operation) =>
+        GrainCall.Decode(operation) is { Grain: "", Call: nameof(GrainCall.Answer), Args: [_, var answer, ..] }
+            ? ServiceJson.Decode<MemberAnswer>(answer.Json.Span).Member
+            : null;
+
+    /// <remarks>A poll has no personal data, and runs the work of any organisation.</remarks>
+    bool IDomainSource.IsPermanent(ReadOnlySpan<byte> operation) =>
+        GrainCall.Decode(operation) is { Grain: "", Call: nameof(GrainCall.SetRoles) or nameof(GrainCall.AllowUsers) or nameof(GrainCall.RemoveRoles) or nameof(GrainCall.Remind) };
+
     private bool AllowsHistory(GrainClass grain, string key, ClientId reader) =>
-        grain.AllowsRead(GrainData.History, new ClientDirectory(Values).Find(reader), key);
+        grain.AllowsRead(GrainData.History, new ClientDirectory(Values, RoleAuthority).Find(reader), key);
 
     private GrainSettings GetSettings() =>
         new(RoleAuthority, ListedClients, Members, _applier.MayHaveHidden, _applier.Restores)

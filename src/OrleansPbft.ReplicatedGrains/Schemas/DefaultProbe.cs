@@ -39,7 +39,7 @@ internal sealed class DefaultProbe(Codec owner, Member member, Codec codec)
         );
         return new(classes, state, new(call), call.Client, budget)
         {
-            ClientInfo = new($"{call.Client}", $"caller-{number}", []),
+            ClientInfo = new($"{call.Client}", $"caller-{number}", []) { Domain = $"domain-{number}" },
         };
     }
 

@@ -13,71 +13,106 @@ namespace OrleansPbft.ReplicatedGrains;
 /// </param>
 internal sealed record StoredCaller(string Client, GrainUser? User);
 
-/// <summary>
-/// Stores the names and roles of clients. They are assigned by the role authority: the clients that the cluster's
-/// configuration allows to do so.
-/// </summary>
-internal sealed class ClientDirectory(ServiceState state)
+/// <summary>Stores the names and roles of clients. <see cref="RoleCalls"/> decides who may change them.</summary>
+/// <remarks>
+/// A quorum can reduce a domain's roles, and an import can bring any. So the stored roles are intersected with the
+/// domain's whenever they are read.
+/// </remarks>
+internal sealed class ClientDirectory(ServiceState state, RoleAuthorityList authority)
 {
     public const string ById = "~client/";
+
+    /// <summary>The domains of removed keys, and of removed names without an @. No other domain can take these.</summary>
+    public const string Former = "~former/";
+
+    private const string FormerKey = Former + "key/";
+    private const string FormerName = Former + "name/";
     private const string ByName = "~client-name/";
     private const int MaxRoles = 32;
-    private const int MaxChars = 64;
     private const int MaxUserChars = 320;
-    private const int PageSize = 8; // so that a page stays within the size limit of a reply
+    private const int PageBytes = 8 << 10; // of stored rows, so that a page stays within the size limit of a reply
 
-    public ClientInfo? Find(ClientId client) => state.Get<ClientInfo>($"{ById}{client}");
+    public static bool Contains(ServiceState state, ClientId client) => state.Contains($"{ById}{client}");
 
-    public bool Contains(ClientId client) => state.Contains($"{ById}{client}");
+    /// <summary>Gets a client with the roles that count now; null if it has no name.</summary>
+    public ClientInfo? Find(ClientId client) => FindStored(client) is { } stored ? Confine(stored) : null;
+
+    /// <summary>Gets a client as its authority has set it. Never authorize by these roles.</summary>
+    public ClientInfo? FindStored(ClientId client) => state.Get<ClientInfo>($"{ById}{client}");
+
+    /// <inheritdoc cref="IDomainSource.DomainOf"/>
+    public string? DomainOf(ClientId client) => FindStored(client)?.Domain ?? state.Get<string>($"{FormerKey}{client}");
+
+    /// <summary>Gets the domain that may give a name. A name without an @ gets one only from an import.</summary>
+    public string? DomainOf(string name) =>
+        Domain.In(name)
+        ?? (ClientId.TryParse(state.Get<string>(ByName + name), out var holder) ? DomainOf(holder) : state.Get<string>(FormerName + name));
 
     /// <summary>Lists the next page of clients, by id. It is empty after the last client.</summary>
-    public ClientInfo[] List(string after) =>
-        [.. state.Keys(ById, after + '\0').Take(PageSize).Select(id => state.Get<ClientInfo>(ById + id)!)];
-
-    /// <exception cref="OperationRejectedException">A name or role is malformed, or the name is in use.</exception>
-    public void Set(ClientId client, string name, string[] roles)
+    public List<ClientInfo> List(string after)
     {
-        if (roles.Length > MaxRoles || !roles.Append(name).All(IsName))
-            throw new OperationRejectedException(
-                $"A name or role has 1 to {MaxChars} ASCII letters, digits and the signs - _ . @ :, and a client has at most {MaxRoles} roles."
-            );
-        var users = Find(client)?.Users;
-        Remove(client);
-        if (state.Get<string>(ByName + name) is { } other)
-            throw new OperationRejectedException(
-                $"The client {other} has the name {name}. Remove that client first, or choose another name."
-            );
-        state.Put(ByName + name, $"{client}");
-        state.Put($"{ById}{client}", new ClientInfo($"{client}", name, Sort(roles)) { Users = users });
+        List<ClientInfo> page = [];
+        var bytes = 0;
+        foreach (var (_, stored) in state.RangeBytes(ById, after + '\0'))
+        {
+            page.Add(Confine(state.Decode<ClientInfo>(stored)));
+            bytes += stored.Length;
+            if (bytes >= PageBytes)
+                break;
+        }
+
+        return page;
     }
 
-    /// <summary>
-    /// Sets the grant that lets a client, such as a web server, call on behalf of the users of one domain. Null revokes
-    /// the grant.
-    /// </summary>
-    /// <exception cref="OperationRejectedException">The client has no name, or the grant is malformed.</exception>
-    public void AllowUsers(ClientId client, UserGrant? users)
+    /// <exception cref="OperationRejectedException">The name is malformed.</exception>
+    public static void RequireName(string name)
     {
-        var known = Find(client)
-            ?? throw new OperationRejectedException($"The client {client} has no name. Give it one first.");
-        if (
-            users is not null
-            && (
-                users.Roles.Count > MaxRoles
-                || !users.Roles.Append(users.Domain).All(IsName)
-                || users.Domain.Contains('@')
-            )
-        )
+        if (!Domain.IsRole(name) || name[0] == '@' || (Domain.In(name) is { } domain && !Domain.IsName(domain)))
             throw new OperationRejectedException(
-                $"A domain or role has 1 to {MaxChars} ASCII letters, digits and the signs - _ . :, and a grant has at most {MaxRoles} roles."
+                $"A name has {Domain.RoleRule}. It may end with one @ and a domain, which has {Domain.NameRule}."
             );
-        state.Put(
-            $"{ById}{client}",
-            known with
-            {
-                Users = users is null ? null : users with { Roles = Sort(users.Roles) },
-            }
-        );
+    }
+
+    /// <summary>Adds a client, or replaces its name, roles and grant.</summary>
+    /// <exception cref="OperationRejectedException">The entry is malformed, or its name is in use.</exception>
+    public void Set(ClientId client, ClientInfo entry)
+    {
+        RequireName(entry.Name);
+        if (entry.Users is { } grant && !Domain.IsName(grant.Domain))
+            throw new OperationRejectedException($"A domain has {Domain.NameRule}.");
+        entry = MapRoles(entry with { Id = $"{client}" }, Normalize);
+        if (state.Get<string>(ByName + entry.Name) is { } other && other != entry.Id)
+            throw new OperationRejectedException(
+                $"The client {other} has the name {entry.Name}. Remove that client first, or choose another name."
+            );
+        if (FindStored(client) is { } earlier && earlier.Name != entry.Name)
+            ReleaseName(earlier);
+        state.Put(ByName + entry.Name, entry.Id);
+        state.Put($"{ById}{client}", entry);
+    }
+
+    /// <summary>Adds a client of an export. Its name stays as it is, because grains have it in their keys and values.</summary>
+    /// <param name="defaultDomain">For an entry that shows no domain; null for none.</param>
+    /// <exception cref="InvalidDataException">The entry does not fit the cluster's domains.</exception>
+    /// <inheritdoc cref="Set" path="/exception"/>
+    public void Import(ClientInfo entry, string? defaultDomain)
+    {
+        if (!ClientId.TryParse(entry.Id, out var client))
+            throw new InvalidDataException("A client's id has 32 hexadecimal digits.");
+        var domain = Domain.In(entry.Name) ?? entry.Domain;
+        if (authority.HasDomains)
+        {
+            domain ??= entry.Users?.Domain ?? defaultDomain
+                ?? throw new InvalidDataException(
+                    $"The name {entry.Name} has no domain. Add a \"domain\" to its json, or give --default-domain."
+                );
+            if (authority.Find(domain) is null)
+                throw new InvalidDataException($"{entry.Name} is in the domain {domain}. Add that with --role-authority.");
+            if ((entry.Users?.Domain ?? domain) != domain || (entry.Domain ?? domain) != domain)
+                throw new InvalidDataException($"{entry.Name} is in the domain {domain}, but its json also names another.");
+        }
+
+        Set(client, entry with { Domain = domain });
     }
 
     /// <summary>
@@ -103,32 +138,50 @@ internal sealed class ClientDirectory(ServiceState state)
 
     public void Remove(ClientId client)
     {
-        if (Find(client) is not { } known)
+        if (FindStored(client) is not { } known)
             return;
-        state.Delete(ByName + known.Name);
+        ReleaseName(known);
         state.Delete($"{ById}{client}");
+        if (authority.HasDomains)
+            state.Put($"{FormerKey}{client}", known.Domain);
+    }
+
+    private static ClientInfo MapRoles(ClientInfo entry, Func<IReadOnlyList<string>, string[]> map) =>
+        entry with { Roles = map(entry.Roles), Users = entry.Users is { } grant ? grant with { Roles = map(grant.Roles) } : null };
+
+    private static string[] Normalize(IReadOnlyList<string> roles) =>
+        roles.Count <= MaxRoles && roles.All(Domain.IsRole)
+            ? [.. roles.Distinct().Order(StringComparer.Ordinal)]
+            : throw new OperationRejectedException($"A role has {Domain.RoleRule}, and a client or a grant has at most {MaxRoles} roles.");
+
+    private void ReleaseName(ClientInfo holder)
+    {
+        state.Delete(ByName + holder.Name);
+        if (holder.Domain is not null && Domain.In(holder.Name) is null)
+            state.Put(FormerName + holder.Name, holder.Domain);
+    }
+
+    private ClientInfo Confine(ClientInfo stored)
+    {
+        if (!authority.HasDomains)
+            return stored;
+        var approved = authority.Find(stored.Domain)?.Roles ?? [];
+        // A cluster that has got its first domain after an import can have a grant for a foreign domain.
+        var own = stored.Users is { } grant && grant.Domain != stored.Domain ? stored with { Users = null } : stored;
+        return MapRoles(own, roles => [.. roles.Where(role => approved.Contains(role))]);
     }
 
     private ClientInfo? TryAdmit(ClientId client, GrainUser user, out string? problem)
     {
-        var at = user.Name.LastIndexOf('@');
         var grant = Find(client)?.Users;
         problem =
             grant is null
                 ? "It may call for no user. The role authority can allow that, with AllowUsersAsync or 'pbft grains roles users'."
-            : user.Name[(at + 1)..] != grant.Domain ? $"The names of its users end with @{grant.Domain}."
-            : at < 1 || user.Name.Length > MaxUserChars || user.Name.Any(char.IsControl)
+            : Domain.In(user.Name) != grant.Domain ? $"The names of its users end with @{grant.Domain}, and have no other @."
+            : user.Name[0] == '@' || user.Name.Length > MaxUserChars || user.Name.Any(char.IsControl)
                 ? $"A user's name has at most {MaxUserChars} characters, and no control characters."
             : state.Contains(ByName + user.Name) ? "A client has that name."
             : null;
-        return problem is null ? new($"{client}", user.Name, [.. grant!.Roles.Intersect(user.Roles)]) : null;
+        return problem is null ? new($"{client}", user.Name, [.. grant!.Roles.Intersect(user.Roles)]) { Domain = grant.Domain } : null;
     }
-
-    private static string[] Sort(IEnumerable<string> roles) => [.. roles.Distinct().Order(StringComparer.Ordinal)];
-
-    private static bool IsName(string? text) =>
-        text?.Length is > 0 and <= MaxChars
-        && text.All(static character =>
-            char.IsAsciiLetterOrDigit(character) || character is '-' or '_' or '.' or '@' or ':'
-        );
 }

@@ -50,6 +50,11 @@ internal sealed class GrainImport(GrainClasses classes, OrderedStore store, Prot
     /// <summary>How many events and stored results of idempotent calls were left out.</summary>
     public long LeftOut { get; private set; }
 
+    public required RoleAuthorityList RoleAuthority { get; init; }
+
+    /// <summary>The domain of the names whose lines show none; null to refuse those in a cluster with domains.</summary>
+    public string? DefaultDomain { get; init; }
+
     public long Grains { get; private set; }
 
     /// <summary>How many named clients were imported.</summary>
@@ -197,14 +202,11 @@ internal sealed class GrainImport(GrainClasses classes, OrderedStore store, Prot
             return; // the new cluster fills all indexes again
         if (Begins(ClientDirectory.ById))
         {
-            var client = ServiceJson.Decode<ClientInfo>(json);
-            var id = ClientId.TryParse(client.Id, out var parsed)
-                ? parsed
-                : throw new InvalidDataException("A client's id has 32 hexadecimal digits.");
-            new ClientDirectory(_state).Set(id, client.Name, [.. client.Roles]);
-            new ClientDirectory(_state).AllowUsers(id, client.Users);
+            new ClientDirectory(_state, RoleAuthority).Import(ServiceJson.Decode<ClientInfo>(json), DefaultDomain);
             Clients++;
         }
+        else if (Begins(ClientDirectory.Former))
+            _state.Put(key, ServiceJson.Decode<string>(json));
         else if (Begins(Subscriptions.ByGrain) && Subscriptions.Parse(key) is var (grain, stream))
             new Subscriptions(_state).Set(stream, grain, ServiceJson.Decode<Subscription>(json));
         else if (

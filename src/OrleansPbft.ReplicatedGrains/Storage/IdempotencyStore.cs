@@ -61,7 +61,7 @@ internal sealed class IdempotencyStore(ServiceState state, OperationContext cont
     {
         if (used < MaxBytesPerDay)
             return;
-        if (!new ClientDirectory(state).Contains(context.Client))
+        if (!ClientDirectory.Contains(state, context.Client))
             throw new OperationRejectedException(
                 $"This client's calls with ids took more than {MaxBytesPerDay} bytes in a day. To raise that limit, give the client a name with 'pbft grains roles set'."
             );

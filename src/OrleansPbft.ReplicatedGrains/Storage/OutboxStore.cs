@@ -18,6 +18,9 @@ internal sealed record MemberKeys(ImmutableArray<string> Names, ImmutableArray<P
 {
     public static MemberKeys None { get; } = new([], []);
 
+    /// <inheritdoc cref="ClusterConfiguration.MemberClients"/>
+    public ImmutableArray<ClientId> Clients { get; init; } = [];
+
     /// <summary>The member name of a replica in a local cluster, which runs all replicas in one process.</summary>
     public static string LocalName(int replica) => FormattableString.Invariant($"replica-{replica}");
 

@@ -24,7 +24,7 @@ internal sealed class StateView(GrainTransaction transaction)
     private const int MaxProblemChars = 500;
 
     private static readonly OperationContext ProbeCall = new(new(1), new(1_000_000_000_000_000), new(1), 0, 1);
-    private static readonly ClientInfo ProbeCaller = new($"{ProbeCall.Client}", "caller", []);
+    private static readonly ClientInfo ProbeCaller = new($"{ProbeCall.Client}", "caller", []) { Domain = "domain" };
 
     private readonly HashSet<GrainClass> _announced = [];
     private ServiceState? _emptyState; // shared by the probes until a grain's constructor may have written to it

@@ -78,6 +78,7 @@ public sealed class ReplicatedGrainTester : IPbftClient, IFailureSource
     private long Microseconds => (Time - DateTimeOffset.UnixEpoch).Ticks / TimeSpan.TicksPerMicrosecond;
 
     /// <summary>Makes the client of this name sign the next calls, and gives it exactly these roles.</summary>
+    /// <remarks>A name such as <c>ada@bank</c> gives the client a domain. Every domain has every role here.</remarks>
     /// <returns>The client's id, which depends only on the name.</returns>
     /// <exception cref="PbftOperationException">
     /// There are more than 32 roles, or the name or a role is not 1 to 64 ASCII letters, digits and the signs <c>- _ .

@@ -50,6 +50,9 @@ internal static class ConfigFolder
     /// </summary>
     public const string RecoveredState = "recovered.pbft";
 
+    /// <summary>The digest of the founding document that this founder has last computed, by an import or a recovery.</summary>
+    public const string ComputedDigest = "founding.digest";
+
     /// <summary>Settings of one silo. They override those of the program.</summary>
     public const string Settings = "appsettings.json";
 

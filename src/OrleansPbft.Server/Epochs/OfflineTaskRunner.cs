@@ -32,7 +32,7 @@ internal sealed class OfflineTaskRunner(AddedServices services, IServiceProvider
                 return Identify();
             using var storage = new RecoveryStorage();
             if (task.Import is not null)
-                return Import(task.Import, task.AllowsDefaults, directory, storage);
+                return Import(task, directory, storage);
             var recovery = new StateRecovery(task.Sources, storage);
             var file = RequireServices(recovery.Cluster);
             var program = services.ProgramOf(services.CreateApplication(ClusterOf(file)));
@@ -45,6 +45,7 @@ internal sealed class OfflineTaskRunner(AddedServices services, IServiceProvider
             return new(settings, [.. recovery.Report], [])
             {
                 LostRequests = OutgoingWork.FindLost(recovery.FindLeftOut(state)),
+ LostRoleChanges = RevivedKeys.FindChanged(recovery.FindLeftOut(state)),
             };
         }
         catch (Exception failure) when (failure is InvalidDataException or IOException or UnauthorizedAccessException)
@@ -59,7 +60,7 @@ internal sealed class OfflineTaskRunner(AddedServices services, IServiceProvider
         return new(services.ProgramOf(selected).Identify().ToSettings(), [], []);
     }
 
-    private OfflineResult Import(string lines, bool allowsDefaults, string directory, RecoveryStorage storage)
+    private OfflineResult Import(OfflineTask task, string directory, RecoveryStorage storage)
     {
         var draft = RequireServices(
             ClusterFile.Load(Path.Combine(directory, ConfigFolder.Cluster), allowsUnsigned: true)
@@ -78,7 +79,7 @@ internal sealed class OfflineTaskRunner(AddedServices services, IServiceProvider
                 new FileStream(progress, FileMode.Create, FileAccess.Write, FileShare.ReadWrite)
             );
             line.Write($"[{new string('#', (int)(share * 30)), -30}] {(int)(share * 100)} %");
-        }).Run(lines, allowsDefaults);
+        }) { DefaultDomain = task.DefaultDomain }.Run(task.Import!, task.AllowsDefaults);
         var file = ClusterFile.Of(
             new ClusterConfiguration(
                 ConfigurationChanges.Of([

@@ -195,7 +195,7 @@ internal sealed class ReplicaFolder : IMemberFolder
         {
             [KeyOf(nameof(PbftOptions.Replicas))] = Text(File.Current.Membership.Cluster.Replicas),
             [KeyOf(nameof(PbftOptions.Service))] = File.Current.Service,
-            [authorityKey] = RoleAuthorityList.Format(File.Current.RoleAuthority.AsSpan()),
+            [authorityKey] = File.Current.RoleAuthority.ToString(),
         };
         for (var i = 0; i < values.Length; i++)
             shared.Add(KeyOf(AgreedParameters.Names[i]), Text(values[i]));
@@ -211,7 +211,7 @@ internal sealed class ReplicaFolder : IMemberFolder
             {
                 if (!provider.TryGet(key, out var other) || other == value)
                     continue;
-                if (key == authorityKey && RoleAuthorityList.Matches(other, File.Current.RoleAuthority))
+                if (key == authorityKey && File.Current.RoleAuthority.Matches(other))
                     continue;
                 problems.Add(
                     $"{key} ('{other}') must be the same for all replicas, and the cluster file has '{value}'. Remove this setting."

@@ -24,6 +24,9 @@ internal sealed class StateImport(ReplicatedState empty, IServiceProvider servic
     private readonly Dictionary<string, (int Table, OrderedStore Store)> _stores = [];
     private GrainImport? _grains;
 
+    /// <inheritdoc cref="GrainImport.DefaultDomain"/>
+    public string? DefaultDomain { get; set; }
+
     /// <param name="allowsDefaults">True to accept values that lack members, which then get their defaults.</param>
     /// <returns>The imported state, and the lines of a report for the operator.</returns>
     /// <exception cref="InvalidDataException">
@@ -46,8 +49,7 @@ internal sealed class StateImport(ReplicatedState empty, IServiceProvider servic
             Invariant.Require(store.Restore(new(_buffer.Tables[index + 1])), "these services keep an ordered store");
             _stores[service.Name] = (index + 1, store);
             _grains =
-                service is ReplicatedGrainService
-                    ? new(services.GetRequiredService<GrainClasses>(), store, empty.Options)
+                service is ReplicatedGrainService grains ? new(services.GetRequiredService<GrainClasses>(), store, empty.Options) { RoleAuthority = grains.RoleAuthority, DefaultDomain = DefaultDomain }
                     : _grains;
         }
 

@@ -32,7 +32,7 @@ internal sealed class PbftOptionsValidator(AddedServices services) : IValidateOp
             $"No service may have the ledger's name, {ILedger.ServiceName}."
         );
         if (!RoleAuthorityList.TryParse(options.RoleAuthority, out _, out var wrongId))
-            problems.Add($"RoleAuthority must be client ids, separated by commas. {wrongId}");
+            problems.Add($"RoleAuthority must be client ids with commas, or domains with semicolons. {wrongId}");
         Require(
             options.ClientTimeout > TimeSpan.Zero && options.ClientTimeout <= TimeSpan.FromHours(1),
             $"ClientTimeout ({options.ClientTimeout}) must be above 0, and at most 1 h."

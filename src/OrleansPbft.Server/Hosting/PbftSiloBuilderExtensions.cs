@@ -295,6 +295,9 @@ public static class PbftSiloBuilderExtensions
         Action<PbftOptions>? configure = null
     )
     {
+        // No proposal can add such an authority later.
+        if (!folder.File.Current.RoleAuthority.Unconfined.IsEmpty)
+            throw PbftOptions.Invalid([RoleAuthorityList.FederationRule]);
         builder.Choose(new FederationKind(nameof(AddPbftFederationMember), folder));
         builder.Services.AddFederation();
         builder.Services.AddMember(folder, configure);
@@ -358,8 +361,8 @@ public static class PbftSiloBuilderExtensions
                 )
             )
             .Validate(
-                options => RoleAuthorityList.Matches(options.RoleAuthority, authority),
-                $"RoleAuthority must be the same for all replicas, and the cluster file has '{RoleAuthorityList.Format(authority.AsSpan())}'. "
+                options => authority.Matches(options.RoleAuthority),
+                $"RoleAuthority must be the same for all replicas, and the cluster file has '{authority}'. "
                     + "Do not set it for a replica with a folder. 'keys init --role-authority' and 'members propose' set it."
             );
         services.AddSingleton<SiloEnvironment>().AddSingleton<BackupSource>().AddHostedService<MemoryCheck>();

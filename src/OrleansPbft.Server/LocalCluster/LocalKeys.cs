@@ -39,7 +39,7 @@ internal static class LocalKeys
     public static ImmutableArray<KeyPair> LoadOrCreate(
         string journalDirectory,
         int replicas,
-        ImmutableArray<ClientId> roleAuthority
+        RoleAuthorityList roleAuthority
     )
     {
         try
@@ -61,7 +61,7 @@ internal static class LocalKeys
     private static ImmutableArray<KeyPair> LoadOrCreateAll(
         string journalDirectory,
         int replicas,
-        ImmutableArray<ClientId> roleAuthority
+        RoleAuthorityList roleAuthority
     )
     {
         var folder = Path.Combine(journalDirectory, Folder);
@@ -95,22 +95,22 @@ internal static class LocalKeys
     /// authority is hashed into the cluster's id, so the journals would detect the change too. But their error could
     /// not name the original value.
     /// </summary>
-    private static void RequireRoleAuthority(string folder, ImmutableArray<ClientId> roleAuthority)
+    private static void RequireRoleAuthority(string folder, RoleAuthorityList roleAuthority)
     {
         var path = Path.Combine(folder, RoleAuthorityFile);
         var original = File.Exists(path) ? File.ReadAllText(path).Trim() : "";
-        if (RoleAuthorityList.Matches(original, roleAuthority))
+        if (roleAuthority.Matches(original))
             return;
         throw new JournalMismatchException(
-            $"The cluster in {Path.GetDirectoryName(folder)} was founded with RoleAuthority '{original}', but Pbft:RoleAuthority is now '{RoleAuthorityList.Format(roleAuthority.AsSpan())}'. "
+            $"The cluster in {Path.GetDirectoryName(folder)} was founded with RoleAuthority '{original}', but Pbft:RoleAuthority is now '{roleAuthority}'. "
                 + "It cannot change. Set it back, or give a new cluster another JournalDirectory. Nothing was changed."
         );
     }
 
-    private static void SaveRoleAuthority(string folder, ImmutableArray<ClientId> roleAuthority)
+    private static void SaveRoleAuthority(string folder, RoleAuthorityList roleAuthority)
     {
         var path = Path.Combine(folder, RoleAuthorityFile);
-        File.WriteAllText(path, RoleAuthorityList.Format(roleAuthority.AsSpan()) + "\n");
+        File.WriteAllText(path, roleAuthority + "\n");
         using var file = File.OpenHandle(path, access: FileAccess.Write);
         FileSync.Flush(file, path);
     }
@@ -122,7 +122,7 @@ internal static class LocalKeys
     }
 
     /// <summary>Creates all keys atomically, in a temporary folder that is renamed when it is complete.</summary>
-    private static void Create(string folder, int replicas, ImmutableArray<ClientId> roleAuthority)
+    private static void Create(string folder, int replicas, RoleAuthorityList roleAuthority)
     {
         var unfinished = folder + ".new";
         if (Directory.Exists(unfinished))

@@ -41,7 +41,9 @@ public sealed class PbftOptions
     /// </summary>
     /// <value>
     /// Empty by default, so nobody can have roles. An id has 32 hexadecimal digits, as in
-    /// <c>KeyFile.LoadOrCreate("admin.pem").ClientId.ToString()</c>. Except in a local cluster, the value comes from
+    /// <c>KeyFile.LoadOrCreate("admin.pem").ClientId.ToString()</c>. To confine each to a domain and its roles, as a
+    /// federation must, write <c>domain=bank keys=ID roles=teller,auditor; domain=shop keys=ID</c>.
+    /// Except in a local cluster, the value comes from
     /// the member's cluster file.
     /// </value>
     public string RoleAuthority { get; set; } = "";

@@ -47,11 +47,11 @@ internal sealed class AddedServices(IServiceProvider services, IEnumerable<Servi
     public IReplicatedService[] Create(EpochContext cluster)
     {
         var own = CreateApplication(cluster);
+        var clients = cluster.Configuration?.Access == AccessMode.Listed ? cluster.CreateRegister() : null;
         if (cluster.Info.HasLedger)
-            own = [.. own, new LedgerService(cluster.Options, cluster.Info.Services, own, cluster.RoleAuthority)];
+            own = [.. own, new LedgerService(cluster.Options, cluster.Info.Services, own, cluster.RoleAuthority, clients)];
         if (cluster.Configuration is not { } configuration)
             return own;
-        var clients = configuration.Access == AccessMode.Listed ? cluster.CreateRegister() : null;
         foreach (var grains in own.OfType<ReplicatedGrainService>())
             grains.ListedClients = clients;
         return [.. own, .. clients is null ? [] : new[] { clients }, new ConfigurationService(configuration, clients)];
@@ -73,8 +73,7 @@ internal sealed class AddedServices(IServiceProvider services, IEnumerable<Servi
                         .Range(0, cluster.Membership.Replicas.Length)
                         .Select(i => OutboxWorker.NameOf(cluster, new(i))),
                 ],
-                cluster.Membership.Replicas
-            );
+                cluster.Membership.Replicas) { Clients = [.. cluster.Configuration?.MemberClients ?? []] };
         }
 
         return own;

@@ -15,7 +15,8 @@ internal abstract record ClientCommand
 }
 
 /// <summary>Allows a client, named by its id of 32 hexadecimal digits, to use the cluster.</summary>
-internal sealed record AllowClient(string Client, string Name) : ClientCommand;
+/// <param name="Consent">For a new entry, the client's <see cref="KeyConsent"/> to the sender's name on the list.</param>
+internal sealed record AllowClient(string Client, string Name, string? Consent = null) : ClientCommand;
 
 /// <summary>
 /// Removes a client. The result has the removed entry, or is empty if the client was not on the list.
@@ -43,6 +44,7 @@ internal sealed record ListedEntry(string Client, string Name, bool MayChange = 
 internal sealed class ClientRegister : IStateMachine, IClientList, ICountedService
 {
     public const int MaxClients = 65_536;
+    public const string OnlyPermanentClients = "Only the clients in the cluster file may change the list.";
 
     private const int PageSize = 300;
 
@@ -67,6 +69,9 @@ internal sealed class ClientRegister : IStateMachine, IClientList, ICountedServi
     public int PermanentClients => _allowedCounts.Count;
 
     public int Steps { get; private set; }
+
+    /// <summary>False only in tests whose client ids have no keys.</summary>
+    public bool RequiresConsent { get; init; } = true;
 
     public void BeginRequest() => Steps = 0;
 
@@ -104,6 +109,10 @@ internal sealed class ClientRegister : IStateMachine, IClientList, ICountedServi
 
     public ClientId AllowedBy(ClientId client) => _allowed.GetValueOrDefault(client);
 
+    /// <summary>Gets the name of the permanent client that is this client or has allowed it; null if it is not listed.</summary>
+    public string? OrganisationOf(ClientId client) =>
+        _allowed.TryGetValue(client, out var by) ? Find($"{(by == default ? client : by)}")!.Name : null;
+
     public bool Allows(ClientId client) => _allowed.ContainsKey(client);
 
     public void Apply(ReadOnlySpan<byte> operation, in OperationContext context, IBufferWriter<byte> result)
@@ -117,10 +126,10 @@ internal sealed class ClientRegister : IStateMachine, IClientList, ICountedServi
         }
 
         var by = $"{context.Client}";
-        if (Find(by) is not { MayChange: true })
-            throw new OperationRejectedException("Only the clients in the cluster file may change the list.");
-        if (command is AllowClient { Client: var id, Name: var name })
-            Allow(new(id, name, By: by), result);
+        if (Find(by) is not { MayChange: true } sender)
+            throw new OperationRejectedException(OnlyPermanentClients);
+        if (command is AllowClient allow)
+ Allow(allow, sender, result);
         else if (command is RemoveClient former)
             Remove(former.Client, by, result);
     }
@@ -155,8 +164,9 @@ internal sealed class ClientRegister : IStateMachine, IClientList, ICountedServi
 
     // Allow and Remove write the result before they change the list. Writing the result may throw, and a failed
     // operation must leave the state unchanged.
-    private void Allow(ListedEntry client, IBufferWriter<byte> result)
+    private void Allow(AllowClient command, ListedEntry sender, IBufferWriter<byte> result)
     {
+        var client = new ListedEntry(command.Client, command.Name, By: sender.Client);
         if (!TryParse(client.Client, out var id))
             throw new OperationRejectedException("A client's id has 32 hexadecimal digits, in lower case.");
         if (!IClientList.IsName(client.Name))
@@ -165,6 +175,14 @@ internal sealed class ClientRegister : IStateMachine, IClientList, ICountedServi
         var limit = MaxClients / _allowedCounts.Count;
         if (isNew && _allowedCounts[client.By] >= limit)
             throw new OperationRejectedException($"You have allowed {limit} clients, which is the limit.");
+        if (isNew && RequiresConsent)
+        {
+            if (Steps >= Work.OfCommandsInRequest)
+                throw new NotExecutedException();
+            Steps += Work.OfMemberSignature;
+            KeyConsent.Require(command.Consent, id, sender.Name);
+        }
+
         WriteResult([client], result);
         Put(client);
         if (!isNew)

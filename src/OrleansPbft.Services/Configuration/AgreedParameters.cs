@@ -79,15 +79,15 @@ internal static class AgreedParameters
     /// </summary>
     /// <param name="service">The names of the services.</param>
     /// <param name="options">The cluster's options. Those in <see cref="Names"/> count.</param>
-    /// <param name="roleAuthority">The clients that may assign names and roles to other clients, in any order.</param>
+    /// <param name="roleAuthority">The clients that may assign names and roles to other clients.</param>
     public static Digest DigestOf(
         string service,
         ProtocolOptions options,
-        ReadOnlySpan<ClientId> roleAuthority = default
+        RoleAuthorityList? roleAuthority = null
     )
     {
         var name = Encoding.UTF8.GetBytes(
-            roleAuthority.IsEmpty ? service : $"{service}\nrole-authority {RoleAuthorityList.Format(roleAuthority)}"
+            roleAuthority is null or { IsEmpty: true } ? service : $"{service}\nrole-authority {roleAuthority}"
         );
         // MaxStateMiB and the options after it in Names are left out of the digest. A local cluster may change them at
         // a restart, and a later release may append more options, without changing the cluster's id.

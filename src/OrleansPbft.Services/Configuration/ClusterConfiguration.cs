@@ -106,7 +106,23 @@ internal sealed class ClusterConfiguration
     public AccessMode Access => Clients.IsEmpty ? AccessMode.Open : AccessMode.Listed;
 
     /// <summary>The clients that alone may give clients names and roles. Empty if nobody can have roles.</summary>
-    public ImmutableArray<ClientId> RoleAuthority { get; }
+    public RoleAuthorityList RoleAuthority { get; }
+
+    /// <summary>
+    /// With <see cref="AccessMode.Listed"/>, the keys that are always on the list and may allow others: the authorities
+    /// under the names of their domains, and the <see cref="Clients"/>.
+    /// </summary>
+    public IEnumerable<(ClientId Client, string Name)> PermanentClients =>
+        RoleAuthority
+            .Domains.SelectMany(static domain => domain.Keys.Select(key => (Client: key, domain.Name)))
+            .Concat(Clients.Select(static client => (Client: client.Key.ClientId, client.Name)))
+            .DistinctBy(static permanent => permanent.Client);
+
+    /// <summary>The keys with which the members can call: those of their administrators, and of their listed silos.</summary>
+    public IEnumerable<ClientId> MemberClients =>
+        Members
+            .Select(static member => member.AdminKey.ClientId)
+            .Concat(Clients.Where(client => Find(client.Name) is not null).Select(static client => client.Key.ClientId));
 
     /// <summary>
     /// The settings that identify the agreed build of the replicated code. Empty until a quorum of a new cluster's
@@ -262,18 +278,41 @@ internal sealed class ClusterConfiguration
         return clients;
     }
 
-    private ImmutableArray<ClientId> ReadRoleAuthority()
+    private RoleAuthorityList ReadRoleAuthority()
     {
-        if (!Settings.ContainsKey(Setting.RoleAuthority))
-            return [];
-        var text = Text(Setting.RoleAuthority);
+        RoleAuthorityList authority;
+        try
+        {
+            authority = RoleAuthorityList.Read(Settings);
+        }
+        catch (FormatException wrong)
+        {
+            throw new InvalidDataException($"Role authorities must be client ids, or domains. {wrong.Message}", wrong);
+        }
+
+        foreach (var (name, canonical) in authority.Settings)
+            Require(Text(name) == canonical, $"{name} must be spelled '{canonical}'.");
+        foreach (var domain in authority.Domains)
+            RequireOwner(domain);
+        return authority;
+    }
+
+    private void RequireOwner(Domain domain)
+    {
         Require(
-            RoleAuthorityList.TryParse(text, out var ids, out _)
-                && !ids.IsEmpty
-                && RoleAuthorityList.Format(ids.AsSpan()) == text,
-            $"{Setting.RoleAuthority} must be client ids in lower case and ascending order, separated by commas."
+            domain.Member is { } owner && (Find(owner) is not null || domain is { Keys: [], Roles: [] }),
+            $"The domain {domain.Name} can have keys and roles only while it belongs to a member. Give a new domain member=NAME."
         );
-        return ids;
+        // A consent names an organisation, so one name must not stand for two.
+        var others = Clients
+            .Where(client => !domain.Keys.Contains(client.Key.ClientId))
+            .Select(static client => client.Name)
+            .Concat(Members.Select(static member => member.Name))
+            .Where(name => name != domain.Member);
+        Require(
+            !others.Contains(domain.Name, StringComparer.OrdinalIgnoreCase),
+            $"The domain {domain.Name} belongs to {domain.Member}, so no other member or client can have that name."
+        );
     }
 
     private Membership ReadMembership()

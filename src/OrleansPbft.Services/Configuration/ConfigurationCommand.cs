@@ -267,6 +267,8 @@ internal sealed record Proposal(
         if (approvals > 0)
             return More(approvals, "approval");
         var next = current.Next(Changes);
+        if (ConfigurationRules.RequiredApprovers(current, next).Except(Approvals).FirstOrDefault() is { } owner)
+            return $"the approval of {owner}, whose domain gets a new key";
         var staying = ConfigurationRules.Staying(current, next);
         string[] waiting = [.. staying.Except(Ready)];
         // A quorum of ready silos is not always enough. A silo that lacks the new code or its new identity key would

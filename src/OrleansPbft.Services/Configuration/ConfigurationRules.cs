@@ -49,6 +49,13 @@ internal static class ConfigurationRules
                 .Select(static member => member.Name),
         ];
 
+    /// <summary>Returns the members whose domains get a new key. A quorum cannot do that without their approval.</summary>
+    public static IEnumerable<string> RequiredApprovers(ClusterConfiguration current, ClusterConfiguration next) =>
+        next
+            .RoleAuthority.Domains.Where(domain => domain.Keys.Except(current.RoleAuthority.Find(domain.Name)?.Keys ?? []).Any())
+            .Select(static domain => domain.Member!)
+            .Where(member => current.Find(member) is not null);
+
     /// <summary>Returns the configuration that a proposal would lead to.</summary>
     /// <exception cref="InvalidDataException">The changes are not allowed. The message says why.</exception>
     public static ClusterConfiguration Check(ClusterConfiguration current, ConfigurationChanges changes)
@@ -75,7 +82,7 @@ internal static class ConfigurationRules
                 $"FormatVersion can only be raised to {raised}, in a proposal that changes nothing else."
             );
         var next = current.Next(changes);
-        return FindProblem(current, next) is { } problem ? throw new InvalidDataException(problem) : next;
+        return (FindProblem(current, next) ?? FindTakeover(current, next)) is { } problem ? throw new InvalidDataException(problem) : next;
     }
 
     private static string? FindProblem(ClusterConfiguration current, ClusterConfiguration next)
@@ -107,5 +114,22 @@ internal static class ConfigurationRules
         return staying >= needed
             ? null
             : $"Only {staying} members would stay as they are, and {needed} must, to pass on the state and to form a quorum. Change fewer members at a time.";
+    }
+
+    /// <summary>Finds a change that would give one organisation's names, and so their rights, to another.</summary>
+    private static string? FindTakeover(ClusterConfiguration current, ClusterConfiguration next)
+    {
+        if (next.RoleAuthority.Unconfined.IsEmpty != current.RoleAuthority.Unconfined.IsEmpty)
+            return $"Whether a cluster has a role authority without a domain is decided when it is founded. Write a domain as {RoleAuthorityList.Example}.";
+        foreach (var domain in current.RoleAuthority.Domains)
+        {
+            var owner = domain.Member!;
+            if (next.RoleAuthority.Find(domain.Name)?.Member != owner)
+                return $"The domain {domain.Name} stays with {owner} for ever. You can take away its keys and roles.";
+            if (current.Find(owner) is null && (next.Find(owner) is not null || next.Settings.ContainsKey(Setting.Client + owner)))
+                return $"The domain {domain.Name} belongs to a former member {owner}, so nobody can take that name. Choose another.";
+        }
+
+        return null;
     }
 }

@@ -94,7 +94,7 @@ internal sealed class ConfigurationService(ClusterConfiguration current, IClient
             result.Write((Load(name) with { Time = context.Timestamp.Microseconds }).Encode());
             // The client list is updated last, because the rollback below restores only this service's own table.
             if (next is not null)
-                clients?.SetPermanent(next.Clients.Select(static client => (client.Key.ClientId, client.Name)));
+                clients?.SetPermanent(next.PermanentClients);
         }
         catch (Exception failure)
         {

@@ -54,10 +54,10 @@ internal static class Setting
     /// </summary>
     public const string Imported = "import";
 
-    // These three are prefixes. The name of an option, a client or a part of the replicated code, such as an assembly,
-    // follows.
+    // These are prefixes. The name of an option, a client, a domain or a part of the replicated code follows.
     public const string Option = "option:";
     public const string Client = "client:";
+    public const string Domain = "domain:";
     public const string Program = "program:";
 
     public const string FormatVersion = Option + nameof(ProtocolOptions.FormatVersion);

@@ -1,52 +1,152 @@
+using System.Collections;
 using System.Collections.Immutable;
 using System.Diagnostics.CodeAnalysis;
+using System.Runtime.CompilerServices;
 
 namespace OrleansPbft.Services;
 
 /// <summary>
-/// Reads and writes the role authority: the ids of the clients that alone may give clients names and roles.
+/// The keys that may give names and roles, and erase ledger entries. Either each is confined to a <see cref="Domain"/>,
+/// or none is. A federation has only the first kind.
 /// </summary>
-internal static class RoleAuthorityList
+/// <remarks>
+/// As text, the list is <c>ID,ID</c>, or <c>domain=bank keys=ID,ID roles=teller,auditor; domain=shop keys=ID</c>. It is
+/// hashed into a cluster's id, so <see cref="ToString"/> gives one spelling for equal lists.
+/// </remarks>
+[CollectionBuilder(typeof(RoleAuthorityList), nameof(Of))]
+internal sealed class RoleAuthorityList : IEnumerable<ClientId>
 {
-    /// <summary>
-    /// Reads client ids that are separated by commas. The list is hashed into the cluster's id, so the result is sorted
-    /// and has no duplicates: the spelling of the list must not change that id. An empty text is an empty list.
-    /// </summary>
+    public const string Example = "\"domain=bank keys=ID roles=teller,auditor\"";
+
+    public const string FederationRule =
+        $"In a federation, each role authority needs a domain, or one key could act for every organisation. Found it with --role-authority {Example}.";
+
+    private const StringSplitOptions Words = StringSplitOptions.TrimEntries | StringSplitOptions.RemoveEmptyEntries;
+
+    private readonly Dictionary<string, Domain> _byName;
+
+    /// <exception cref="FormatException">A domain's name is malformed, or the keys contradict each other.</exception>
+    private RoleAuthorityList(IEnumerable<ClientId> unconfined, IEnumerable<Domain> domains)
+    {
+        Unconfined = [.. unconfined.Distinct().Order()];
+        Domains = [.. domains.OrderBy(static domain => domain.Name, StringComparer.Ordinal)];
+        _byName = Domains.ToDictionary(static domain => domain.Name);
+        if (Domains.FirstOrDefault(static domain => !Domain.IsName(domain.Name)) is { } malformed)
+            throw new FormatException($"'{malformed.Name}' is not a domain, which has {Domain.NameRule}.");
+        if (HasDomains && !Unconfined.IsEmpty)
+            throw new FormatException("Either all role authorities of a cluster have a domain, or none has.");
+        if (this.GroupBy(static key => key).FirstOrDefault(static same => same.Count() > 1) is { } shared)
+            throw new FormatException($"The key {shared.Key} is in two domains. Give each domain a key of its own.");
+    }
+
+    /// <summary>The keys that may give any name and any role, in ascending order.</summary>
+    public ImmutableArray<ClientId> Unconfined { get; }
+
+    /// <summary>The domains, by name.</summary>
+    public ImmutableArray<Domain> Domains { get; }
+
+    public bool HasDomains => !Domains.IsEmpty;
+
+    public bool IsEmpty => Unconfined.IsEmpty && !HasDomains;
+
+    /// <summary>The list as settings of a <see cref="ClusterConfiguration"/>.</summary>
+    public IEnumerable<KeyValuePair<string, string>> Settings =>
+        Unconfined.IsEmpty
+            ? Domains.SelectMany(static domain =>
+                domain.Fields.Select(pair => KeyValuePair.Create($"{Setting.Domain}{domain.Name}:{pair.Field}", pair.Value))
+            )
+            : [new(Setting.RoleAuthority, ToString())];
+
+    /// <summary>Makes a list of keys without domains.</summary>
+    public static RoleAuthorityList Of(ReadOnlySpan<ClientId> keys) => new(keys.ToArray(), []);
+
+    /// <inheritdoc cref="With"/>
+    public static RoleAuthorityList Parse(string? text) => Of([]).With(text);
+
     public static bool TryParse(
         string? text,
-        out ImmutableArray<ClientId> ids,
+        [NotNullWhen(true)] out RoleAuthorityList? list,
         [NotNullWhen(false)] out string? problem
     )
     {
-        (ids, problem) = ([], null);
-        if (string.IsNullOrWhiteSpace(text))
-            return true;
-        var sorted = new SortedSet<ClientId>();
-        foreach (var word in text.Split(',', StringSplitOptions.TrimEntries))
+        try
         {
-            if (!ClientId.TryParse(word, out var id))
-            {
-                problem =
-                    $"'{word}' is not a client id, which has 32 hexadecimal digits. 'pbft keys id FILE' prints the id of a key file.";
-                return false;
-            }
-
-            sorted.Add(id);
+            (list, problem) = (Parse(text), null);
+            return true;
         }
-
-        ids = [.. sorted];
-        return true;
+        catch (FormatException wrong)
+        {
+            (list, problem) = (null, wrong.Message);
+            return false;
+        }
     }
 
-    /// <summary>Reads a list that has been validated.</summary>
-    /// <exception cref="FormatException">The text is not a list of client ids.</exception>
-    public static ImmutableArray<ClientId> Parse(string? text) =>
-        TryParse(text, out var ids, out var problem) ? ids : throw new FormatException(problem);
+    /// <summary>Reads the <see cref="Settings"/> among those of a configuration.</summary>
+    /// <exception cref="FormatException">A setting is malformed.</exception>
+    public static RoleAuthorityList Read(IReadOnlyDictionary<string, string> settings)
+    {
+        Dictionary<string, Domain> domains = [];
+        foreach (var (setting, value) in settings)
+        {
+            if (setting.StartsWith(Setting.Domain, StringComparison.Ordinal) && setting.Split(':') is [_, var name, var field])
+                domains[name] = domains.GetValueOrDefault(name, new(name)).With(field, value);
+        }
 
-    /// <summary>Writes the ids in ascending order, separated by commas.</summary>
-    public static string Format(ReadOnlySpan<ClientId> ids) => string.Join(',', new SortedSet<ClientId>(ids.ToArray()));
+        return new(ParseKeys(settings.GetValueOrDefault(Setting.RoleAuthority, "")), domains.Values);
+    }
 
-    /// <summary>True if the text is a list of exactly these ids, in any order.</summary>
-    public static bool Matches(string? text, ImmutableArray<ClientId> ids) =>
-        TryParse(text, out var read, out _) && read.ToHashSet().SetEquals(ids);
+    /// <summary>Reads client ids that are separated by commas, and sorts them.</summary>
+    /// <exception cref="FormatException">An id is malformed.</exception>
+    public static ImmutableArray<ClientId> ParseKeys(string text) =>
+        text.Length == 0 ? [] : [.. text.Split(',', StringSplitOptions.TrimEntries).Select(ParseKey).Distinct().Order()];
+
+    /// <summary>Replaces what a text mentions. Other domains, and the other fields of a domain, stay.</summary>
+    /// <exception cref="FormatException">The text is malformed. The message says why.</exception>
+    public RoleAuthorityList With(string? text)
+    {
+        List<ClientId> unconfined = [];
+        Dictionary<string, Domain> domains = new(_byName);
+        foreach (var entry in (text ?? "").Split(';', Words))
+        {
+            var fields = Array.ConvertAll(entry.Split(' ', Words), static word => word.Split('='));
+            if (fields.All(static field => field.Length == 1))
+                unconfined.AddRange(ParseKeys(entry));
+            else if (fields is [["domain", var name], .. var rest] && rest.All(static field => field.Length == 2))
+                domains[name] = rest.Aggregate(domains.GetValueOrDefault(name, new(name)), static (domain, field) => domain.With(field[0], field[1]));
+            else
+                throw new FormatException($"'{entry}' is malformed. Write a domain as {Example}.");
+        }
+
+        return new(unconfined is [] ? Unconfined : unconfined, domains.Values);
+    }
+
+    /// <summary>Gives each domain that has no member the one that a function chooses, by domain and position.</summary>
+    public RoleAuthorityList WithDefaultMembers(Func<Domain, int, string> choose) =>
+        new(Unconfined, Domains.Select((domain, index) => domain with { Member = domain.Member ?? choose(domain, index) }));
+
+    /// <summary>Takes all keys and roles from the domains whose member is not among these.</summary>
+    public RoleAuthorityList RestrictTo(IReadOnlyCollection<string> members) =>
+        new(Unconfined, Domains.Select(domain => members.Contains(domain.Member) ? domain : domain with { Keys = [], Roles = [] }));
+
+    public Domain? Find(string? name) => name is null ? null : _byName.GetValueOrDefault(name);
+
+    /// <summary>Finds the domain whose authority a key is; null if there is none.</summary>
+    public Domain? DomainOf(ClientId key) => Domains.FirstOrDefault(domain => domain.Keys.Contains(key));
+
+    /// <summary>True if the text describes exactly this list, in any spelling.</summary>
+    public bool Matches(string? text) => TryParse(text, out var other, out _) && other.ToString() == ToString();
+
+    public override string ToString() => HasDomains ? string.Join("; ", Domains) : string.Join(',', Unconfined);
+
+    public IEnumerator<ClientId> GetEnumerator() =>
+        Unconfined.Concat(Domains.SelectMany(static domain => domain.Keys)).GetEnumerator();
+
+    IEnumerator IEnumerable.GetEnumerator() => GetEnumerator();
+
+    private static ClientId ParseKey(string text) =>
+        ClientId.TryParse(text, out var id)
+            ? id
+            : throw new FormatException(
+                $"'{text}' is not a client id, which has 32 hexadecimal digits. 'pbft keys id FILE' prints the id of a key file."
+            );
 }

@@ -24,6 +24,9 @@ internal readonly struct SigningInput
     /// </summary>
     public static SigningInput Possession(string member) => Of("possess", member);
 
+    /// <summary>The statement of a <see cref="KeyConsent"/>.</summary>
+    public static SigningInput Consent(string organisation) => Of("consent", organisation);
+
     /// <summary>
     /// The statement with which an administrator proposes and approves changes. It is valid only until the
     /// configuration changes.

@@ -1,6 +1,5 @@
 using System.Buffers;
 using System.Buffers.Binary;
-using System.Collections.Immutable;
 using System.Security.Cryptography;
 using System.Text;
 using System.Text.Json;
@@ -20,11 +19,13 @@ namespace OrleansPbft.Services;
 /// <param name="names">The names of all services of the cluster, in their order.</param>
 /// <param name="application">The application's services, which come first in <paramref name="names"/>.</param>
 /// <param name="authority">The clients that may erase bodies.</param>
+/// <param name="clients">The cluster's list of clients, if it has one.</param>
 internal sealed class LedgerService(
     ProtocolOptions options,
     IReadOnlyList<string> names,
     IReplicatedService[] application,
-    ImmutableArray<ClientId> authority
+    RoleAuthorityList authority,
+    ClientRegister? clients = null
 ) : IStateMachine, ILedger, ICountedService
 {
     /// <summary>
@@ -169,18 +170,7 @@ internal sealed class LedgerService(
             return;
         }
 
-        Require(
-            authority.Contains(context.Client),
-            authority.IsEmpty
-                ? "This cluster has no role authority, so nobody can erase bodies. They go when the retention ends."
-                : $"Only the role authority ({string.Join(", ", authority)}) may erase bodies, and the client {context.Client} is not it."
-        );
-        Require(
-            Existing(erase.Index) < _store.First
-                || _store.ReadBody(erase.Index) is not [_, ..] body
-                || !IsErasure(LedgerBody.Read(body)),
-            "This entry records an erasure, so it cannot be erased."
-        );
+        RequireErasable(erase.Index, context.Client);
         _store.Erase(erase.Index);
     }
 
@@ -224,6 +214,19 @@ internal sealed class LedgerService(
     private static bool IsErasure(LedgerBody call) =>
         call is { Service: ILedger.ServiceName, Result.Status: ExecutionStatus.Done, IsAbridged: false }
         && LedgerCommand.Decode(call.Operation.Span) is EraseBody;
+
+    private void RequireErasable(long index, ClientId eraser)
+    {
+        var rules = new ErasureRules(authority, application.OfType<IDomainSource>().FirstOrDefault(), clients);
+        rules.RequireAuthority(eraser);
+        if (Existing(index) < _store.First || _store.ReadBody(index) is not [_, ..] body)
+            return; // nobody can read what is left of this entry
+        var call = LedgerBody.Read(body);
+        Require(!IsErasure(call), "This entry records an erasure, so it cannot be erased.");
+        var leaf = new WireReader(_store.ReadLeaf(index));
+        var source = application.ElementAtOrDefault(IndexOfService(call.Service)) as IDomainSource;
+        rules.RequireErasable(eraser, LedgerLeaf.Read(ref leaf).Client, call, source);
+    }
 
     /// <summary>
     /// Charges a new entry to the allowance, a byte budget for calls that any stranger can make: operations that fail

@@ -32,6 +32,9 @@ internal sealed record OfflineTask(RecoverySources Sources, bool IsRecovery)
     /// <summary>True if the imported values may lack members, which then get their defaults.</summary>
     public bool AllowsDefaults { get; init; }
 
+    /// <summary>The domain of the imported names that show none.</summary>
+    public string? DefaultDomain { get; init; }
+
     /// <summary>True to read no data, and only report the program of the services that the executable selects.</summary>
     public bool OnlyIdentifies { get; init; }
 
@@ -55,6 +58,9 @@ internal sealed record OfflineResult(Dictionary<string, string> Program, string[
 {
     /// <summary>After a recovery, the result of <see cref="OutgoingWork.FindLost"/>.</summary>
     public JsonObject[]? LostRequests { get; init; }
+
+    /// <summary>After a recovery, the result of <see cref="RevivedKeys.FindChanged"/>.</summary>
+    public string[]? LostRoleChanges { get; init; }
 
     /// <summary>Reads the answer; null if there is none.</summary>
     public static OfflineResult? Load(string directory)

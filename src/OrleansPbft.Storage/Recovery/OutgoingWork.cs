@@ -29,6 +29,12 @@ internal static class OutgoingWork
     public static JsonObject[]? FindLost(IEnumerable<(SequenceNumber Sequence, Batch Batch)>? leftOut) =>
         leftOut?.SelectMany(static slot => FindRequests(slot.Sequence, slot.Batch)).DistinctBy(IdOf).ToArray();
 
+    /// <summary>Gets the rows that the grain calls of a batch write.</summary>
+    public static IEnumerable<RowWrite> WritesOf(Batch batch) =>
+        (batch.Outcome?.Outcomes ?? [])
+            .Where(static outcome => !outcome.IsEmpty)
+            .SelectMany(static outcome => CallOutcome.Read(outcome).Writes);
+
     /// <summary>Writes a line of JSON for each request and each piece of overdue work.</summary>
     /// <param name="grains">The recovered table of the grains.</param>
     /// <param name="lost">The result of <see cref="FindLost"/>; null if the recovery has lost no call.</param>
@@ -85,10 +91,7 @@ internal static class OutgoingWork
 
     private static IEnumerable<JsonObject> FindRequests(SequenceNumber sequence, Batch batch)
     {
-        var writes = (batch.Outcome?.Outcomes ?? [])
-            .Where(static outcome => !outcome.IsEmpty)
-            .SelectMany(static outcome => CallOutcome.Read(outcome).Writes);
-        foreach (var write in writes)
+        foreach (var write in WritesOf(batch))
         {
             var key = Encoding.UTF8.GetString(write.Key.Span);
             if (!key.StartsWith(Requests, StringComparison.Ordinal))

@@ -1,0 +1,130 @@
+using OrleansPbft.Services;
+
+namespace OrleansPbft.ReplicatedGrains;
+
+/// <summary>
+/// Executes the built-in calls for names and roles, and confines each authority to its <see cref="Domain"/> (ADR 0077).
+/// </summary>
+/// <remarks>
+/// The methods throw an <see cref="UnauthorizedAccessException"/> if the caller lacks the right, and an
+/// <see cref="OperationRejectedException"/> for other refusals. Those that change a client return its new entry.
+/// </remarks>
+internal sealed class RoleCalls(GrainTransaction transaction)
+{
+    private readonly ClientDirectory _clients = transaction.Clients;
+    private readonly RoleAuthorityList _authority = transaction.RoleAuthority;
+
+    public List<ClientInfo> List(string after)
+    {
+        RequireReader();
+        return _clients.List(after);
+    }
+
+    /// <param name="idOrConsent">The client's id, or its <see cref="KeyConsent"/>.</param>
+    public ClientInfo? SetRoles(string idOrConsent, string name, string[] roles)
+    {
+        var domain = RequireAuthority();
+        var client = KeyConsent.TryParse(idOrConsent, out var consent) ? consent.Client : ParseId(idOrConsent);
+        ClientDirectory.RequireName(name);
+        var before = FindOwn(domain, client);
+        var entry = new ClientInfo($"{client}", name, roles) { Users = before?.Users, Domain = _clients.DomainOf(name) };
+        RequireApproved(domain, entry.Domain, roles);
+        if (domain is not null && OwnerOf(client) is null)
+        {
+            GrainMeter.Charge(GrainPrices.StepsPerSignature);
+            KeyConsent.Require(idOrConsent, client, domain.Name);
+        }
+
+        return Replace(client, before, entry);
+    }
+
+    public ClientInfo? AllowUsers(string id, UserGrant? users)
+    {
+        var domain = RequireAuthority();
+        var client = ParseId(id);
+        var before = FindOwn(domain, client)
+            ?? throw new OperationRejectedException($"The client {client} has no name. Give it one first.");
+        if (users is not null)
+            RequireApproved(domain, users.Domain, users.Roles);
+        return Replace(client, before, before with { Users = users });
+    }
+
+    public ClientInfo? RemoveRoles(string id)
+    {
+        var domain = RequireAuthority();
+        var client = ParseId(id);
+        return Replace(client, FindOwn(domain, client), after: null);
+    }
+
+    /// <summary>Lets only authorities, members and this replica's operator read the names of all domains.</summary>
+    public void RequireReader()
+    {
+        if (transaction.Caller is not { } caller)
+            return;
+        if (transaction.User is not null || !(_authority.Contains(caller) || transaction.Members.Clients.Contains(caller)))
+            throw new UnauthorizedAccessException(
+                $"Only role authorities and members may list names and their changes, and the client {caller} is neither. In a cluster without a list of clients, a member uses its administrator's key."
+            );
+    }
+
+    private static ClientId ParseId(string text) =>
+        ClientId.TryParse(text, out var client)
+            ? client
+            : throw new OperationRejectedException("A client's id has 32 hexadecimal digits.");
+
+    private static void RequireApproved(Domain? own, string? domain, IEnumerable<string> roles)
+    {
+        if (own is null)
+            return;
+        if (domain != own.Name)
+            throw new UnauthorizedAccessException($"This authority may give only names that end with @{own.Name}.");
+        if (roles.Except(own.Roles).Any())
+            throw new UnauthorizedAccessException(
+                $"The domain {own.Name} has only these roles: {string.Join(", ", own.Roles.DefaultIfEmpty("none"))}. The members can add one with 'pbft members propose --role-authority'."
+            );
+    }
+
+    private static bool IsReduction(ClientInfo? before, ClientInfo? after) =>
+        after is null
+        || (
+            after.Name == before?.Name
+            && !after.Roles.Except(before.Roles).Any()
+            && (after.Users is not { } grant || (grant.Domain == before.Users?.Domain && !grant.Roles.Except(before.Users.Roles).Any()))
+        );
+
+    /// <returns>The caller's domain; null if the caller is not confined.</returns>
+    private Domain? RequireAuthority() =>
+        transaction is { Caller: { } caller, User: null } && _authority.Contains(caller)
+            ? _authority.DomainOf(caller)
+            : throw new UnauthorizedAccessException(
+                _authority.IsEmpty
+                    ? "This cluster was founded without a role authority, so nobody can have roles. Found one with Pbft:RoleAuthority, or with 'keys init --role-authority'."
+                    : $"Only the role authority ({string.Join(", ", _authority)}) may change roles, and the client {transaction.Caller} is not it."
+            );
+
+    private string? OwnerOf(ClientId client) => _clients.DomainOf(client) ?? _authority.DomainOf(client)?.Name;
+
+    /// <summary>Gets a client's stored entry, and throws unless the key is free or of this domain.</summary>
+    private ClientInfo? FindOwn(Domain? domain, ClientId client)
+    {
+        var stored = _clients.FindStored(client);
+        var owner = OwnerOf(client);
+        return domain is null || owner == domain.Name || (owner is null && stored is null)
+            ? stored
+            : throw new UnauthorizedAccessException(
+                $"The key {client} does not belong to {domain.Name}. A key stays in its first domain, so its holder needs a new key to join another."
+            );
+    }
+
+    private ClientInfo? Replace(ClientId client, ClientInfo? before, ClientInfo? after)
+    {
+        if (after is null)
+            _clients.Remove(client);
+        else
+            _clients.Set(client, after);
+
+        // A thief could otherwise keep a stolen key's rights by filling the state. Each right can be taken only once.
+        transaction.Ordered.IsExemptFromQuota = IsReduction(before, after);
+        return _clients.Find(client);
+    }
+}
