@@ -25,12 +25,19 @@ internal sealed record ProjectDefaults(bool Orleans = false, DomainDefaults[]? D
             return new();
         if (defaults.Domains?.Any(static domain => string.IsNullOrEmpty(domain?.KeyFile)) == true)
             throw new InvalidDataException($"Each domain in {FileName} needs a name and a keyFile.");
-        return defaults with { Domains = Array.ConvertAll(defaults.Domains ?? [], domain => domain with { KeyFile = Path.GetFullPath(domain.KeyFile, folder) }) };
+        return defaults with
+        {
+            Domains = Array.ConvertAll(defaults.Domains ?? [], domain =>
+                domain with
+                {
+                    KeyFile = Path.GetFullPath(domain.KeyFile, folder),
+                }
+            ),
+        };
     }
 
     /// <summary>Creates the domains' key files if they are missing, and returns the values of --role-authority.</summary>
-    public string[] CreateAuthorities() =>
-        Array.ConvertAll(Domains ?? [], static domain =>
+    public string[] CreateAuthorities() => Array.ConvertAll(Domains ?? [], static domain =>
         {
             using var key = KeyFile.LoadOrCreate(domain.KeyFile);
             return $"domain={domain.Name} keys={key.ClientId} roles={string.Join(',', domain.Roles ?? [])}";

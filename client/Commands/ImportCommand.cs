@@ -26,7 +26,11 @@ internal static class ImportCommand
             "--allow-defaults",
             "Accept values that lack members, which then get their defaults."
         );
-        var defaultDomain = command.AddOption<string?>("--default-domain", "domain", "The domain whose authority looks after the imported names that have none.");
+        var defaultDomain = command.AddOption<string?>(
+            "--default-domain",
+            "domain",
+            "The domain whose authority looks after the imported names that have none."
+        );
         var clients = KeysCommand.AddClients(command, "--client");
         var founding = new FoundingOptions(command);
         return context.WithAction(command, async (parse, cancelled) =>
@@ -44,7 +48,7 @@ internal static class ImportCommand
             {
                 Import = source.FullName,
                 AllowsDefaults = parse.GetValue(allowsDefaults),
-DefaultDomain = parse.GetValue(defaultDomain),
+                DefaultDomain = parse.GetValue(defaultDomain),
             };
             var report = (await silo.RunAsync(parse.GetRequiredValue(build), task, context.Io, cancelled)).Report;
             var file = ClusterFile.Load(silo.PathOf(ConfigFolder.Cluster), allowsUnsigned: true);

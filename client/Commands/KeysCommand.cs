@@ -24,7 +24,7 @@ internal static class KeysCommand
             CreateSign(context),
             CreateClient(context),
             CreateId(context),
-CreateConsent(context),
+            CreateConsent(context),
             CreateShow(context),
             CreateAllow(context),
             CreateRemove(context),
@@ -200,8 +200,14 @@ CreateConsent(context),
     private static Command CreateConsent(CommandContext context)
     {
         var command = new Command("consent", "Print a key's consent that one organisation names and allows it.");
-        var file = command.AddArgument<string>("file", "The client's folder, or its key file, which is created if it is missing.");
-        var organisation = command.AddArgument<string>("organisation", "A domain. For 'keys allow' alone, the name of a member will do too.");
+        var file = command.AddArgument<string>(
+            "file",
+            "The client's folder, or its key file, which is created if it is missing."
+        );
+        var organisation = command.AddArgument<string>(
+            "organisation",
+            "A domain. For 'keys allow' alone, the name of a member will do too."
+        );
         return context.WithAction(command, parse =>
         {
             var (path, name) = (parse.GetRequiredValue(file), RequireName(parse.GetRequiredValue(organisation)));
@@ -214,13 +220,21 @@ CreateConsent(context),
     private static Command CreateAllow(CommandContext context)
     {
         var command = new Command("allow", "Let a client use the cluster, at all replicas at once.");
-        var client = command.AddArgument<string>("client", "What 'keys consent' has printed. Or the client's folder or key file, if you have it.");
-        var label = command.AddOptionalArgument<string>("name", "Its name on the list. By default that of the folder or file, or else its id.");
+        var client = command.AddArgument<string>(
+            "client",
+            "What 'keys consent' has printed. Or the client's folder or key file, if you have it."
+        );
+        var label = command.AddOptionalArgument<string>(
+            "name",
+            "Its name on the list. By default that of the folder or file, or else its id."
+        );
         return context.WithAction(command, async (parse, cancelled) =>
         {
             var given = parse.GetRequiredValue(client);
             if (!KeyConsent.TryParse(given, out var consent) && !Path.Exists(given))
-                throw new UsageException($"'{given}' is neither a client's folder, nor a key file, nor a consent. The key's holder makes one with 'keys consent'.");
+                throw new UsageException(
+                    $"'{given}' is neither a client's folder, nor a key file, nor a consent. The key's holder makes one with 'keys consent'."
+                );
             var name = RequireName(parse.GetValue(label) ?? consent?.Client.ToString() ?? NameOf(given));
             consent ??= await ConsentToAsync(await context.ConnectAsync(parse, cancelled), given, cancelled);
             await ChangeAsync(context, parse, new AllowClient($"{consent.Client}", name, $"{consent}"), cancelled);

@@ -281,9 +281,7 @@ internal sealed class ProposalDraft(ClusterConfiguration current, Member propose
         foreach (var setting in Require(name).Settings)
             Settings.Remove(setting.Key);
         Settings.Remove(Setting.Client + name);
-        Settings[Setting.Members] = string.Join(
-            ',',
-            Members.Where(member => member != name));
+        Settings[Setting.Members] = string.Join(',', Members.Where(member => member != name));
         SetAuthority(current.RoleAuthority.RestrictTo(Members));
     }
 

@@ -54,7 +54,14 @@ internal static class ProposalCommands
             {
                 var changed = FoundingOptions.Apply(draft.Current.Options, parse.GetValue(options));
                 draft.Set(ClusterConfiguration.SettingsOf(changed));
-                draft.SetAuthority(FoundingOptions.Apply(draft.Current.RoleAuthority, parse.GetValue(authority), draft.Members, defaultMembers: [draft.Proposer.Name]));
+                draft.SetAuthority(
+                    FoundingOptions.Apply(
+                        draft.Current.RoleAuthority,
+                        parse.GetValue(authority),
+                        draft.Members,
+                        defaultMembers: [draft.Proposer.Name]
+                    )
+                );
                 foreach (var name in parse.GetValue(removed) ?? [])
                 {
                     if (!draft.Settings.Remove(Setting.Client + name))

@@ -62,7 +62,13 @@ internal static class RecoverCommand
             var founders = Array.ConvertAll(parse.GetValue(members)!, static path => MemberFile.Load(path.FullName));
             using var storage = new RecoveryStorage();
             var program = parse.GetValue(build) ?? [];
-            var (old, state, report, lost, changed) = await RecoverStateAsync(sources, storage, program, context.Io, cancelled);
+            var (old, state, report, lost, changed) = await RecoverStateAsync(
+                sources,
+                storage,
+                program,
+                context.Io,
+                cancelled
+            );
             var time = TimeOf(state, context.Io.Time.GetUtcNow(), parse.GetValue(resetTime));
             if (time != state.Header.Timestamp)
                 report =
@@ -75,9 +81,13 @@ internal static class RecoverCommand
             BackupFile.Save(Path.Combine(folder.FullName, ConfigFolder.RecoveredState), file, start);
             file.Save(Path.Combine(folder.FullName, ConfigFolder.Cluster));
             ComputedDigest.Save(file, parse.GetValue(members)!);
-            report = [.. report, .. ListOutgoing(state, lost, context.Io.Time.GetUtcNow(), folder),
+            report =
+            [
+                .. report,
+                .. ListOutgoing(state, lost, context.Io.Time.GetUtcNow(), folder),
                 .. RevivedKeys.FindSettings(file.Founding, StateRecovery.ConfigurationAfter(state, old), old.Current),
-                .. changed is null ? [] : ListRevived(start, file.Founding.Access, changed, folder)];
+                .. changed is null ? [] : ListRevived(start, file.Founding.Access, changed, folder),
+            ];
             return CommandOutput.Done(
                 [
                     .. report,
@@ -109,13 +119,25 @@ internal static class RecoverCommand
             var recovery = new StateRecovery(sources, storage);
             var recovered = recovery.Run(CreateBuiltIn);
             var leftOut = recovery.FindLeftOut(recovered);
-            return new(recovery.Cluster, recovered, [.. recovery.Report], OutgoingWork.FindLost(leftOut), RevivedKeys.FindChanged(leftOut));
+            return new(
+                recovery.Cluster,
+                recovered,
+                [.. recovery.Report],
+                OutgoingWork.FindLost(leftOut),
+                RevivedKeys.FindChanged(leftOut)
+            );
         }
 
         using var silo = new SiloProgram();
         var result = await silo.RunAsync(command, new(sources, IsRecovery: true), io, cancelled);
         using var state = BackupFile.Open(silo.PathOf(OfflineTask.StateFile), isCertified: false);
-        return new(state.Cluster, state.CopyTo(storage.Create()), result.Report, result.LostRequests, result.LostRoleChanges);
+        return new(
+            state.Cluster,
+            state.CopyTo(storage.Create()),
+            result.Report,
+            result.LostRequests,
+            result.LostRoleChanges
+        );
     }
 
     /// <summary>Saves what the grains may already have sent to external systems, and returns a summary.</summary>
@@ -130,14 +152,23 @@ internal static class RecoverCommand
         if (grains < 0)
             return [];
         var agreed = state.Header.Timestamp.ToDateTimeOffset();
-        return SaveList(folder, OutgoingWork.FileName, writer => OutgoingWork.Write(state.OpenTables()[grains], lost, agreed > now ? agreed : now, writer));
+        return SaveList(folder, OutgoingWork.FileName, writer =>
+            OutgoingWork.Write(state.OpenTables()[grains], lost, agreed > now ? agreed : now, writer)
+        );
     }
 
-    private static List<string> ListRevived(StateSnapshot start, AccessMode access, string[] changed, DirectoryInfo folder)
+    private static List<string> ListRevived(
+        StateSnapshot start,
+        AccessMode access,
+        string[] changed,
+        DirectoryInfo folder
+    )
     {
         var tables = start.OpenTables();
         var grains = tables.ElementAtOrDefault(IndexOf(ExportedEntry.GrainsTable, start));
-        return SaveList(folder, RevivedKeys.FileName, writer => RevivedKeys.Write(grains, access == AccessMode.Listed ? tables[^2] : null, changed, writer));
+        return SaveList(folder, RevivedKeys.FileName, writer =>
+            RevivedKeys.Write(grains, access == AccessMode.Listed ? tables[^2] : null, changed, writer)
+        );
     }
 
     private static List<string> SaveList(DirectoryInfo folder, string name, Func<TextWriter, List<string>> write)
@@ -164,7 +195,8 @@ internal static class RecoverCommand
             throw new UsageException(
                 "The console lacks this cluster's services. Add -- and the command that starts its silo. A repaired build will do."
             );
-        var clients = configuration.Access == AccessMode.Listed ? new ClientRegister(configuration.PermanentClients) : null;
+        var clients =
+            configuration.Access == AccessMode.Listed ? new ClientRegister(configuration.PermanentClients) : null;
         IReplicatedService[] own =
         [
             .. configuration
@@ -186,7 +218,8 @@ internal static class RecoverCommand
                         configuration.Options,
                         configuration.AllServices.Split(','),
                         own,
-                        configuration.RoleAuthority, clients
+                        configuration.RoleAuthority,
+                        clients
                     ),
                 },
             .. clients is null ? [] : new[] { clients },
@@ -249,7 +282,11 @@ internal static class RecoverCommand
         {
             var register = new ClientRegister([]);
             register.Restore(new(buffer.Tables[^2]));
-            register.SetPermanent(FoundingOptions.Found(founders, last.Service, last.Options, clients, authority.Settings).Founding.PermanentClients);
+            register.SetPermanent(
+                FoundingOptions
+                    .Found(founders, last.Service, last.Options, clients, authority.Settings)
+                    .Founding.PermanentClients
+            );
             register.State.CommitTo(buffer.Tables[^2]);
         }
 
@@ -274,6 +311,7 @@ internal static class RecoverCommand
         ClusterFile Cluster,
         StateSnapshot State,
         string[] Report,
-        JsonObject[]? LostRequests, string[]? LostRoleChanges
+        JsonObject[]? LostRequests,
+        string[]? LostRoleChanges
     );
 }

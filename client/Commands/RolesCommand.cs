@@ -19,11 +19,14 @@ internal static class RolesCommand
                 static _ => GrainCall.WhoAmI,
                 isReadOnly: true
             ),
-            context.WithAction(new("list", "List all named clients. Members and role authorities can."), async (parse, cancelled) =>
-            {
-                var grains = await context.ConnectToGrainsAsync(parse, cancelled);
-                return Describe(await grains.ListClientsAsync(cancelled), "No client has a name.");
-            }),
+            context.WithAction(
+                new("list", "List all named clients. Members and role authorities can."),
+                async (parse, cancelled) =>
+                {
+                    var grains = await context.ConnectToGrainsAsync(parse, cancelled);
+                    return Describe(await grains.ListClientsAsync(cancelled), "No client has a name.");
+                }
+            ),
             CreateSet(context),
             CreateUsers(context),
             CreateRemove(context),
@@ -32,16 +35,28 @@ internal static class RolesCommand
     private static Command CreateSet(CommandContext context)
     {
         var command = new Command("set", "Replace a client's name and roles.");
-        var client = command.AddArgument<string>("client", $"{ClientDescription} For a key that joins a domain, what 'keys consent' prints. That key is allowed too.");
+        var client = command.AddArgument<string>(
+            "client",
+            $"{ClientDescription} For a key that joins a domain, what 'keys consent' prints. That key is allowed too."
+        );
         var name = command.AddArgument<string>("name", "A name that no other client has, such as ada@bank.");
         var roles = command.AddArgument<string[]>("roles", "All its roles.");
         return context.WithAction(command, async (parse, cancelled) =>
         {
             var (key, newName) = (parse.GetRequiredValue(client), parse.GetRequiredValue(name));
             var grains = await context.ConnectToGrainsAsync(parse, cancelled);
-            var answer = await grains.AskAsync(GrainCall.SetRoles(key, newName, parse.GetValue(roles) ?? []), isReadOnly: false, cancelled);
+            var answer = await grains.AskAsync(
+                GrainCall.SetRoles(key, newName, parse.GetValue(roles) ?? []),
+                isReadOnly: false,
+                cancelled
+            );
             if (KeyConsent.TryParse(key, out var consent))
-                await ClientListClient.AllowNamedAsync(await context.ConnectAsync(parse, cancelled), consent, newName, cancelled);
+                await ClientListClient.AllowNamedAsync(
+                    await context.ConnectAsync(parse, cancelled),
+                    consent,
+                    newName,
+                    cancelled
+                );
             return Describe(answer);
         });
     }
@@ -86,7 +101,10 @@ internal static class RolesCommand
         });
 
     private static CommandOutput Describe(GrainAnswer answer) =>
-        Describe(answer.Value.Deserialize<ClientInfo>(GrainClient.Json) is { } client ? [client] : [], "This client has no name and no roles.");
+        Describe(
+            answer.Value.Deserialize<ClientInfo>(GrainClient.Json) is { } client ? [client] : [],
+            "This client has no name and no roles."
+        );
 
     private static string NameOf(ClientInfo client) =>
         client.Domain == Domain.In(client.Name) ? client.Name : $"{client.Name} (of {client.Domain})";

@@ -16,7 +16,10 @@ internal static class ComputedDigest
         foreach (var folder in members.Select(static file => file.DirectoryName!))
         {
             if (File.Exists(Path.Combine(folder, ConfigFolder.IdentityKey)))
-                File.WriteAllText(Path.Combine(folder, ConfigFolder.ComputedDigest), computed.Founding.Digest.ToHex() + "\n");
+                File.WriteAllText(
+                    Path.Combine(folder, ConfigFolder.ComputedDigest),
+                    computed.Founding.Digest.ToHex() + "\n"
+                );
         }
     }
 

@@ -176,7 +176,7 @@ internal static class FederationGenerator
             [
                 $"made {Path.Combine(folder.ToString(), ConfigFolder.ClientKey)}, the private key of the client {name}. Only the client may have it",
                 "If the cluster serves only listed clients, run 'keys consent' for a member or a domain, which then runs 'keys allow'.",
- "For a client in the cluster file, give this line to --client or --add-client instead:",
+                "For a client in the cluster file, give this line to --client or --add-client instead:",
                 line,
                 .. needed,
             ],

@@ -35,7 +35,8 @@ internal sealed class FoundingOptions(Command command, bool isTrial = false)
     public static Option<string[]> AddRoleAuthority(Command command) =>
         command.AddOption<string[]>(
             "--role-authority",
-            "domain", "Who may give which names and roles: \"domain=bank keys=ID roles=teller,auditor member=alice\". Repeat it for each domain. An Orleans cluster may have client ids instead."
+            "domain",
+            "Who may give which names and roles: \"domain=bank keys=ID roles=teller,auditor member=alice\". Repeat it for each domain. An Orleans cluster may have client ids instead."
         );
 
     public static Option<string[]> AddSettings(Command command) =>
@@ -47,16 +48,28 @@ internal sealed class FoundingOptions(Command command, bool isTrial = false)
     /// <paramref name="defaultMembers"/>, which take turns.
     /// </param>
     /// <exception cref="UsageException">A value is empty or malformed.</exception>
-    public static RoleAuthorityList Apply(RoleAuthorityList authority, string[]? values, string[] members, string[] defaultMembers)
+    public static RoleAuthorityList Apply(
+        RoleAuthorityList authority,
+        string[]? values,
+        string[] members,
+        string[] defaultMembers
+    )
     {
         // An unset shell variable must not leave a cluster in which nobody can have a role.
         if (values?.Any(string.IsNullOrWhiteSpace) == true)
-            throw new UsageException($"--role-authority is empty. Write {RoleAuthorityList.Example}, or leave the option out.");
+            throw new UsageException(
+                $"--role-authority is empty. Write {RoleAuthorityList.Example}, or leave the option out."
+            );
         try
         {
             return authority
                 .With(string.Join(';', values ?? []))
-                .WithDefaultMembers((domain, index) => members.Contains(domain.Name) || defaultMembers is [] ? domain.Name : defaultMembers[index % defaultMembers.Length]);
+                .WithDefaultMembers(
+                    (domain, index) =>
+                        members.Contains(domain.Name) || defaultMembers is []
+                            ? domain.Name
+                            : defaultMembers[index % defaultMembers.Length]
+                );
         }
         catch (FormatException wrong)
         {

@@ -57,7 +57,7 @@ internal static class KeyDescription
             .. current.Members.SelectMany(LinesOf).Select(static line => $"  {line}"),
             .. current.Clients.Select(static client => $"  client {client.Name}, key {client.Key.Fingerprint}"),
             .. current.RoleAuthority.Unconfined.Select(static id => $"  role authority {id}"),
-.. current.RoleAuthority.Domains.Select(static domain => $"  role authority {domain}"),
+            .. current.RoleAuthority.Domains.Select(static domain => $"  role authority {domain}"),
             $"  options {string.Join(", ", AgreedParameters.Names.Zip(AgreedParameters.ValuesOf(current.Options), static (name, value) => $"{name}={value}"))}",
             .. current
                 .Program.Select(static setting => $"  {setting.Key} {setting.Value}")

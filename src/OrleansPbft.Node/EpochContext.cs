@@ -190,9 +190,7 @@ internal sealed class EpochContext : IReplicaEpoch
     /// </summary>
     internal ClientRegister CreateRegister()
     {
-        var register = new ClientRegister(
-            Configuration!.PermanentClients
-        );
+        var register = new ClientRegister(Configuration!.PermanentClients);
         _access.Follow(register);
         return register;
     }

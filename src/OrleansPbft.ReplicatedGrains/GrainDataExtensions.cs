@@ -237,7 +237,13 @@ public static class GrainDataExtensions
     /// <param name="cancellationToken">Cancels the wait.</param>
     /// <returns>A task that completes when the key can call under its name.</returns>
     /// <inheritdoc cref="SetRolesAsync" path="/exception"/>
-    public static async Task EnrollAsync(this PbftClient authority, KeyConsent consent, string name, IEnumerable<string> roles, CancellationToken cancellationToken = default)
+    public static async Task EnrollAsync(
+        this PbftClient authority,
+        KeyConsent consent,
+        string name,
+        IEnumerable<string> roles,
+        CancellationToken cancellationToken = default
+    )
     {
         ArgumentNullException.ThrowIfNull(authority);
         ArgumentNullException.ThrowIfNull(consent);

@@ -1,8 +1,4 @@
-using System.Reflection;
-using System.Text.Json.Serialization;
-using OrleansPbft.Client;
 using OrleansPbft.Core;
-using OrleansPbft.Services;
 using OrleansPbft.Tests;
 
 namespace OrleansPbft.EndToEnd;
@@ -41,16 +37,7 @@ public sealed class AttackCatalogTests
         var messages = Enum.GetValues<MessageKind>()
             .Except([MessageKind.None])
             .Select(static kind => $"Message/{kind}");
-        string[] operations =
-        [
-            "Grains/Method",
-            .. FactoriesOf<byte[]>(typeof(KeyValueOperation), nameof(KeyValueStore)),
-            .. FactoriesOf<GrainCall>(typeof(GrainCall), GrainCall.Service)
-                .Except([$"Grains/{nameof(GrainCall.Decode)}"]),
-            .. CommandsOf<LedgerCommand>(ILedger.ServiceName),
-            .. CommandsOf<ClientCommand>(IClientList.ServiceName),
-            .. CommandsOf<ConfigurationCommand>(IConfigurationService.ServiceName),
-        ];
+        var operations = BuiltInOperations.All;
 
         await using var benchmark = ProgramProcess.Start("Attacks", ["--list"]);
         Assert.Equal(0, await benchmark.ExitAsync());
@@ -63,14 +50,4 @@ public sealed class AttackCatalogTests
         Assert.Equal(messages.Concat(operations.Except(OnlyRead)).Order(), byIsRead[false].Distinct().Order());
         Assert.Equal(operations.Except(OnlyOrdered).Order(), byIsRead[true].Distinct().Order());
     }
-
-    private static IEnumerable<string> FactoriesOf<TOperation>(Type type, string service) =>
-        type.GetMethods(BindingFlags.Public | BindingFlags.Static)
-            .Where(static method => method.ReturnType == typeof(TOperation))
-            .Select(method => $"{service}/{method.Name.Replace("get_", "", StringComparison.Ordinal)}");
-
-    private static IEnumerable<string> CommandsOf<TCommand>(string service) =>
-        typeof(TCommand)
-            .GetCustomAttributes<JsonDerivedTypeAttribute>()
-            .Select(command => $"{service}/{command.TypeDiscriminator}");
 }

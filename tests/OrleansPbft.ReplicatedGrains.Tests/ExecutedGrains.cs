@@ -4,6 +4,7 @@ using Microsoft.Extensions.DependencyInjection;
 using OrleansPbft.Client;
 using OrleansPbft.Core;
 using OrleansPbft.Services;
+using OrleansPbft.Tests;
 
 namespace OrleansPbft.ReplicatedGrains.Tests;
 

@@ -190,6 +190,31 @@ public sealed class FrozenTests : IDisposable
         Assert.Equal(archive[..3], await grains.GetGrain<IArchive>("second").Describe());
     }
 
+    [Theory, MemberData(nameof(Candidates))]
+    public async Task A_federation_imports_the_names_of_a_candidate_unchanged_into_a_domain(string candidate)
+    {
+        var export = PathOf(candidate, "export.jsonl");
+        var import = ImportTests.CreateImport(Grains, "domain=museum roles=keeper", new KeyValueStore());
+        import.DefaultDomain = "museum";
+        var grains = new ReplicatedGrainTester(Grains)
+        {
+            Client = ClusterFile.LoadTrustAnchor(PathOf(candidate, "cluster.json")).Current.RoleAuthority.Single(),
+        };
+
+        grains.Import(ImportTests.Export(import.Run(export).State));
+
+        var ada = await grains.GetOwnRolesAsync(TestContext.Current.CancellationToken);
+        Assert.Equal(("ada", "museum", "keeper"), (ada!.Name, ada.Domain, ada.Roles.Single()));
+        var refusal = Assert.Throws<InvalidDataException>(() =>
+            ImportTests.CreateImport(Grains, "domain=shop", new KeyValueStore()).Run(export)
+        );
+        Assert.Contains(
+            candidate == Rc1 ? "--default-domain" : "--role-authority",
+            refusal.Message,
+            StringComparison.Ordinal
+        );
+    }
+
     [Theory, MemberData(nameof(All))]
     public async Task The_receipts_are_valid(string release)
     {

@@ -16,7 +16,7 @@ public sealed class IdempotencyStoreTests
         state.Put(usage, 64L << 20);
         Assert.Contains("give the client a name", Assert.Throws<OperationRejectedException>(() => Call("a")).Message);
 
-        new ClientDirectory(state).Set(context.Client, "shop", []);
+        new ClientDirectory(state, []).Set(context.Client, new($"{context.Client}", "shop", []));
         Call("a");
 
         state.Put(usage, 1L << 30);

@@ -212,7 +212,10 @@ public sealed class ImportTests : IDisposable
     internal static StateSnapshot ImportFile(string path, Type[] grains, params IReplicatedService[] otherServices) =>
         CreateImport(grains, otherServices).Run(path).State;
 
-    internal static StateImport CreateImport(Type[] grains, params IReplicatedService[] otherServices)
+    internal static StateImport CreateImport(Type[] grains, params IReplicatedService[] otherServices) =>
+        CreateImport(grains, authority: "", otherServices);
+
+    internal static StateImport CreateImport(Type[] grains, string authority, params IReplicatedService[] otherServices)
     {
         var classes = new GrainClasses(grains, new ServiceCollection().BuildServiceProvider());
         var empty = new ReplicatedState(
@@ -220,7 +223,10 @@ public sealed class ImportTests : IDisposable
             default,
             new MemoryStateStorage(),
             ReplicatedState.DefaultCacheBytes,
-            [new ReplicatedGrainService(classes), .. otherServices]
+            [
+                new ReplicatedGrainService(classes) { RoleAuthority = RoleAuthorityList.Parse(authority) },
+                .. otherServices,
+            ]
         );
         return new StateImport(empty, new ServiceCollection().AddSingleton(classes).BuildServiceProvider(), static _ =>
         { });

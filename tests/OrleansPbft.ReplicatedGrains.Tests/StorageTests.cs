@@ -5,6 +5,7 @@ using Orleans.Concurrency;
 using OrleansPbft.Client;
 using OrleansPbft.Core;
 using OrleansPbft.Core.Tests;
+using OrleansPbft.Tests;
 
 namespace OrleansPbft.ReplicatedGrains.Tests;
 

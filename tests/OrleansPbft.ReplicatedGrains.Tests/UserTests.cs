@@ -31,7 +31,8 @@ public sealed class UserTests
     public async Task A_client_cannot_call_for_another_domain_for_a_client_or_without_a_grant()
     {
         await Assert.ThrowsAsync<UnauthorizedAccessException>(As(User("ada", "guest"), "bank-b").Who);
-        Assert.Equal("ada@bank-b@bank-a by web, ", await As(User("ada@bank-b")).Who());
+        Assert.Equal("ada%40bank-b@bank-a by web, ", await As(User("ada@bank-b")).Who());
+        Assert.Equal("ada%2540bank-b@bank-a by web, ", await As(User("ada%40bank-b")).Who());
 
         _grains.SignInAs("boss@bank-a");
         await Assert.ThrowsAsync<UnauthorizedAccessException>(As(User("ada")).Who);

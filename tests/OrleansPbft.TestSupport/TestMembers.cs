@@ -44,7 +44,8 @@ internal static class TestMembers
         IReadOnlyList<ReplicaAddress>? addresses = null,
         string service = "KeyValueStore",
         bool isListed = false,
-        bool hasProgram = true
+        bool hasProgram = true,
+        string authority = ""
     )
     {
         MemberFile[] members = [.. (names ?? Founders).Select((name, i) => FileOf(name, addresses?[i]))];
@@ -53,7 +54,10 @@ internal static class TestMembers
             service,
             options ?? new() { Cluster = new(members.Length) },
             isListed ? members.Select(static one => one.ToClient()) : [],
-            hasProgram ? ClusterConfiguration.BuiltInProgram.ToArray() : []
+            [
+                .. RoleAuthorityList.Parse(authority).Settings,
+                .. hasProgram ? ClusterConfiguration.BuiltInProgram.ToArray() : [],
+            ]
         );
         return founding.Members.Aggregate(ClusterFile.Of(founding), (file, one) =>
             file.WithSignature(one.Name, SigningInput.Founding(founding).Sign(PairOf(one.AdminKey)))

@@ -1,3 +1,5 @@
+using System.Collections.Concurrent;
+using System.Security.Cryptography;
 using OrleansPbft.Core;
 using OrleansPbft.Services;
 using static OrleansPbft.Attacks.AttackedFederation;
@@ -11,6 +13,8 @@ internal static class AdministrationAttacks
     private const string Clients = IClientList.ServiceName;
     private const string Configuration = IConfigurationService.ServiceName;
     private const int AllowedClients = 10_000;
+
+    private static readonly ConcurrentDictionary<(int Number, string Organisation), KeyConsent> Consents = [];
 
     /// <summary>It is well-formed, so it takes a whole verification to refuse it.</summary>
     public static byte[] WrongSignature { get; } = [.. Enumerable.Repeat((byte)1, EnvelopeEncoding.SignatureBytes)];
@@ -28,7 +32,8 @@ internal static class AdministrationAttacks
             $"{Clients}/list",
             "full pages",
             static number => new ListClients(ClientOf(number % 1000)).Encode(),
-            static federation => federation.CallAllAsync(Clients, Enumerable.Range(0, 2000).Select(Allow))
+            static federation =>
+                federation.CallAllAsync(Clients, Enumerable.Range(0, 2000).Select(Allow), perRequest: 1)
         ).OrderedAndRead(),
         new OperationAttack(
             $"{Configuration}/propose",
@@ -63,9 +68,18 @@ internal static class AdministrationAttacks
         },
     ];
 
-    public static string ClientOf(int number) => $"{new ClientId((uint)(number % AllowedClients) + 1)}";
+    /// <summary>Gets the consent of a key that follows from its number, and so is the same in every run.</summary>
+    public static KeyConsent ConsentOf(int number, string organisation) =>
+        Consents.GetOrAdd((number % AllowedClients, organisation), static wanted =>
+        {
+            using var key = KeyPair.FromSecret(SHA256.HashData(BitConverter.GetBytes(wanted.Number)));
+            return KeyConsent.Create(key, wanted.Organisation);
+        });
 
-    private static byte[] Allow(int number) => new AllowClient(ClientOf(number), $"client{number}").Encode();
+    private static string ClientOf(int number) => $"{ConsentOf(number, FounderName).Client}";
+
+    private static byte[] Allow(int number) =>
+        new AllowClient(ClientOf(number), $"client{number}", $"{ConsentOf(number, FounderName)}").Encode();
 
     /// <param name="command">Gets the faulty member's record, which has a large open proposal.</param>
     private static OperationAttack Of(

@@ -8,13 +8,16 @@ namespace OrleansPbft.Attacks;
 /// <summary>The grains' state, attacks on the grains' methods, and an attack for each built-in call.</summary>
 internal static class GrainAttacks
 {
+    public const string OwnDomain = "attacker";
+
     private const int Archives = 4000;
     private const int LargeChars = 6_000_000;
     private const int CharsPerWrite = 600_000; // nearly all that one call may change
     private const int NamedClients = 1000;
 
     private static readonly string[] Sources = [$"{nameof(Archive)}/{GrainRecord.Fields}"];
-    private static readonly string[] Roles = [.. Enumerable.Range(0, 32).Select(static role => $"role{role}")];
+
+    public static string[] Roles { get; } = [.. Enumerable.Range(0, 32).Select(static role => $"role{role}")];
 
     public static OperationAttack[] All { get; } =
     [
@@ -139,7 +142,7 @@ internal static class GrainAttacks
             .RejectedWith("not signed"),
         Of("SetRoles", "32 roles", SetRoles),
         Of("AllowUsers", "32 roles", static number =>
-            number % 2 == 0 ? SetRoles(number) : GrainCall.AllowUsers(ClientOf(number - 1), new("domain", Roles))
+            number % 2 == 0 ? SetRoles(number) : GrainCall.AllowUsers(ClientOf(number - 1), new(OwnDomain, Roles))
         ),
         Of("RemoveRoles", "sets and removes 32 roles", static number =>
             number % 2 == 0 ? SetRoles(number) : GrainCall.RemoveRoles(ClientOf(number - 1))
@@ -214,9 +217,12 @@ internal static class GrainAttacks
     private static GrainCall WriteLater() => Call<Shelf>("full", nameof(IShelf.WriteLater), 10, 2000);
 
     private static GrainCall SetRoles(int number) =>
-        GrainCall.SetRoles(ClientOf(number), $"name{number % NamedClients}", Roles);
+        GrainCall.SetRoles($"{ConsentOf(number)}", $"name{number % NamedClients}@{OwnDomain}", Roles);
 
-    private static string ClientOf(int number) => AdministrationAttacks.ClientOf(number % NamedClients);
+    private static KeyConsent ConsentOf(int number) =>
+        AdministrationAttacks.ConsentOf(number % NamedClients, OwnDomain);
+
+    private static string ClientOf(int number) => $"{ConsentOf(number).Client}";
 
     private static int RandomItem() => Random.Shared.Next(Shelf.Capacity);
 }

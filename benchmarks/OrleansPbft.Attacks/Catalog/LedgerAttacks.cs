@@ -26,15 +26,33 @@ internal static class LedgerAttacks
             .OrderedAndRead(),
         .. Of("find", "scattered calls", static index => new FindEntry(index, Operation: 0)).OrderedAndRead(),
         Of("sign", "scattered entries", static index => new SignCheckpoint(index)).AsRead(),
-        Of("erase", "scattered entries", static index => new EraseBody(index)),
+        new($"{ILedger.ServiceName}/erase", "scattered entries", PrepareErasureAsync),
     ];
 
     /// <param name="command">Gets the index of a random entry.</param>
     private static OperationAttack Of(string name, string input, Func<long, LedgerCommand> command) =>
         new($"{ILedger.ServiceName}/{name}", input, async federation =>
         {
-            var answer = await federation.CallAsync(ILedger.ServiceName, new ReadLedgerRange().Encode());
-            var range = JsonSerializer.Deserialize(answer, LedgerJson.Default.LedgerRange)!;
+            var range = await ReadRangeAsync(federation);
             return _ => command(Random.Shared.NextInt64(range.First, range.Count)).Encode();
         });
+
+    /// <summary>An authority can erase only its own organisation's calls, so the attacker first makes many.</summary>
+    private static async Task<OperationSource> PrepareErasureAsync(AttackedFederation federation)
+    {
+        var before = await ReadRangeAsync(federation);
+        await using var connection = federation.Target.Connect(federation.Cluster, federation.AttackerKey);
+        await using var attacker = connection.CreateClient(federation.AttackerKey, new());
+        var put = KeyValueOperation.Put("erasable", new byte[100]);
+        for (var request = 0; request < 100; request++)
+            await attacker.For(KeyValueAttacks.Service).SubmitAsync([.. Enumerable.Repeat(put, 1000)]);
+        var after = await ReadRangeAsync(federation);
+        return _ => new EraseBody(Random.Shared.NextInt64(before.Count, after.Count)).Encode();
+    }
+
+    private static async Task<LedgerRange> ReadRangeAsync(AttackedFederation federation) =>
+        JsonSerializer.Deserialize(
+            await federation.CallAsync(ILedger.ServiceName, new ReadLedgerRange().Encode()),
+            LedgerJson.Default.LedgerRange
+        )!;
 }

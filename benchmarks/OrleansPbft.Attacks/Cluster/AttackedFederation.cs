@@ -21,12 +21,15 @@ internal sealed class AttackedFederation(string? keptFolder) : IAsyncDisposable
     private ClusterConnection? _connection;
     private PbftClient? _client;
 
+    /// <summary>The name of <see cref="FounderKey"/> on the list of clients.</summary>
+    public static string FounderName => "client";
+
     public static string FaultyMember => $"replica-{FaultyReplica}";
 
     public string Folder { get; } =
         Directory.CreateDirectory(keptFolder ?? Path.Combine("artifacts", $"attacks-{Guid.NewGuid():N}")).FullName;
 
-    /// <summary>The attacking client. It is the role authority, so that no operation is refused early.</summary>
+    /// <summary>The attacking client. It is a role authority, so that no operation is refused early.</summary>
     public KeyPair AttackerKey => field ??= KeyFile.LoadOrCreate(PathOf("attacker.pem"));
 
     /// <summary>A client of the cluster file, which may change the list of clients. It also prepares the attacks.</summary>
@@ -56,11 +59,10 @@ internal sealed class AttackedFederation(string? keptFolder) : IAsyncDisposable
         _client = _connection.CreateClient(FounderKey, new() { RequestTimeout = TimeSpan.FromMinutes(1) });
 
         using var honest = KeyFile.LoadOrCreate(PathOf(HonestCallers.KeyName));
-        foreach (var key in (KeyPair[])[honest, AttackerKey])
-            await CallAsync(
-                IClientList.ServiceName,
-                new AllowClient($"{key.PublicKey.ClientId}", "benchmark").Encode()
-            );
+        await CallAsync(
+            IClientList.ServiceName,
+            new AllowClient($"{honest.ClientId}", "benchmark", $"{KeyConsent.Create(honest, FounderName)}").Encode()
+        );
         if (File.Exists(PathOf("filled")))
             return;
         await KeyValueAttacks.FillAsync(this);
@@ -159,7 +161,8 @@ internal sealed class AttackedFederation(string? keptFolder) : IAsyncDisposable
             $"--http-port={port + Replicas}",
             $"--service={GrainCall.Service},{KeyValueAttacks.Service}",
             "--option=LedgerMiB=1024",
-            $"--role-authority={AttackerKey.PublicKey.ClientId}",
+            "--role-authority",
+            $"domain={GrainAttacks.OwnDomain} member={FaultyMember} keys={AttackerKey.ClientId} roles={string.Join(',', GrainAttacks.Roles)}",
         ];
         using var process = Process.Start(new ProcessStartInfo("dotnet", arguments) { RedirectStandardOutput = true })!;
         var output = await process.StandardOutput.ReadToEndAsync();

@@ -18,7 +18,12 @@ internal sealed class ClientListClient(IPbftClient client)
 
     /// <summary>Lists a key that an authority has named, unless it is listed already or the cluster has no list.</summary>
     /// <inheritdoc cref="ChangeAsync"/>
-    public static async Task AllowNamedAsync(PbftClient authority, KeyConsent consent, string name, CancellationToken cancellationToken)
+    public static async Task AllowNamedAsync(
+        PbftClient authority,
+        KeyConsent consent,
+        string name,
+        CancellationToken cancellationToken
+    )
     {
         if (!authority.Cluster.Services.Contains(IClientList.ServiceName))
             return;

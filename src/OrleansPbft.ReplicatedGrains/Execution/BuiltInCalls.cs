@@ -74,8 +74,12 @@ internal sealed class BuiltInCalls(GrainTransaction transaction)
             ),
             nameof(GrainCall.WhoAmI) => Write(transaction.CallerInfo),
             nameof(GrainCall.ListClients) => Write(_roles.List(Required<string>(call, 0))),
-            nameof(GrainCall.SetRoles) when isOrdered => Write(_roles.SetRoles(Required<string>(call, 0), Required<string>(call, 1), Required<string[]>(call, 2))),
-            nameof(GrainCall.AllowUsers) when isOrdered => Write(_roles.AllowUsers(Required<string>(call, 0), Argument<UserGrant?>(call, 1))),
+            nameof(GrainCall.SetRoles) when isOrdered => Write(
+                _roles.SetRoles(Required<string>(call, 0), Required<string>(call, 1), Required<string[]>(call, 2))
+            ),
+            nameof(GrainCall.AllowUsers) when isOrdered => Write(
+                _roles.AllowUsers(Required<string>(call, 0), Argument<UserGrant?>(call, 1))
+            ),
             nameof(GrainCall.RemoveRoles) when isOrdered => Write(_roles.RemoveRoles(Required<string>(call, 0))),
             _ => throw new OperationRejectedException(
                 isOrdered ? "The call names no grain." : $"{call.Call} is not read-only."

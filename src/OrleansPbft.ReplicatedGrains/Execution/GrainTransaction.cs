@@ -96,7 +96,11 @@ internal sealed class GrainTransaction : GrainFactoryBase, IDisposable
     /// <summary>The clients that may use the cluster; null if all may.</summary>
     public IClientList? ListedClients { get; init; }
 
-    public RoleAuthorityList RoleAuthority { get => field ??= []; init; }
+    public RoleAuthorityList RoleAuthority
+    {
+        get => field ??= [];
+        init;
+    }
 
     public ClientDirectory Clients => field ??= new(State, RoleAuthority);
 
@@ -203,8 +207,7 @@ internal sealed class GrainTransaction : GrainFactoryBase, IDisposable
     /// Makes the transaction run on behalf of a user of the calling client. Null means the client itself.
     /// </summary>
     /// <inheritdoc cref="ClientDirectory.Admit"/>
-    public void SignIn(GrainUser? user) =>
-        User = user is null ? null : Clients.Admit(Caller!.Value, user);
+    public void SignIn(GrainUser? user) => User = user is null ? null : Clients.Admit(Caller!.Value, user);
 
     /// <inheritdoc cref="ICallMonitor.OnCall"/>
     public void Announce(GrainPath grain, string method)

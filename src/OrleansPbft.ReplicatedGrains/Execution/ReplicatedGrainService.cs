@@ -163,7 +163,14 @@ internal sealed class ReplicatedGrainService(
 
     /// <remarks>A poll has no personal data, and runs the work of any organisation.</remarks>
     bool IDomainSource.IsPermanent(ReadOnlySpan<byte> operation) =>
-        GrainCall.Decode(operation) is { Grain: "", Call: nameof(GrainCall.SetRoles) or nameof(GrainCall.AllowUsers) or nameof(GrainCall.RemoveRoles) or nameof(GrainCall.Remind) };
+        GrainCall.Decode(operation)
+            is {
+                Grain: "",
+                Call: nameof(GrainCall.SetRoles)
+                    or nameof(GrainCall.AllowUsers)
+                    or nameof(GrainCall.RemoveRoles)
+                    or nameof(GrainCall.Remind)
+            };
 
     private bool AllowsHistory(GrainClass grain, string key, ClientId reader) =>
         grain.AllowsRead(GrainData.History, new ClientDirectory(Values, RoleAuthority).Find(reader), key);

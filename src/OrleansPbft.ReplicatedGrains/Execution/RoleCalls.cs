@@ -27,7 +27,11 @@ internal sealed class RoleCalls(GrainTransaction transaction)
         var client = KeyConsent.TryParse(idOrConsent, out var consent) ? consent.Client : ParseId(idOrConsent);
         ClientDirectory.RequireName(name);
         var before = FindOwn(domain, client);
-        var entry = new ClientInfo($"{client}", name, roles) { Users = before?.Users, Domain = _clients.DomainOf(name) };
+        var entry = new ClientInfo($"{client}", name, roles)
+        {
+            Users = before?.Users,
+            Domain = _clients.DomainOf(name),
+        };
         RequireApproved(domain, entry.Domain, roles);
         if (domain is not null && OwnerOf(client) is null)
         {
@@ -61,7 +65,10 @@ internal sealed class RoleCalls(GrainTransaction transaction)
     {
         if (transaction.Caller is not { } caller)
             return;
-        if (transaction.User is not null || !(_authority.Contains(caller) || transaction.Members.Clients.Contains(caller)))
+        if (
+            transaction.User is not null
+            || !(_authority.Contains(caller) || transaction.Members.Clients.Contains(caller))
+        )
             throw new UnauthorizedAccessException(
                 $"Only role authorities and members may list names and their changes, and the client {caller} is neither. In a cluster without a list of clients, a member uses its administrator's key."
             );
@@ -89,7 +96,10 @@ internal sealed class RoleCalls(GrainTransaction transaction)
         || (
             after.Name == before?.Name
             && !after.Roles.Except(before.Roles).Any()
-            && (after.Users is not { } grant || (grant.Domain == before.Users?.Domain && !grant.Roles.Except(before.Users.Roles).Any()))
+            && (
+                after.Users is not { } grant
+                || (grant.Domain == before.Users?.Domain && !grant.Roles.Except(before.Users.Roles).Any())
+            )
         );
 
     /// <returns>The caller's domain; null if the caller is not confined.</returns>

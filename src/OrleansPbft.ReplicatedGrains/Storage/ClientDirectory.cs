@@ -46,7 +46,11 @@ internal sealed class ClientDirectory(ServiceState state, RoleAuthorityList auth
     /// <summary>Gets the domain that may give a name. A name without an @ gets one only from an import.</summary>
     public string? DomainOf(string name) =>
         Domain.In(name)
-        ?? (ClientId.TryParse(state.Get<string>(ByName + name), out var holder) ? DomainOf(holder) : state.Get<string>(FormerName + name));
+        ?? (
+            ClientId.TryParse(state.Get<string>(ByName + name), out var holder)
+                ? DomainOf(holder)
+                : state.Get<string>(FormerName + name)
+        );
 
     /// <summary>Lists the next page of clients, by id. It is empty after the last client.</summary>
     public List<ClientInfo> List(string after)
@@ -102,14 +106,19 @@ internal sealed class ClientDirectory(ServiceState state, RoleAuthorityList auth
         var domain = Domain.In(entry.Name) ?? entry.Domain;
         if (authority.HasDomains)
         {
-            domain ??= entry.Users?.Domain ?? defaultDomain
+            domain ??= entry.Users?.Domain
+                ?? defaultDomain
                 ?? throw new InvalidDataException(
                     $"The name {entry.Name} has no domain. Add a \"domain\" to its json, or give --default-domain."
                 );
             if (authority.Find(domain) is null)
-                throw new InvalidDataException($"{entry.Name} is in the domain {domain}. Add that with --role-authority.");
+                throw new InvalidDataException(
+                    $"{entry.Name} is in the domain {domain}. Add that with --role-authority."
+                );
             if ((entry.Users?.Domain ?? domain) != domain || (entry.Domain ?? domain) != domain)
-                throw new InvalidDataException($"{entry.Name} is in the domain {domain}, but its json also names another.");
+                throw new InvalidDataException(
+                    $"{entry.Name} is in the domain {domain}, but its json also names another."
+                );
         }
 
         Set(client, entry with { Domain = domain });
@@ -147,12 +156,18 @@ internal sealed class ClientDirectory(ServiceState state, RoleAuthorityList auth
     }
 
     private static ClientInfo MapRoles(ClientInfo entry, Func<IReadOnlyList<string>, string[]> map) =>
-        entry with { Roles = map(entry.Roles), Users = entry.Users is { } grant ? grant with { Roles = map(grant.Roles) } : null };
+        entry with
+        {
+            Roles = map(entry.Roles),
+            Users = entry.Users is { } grant ? grant with { Roles = map(grant.Roles) } : null,
+        };
 
     private static string[] Normalize(IReadOnlyList<string> roles) =>
         roles.Count <= MaxRoles && roles.All(Domain.IsRole)
             ? [.. roles.Distinct().Order(StringComparer.Ordinal)]
-            : throw new OperationRejectedException($"A role has {Domain.RoleRule}, and a client or a grant has at most {MaxRoles} roles.");
+            : throw new OperationRejectedException(
+                $"A role has {Domain.RoleRule}, and a client or a grant has at most {MaxRoles} roles."
+            );
 
     private void ReleaseName(ClientInfo holder)
     {
@@ -177,11 +192,14 @@ internal sealed class ClientDirectory(ServiceState state, RoleAuthorityList auth
         problem =
             grant is null
                 ? "It may call for no user. The role authority can allow that, with AllowUsersAsync or 'pbft grains roles users'."
-            : Domain.In(user.Name) != grant.Domain ? $"The names of its users end with @{grant.Domain}, and have no other @."
+            : Domain.In(user.Name) != grant.Domain
+                ? $"The names of its users end with @{grant.Domain}, and have no other @."
             : user.Name[0] == '@' || user.Name.Length > MaxUserChars || user.Name.Any(char.IsControl)
                 ? $"A user's name has at most {MaxUserChars} characters, and no control characters."
             : state.Contains(ByName + user.Name) ? "A client has that name."
             : null;
-        return problem is null ? new($"{client}", user.Name, [.. grant!.Roles.Intersect(user.Roles)]) { Domain = grant.Domain } : null;
+        return problem is null
+            ? new($"{client}", user.Name, [.. grant!.Roles.Intersect(user.Roles)]) { Domain = grant.Domain }
+            : null;
     }
 }

@@ -45,7 +45,7 @@ internal sealed class OfflineTaskRunner(AddedServices services, IServiceProvider
             return new(settings, [.. recovery.Report], [])
             {
                 LostRequests = OutgoingWork.FindLost(recovery.FindLeftOut(state)),
- LostRoleChanges = RevivedKeys.FindChanged(recovery.FindLeftOut(state)),
+                LostRoleChanges = RevivedKeys.FindChanged(recovery.FindLeftOut(state)),
             };
         }
         catch (Exception failure) when (failure is InvalidDataException or IOException or UnauthorizedAccessException)

@@ -48,9 +48,13 @@ internal sealed class StateImport(ReplicatedState empty, IServiceProvider servic
             var store = new OrderedStore();
             Invariant.Require(store.Restore(new(_buffer.Tables[index + 1])), "these services keep an ordered store");
             _stores[service.Name] = (index + 1, store);
-            _grains =
-                service is ReplicatedGrainService grains ? new(services.GetRequiredService<GrainClasses>(), store, empty.Options) { RoleAuthority = grains.RoleAuthority, DefaultDomain = DefaultDomain }
-                    : _grains;
+            _grains = service is ReplicatedGrainService grains
+                ? new(services.GetRequiredService<GrainClasses>(), store, empty.Options)
+                {
+                    RoleAuthority = grains.RoleAuthority,
+                    DefaultDomain = DefaultDomain,
+                }
+                : _grains;
         }
 
         using var culture = CommonCulture.Enter();

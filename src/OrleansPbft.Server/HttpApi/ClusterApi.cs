@@ -98,13 +98,8 @@ internal static class ClusterApi
         if (caller.IsOperator)
             return TypedResults.Ok(WithCauses(replica, silo));
 
-        // Members (the organisations that run replicas) may see private details. The configuration lists client keys
-        // with names, and a key with a member's name belongs to that member's silo and command-line tool.
-        var isMember =
-            cluster.Configuration is { } current
-            && current.Clients.Any(client =>
-                client.Key.ClientId == caller.Client && current.Find(client.Name) is not null
-            );
+        // Members may see private details.
+        var isMember = cluster.Configuration?.MemberClients.Any(member => member == caller.Client) == true;
         return TypedResults.Ok(isMember ? replica : WithoutPrivate(replica));
     }
 

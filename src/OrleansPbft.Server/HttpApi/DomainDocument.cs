@@ -11,7 +11,15 @@ internal sealed record DomainDocument(string? Name, string? Member, string[] Key
 {
     public static DomainDocument[] AllOf(RoleAuthorityList authority) =>
         authority.Unconfined.IsEmpty
-            ? [.. authority.Domains.Select(static domain => new DomainDocument(domain.Name, domain.Member, Format(domain.Keys), [.. domain.Roles]))]
+            ?
+            [
+                .. authority.Domains.Select(static domain => new DomainDocument(
+                    domain.Name,
+                    domain.Member,
+                    Format(domain.Keys),
+                    [.. domain.Roles]
+                )),
+            ]
             : [new(Name: null, Member: null, Format(authority.Unconfined), Roles: null)];
 
     private static string[] Format(IEnumerable<ClientId> keys) => [.. keys.Select(static key => $"{key}")];

@@ -49,11 +49,17 @@ internal static class GrainsApi
             .WithSummary(
                 $"The last {GrainMonitor.Kept} ordered operations at this silo, newest first, with their nested calls, steps and errors. Only the first {GrainOperation.MaxTracedInBatch} of each batch are kept."
             );
-        data.MapGet("/domains", static (SiloServices silo) => TypedResults.Ok(DomainDocument.AllOf(silo.Cluster.RoleAuthority)))
+        data.MapGet("/domains", static (SiloServices silo) =>
+                TypedResults.Ok(DomainDocument.AllOf(silo.Cluster.RoleAuthority))
+            )
             .WithSummary("The organisations' domains, with their role authorities and the roles that these may give.");
-        data.MapGet("/clients", static (SiloServices silo, string? after) => Show(() => silo.Nodes.TryInspect((ReplicatedGrainService grains) => new StrongBox<JsonElement>(grains.Inspect(GrainCall.ListClients(after ?? ""))))?.Value))
+        data.MapGet("/clients", static (GrainCaller caller, string? after) =>
+                caller.ReadAsync(GrainCall.ListClients(after ?? ""))
+            )
             .Produces<ClientInfo[]>()
-            .WithSummary("The named clients after an id, as this silo's replica has them. An empty page ends the list.");
+            .WithSummary(
+                "The named clients after an id, as this silo's replica has them. An empty page ends the list."
+            );
         data.MapGet("/profile", static (SiloServices silo) => TypedResults.Ok(silo.GrainClasses.Profiler.Snapshot()))
             .WithSummary("The calls, time, steps and bytes written of each grain method, since this silo has started.");
         data.MapGet("/{grain}/keys", static (GrainCaller caller, string grain, string? after, int limit = 100) =>

@@ -49,7 +49,11 @@ internal sealed class AddedServices(IServiceProvider services, IEnumerable<Servi
         var own = CreateApplication(cluster);
         var clients = cluster.Configuration?.Access == AccessMode.Listed ? cluster.CreateRegister() : null;
         if (cluster.Info.HasLedger)
-            own = [.. own, new LedgerService(cluster.Options, cluster.Info.Services, own, cluster.RoleAuthority, clients)];
+            own =
+            [
+                .. own,
+                new LedgerService(cluster.Options, cluster.Info.Services, own, cluster.RoleAuthority, clients),
+            ];
         if (cluster.Configuration is not { } configuration)
             return own;
         foreach (var grains in own.OfType<ReplicatedGrainService>())
@@ -73,7 +77,11 @@ internal sealed class AddedServices(IServiceProvider services, IEnumerable<Servi
                         .Range(0, cluster.Membership.Replicas.Length)
                         .Select(i => OutboxWorker.NameOf(cluster, new(i))),
                 ],
-                cluster.Membership.Replicas) { Clients = [.. cluster.Configuration?.MemberClients ?? []] };
+                cluster.Membership.Replicas
+            )
+            {
+                Clients = [.. cluster.Configuration?.MemberClients ?? []],
+            };
         }
 
         return own;

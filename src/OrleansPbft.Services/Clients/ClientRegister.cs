@@ -117,7 +117,10 @@ internal sealed class ClientRegister : IStateMachine, IClientList, ICountedServi
 
     public void Apply(ReadOnlySpan<byte> operation, in OperationContext context, IBufferWriter<byte> result)
     {
+        var hasRoomForSignature = Steps < Work.OfCommandsInRequest;
         var command = Decode(operation);
+        if (command is AllowClient { Consent: not null } && !hasRoomForSignature)
+            throw new NotExecutedException();
         WasLastPrivileged = command is not ListClients;
         if (command is ListClients)
         {
@@ -129,7 +132,7 @@ internal sealed class ClientRegister : IStateMachine, IClientList, ICountedServi
         if (Find(by) is not { MayChange: true } sender)
             throw new OperationRejectedException(OnlyPermanentClients);
         if (command is AllowClient allow)
- Allow(allow, sender, result);
+            Allow(allow, sender, result);
         else if (command is RemoveClient former)
             Remove(former.Client, by, result);
     }
@@ -177,8 +180,6 @@ internal sealed class ClientRegister : IStateMachine, IClientList, ICountedServi
             throw new OperationRejectedException($"You have allowed {limit} clients, which is the limit.");
         if (isNew && RequiresConsent)
         {
-            if (Steps >= Work.OfCommandsInRequest)
-                throw new NotExecutedException();
             Steps += Work.OfMemberSignature;
             KeyConsent.Require(command.Consent, id, sender.Name);
         }

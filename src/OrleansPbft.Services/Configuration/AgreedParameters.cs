@@ -80,11 +80,7 @@ internal static class AgreedParameters
     /// <param name="service">The names of the services.</param>
     /// <param name="options">The cluster's options. Those in <see cref="Names"/> count.</param>
     /// <param name="roleAuthority">The clients that may assign names and roles to other clients.</param>
-    public static Digest DigestOf(
-        string service,
-        ProtocolOptions options,
-        RoleAuthorityList? roleAuthority = null
-    )
+    public static Digest DigestOf(string service, ProtocolOptions options, RoleAuthorityList? roleAuthority = null)
     {
         var name = Encoding.UTF8.GetBytes(
             roleAuthority is null or { IsEmpty: true } ? service : $"{service}\nrole-authority {roleAuthority}"

@@ -122,7 +122,9 @@ internal sealed class ClusterConfiguration
     public IEnumerable<ClientId> MemberClients =>
         Members
             .Select(static member => member.AdminKey.ClientId)
-            .Concat(Clients.Where(client => Find(client.Name) is not null).Select(static client => client.Key.ClientId));
+            .Concat(
+                Clients.Where(client => Find(client.Name) is not null).Select(static client => client.Key.ClientId)
+            );
 
     /// <summary>
     /// The settings that identify the agreed build of the replicated code. Empty until a quorum of a new cluster's

@@ -52,7 +52,9 @@ internal static class ConfigurationRules
     /// <summary>Returns the members whose domains get a new key. A quorum cannot do that without their approval.</summary>
     public static IEnumerable<string> RequiredApprovers(ClusterConfiguration current, ClusterConfiguration next) =>
         next
-            .RoleAuthority.Domains.Where(domain => domain.Keys.Except(current.RoleAuthority.Find(domain.Name)?.Keys ?? []).Any())
+            .RoleAuthority.Domains.Where(domain =>
+                domain.Keys.Except(current.RoleAuthority.Find(domain.Name)?.Keys ?? []).Any()
+            )
             .Select(static domain => domain.Member!)
             .Where(member => current.Find(member) is not null);
 
@@ -82,7 +84,9 @@ internal static class ConfigurationRules
                 $"FormatVersion can only be raised to {raised}, in a proposal that changes nothing else."
             );
         var next = current.Next(changes);
-        return (FindProblem(current, next) ?? FindTakeover(current, next)) is { } problem ? throw new InvalidDataException(problem) : next;
+        return (FindProblem(current, next) ?? FindTakeover(current, next)) is { } problem
+            ? throw new InvalidDataException(problem)
+            : next;
     }
 
     private static string? FindProblem(ClusterConfiguration current, ClusterConfiguration next)
@@ -126,7 +130,10 @@ internal static class ConfigurationRules
             var owner = domain.Member!;
             if (next.RoleAuthority.Find(domain.Name)?.Member != owner)
                 return $"The domain {domain.Name} stays with {owner} for ever. You can take away its keys and roles.";
-            if (current.Find(owner) is null && (next.Find(owner) is not null || next.Settings.ContainsKey(Setting.Client + owner)))
+            if (
+                current.Find(owner) is null
+                && (next.Find(owner) is not null || next.Settings.ContainsKey(Setting.Client + owner))
+            )
                 return $"The domain {domain.Name} belongs to a former member {owner}, so nobody can take that name. Choose another.";
         }
 

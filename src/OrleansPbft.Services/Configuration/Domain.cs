@@ -44,17 +44,24 @@ internal sealed record Domain(string Name)
         field switch
         {
             "member" => IClientList.IsName(value)
-                ? this with { Member = value }
+                ? this with
+                {
+                    Member = value,
+                }
                 : throw new FormatException($"A member's name has {IClientList.NameRule}."),
             "keys" => this with { Keys = RoleAuthorityList.ParseKeys(value) },
             "roles" => value.Split(',', StringSplitOptions.RemoveEmptyEntries) is var roles && roles.All(IsRole)
-                ? this with { Roles = [.. roles.Distinct().Order(StringComparer.Ordinal)] }
+                ? this with
+                {
+                    Roles = [.. roles.Distinct().Order(StringComparer.Ordinal)],
+                }
                 : throw new FormatException($"A role has {RoleRule}."),
             _ => throw new FormatException($"A domain has keys, roles and a member, but no '{field}'."),
         };
 
     /// <summary>True if a member or a permanent client of this name is part of the domain's organisation.</summary>
-    public bool IsOf(string? organisation) => organisation is not null && (organisation == Name || organisation == Member);
+    public bool IsOf(string? organisation) =>
+        organisation is not null && (organisation == Name || organisation == Member);
 
     public override string ToString() =>
         $"domain={Name}{string.Concat(Fields.Select(static pair => $" {pair.Field}={pair.Value}"))}";

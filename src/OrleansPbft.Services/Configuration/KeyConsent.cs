@@ -64,7 +64,8 @@ public sealed class KeyConsent
     {
         var signature = new byte[EnvelopeEncoding.SignatureBytes];
         consent =
-            text?.Split(':', 3) is [var organisation, var keyText, { Length: 2 * EnvelopeEncoding.SignatureBytes } digits]
+            text?.Split(':', 3)
+                is [var organisation, var keyText, { Length: 2 * EnvelopeEncoding.SignatureBytes } digits]
             && IClientList.IsName(organisation)
             && PublicKey.TryParse(keyText, out var key)
             && Convert.FromHexString(digits, signature, out _, out _) == OperationStatus.Done

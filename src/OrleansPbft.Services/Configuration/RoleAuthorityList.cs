@@ -53,7 +53,9 @@ internal sealed class RoleAuthorityList : IEnumerable<ClientId>
     public IEnumerable<KeyValuePair<string, string>> Settings =>
         Unconfined.IsEmpty
             ? Domains.SelectMany(static domain =>
-                domain.Fields.Select(pair => KeyValuePair.Create($"{Setting.Domain}{domain.Name}:{pair.Field}", pair.Value))
+                domain.Fields.Select(pair =>
+                    KeyValuePair.Create($"{Setting.Domain}{domain.Name}:{pair.Field}", pair.Value)
+                )
             )
             : [new(Setting.RoleAuthority, ToString())];
 
@@ -88,7 +90,10 @@ internal sealed class RoleAuthorityList : IEnumerable<ClientId>
         Dictionary<string, Domain> domains = [];
         foreach (var (setting, value) in settings)
         {
-            if (setting.StartsWith(Setting.Domain, StringComparison.Ordinal) && setting.Split(':') is [_, var name, var field])
+            if (
+                setting.StartsWith(Setting.Domain, StringComparison.Ordinal)
+                && setting.Split(':') is [_, var name, var field]
+            )
                 domains[name] = domains.GetValueOrDefault(name, new(name)).With(field, value);
         }
 
@@ -98,7 +103,9 @@ internal sealed class RoleAuthorityList : IEnumerable<ClientId>
     /// <summary>Reads client ids that are separated by commas, and sorts them.</summary>
     /// <exception cref="FormatException">An id is malformed.</exception>
     public static ImmutableArray<ClientId> ParseKeys(string text) =>
-        text.Length == 0 ? [] : [.. text.Split(',', StringSplitOptions.TrimEntries).Select(ParseKey).Distinct().Order()];
+        text.Length == 0
+            ? []
+            : [.. text.Split(',', StringSplitOptions.TrimEntries).Select(ParseKey).Distinct().Order()];
 
     /// <summary>Replaces what a text mentions. Other domains, and the other fields of a domain, stay.</summary>
     /// <exception cref="FormatException">The text is malformed. The message says why.</exception>
@@ -112,7 +119,9 @@ internal sealed class RoleAuthorityList : IEnumerable<ClientId>
             if (fields.All(static field => field.Length == 1))
                 unconfined.AddRange(ParseKeys(entry));
             else if (fields is [["domain", var name], .. var rest] && rest.All(static field => field.Length == 2))
-                domains[name] = rest.Aggregate(domains.GetValueOrDefault(name, new(name)), static (domain, field) => domain.With(field[0], field[1]));
+                domains[name] = rest.Aggregate(domains.GetValueOrDefault(name, new(name)), static (domain, field) =>
+                    domain.With(field[0], field[1])
+                );
             else
                 throw new FormatException($"'{entry}' is malformed. Write a domain as {Example}.");
         }
@@ -122,11 +131,17 @@ internal sealed class RoleAuthorityList : IEnumerable<ClientId>
 
     /// <summary>Gives each domain that has no member the one that a function chooses, by domain and position.</summary>
     public RoleAuthorityList WithDefaultMembers(Func<Domain, int, string> choose) =>
-        new(Unconfined, Domains.Select((domain, index) => domain with { Member = domain.Member ?? choose(domain, index) }));
+        new(
+            Unconfined,
+            Domains.Select((domain, index) => domain with { Member = domain.Member ?? choose(domain, index) })
+        );
 
     /// <summary>Takes all keys and roles from the domains whose member is not among these.</summary>
     public RoleAuthorityList RestrictTo(IReadOnlyCollection<string> members) =>
-        new(Unconfined, Domains.Select(domain => members.Contains(domain.Member) ? domain : domain with { Keys = [], Roles = [] }));
+        new(
+            Unconfined,
+            Domains.Select(domain => members.Contains(domain.Member) ? domain : domain with { Keys = [], Roles = [] })
+        );
 
     public Domain? Find(string? name) => name is null ? null : _byName.GetValueOrDefault(name);
 

@@ -28,11 +28,17 @@ internal static class RevivedKeys
             .ToArray();
 
     /// <summary>Reports the clients and authorities of a founding document that the old cluster has changed later.</summary>
-    public static IEnumerable<string> FindSettings(ClusterConfiguration founding, ClusterConfiguration recovered, ClusterConfiguration newest) =>
+    public static IEnumerable<string> FindSettings(
+        ClusterConfiguration founding,
+        ClusterConfiguration recovered,
+        ClusterConfiguration newest
+    ) =>
         founding
             .RoleAuthority.Settings.Select(static setting => setting.Key)
             .Concat(founding.Clients.Intersect(recovered.Clients).Select(static client => Setting.Client + client.Name))
-            .Where(name => newest.Epoch > recovered.Epoch && newest.Settings.GetValueOrDefault(name) != founding.Settings[name])
+            .Where(name =>
+                newest.Epoch > recovered.Epoch && newest.Settings.GetValueOrDefault(name) != founding.Settings[name]
+            )
             .Select(name => $"Revived: {name} = {founding.Settings[name]}, which a later epoch had changed.");
 
     /// <summary>Writes a line of JSON for each name and each listed key.</summary>
@@ -48,7 +54,9 @@ internal static class RevivedKeys
         {
             var named = Add("named", StoredForm.ToJson(row.Value, dropsLabels: true));
             if (changed.Contains($"{named["id"]}"))
-                report.Add($"Revived: the key {named["id"]} as {named["name"]}, with the rights that it had before a lost call.");
+                report.Add(
+                    $"Revived: the key {named["id"]} as {named["name"]}, with the rights that it had before a lost call."
+                );
         }
 
         foreach (var row in clients?.Scan(KeyRange.All) ?? [])

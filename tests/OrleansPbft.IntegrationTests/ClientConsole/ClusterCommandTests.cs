@@ -315,7 +315,7 @@ public sealed class ClusterCommandTests : IAsyncDisposable
     [Trait("Category", "Long")]
     [InlineData("", true, 256, true)]
     [InlineData(
-        "--orleans false --option LedgerMiB=64 --role-authority 0123456789abcdef0123456789abcdef",
+        "--orleans false --access Open --option LedgerMiB=64 --role-authority 0123456789abcdef0123456789abcdef",
         false,
         64,
         false,

@@ -81,8 +81,12 @@ public sealed class JsonFieldsTests(ScriptedSilo cluster) : IClassFixture<Script
         var authority = id.GetProperty("client").GetString()!;
         AssertDocumented("keys id", id);
         AssertDocumented(
+            "keys consent",
+            (await RunAsync("keys", "consent", Path.Combine(_directory.FullName, "ada.pem"), "bank")).Json
+        );
+        AssertDocumented(
             "keys init",
-            (await RunAsync("keys", "init", "--out", folder, "--role-authority", authority)).Json
+            (await RunAsync("keys", "init", "--out", folder, "--role-authority", $"domain=bank keys={authority}")).Json
         );
         AssertDocumented(
             "keys client",

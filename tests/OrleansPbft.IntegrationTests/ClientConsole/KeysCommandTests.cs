@@ -241,6 +241,7 @@ public sealed class KeysCommandTests : IDisposable
     [InlineData("'a' is not the address", "member", "--out", "x", "--name", "a", "--address", "a")]
     [InlineData("Option '--out' is required", "init")]
     [InlineData("'alice' is not a client id", "init", "--out", "x", "--role-authority", "alice")]
+    [InlineData("needs a domain", "init", "--out", "x", "--role-authority", "0123456789abcdef0123456789abcdef")]
     [InlineData("--role-authority is empty", "init", "--out", "x", "--role-authority", "")]
     public async Task Invalid_options_are_refused_and_nothing_is_written(string reason, params string[] arguments)
     {
@@ -260,9 +261,9 @@ public sealed class KeysCommandTests : IDisposable
         File.Copy(Path.Combine(folder, "client.pem"), file);
 
         var key = KeyIn(folder, "client.pem");
-        Assert.Equal(new(key, "bob"), KeysCommand.ClientOf([folder]));
-        Assert.Equal(new(key, "shop"), KeysCommand.ClientOf([file]));
-        Assert.Throws<UsageException>(() => KeysCommand.ClientOf([$"{file}.missing"]));
+        Assert.Equal(new(key, "bob"), KeysCommand.ClientOf(folder));
+        Assert.Equal(new(key, "shop"), KeysCommand.ClientOf(file));
+        Assert.Throws<UsageException>(() => KeysCommand.ClientOf($"{file}.missing"));
     }
 
     [Fact]

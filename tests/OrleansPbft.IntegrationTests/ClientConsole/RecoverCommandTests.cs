@@ -68,6 +68,58 @@ public sealed class RecoverCommandTests : IDisposable
     }
 
     [Fact]
+    public async Task A_founder_signs_only_what_it_has_computed_itself()
+    {
+        await ConsoleRun.OfAsync("keys", "member", "--name", "i", "--address", "i:1", "--out", PathOf("i"));
+        var (own, published) = (PathOf($"i/{ConfigFolder.Member}"), PathOf("i.json"));
+        File.Copy(own, published);
+
+        await RecoverAsync("offered", "--member", published, "--reset-time", "2020-01-31T12:00Z");
+        Assert.Contains("you have not computed", await SignAsync(), StringComparison.Ordinal);
+        await RecoverAsync("other", "--member", own, "--reset-time", "2020-01-31T13:00Z");
+        Assert.Contains("Do not sign it", await SignAsync(), StringComparison.Ordinal);
+        await RecoverAsync("same", "--member", own, "--reset-time", "2020-01-31T12:00Z");
+        Assert.Equal("", await SignAsync());
+
+        async Task<string> SignAsync() =>
+            (
+                await ConsoleRun.OfAsync(
+                    "keys",
+                    "sign",
+                    PathOf($"offered/{ConfigFolder.Cluster}"),
+                    "--folder",
+                    PathOf("i")
+                )
+            ).Errors;
+    }
+
+    [Fact]
+    public async Task Only_the_domains_of_founders_keep_their_keys_and_roles()
+    {
+        var (kept, closed) = (new ClientId(1), new ClientId(2));
+        WriteBackup(
+            ledgerMiB: 0,
+            $"domain=bank member=a keys={kept} roles=teller; domain=shop member=b keys={closed} roles=clerk"
+        );
+        await ConsoleRun.OfAsync("keys", "member", "--name", "a", "--address", "a:1", "--out", PathOf("a"));
+
+        var run = await RecoverAsync(
+            "new",
+            "--member",
+            PathOf($"a/{ConfigFolder.Member}"),
+            "--reset-time",
+            "2020-01-31T12:00Z"
+        );
+
+        Assert.Equal("", run.Errors);
+        var recovered = ClusterFile.Load(PathOf($"new/{ConfigFolder.Cluster}"), allowsUnsigned: true).Current;
+        Assert.Equal(
+            $"domain=bank member=a keys={kept} roles=teller; domain=shop member=b",
+            $"{recovered.RoleAuthority}"
+        );
+    }
+
+    [Fact]
     public async Task The_options_are_those_of_the_recovered_state_and_not_of_a_later_epoch()
     {
         var founded = TestMembers.Found();
@@ -83,9 +135,9 @@ public sealed class RecoverCommandTests : IDisposable
         Assert.Equal(founded.Current.Options.MaxBatchSize, recovered.Current.Options.MaxBatchSize);
     }
 
-    private void WriteBackup(int ledgerMiB)
+    private void WriteBackup(int ledgerMiB, string authority = "")
     {
-        var file = TestMembers.Found(options: new() { Cluster = new(4), LedgerMiB = ledgerMiB });
+        var file = TestMembers.Found(options: new() { Cluster = new(4), LedgerMiB = ledgerMiB }, authority: authority);
         var (current, time) = (file.Current, new DateTimeOffset(3000, 1, 1, 0, 0, 0, TimeSpan.Zero));
         IReplicatedService[] services = [new KeyValueStore()];
         if (ledgerMiB > 0)

@@ -25,11 +25,7 @@ public sealed class RoleAuthorityTests : IDisposable
         Assert.Distinct([DigestOf(""), DigestOf(Alice), DigestOf(Bob), DigestOf($"{Alice},{Bob}")]);
 
         static Digest DigestOf(string ids) =>
-            AgreedParameters.DigestOf(
-                "s",
-                new() { Cluster = new(4) },
-                roleAuthority: RoleAuthorityList.Parse(ids).AsSpan()
-            );
+            AgreedParameters.DigestOf("s", new() { Cluster = new(4) }, roleAuthority: RoleAuthorityList.Parse(ids));
     }
 
     [Theory]
@@ -102,6 +98,10 @@ public sealed class RoleAuthorityTests : IDisposable
         Assert.Throws<OptionsValidationException>(() =>
             ClusterOf(silo => silo.AddPbftReplica(folder, static options => options.RoleAuthority = Bob))
         );
+        var asFederation = Assert.Throws<OptionsValidationException>(() =>
+            ClusterOf(silo => silo.AddPbftFederationMember(folder))
+        );
+        Assert.Contains(RoleAuthorityList.FederationRule, asFederation.Message, StringComparison.Ordinal);
     }
 
     /// <summary>Builds a host without starting it.</summary>

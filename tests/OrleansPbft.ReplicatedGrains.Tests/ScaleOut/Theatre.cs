@@ -93,7 +93,7 @@ internal sealed class Theatre : IAsyncDisposable
             "Grains",
             new() { Cluster = new(members.Length) },
             usesFederation ? clients : [],
-            [new(Setting.RoleAuthority, $"{Key.ClientId}")]
+            RoleAuthorityList.Parse($"domain=theatre member=a keys={Key.ClientId}").Settings
         );
         _file = TestMembers.Founders.Aggregate(ClusterFile.Of(founding), (file, name) =>
             file.WithSignature(name, SigningInput.Founding(founding).Sign(TestMembers.Key($"{name}/admin")))

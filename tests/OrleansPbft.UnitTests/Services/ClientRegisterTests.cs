@@ -11,7 +11,7 @@ public sealed class ClientRegisterTests
     private static readonly ClientId Operator = new(1);
     private static readonly ClientId Alice = new(0xA11CE);
 
-    private readonly ClientRegister _register = new([(Operator, "operator")]);
+    private readonly ClientRegister _register = new([(Operator, "operator")]) { RequiresConsent = false };
 
     [Fact]
     public void A_client_is_allowed_until_it_is_removed()
@@ -69,7 +69,7 @@ public sealed class ClientRegisterTests
     public void One_organisation_cannot_lock_out_the_clients_of_the_others()
     {
         var other = new ClientId(2);
-        var register = new ClientRegister([(Operator, "operator"), (other, "other")]);
+        var register = new ClientRegister([(Operator, "operator"), (other, "other")]) { RequiresConsent = false };
         Change(new AllowClient($"{Alice}", "alice"), Operator, register);
 
         Assert.Equal(

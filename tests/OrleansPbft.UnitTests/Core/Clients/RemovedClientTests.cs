@@ -118,7 +118,7 @@ public sealed class RemovedClientTests
 
     private ClientRegister CreateList(int replica)
     {
-        _lists.Add(new([(Make.Client(Operator), "operator")]));
+        _lists.Add(new([(Make.Client(Operator), "operator")]) { RequiresConsent = false });
         return _lists[^1];
     }
 

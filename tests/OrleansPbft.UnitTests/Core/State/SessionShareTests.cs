@@ -15,7 +15,10 @@ public sealed class SessionShareTests
     // allowed may have 24 together.
     private static readonly ProtocolOptions Options = new() { Cluster = new(4), MaxSessions = 64 };
 
-    private readonly ClientRegister _list = new([(Make.Client(Faulty), "faulty"), (Make.Client(Correct), "correct")]);
+    private readonly ClientRegister _list = new([(Make.Client(Faulty), "faulty"), (Make.Client(Correct), "correct")])
+    {
+        RequiresConsent = false,
+    };
     private SessionTable _table = new(Options);
     private int _sessions;
 

@@ -101,7 +101,10 @@ public sealed class SeveralServicesTests
     [Fact]
     public void What_a_client_asks_that_is_not_on_the_list_is_not_executed()
     {
-        var state = Create(new Counter(), new ClientRegister([(Make.Client(), "operator")]));
+        var state = Create(
+            new Counter(),
+            new ClientRegister([(Make.Client(), "operator")]) { RequiresConsent = false }
+        );
         var stranger = Make.Client(2);
         var asked = Make.Batch(Make.Noon, Make.Ping(client: 2));
 

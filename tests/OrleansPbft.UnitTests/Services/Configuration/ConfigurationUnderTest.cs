@@ -11,7 +11,7 @@ internal sealed class ConfigurationUnderTest
     public ConfigurationUnderTest(ClusterFile file)
     {
         File = file;
-        Clients = new(Current.Clients.Select(static one => (one.Key.ClientId, one.Name)));
+        Clients = new(Current.PermanentClients);
         Service = new(Current, Clients);
     }
 

@@ -48,6 +48,7 @@ public sealed class FrozenCommandsTests
         {
             yield return command;
             service.BeginRequest();
+            clients.BeginRequest();
             IStateMachine target = command.StartsWith(ForClients, StringComparison.Ordinal) ? clients : service;
             yield return Indent + Apply(target, command.Split(' ', 2)[1]);
             yield return $"{Indent}{service.Steps} steps, {service.State.Root.ToHex()} {clients.State.Root.ToHex()}";
@@ -88,7 +89,8 @@ public sealed class FrozenCommandsTests
         ClientCommand[] ofClients =
         [
             new AllowClient(shop, "shop"),
-            new AllowClient(till, "till"),
+            new AllowClient(shop, "shop", $"{KeyConsent.Create(Key("shop"), "d")}"),
+            new AllowClient(till, "till", $"{KeyConsent.Create(Key("till"), "d")}"),
             new AllowClient("typo", "shop"),
             new RemoveClient(till),
             new RemoveClient($"{Key("a/client").PublicKey.ClientId}"),

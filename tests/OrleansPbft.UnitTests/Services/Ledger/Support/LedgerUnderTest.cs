@@ -21,18 +21,13 @@ internal sealed class LedgerUnderTest
     public static readonly ClientId Authority = Make.Client(3);
 
     private readonly ProtocolOptions _options;
-    private readonly ImmutableArray<ClientId> _authority;
+    private readonly RoleAuthorityList _authority;
     private Dictionary<ClientId, long> _numbers = [];
 
     public LedgerUnderTest(ProtocolOptions? options = null, bool hasAuthority = true)
         : this(options ?? Options, hasAuthority ? [Authority] : [], new(), ReplicatedState.DefaultCacheBytes) { }
 
-    private LedgerUnderTest(
-        ProtocolOptions options,
-        ImmutableArray<ClientId> authority,
-        TestStorage storage,
-        long cacheBytes
-    )
+    private LedgerUnderTest(ProtocolOptions options, RoleAuthorityList authority, TestStorage storage, long cacheBytes)
     {
         (_options, _authority, Storage) = (options, authority, storage);
         IReplicatedService[] application = [new KeyValueStore(), new Diary()];

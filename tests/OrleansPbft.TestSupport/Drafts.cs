@@ -1,6 +1,6 @@
 using OrleansPbft.Core;
 
-namespace OrleansPbft.ReplicatedGrains.Tests;
+namespace OrleansPbft.Tests;
 
 /// <summary>Turns drafts into batches as a primary does, but without messages and signatures.</summary>
 internal static class Drafts

@@ -1,0 +1,55 @@
+using Microsoft.AspNetCore.Authorization;
+using Orleans;
+
+namespace OrleansPbft.Simulator.Grains;
+
+/// <summary>Money that belongs to the name that is the grain's key. Each method relies on another kind of right.</summary>
+public interface IWallet : IReplicatedGrain, IGrainWithStringKey
+{
+    /// <summary>The first deposit decides which domain's tellers serve the wallet.</summary>
+    [Authorize(Roles = "teller")]
+    Task Deposit();
+
+    Task Withdraw();
+
+    [Authorize(Roles = "judge")]
+    Task Seize();
+
+    /// <summary>Asks a member for cents, and returns the request's id.</summary>
+    Task<Guid> Collect(string member);
+}
+
+public sealed record WalletChanged(long Cents);
+
+public sealed record CollectCents : IOutboxRequest<int>;
+
+[AllowRead(GrainData.Keys | GrainData.State | GrainData.Events | GrainData.History | GrainData.Changes)]
+public sealed class Wallet : ReplicatedGrain, IWallet
+{
+    private long _cents;
+    private string? _domain;
+
+    public Task Deposit()
+    {
+        _domain ??= CallerDomain;
+        return CallerDomain == _domain ? Add(100) : throw new UnauthorizedAccessException();
+    }
+
+    public Task Withdraw() => CallerName == Key ? Add(-1) : throw new UnauthorizedAccessException();
+
+    public Task Seize() => Add(-_cents);
+
+    public Task<Guid> Collect(string member) =>
+        CallerName == Key
+            ? Task.FromResult(Outbox.Send(member, new CollectCents(), OnCollected))
+            : throw new UnauthorizedAccessException();
+
+    private Task OnCollected(OutboxResult<int> result) => Add(result.Answer);
+
+    private Task Add(long cents)
+    {
+        _cents += cents;
+        Publish(new WalletChanged(_cents));
+        return Task.CompletedTask;
+    }
+}

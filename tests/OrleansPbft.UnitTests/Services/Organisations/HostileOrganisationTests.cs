@@ -1,0 +1,146 @@
+using OrleansPbft.Client;
+using OrleansPbft.Core;
+using OrleansPbft.Tests;
+
+namespace OrleansPbft.Services.Tests.Organisations;
+
+/// <summary>No organisation can act for another, and each kind of key can do only what docs/reference/keys.md says.</summary>
+public sealed class HostileOrganisationTests
+{
+    private const int Seeds = 6;
+    private const int Rounds = 30;
+
+    private static readonly string[] Unerasable =
+    [
+        "Grains/SetRoles",
+        "Grains/AllowUsers",
+        "Grains/RemoveRoles",
+        "Clients/allow",
+        "Clients/remove",
+        "TransparencyLog/erase",
+    ];
+
+    /// <summary>The operations in the last column of the documented table, by kind of key.</summary>
+    private static Dictionary<string, string[]> Table =>
+        File.ReadLines(Path.Combine(Repository.Root, "docs", "reference", "keys.md"))
+            .Where(static line => line.StartsWith("| **", StringComparison.Ordinal))
+            .ToDictionary(static row => row.Split("**")[1], static row => OperationsIn(row.Split('|')[^2]));
+
+    [Fact]
+    public void Every_built_in_operation_has_an_attack_and_an_entry_in_the_table()
+    {
+        var cluster = new FederationUnderTest();
+        var attacker = new HostileOrganisation(cluster, new(cluster), random: null);
+        var operations = BuiltInOperations.All.Append(HostileOrganisation.ForUser).Order().ToArray();
+
+        Assert.Equal(operations, attacker.Reads.Keys.Concat(attacker.Writes.Keys).Order());
+        Assert.Equal(operations, Table.Values.SelectMany(static row => row).Distinct().Order());
+        Assert.Equal(
+            ["client", "web server", "authority", "member", "administrator", "operator's token", "founder"],
+            Table.Keys
+        );
+    }
+
+    [Theory]
+    [InlineData("client", "eve@rival", "eve@rival")]
+    [InlineData("web server", "web@rival", "web@rival")]
+    [InlineData("authority", "rival", "rival")]
+    [InlineData("member", "d/client", "d/client d/identity d/voting")]
+    [InlineData("administrator", "d/admin", "d/admin")]
+    public void Each_kind_of_key_succeeds_with_exactly_the_operations_of_its_row(
+        string kind,
+        string sender,
+        string signers
+    )
+    {
+        var cluster = new FederationUnderTest();
+        var victim = new HonestOrganisation(cluster);
+        var attacker = new HostileOrganisation(cluster, victim, random: null);
+        cluster.Allow("rival", "d/admin");
+        cluster.Call(
+            "rival",
+            GrainCall.SetRoles(FederationUnderTest.ConsentOf(sender, "rival"), "sender@rival", ["teller"])
+        );
+
+        var succeeded = attacker.Writes.Keys.Take(1).Where(Succeeds).ToList();
+        victim.Govern();
+        succeeded.AddRange(attacker.Reads.Keys.Concat(attacker.Writes.Keys.Skip(1)).Where(Succeeds));
+
+        Assert.Equal(Table["client"].Union(Table[kind]).Order(), succeeded.Order());
+
+        bool Succeeds(string operation) =>
+            signers
+                .Split(' ')
+                .Any(signer =>
+                    attacker.Try(operation, sender, signer, isOrdered: attacker.Writes.ContainsKey(operation))
+                );
+    }
+
+    [Fact]
+    public void All_keys_of_one_organisation_change_nothing_of_another()
+    {
+        var succeeded = Enumerable.Range(1, Seeds).SelectMany(Attack).Distinct();
+
+        Assert.Equal(BuiltInOperations.All.Append(HostileOrganisation.ForUser).Order(), succeeded.Order());
+    }
+
+    /// <summary>Reads a cell such as "Grains: `Exists`, `GetState`. Clients: `list`".</summary>
+    private static string[] OperationsIn(string cell) =>
+        [
+            .. from service in cell.Split('.', StringSplitOptions.TrimEntries)
+            from operation in service.Split('`').Where(static (_, index) => index % 2 == 1)
+            select $"{service.Split(':')[0]}/{operation}",
+        ];
+
+    /// <returns>The operations that have succeeded.</returns>
+    private static HashSet<string> Attack(int seed)
+    {
+        var random = new Random(seed);
+        var cluster = new FederationUnderTest();
+        var victim = new HonestOrganisation(cluster);
+        var kept = Enumerable.Sequence(0, cluster.LastEntry, 1).ToList();
+        var attacker = new HostileOrganisation(cluster, victim, random);
+        HashSet<string> succeeded = [];
+        for (var round = 0; round < Rounds; round++)
+        {
+            if (round == Rounds / 3)
+                victim.Govern();
+            var before = victim.Describe().ToArray();
+            string[] operations =
+            [
+                .. attacker.Writes.Keys,
+                .. Unerasable,
+                .. attacker.Reads.Keys.Where(_ => round % 5 == 0),
+            ];
+            random.Shuffle(operations);
+            foreach (var operation in operations)
+            {
+                var usual = operation is "Grains/Method" or HostileOrganisation.ForUser ? "web@rival" : "rival";
+                var sender = attacker.Choose(usual, "rival", "d/client", "web@rival", "eve@rival", "spare");
+                var signer = random.GetItems(["d/admin", "d/identity", "d/voting", sender], 1)[0];
+                var isOrdered = random.Next(attacker.Writes.ContainsKey(operation) ? 10 : 2) > 0;
+                if (!attacker.Try(operation, sender, signer, isOrdered))
+                    continue;
+                succeeded.Add(operation);
+                if (Unerasable.Contains(operation))
+                    kept.Add(cluster.LastEntry);
+                AssertUnchanged(before, victim, $"Seed {seed}, round {round}: {operation} by {sender}");
+            }
+
+            AssertUnchanged(before, victim, $"Seed {seed}, round {round}: a refused operation");
+        }
+
+        foreach (var entry in kept)
+            cluster.Submit("rival", ILedger.ServiceName, new EraseBody(entry).Encode());
+        Assert.DoesNotContain(kept, cluster.IsErased);
+        victim.UseRights();
+        return succeeded;
+    }
+
+    private static void AssertUnchanged(string[] before, HonestOrganisation victim, string cause)
+    {
+        var difference = victim.Describe().ToHashSet();
+        difference.SymmetricExceptWith(before);
+        Assert.True(difference.Count == 0, $"{cause} has changed:\n{string.Join('\n', difference)}");
+    }
+}
