@@ -25,7 +25,7 @@ public sealed partial class LayerTests
                 + "Quorums Requests Scheduling State Synchronization"
         ),
         ["Security"] = ("Core", "Files | . | Keys | Signatures | SessionKeys | Envelopes"),
-        ["Services"] = ("Core Security", ". | KeyValue | Clients | Ledger | Configuration"),
+        ["Services"] = ("Core Security", ". | KeyValue | Configuration | Clients | Ledger"),
         ["Client"] = (
             "Core Security Services",
             "Sockets | . Connections Grains Ledger Requests Telemetry | Configuration"

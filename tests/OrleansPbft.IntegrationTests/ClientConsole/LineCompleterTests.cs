@@ -15,7 +15,7 @@ public sealed class LineCompleterTests
     [InlineData("d", "delete demo doctor")]
     [InlineData("help sta", "status")]
     [InlineData("help keys s", "show sign")]
-    [InlineData("keys ", "allow assemble client id init list member remove show sign")]
+    [InlineData("keys ", "allow assemble client consent id init list member remove show sign")]
     [InlineData("cluster ", "import journal list recover start stop upgrade")]
     [InlineData("cluster journal inspect --kin", "--kind")]
     [InlineData("cluster journal inspect --kind Prep", "Prepared")]
