@@ -12,6 +12,9 @@ public interface IWallet : IReplicatedGrain, IGrainWithStringKey
 
     Task Withdraw();
 
+    /// <summary>Erases the history, for the owner.</summary>
+    Task Forget();
+
     [Authorize(Roles = "judge")]
     Task Seize();
 
@@ -23,6 +26,7 @@ public sealed record WalletChanged(long Cents);
 
 public sealed record CollectCents : IOutboxRequest<int>;
 
+[KeepHistory]
 [AllowRead(GrainData.Keys | GrainData.State | GrainData.Events | GrainData.History | GrainData.Changes)]
 public sealed class Wallet : ReplicatedGrain, IWallet
 {
@@ -36,6 +40,14 @@ public sealed class Wallet : ReplicatedGrain, IWallet
     }
 
     public Task Withdraw() => CallerName == Key ? Add(-1) : throw new UnauthorizedAccessException();
+
+    public Task Forget()
+    {
+        if (CallerName != Key)
+            throw new UnauthorizedAccessException();
+        EraseHistory();
+        return Task.CompletedTask;
+    }
 
     public Task Seize() => Add(-_cents);
 

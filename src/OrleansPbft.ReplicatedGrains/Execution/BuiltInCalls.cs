@@ -189,6 +189,8 @@ internal sealed class BuiltInCalls(GrainTransaction transaction)
 
     private GrainHistoryPage ReadHistory(GrainCall call)
     {
+        if (Required<string>(call, 0) == RoleCalls.HistorySubject)
+            return _roles.ReadHistory(Required<string>(call, 1), Required<HistoryQuery>(call, 2));
         var grain = RequireReadable(call, GrainData.History, hasKey: true);
         return transaction.History.Read(grain, PathIn(call, grain), Required<HistoryQuery>(call, 2));
     }

@@ -1,3 +1,4 @@
+using OrleansPbft.Client;
 using OrleansPbft.Services;
 
 namespace OrleansPbft.ReplicatedGrains;
@@ -11,6 +12,11 @@ namespace OrleansPbft.ReplicatedGrains;
 /// </remarks>
 internal sealed class RoleCalls(GrainTransaction transaction)
 {
+    /// <summary>Takes the place of a grain type in the history of names. The key is a domain.</summary>
+    public const string HistorySubject = "~names";
+
+    private const string NoDomain = "*";
+
     private readonly ClientDirectory _clients = transaction.Clients;
     private readonly RoleAuthorityList _authority = transaction.RoleAuthority;
 
@@ -18,6 +24,16 @@ internal sealed class RoleCalls(GrainTransaction transaction)
     {
         RequireReader();
         return _clients.List(after);
+    }
+
+    public GrainHistoryPage ReadHistory(string domain, HistoryQuery query)
+    {
+        RequireReader();
+        if (domain != NoDomain && _authority.Find(domain) is null)
+            throw new OperationRejectedException(
+                $"The cluster has no such domain. The changes of an authority without a domain are under '{NoDomain}'."
+            );
+        return new HistoryStore(transaction.State, new(HistorySubject, domain)).Read(query);
     }
 
     /// <param name="idOrConsent">The client's id, or its <see cref="KeyConsent"/>.</param>
@@ -39,7 +55,7 @@ internal sealed class RoleCalls(GrainTransaction transaction)
             KeyConsent.Require(idOrConsent, client, domain.Name);
         }
 
-        return Replace(client, before, entry);
+        return Replace(nameof(GrainCall.SetRoles), domain, client, before, entry);
     }
 
     public ClientInfo? AllowUsers(string id, UserGrant? users)
@@ -50,18 +66,18 @@ internal sealed class RoleCalls(GrainTransaction transaction)
             ?? throw new OperationRejectedException($"The client {client} has no name. Give it one first.");
         if (users is not null)
             RequireApproved(domain, users.Domain, users.Roles);
-        return Replace(client, before, before with { Users = users });
+        return Replace(nameof(GrainCall.AllowUsers), domain, client, before, before with { Users = users });
     }
 
     public ClientInfo? RemoveRoles(string id)
     {
         var domain = RequireAuthority();
         var client = ParseId(id);
-        return Replace(client, FindOwn(domain, client), after: null);
+        return Replace(nameof(GrainCall.RemoveRoles), domain, client, FindOwn(domain, client), after: null);
     }
 
     /// <summary>Lets only authorities, members and this replica's operator read the names of all domains.</summary>
-    public void RequireReader()
+    private void RequireReader()
     {
         if (transaction.Caller is not { } caller)
             return;
@@ -102,6 +118,19 @@ internal sealed class RoleCalls(GrainTransaction transaction)
             )
         );
 
+    /// <summary>Describes a change so that each entry of the history can be read, and proven, alone.</summary>
+    private static IEnumerable<StoredChange> Describe(ClientInfo? before, ClientInfo? after)
+    {
+        var client = after ?? before!;
+        yield return StoredChange.Of("client", client.Id);
+        yield return StoredChange.Of("name", client.Name);
+        yield return after is null ? StoredChange.Removed("roles") : StoredChange.Of("roles", after.Roles.ToArray());
+        if (after?.Users is { } grant)
+            yield return StoredChange.Of("users", grant with { Roles = grant.Roles.ToArray() });
+        else if (before?.Users is not null)
+            yield return StoredChange.Removed("users");
+    }
+
     /// <returns>The caller's domain; null if the caller is not confined.</returns>
     private Domain? RequireAuthority() =>
         transaction is { Caller: { } caller, User: null } && _authority.Contains(caller)
@@ -126,12 +155,19 @@ internal sealed class RoleCalls(GrainTransaction transaction)
             );
     }
 
-    private ClientInfo? Replace(ClientId client, ClientInfo? before, ClientInfo? after)
+    private ClientInfo? Replace(string method, Domain? domain, ClientId client, ClientInfo? before, ClientInfo? after)
     {
+        var revision = transaction.State.Revision;
         if (after is null)
             _clients.Remove(client);
         else
             _clients.Set(client, after);
+        if (transaction.State.Revision != revision)
+            transaction.History.Append(
+                new(HistorySubject, domain?.Name ?? NoDomain),
+                method,
+                [.. Describe(before, after)]
+            );
 
         // A thief could otherwise keep a stolen key's rights by filling the state. Each right can be taken only once.
         transaction.Ordered.IsExemptFromQuota = IsReduction(before, after);

@@ -38,6 +38,24 @@ public sealed class DomainTests
     }
 
     [Fact]
+    public void Other_members_see_that_an_authority_has_borrowed_a_name_of_its_own_people()
+    {
+        _cluster.Call("rival", GrainCall.SetRoles(IdOf("rival"), "saver@rival", ["teller"]));
+        _cluster.Call("rival", GrainCall.RemoveRoles(IdOf("rival")));
+        var read = GrainCall.ReadHistory(RoleCalls.HistorySubject, "rival", new() { OldestFirst = true });
+
+        var entries = HistoryJson.Decode(_cluster.Call("a/client", read).Span).Entries;
+
+        Assert.Equal(
+            [$"SetRoles {IdOf("rival")} saver@rival [\"teller\"]", $"RemoveRoles {IdOf("rival")} saver@rival "],
+            entries.Select(static entry =>
+                $"{entry.Method} {string.Join(' ', entry.Changes!.Select(static change => change.Value))}"
+            )
+        );
+        AssertRefused("Only role authorities and members", "ada@north", read);
+    }
+
+    [Fact]
     public void A_role_that_the_domain_loses_counts_no_longer_for_keys_users_and_queued_work()
     {
         var user = new GrainUser("saver@north", ["judge", "teller"]);

@@ -56,6 +56,7 @@ internal sealed class HostileOrganisation
             ["Grains/ReadEvents"] = () => Encode(GrainCall.ReadEvents(Grain, Owner(), after: null)),
             ["Grains/WaitForEvents"] = () => Encode(GrainCall.WaitForEvents(Grain, Owner(), after: default)),
             ["Grains/LatestEvent"] = () => Encode(GrainCall.LatestEvent(Grain, Owner())),
+            ["Grains/ReadHistory"] = () => Encode(GrainCall.ReadHistory(Grain, Owner(), new())),
             ["Grains/ReadChanges"] = () => Encode(GrainCall.ReadChanges(Sources, seen: null, after: null)),
             ["Grains/ScanValues"] = () => Encode(GrainCall.ScanValues(Sources, seen: null, after: "")),
             ["Grains/ReadValue"] = () => Encode(GrainCall.ReadValue(Sources[0], null, $"{Grain}/{Owner()}", 0, null)),
@@ -64,7 +65,8 @@ internal sealed class HostileOrganisation
             ["TransparencyLog/range"] = static () => new ReadLedgerRange().Encode(),
             ["TransparencyLog/tiles"] = static () => new ReadTiles(Level: null, Offset: 0, Length: 100).Encode(),
             ["TransparencyLog/entry"] = () => new ReadEntry(Entry(), Offset: 0).Encode(),
-            ["TransparencyLog/history"] = () => new ReadHistory("KeyValueStore", "key", Entry(), Limit: 10).Encode(),
+            ["TransparencyLog/history"] = () => new ReadHistory("key", Entry(), Limit: 10).Encode(),
+            ["TransparencyLog/find"] = () => new FindEntry(Sequence: Entry() + 1, Operation: 0).Encode(),
             ["TransparencyLog/sign"] = () => new SignCheckpoint(Entry()).Encode(),
             ["Clients/list"] = static () => new ListClients("").Encode(),
             ["Configuration/read"] = () => new ReadMember(Member()).Encode(),
@@ -131,7 +133,10 @@ internal sealed class HostileOrganisation
     private long Entry() => Choose(_ownEntry, _random?.NextInt64(_ownEntry) ?? 0, _cluster.LastEntry);
 
     private GrainCall Method() =>
-        WalletCall(Owner(), Choose(nameof(IWallet.Deposit), nameof(IWallet.Withdraw), nameof(IWallet.Seize)));
+        WalletCall(
+            Owner(),
+            Choose(nameof(IWallet.Deposit), nameof(IWallet.Withdraw), nameof(IWallet.Seize), nameof(IWallet.Forget))
+        );
 
     private AllowClient Allow(string key) => new(IdOf(key), "north", Consent(key, _signer == "rival" ? "rival" : "d"));
 

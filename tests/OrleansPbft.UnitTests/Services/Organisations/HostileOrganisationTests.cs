@@ -1,5 +1,7 @@
 using OrleansPbft.Client;
 using OrleansPbft.Core;
+using OrleansPbft.ReplicatedGrains;
+using OrleansPbft.Simulator.Grains;
 using OrleansPbft.Tests;
 
 namespace OrleansPbft.Services.Tests.Organisations;
@@ -100,6 +102,11 @@ public sealed class HostileOrganisationTests
         var victim = new HonestOrganisation(cluster);
         var kept = Enumerable.Sequence(0, cluster.LastEntry, 1).ToList();
         var attacker = new HostileOrganisation(cluster, victim, random);
+        Assert.All([nameof(Wallet), RoleCalls.HistorySubject], subject =>
+            Assert.Contains(victim.Describe(), row =>
+                row.StartsWith(HistoryStore.Prefix + subject, StringComparison.Ordinal)
+            )
+        );
         HashSet<string> succeeded = [];
         for (var round = 0; round < Rounds; round++)
         {

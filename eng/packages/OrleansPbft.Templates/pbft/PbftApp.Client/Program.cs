@@ -10,24 +10,29 @@ var settings = new ConfigurationBuilder()
 
 // This program plays four people, each with a key file of its own. Start it in the same folder as the silo.
 await using var authority = await ConnectAsync("authority.pem");
-await using var teller = await ConnectAsync("teller.pem");
-await using var alice = await ConnectAsync("alice.pem");
-await using var bob = await ConnectAsync("bob.pem");
-await authority.SetRolesAsync(teller.Id, "tess", ["teller"]);
-await authority.SetRolesAsync(alice.Id, "alice", []);
-await authority.SetRolesAsync(bob.Id, "bob", []);
+await using var teller = await EnrollAsync("teller.pem", "tess@bank", "teller");
+await using var alice = await EnrollAsync("alice.pem", "alice@bank");
+await using var bob = await EnrollAsync("bob.pem", "bob@bank");
 
-await teller.GetGrain<IAccount>("alice").Deposit(70);
-await teller.GetGrain<IAccount>("bob").Deposit(30);
-await bob.GetGrain<IAccount>("bob").Transfer(bob.GetGrain<IAccount>("alice"), 30);
-Console.WriteLine($"alice has {await alice.GetGrain<IAccount>("alice").Balance()}.");
+await teller.GetGrain<IAccount>("alice@bank").Deposit(70);
+await teller.GetGrain<IAccount>("bob@bank").Deposit(30);
+await bob.GetGrain<IAccount>("bob@bank").Transfer(bob.GetGrain<IAccount>("alice@bank"), 30);
+Console.WriteLine($"alice has {await alice.GetGrain<IAccount>("alice@bank").Balance()}.");
 
 // Alice proves the payment, but not her balance, to anybody who knows the cluster's public keys.
-var payment = (await alice.GetHistoryAsync<IAccount>("alice")).Entries[0];
-var receipt = await alice.GetHistoryProofAsync<IAccount>("alice", payment.Number, HistoryParts.Events);
+var payment = (await alice.GetHistoryAsync<IAccount>("alice@bank")).Entries[0];
+var receipt = await alice.GetHistoryProofAsync<IAccount>("alice@bank", payment.Number, HistoryParts.Events);
 await File.WriteAllTextAsync("payment.tlog-proof", receipt.ToString());
 await File.WriteAllTextAsync("cluster.json", teller.Cluster.ToJson());
 Console.WriteLine($"\nThe receipt payment.tlog-proof proves this:\n{receipt.Verify(teller.Cluster)}");
+
+// A person's key consents to the bank, whose authority then names it.
+async Task<PbftClient> EnrollAsync(string keyFile, string name, params string[] roles)
+{
+    using var key = KeyFile.LoadOrCreate(keyFile);
+    await authority.EnrollAsync(KeyConsent.Create(key, "bank"), name, roles);
+    return await ConnectAsync(keyFile);
+}
 
 // A federation needs a client folder instead of an address.
 Task<PbftClient> ConnectAsync(string keyFile) =>

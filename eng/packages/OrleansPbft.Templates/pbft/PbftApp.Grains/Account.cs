@@ -4,7 +4,7 @@ using OrleansPbft;
 
 namespace PbftApp.Grains;
 
-/// <summary>An account. It belongs to the client whose name is its key.</summary>
+/// <summary>An account. It belongs to the client whose name is its key, such as alice@bank.</summary>
 public interface IAccount : IReplicatedGrain, IGrainWithStringKey
 {
     /// <summary>Pays cash in, and returns the balance. The first deposit opens the account.</summary>
@@ -36,7 +36,11 @@ public sealed class Account : ReplicatedGrain, IAccount
 {
     private long _cents;
 
-    public Task<long> Deposit(long cents) => Task.FromResult(Add(cents));
+    // Other organisations may have tellers too, who must not create this bank's money.
+    public Task<long> Deposit(long cents) =>
+        CallerDomain == "bank"
+            ? Task.FromResult(Add(cents))
+            : throw new UnauthorizedAccessException("Only the bank's tellers can pay cash in.");
 
     public Task Transfer(IAccount to, long cents)
     {

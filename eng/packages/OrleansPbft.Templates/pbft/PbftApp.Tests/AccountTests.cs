@@ -9,9 +9,9 @@ public class AccountTests
     // Runs each call on two replicas, and fails if they disagree.
     private readonly ReplicatedGrainTester _grains = new(typeof(Account));
 
-    private IAccount Alice => _grains.GetGrain<IAccount>("alice");
+    private IAccount Alice => _grains.GetGrain<IAccount>("alice@bank");
 
-    private IAccount Bob => _grains.GetGrain<IAccount>("bob");
+    private IAccount Bob => _grains.GetGrain<IAccount>("bob@bank");
 
     [Fact]
     public async Task A_transfer_changes_both_accounts()
@@ -20,7 +20,7 @@ public class AccountTests
         await Alice.Transfer(Bob, 30);
 
         Assert.Equal(70, await Alice.Balance());
-        _grains.SignInAs("bob");
+        _grains.SignInAs("bob@bank");
         Assert.Equal(40, await Bob.Balance());
     }
 
@@ -29,12 +29,12 @@ public class AccountTests
     {
         await OpenAccountsAsync();
         await Alice.Transfer(Bob, 30);
-        _grains.SignInAs("bob");
+        _grains.SignInAs("bob@bank");
 
-        var history = await _grains.GetHistoryAsync<IAccount>("bob");
+        var history = await _grains.GetHistoryAsync<IAccount>("bob@bank");
 
         Assert.True(history.Entries[0].Events![0].TryGet<Received>(out var payment));
-        Assert.Equal(new("alice", 30), payment);
+        Assert.Equal(new("alice@bank", 30), payment);
     }
 
     [Fact]
@@ -60,7 +60,7 @@ public class AccountTests
     public async Task Nobody_takes_or_invents_money()
     {
         await OpenAccountsAsync();
-        _grains.SignInAs("bob");
+        _grains.SignInAs("bob@bank");
 
         await Assert.ThrowsAsync<UnauthorizedAccessException>(() => Alice.Transfer(Bob, 1));
         await Assert.ThrowsAsync<UnauthorizedAccessException>(() => Bob.Deposit(1));
@@ -68,11 +68,21 @@ public class AccountTests
         Assert.Equal(10, await Bob.Balance());
     }
 
+    [Fact]
+    public async Task Another_organisation_cannot_act_for_the_bank()
+    {
+        await OpenAccountsAsync();
+        _grains.SignInAs("alice@rival", "teller");
+
+        await Assert.ThrowsAsync<UnauthorizedAccessException>(() => Alice.Transfer(Bob, 1));
+        await Assert.ThrowsAsync<UnauthorizedAccessException>(() => Bob.Deposit(1));
+    }
+
     private async Task OpenAccountsAsync()
     {
-        _grains.SignInAs("tess", "teller");
+        _grains.SignInAs("tess@bank", "teller");
         await Alice.Deposit(100);
         await Bob.Deposit(10);
-        _grains.SignInAs("alice");
+        _grains.SignInAs("alice@bank");
     }
 }
