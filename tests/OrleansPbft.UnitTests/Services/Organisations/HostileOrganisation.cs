@@ -19,7 +19,8 @@ internal sealed class HostileOrganisation
 
     private const string Grain = nameof(Wallet);
 
-    private static readonly string[] Sources = [$"{Grain}/{GrainRecord.Fields}"];
+    private static readonly string[] Methods = [nameof(IWallet.Deposit), nameof(IWallet.Withdraw), nameof(IWallet.Seize), nameof(IWallet.Forget)];
+private static readonly string[] Sources = [$"{Grain}/{GrainRecord.Fields}"];
 
     private readonly FederationUnderTest _cluster;
     private readonly HonestOrganisation _victim;
@@ -109,6 +110,13 @@ internal sealed class HostileOrganisation
         return result.Status == ExecutionStatus.Done;
     }
 
+    /// <summary>Calls each method of north's wallets as their owners. Random choices seldom get all of that right at once.</summary>
+    public void ImpersonateOwners()
+    {
+        foreach (var call in HonestOrganisation.Owners.SelectMany(static _ => Methods, static (owner, method) => WalletCall(owner, method)))
+            _cluster.Submit("web@rival", call with { User = new(call.Key, ["judge", "teller"]) });
+    }
+
     /// <summary>Chooses the first value half of the time, so that many operations are hostile in only one way.</summary>
     public T Choose<T>(params ReadOnlySpan<T> values) =>
         _random is null || _random.Next(2) == 0 ? values[0] : values[_random.Next(1, values.Length)];
@@ -132,11 +140,7 @@ internal sealed class HostileOrganisation
 
     private long Entry() => Choose(_ownEntry, _random?.NextInt64(_ownEntry) ?? 0, _cluster.LastEntry);
 
-    private GrainCall Method() =>
-        WalletCall(
-            Owner(),
-            Choose(nameof(IWallet.Deposit), nameof(IWallet.Withdraw), nameof(IWallet.Seize), nameof(IWallet.Forget))
-        );
+    private GrainCall Method() => WalletCall(Owner(), Choose(Methods));
 
     private AllowClient Allow(string key) => new(IdOf(key), "north", Consent(key, _signer == "rival" ? "rival" : "d"));
 

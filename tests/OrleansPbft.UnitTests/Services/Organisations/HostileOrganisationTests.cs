@@ -113,6 +113,12 @@ public sealed class HostileOrganisationTests
             if (round == Rounds / 3)
                 victim.Govern();
             var before = victim.Describe().ToArray();
+            if (round % 10 == 0)
+            {
+                attacker.ImpersonateOwners();
+                AssertUnchanged(before, victim, $"Seed {seed}, round {round}: a call as an owner");
+            }
+
             string[] operations =
             [
                 .. attacker.Writes.Keys,
