@@ -1,4 +1,5 @@
 using Microsoft.AspNetCore.Authorization;
+using Microsoft.Extensions.DependencyInjection;
 using Orleans;
 
 namespace OrleansPbft.Simulator.Grains;
@@ -28,10 +29,13 @@ public sealed record CollectCents : IOutboxRequest<int>;
 
 [KeepHistory]
 [AllowRead(GrainData.Keys | GrainData.State | GrainData.Events | GrainData.History | GrainData.Changes)]
-public sealed class Wallet : ReplicatedGrain, IWallet
+public sealed class Wallet([FromKeyedServices("balances")] IDurableQueue<long> balances) : ReplicatedGrain, IWallet
 {
     private long _cents;
     private string? _domain;
+
+    [Indexed]
+    public long Cents => _cents;
 
     public Task Deposit()
     {
@@ -61,6 +65,7 @@ public sealed class Wallet : ReplicatedGrain, IWallet
     private Task Add(long cents)
     {
         _cents += cents;
+        balances.Enqueue(_cents);
         Publish(new WalletChanged(_cents));
         return Task.CompletedTask;
     }

@@ -18,9 +18,16 @@ internal sealed class HostileOrganisation
     public const string ForUser = "Grains/ForUser";
 
     private const string Grain = nameof(Wallet);
+    private const string Index = nameof(Wallet.Cents);
 
-    private static readonly string[] Methods = [nameof(IWallet.Deposit), nameof(IWallet.Withdraw), nameof(IWallet.Seize), nameof(IWallet.Forget)];
-private static readonly string[] Sources = [$"{Grain}/{GrainRecord.Fields}"];
+    private static readonly string[] Methods =
+    [
+        nameof(IWallet.Deposit),
+        nameof(IWallet.Withdraw),
+        nameof(IWallet.Seize),
+        nameof(IWallet.Forget),
+    ];
+    private static readonly string[] Sources = [$"{Grain}/{GrainRecord.Fields}"];
 
     private readonly FederationUnderTest _cluster;
     private readonly HonestOrganisation _victim;
@@ -52,6 +59,9 @@ private static readonly string[] Sources = [$"{Grain}/{GrainRecord.Fields}"];
             ["Grains/Describe"] = () => Encode(GrainCall.Describe),
             ["Grains/WhoAmI"] = () => Encode(GrainCall.WhoAmI),
             ["Grains/ListKeys"] = () => Encode(GrainCall.ListKeys(Grain, after: null, limit: 10)),
+            ["Grains/FindKeys"] = () => Encode(GrainCall.FindKeys(Grain, Index, RangeQuery.All, null, limit: 10)),
+            ["Grains/ListIndexes"] = () => Encode(GrainCall.ListIndexes(Grain)),
+            ["Grains/ListUnindexedKeys"] = () => Encode(GrainCall.ListUnindexedKeys(Grain, Index, null, limit: 10)),
             ["Grains/Exists"] = () => Encode(GrainCall.Exists(Grain, Owner())),
             ["Grains/GetState"] = () => Encode(GrainCall.GetState(Grain, Owner())),
             ["Grains/ReadEvents"] = () => Encode(GrainCall.ReadEvents(Grain, Owner(), after: null)),
@@ -113,7 +123,12 @@ private static readonly string[] Sources = [$"{Grain}/{GrainRecord.Fields}"];
     /// <summary>Calls each method of north's wallets as their owners. Random choices seldom get all of that right at once.</summary>
     public void ImpersonateOwners()
     {
-        foreach (var call in HonestOrganisation.Owners.SelectMany(static _ => Methods, static (owner, method) => WalletCall(owner, method)))
+        foreach (
+            var call in HonestOrganisation.Owners.SelectMany(
+                static _ => Methods,
+                static (owner, method) => WalletCall(owner, method)
+            )
+        )
             _cluster.Submit("web@rival", call with { User = new(call.Key, ["judge", "teller"]) });
     }
 
