@@ -1,9 +1,7 @@
 using System.Text.Json;
 using OrleansPbft.Client;
-using OrleansPbft.Core;
 using OrleansPbft.ReplicatedGrains;
 using OrleansPbft.Simulator.Grains;
-using OrleansPbft.Tests;
 using static OrleansPbft.Services.Tests.Organisations.FederationUnderTest;
 using static OrleansPbft.Tests.TestMembers;
 

@@ -1,8 +1,6 @@
 using OrleansPbft.Client;
-using OrleansPbft.Core;
 using OrleansPbft.ReplicatedGrains;
 using OrleansPbft.Simulator.Grains;
-using OrleansPbft.Tests;
 using static OrleansPbft.Services.Tests.Organisations.FederationUnderTest;
 using static OrleansPbft.Tests.TestMembers;
 
