@@ -13,7 +13,7 @@ namespace OrleansPbft;
 /// <example>
 /// <code>
 /// [Indexed, AllowRead(GrainData.Keys, OwnerOnly = true)]
-/// private string? Owner =&gt; _facts?.Owner;
+/// public string? Owner =&gt; _facts?.Owner;
 /// </code>
 /// </example>
 [AttributeUsage(AttributeTargets.Property)]

@@ -96,10 +96,10 @@ public sealed class PlainAsset : AssetBase;
 public sealed class IndexedAsset : AssetBase
 {
     [Indexed, AllowRead(GrainData.Keys, OwnerOnly = true)]
-    private string? Owner => Facts?.Owner;
+    internal string? Owner => Facts?.Owner;
 
     [Indexed, AllowRead(GrainData.Keys, Roles = "painter")]
-    private (string? Colour, int Size)? Look => Facts is null ? null : (Facts.Colour, Facts.Size);
+    internal (string? Colour, int Size)? Look => Facts is null ? null : (Facts.Colour, Facts.Size);
 }
 
 public sealed class TrimmingAsset : AssetBase
