@@ -1,6 +1,5 @@
 using System.CommandLine;
 using System.Text.Json;
-using OrleansPbft.Admin;
 using OrleansPbft.Client;
 
 namespace OrleansPbft.ClientConsole.Commands;

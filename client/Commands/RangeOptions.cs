@@ -1,5 +1,4 @@
 using System.CommandLine;
-using OrleansPbft.Admin;
 using OrleansPbft.Client;
 
 namespace OrleansPbft.ClientConsole.Commands;
