@@ -50,7 +50,7 @@ internal sealed class GrainImport(GrainClasses classes, OrderedStore store, Prot
     /// <summary>How many events and stored results of idempotent calls were left out.</summary>
     public long LeftOut { get; private set; }
 
-    public required RoleAuthorityList RoleAuthority { get; init; }
+    public RoleAuthorityList RoleAuthority { get; init; } = [];
 
     /// <summary>The domain of the names whose lines show none; null to refuse those in a cluster with domains.</summary>
     public string? DefaultDomain { get; init; }
