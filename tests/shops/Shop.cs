@@ -52,7 +52,7 @@ public sealed class Shop([FromKeyedServices("sales")] IDurableDictionary<int, Sa
     private IWatcher? _watcher;
 
     /// <summary>The versions write this text differently, so the upgrade fills the index again.</summary>
-    [Indexed]
+    [Indexed(Version = ShopState.TextVersion)]
     public string Summary => State.ToString();
 
     public Task Watch(IWatcher watcher) => Task.FromResult(_watcher = watcher);

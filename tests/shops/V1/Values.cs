@@ -14,6 +14,8 @@ public sealed record Payment([property: Id(0)] Sale Sale, [property: Id(1)] stri
 
 public sealed class ShopState
 {
+    public const int TextVersion = 1;
+
     [Id(0)]
     public long Cents { get; private set; }
 

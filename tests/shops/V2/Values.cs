@@ -20,6 +20,8 @@ public sealed record Payment([property: Id(0)] Sale Order, [property: Id(1)] str
 /// <summary>Renames Cents and adds Limit.</summary>
 public sealed class ShopState
 {
+    public const int TextVersion = 2;
+
     [Id(0)]
     public long Revenue { get; private set; }
 
