@@ -54,7 +54,7 @@ internal sealed class ClientPortConnection(
     private ClientId _lastClient; // who has authenticated _lastEnvelope
     private ReplicaSet _lastTo; // the replicas that got _lastEnvelope
     private MessageKind _lastKind;
-    private TimeSpan _pause; // to wait before the next frame is read
+    private Task? _pause; // must end before the next frame is read
     private int _frames; // frames handled since this connection last yielded its thread
     private int _rejects;
 
@@ -209,8 +209,9 @@ internal sealed class ClientPortConnection(
                     turns.Release();
                 }
 
-                if (_pause > TimeSpan.Zero)
-                    await PauseAsync();
+                if (_pause is not null)
+                    await _pause;
+                _pause = null;
             } while (position < reader.Message.Length);
             _lastEnvelope = default;
         }
@@ -223,11 +224,11 @@ internal sealed class ClientPortConnection(
         _frames = 0;
     }
 
-    private Task PauseAsync()
+    /// <remarks>Call this before counting the cause, because tests move the clock once they see the count.</remarks>
+    private void BeginPause(TimeSpan duration)
     {
-        var pause = _pause;
-        _pause = TimeSpan.Zero;
-        return Task.Delay(pause, time, _abort.Token);
+        if (duration > TimeSpan.Zero)
+            _pause = Task.Delay(duration, time, _abort.Token);
     }
 
     private async Task SendAllAsync()
@@ -281,13 +282,16 @@ internal sealed class ClientPortConnection(
             reason = TryAdmit(to, envelope, traceParent);
             if (reason != RejectReason.None)
             {
+                var wait = budget.Take(time.GetTimestamp());
+                var mustClose = ++_rejects > options.MaxRejects || wait > MaxPause;
+                if (!mustClose)
+                    BeginPause(wait);
                 metrics.OnRejected(reason);
-                _pause = budget.Take(time.GetTimestamp());
-                if (++_rejects > options.MaxRejects || _pause > MaxPause)
+                if (mustClose)
                     return CloseCause.TooManyRejects;
             }
 
-            if (frames.Remaining == 0 || _pause > TimeSpan.Zero)
+            if (frames.Remaining == 0 || _pause is not null)
                 break;
         }
 
@@ -345,8 +349,8 @@ internal sealed class ClientPortConnection(
         _link.Deliver(to, _lastEnvelope, traceParent, opened);
         if (gateway.Charge(to, _lastClient, time.GetElapsedTime(began)) is var wait && wait >= MinPause)
         {
+            BeginPause(wait);
             metrics.OnThrottled();
-            _pause = wait;
         }
 
         return RejectReason.None;
