@@ -1,5 +1,6 @@
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Hosting;
+using Orleans.Configuration;
 using OrleansPbft.Tests;
 
 namespace OrleansPbft.Values.Tests;
@@ -8,6 +9,9 @@ namespace OrleansPbft.Values.Tests;
 /// A local cluster with the new release, and its callers of both releases. One replica is enough, because all replicas
 /// would agree on a changed value.
 /// </summary>
+/// <remarks>
+/// Callers wait longer than by default. Most calls compile new code, and the replica throttles their clients for that time.
+/// </remarks>
 internal sealed class Cluster : IAsyncDisposable
 {
     private readonly Dictionary<(Route, Release), Caller> _callers = [];
@@ -26,16 +30,21 @@ internal sealed class Cluster : IAsyncDisposable
         await StartSiloAsync(Route.SameSilo, Release.New, silo =>
         {
             silo.UseLocalhostClustering(TestPorts.Reserve(), gateway);
-            silo.AddPbftLocalCluster(static pbft => pbft.Replicas = 1).AddPbftEndpoints(address);
+            silo.AddPbftLocalCluster(static pbft => (pbft.Replicas, pbft.ClientTimeout) = (1, SafetyNet.Limit))
+                .AddPbftEndpoints(address);
             foreach (var client in cases.Select(programs.New.ClientOf))
                 client.AddOutboxHandler(silo.Services);
         });
         foreach (var release in Enum.GetValues<Release>())
         {
             var key = Path.Combine(folder.FullName, $"{release}.pem");
-            await StartSiloAsync(Route.SiloWithoutReplica, release, silo =>
-                silo.UseOneProcess().AddPbftClient(client => (client.Endpoint, client.KeyFile) = (address, key))
-            );
+            await StartSiloAsync(Route.SiloWithoutReplica, release, silo => silo.UseOneProcess()
+                    .AddPbftClient(client =>
+                    {
+                        client.Endpoint = address;
+                        client.KeyFile = key;
+                        client.RequestTimeout = SafetyNet.Limit;
+                    }));
             await StartHostAsync(Route.OrleansClient, release, host =>
                 host.UseOrleansClient(orleans => orleans.UseLocalhostClustering(gateway).Services.AddPbftSerializer())
             );
@@ -58,6 +67,7 @@ internal sealed class Cluster : IAsyncDisposable
             using var scope = programs[release].Enter();
             var builder = Host.CreateEmptyApplicationBuilder(new());
             configure(builder);
+            builder.Services.Configure<SiloMessagingOptions>(BePatient).Configure<ClientMessagingOptions>(BePatient);
             programs[release].Isolate(builder.Services);
             var host = builder.Build();
             await host.StartAsync().InTime();
@@ -80,8 +90,11 @@ internal sealed class Cluster : IAsyncDisposable
             await stop();
     }
 
+    private static void BePatient(MessagingOptions options) => options.ResponseTimeout = 2 * SafetyNet.Limit;
+
     private async Task<PbftClient> ConnectAsync(PbftClientOptions options)
     {
+        options.RequestTimeout = SafetyNet.Limit;
         var client = await PbftClient.ConnectAsync(options);
         _stops.Push(() => client.DisposeAsync().AsTask());
         return client;
