@@ -18,6 +18,7 @@ public sealed class FaultTests(FaultySiloFixture fixture, SharedSilos silos) : I
         var (set, answer) = await SetAsync(2, "lie");
         var (put, _) = await Silo.SendAsync(HttpMethod.Put, "/v1/kv/fault", """{"value":"x"}""");
         var (_, got) = await Silo.SendAsync(HttpMethod.Get, "/v1/kv/fault");
+        await Silo.SettledStatusAsync(); // the answers did not wait for the liar
         var (_, one) = await Silo.SendAsync(HttpMethod.Get, "/v1/replicas/2/fault");
         var (_, status) = await Silo.SendAsync(HttpMethod.Get, "/v1/replicas/2");
         var (healed, after) = await HealAsync(2);

@@ -6,7 +6,7 @@ using OrleansPbft.Tests;
 namespace OrleansPbft.EndToEnd;
 
 /// <summary>The history that a real silo process reports: traces, events and rates.</summary>
-public sealed class HistoryApiTests(FaultySiloFixture fixture) : IClassFixture<FaultySiloFixture>
+public sealed class HistoryApiTests(PatientFaultySiloFixture fixture) : IClassFixture<PatientFaultySiloFixture>
 {
     private static CancellationToken Cancelled => TestContext.Current.CancellationToken;
 

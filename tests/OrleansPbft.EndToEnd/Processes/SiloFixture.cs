@@ -25,3 +25,9 @@ public sealed class FaultySiloFixture : SiloFixture
 {
     protected override string[] Settings => ["--Pbft:FaultInjection:Enabled=true"];
 }
+
+/// <summary>Like <see cref="FaultySiloFixture"/>, but stays in view 0, however slow the machine is.</summary>
+public sealed class PatientFaultySiloFixture : SiloFixture
+{
+    protected override string[] Settings => [.. SiloProcess.Patient, "--Pbft:FaultInjection:Enabled=true"];
+}

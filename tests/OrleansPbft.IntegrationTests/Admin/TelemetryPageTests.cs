@@ -1,3 +1,4 @@
+using System.Collections.Concurrent;
 using System.Diagnostics.Metrics;
 using System.Text.RegularExpressions;
 using Microsoft.AspNetCore.Builder;
@@ -170,7 +171,8 @@ public sealed partial class TelemetryPageTests
     /// <summary>All instruments, each once, as a silo of a federation makes them.</summary>
     private static List<Instrument> Instruments()
     {
-        var found = new Dictionary<string, Instrument>(StringComparer.Ordinal);
+        // The silos of other tests publish their instruments to this listener too.
+        var found = new ConcurrentDictionary<string, Instrument>(StringComparer.Ordinal);
         using var listener = new MeterListener
         {
             InstrumentPublished = (instrument, _) =>

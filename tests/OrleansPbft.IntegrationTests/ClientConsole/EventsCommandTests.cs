@@ -5,7 +5,7 @@ using OrleansPbft.ClientConsole.Tests.Support;
 namespace OrleansPbft.ClientConsole.Tests;
 
 /// <summary>Tests how the console prints protocol events and the durations of the phases.</summary>
-public sealed class EventsCommandTests(ScriptedSilo cluster) : IClassFixture<ScriptedSilo>
+public sealed class EventsCommandTests(PatientSilo cluster) : IClassFixture<PatientSilo>
 {
     [Fact]
     public async Task Events_are_printed_as_lines_or_as_one_json_document()

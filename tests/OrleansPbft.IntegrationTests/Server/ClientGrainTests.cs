@@ -47,7 +47,8 @@ public sealed class ClientGrainTests
                 .Select(static outcome => BinaryPrimitives.ReadInt64LittleEndian(outcome.Results[0].Data.Span))
                 .Order()
         );
-        Assert.All(await silo.StatusOfAll(), static status => Assert.Equal(1, status.Sessions));
+        var statuses = await silo.Converge(silo.Cluster.Options.Cluster.All);
+        Assert.All(statuses, static status => Assert.Equal(1, status.Sessions));
     }
 
     [Fact]

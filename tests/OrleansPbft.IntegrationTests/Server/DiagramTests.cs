@@ -142,7 +142,12 @@ public sealed class DiagramTests
     public async Task A_view_change_and_the_request_that_it_delayed_are_drawn()
     {
         await using var silo = await StartAsync(4, static options =>
-            options.Protocol = options.Protocol with { StatusInterval = TimeSpan.FromMilliseconds(250) }
+            options.Protocol = options.Protocol with
+            {
+                StatusInterval = TimeSpan.FromMilliseconds(250),
+                RequestTimeout = TimeSpan.FromSeconds(2),
+                SilenceTimeout = TimeSpan.FromMilliseconds(750),
+            }
         );
         await SubmitAsync(silo);
         await MakeFaultyAsync(silo, 0, "silent");
@@ -328,10 +333,11 @@ public sealed class DiagramTests
         Assert.Empty(silo.History.Measure().Phases);
     }
 
-    // Long intervals, so that nothing is sent again just because the machine is busy.
+    // Long intervals and time-outs, so that nothing is sent again and no view ends just because the machine is busy.
     private static Task<TestSilo> StartAsync(int replicas, Action<PbftOptions>? configure = null) =>
         TestSilo.StartAsync(replicas, options =>
         {
+            TestSilo.BePatient(options);
             options.FaultInjection.Enabled = true;
             options.Protocol = options.Protocol with { StatusInterval = Long, HeartbeatInterval = Long };
             configure?.Invoke(options);

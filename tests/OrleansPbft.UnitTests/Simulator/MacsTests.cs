@@ -15,7 +15,8 @@ public sealed class MacsTests(ITestOutputHelper output)
     {
         var reports = new SimulationReport[seeds];
 
-        Parallel.For(0, seeds, i =>
+        // Without a limit, the loop takes every thread that the pool adds, and asynchronous tests starve.
+        Parallel.For(0, seeds, new() { MaxDegreeOfParallelism = Environment.ProcessorCount }, i =>
             reports[i] = SimulationRun.Execute(SimulationPlan.Draw((ulong)i, new() { HasMacs = hasMacs }))
         );
 

@@ -182,6 +182,7 @@ public sealed class ClientPortTests
         var (_, again) = await port.Node.Delivered.Reader.ReadAsync(TestContext.Current.CancellationToken).InTime();
         Assert.Equal(first.Id, again.Id);
         Assert.True(first.Envelope.Span.SequenceEqual(again.Envelope.Span));
+        await port.Counted.Reach("connections.closed/Idle", 1);
         Assert.Equal(1, port.Counted["connections.closed/Idle"]);
     }
 

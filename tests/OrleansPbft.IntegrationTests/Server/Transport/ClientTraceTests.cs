@@ -74,6 +74,7 @@ public sealed class ClientTraceTests
         await PortUnderTest.SendAsync(socket, message);
 
         Assert.Equal(WebSocketCloseStatus.InvalidPayloadData, await PortUnderTest.ReadToCloseAsync(socket));
+        await port.Counted.Reach("connections.closed/BadFrame", 1);
         Assert.Equal(1, port.Counted["connections.closed/BadFrame"]);
         Assert.Empty(port.Node.Traces);
         await port.AssertServesAsync();
