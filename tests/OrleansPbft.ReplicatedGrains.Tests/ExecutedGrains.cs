@@ -99,6 +99,15 @@ internal sealed class ExecutedGrains
         Steps = (int)trials[0].Calls.ToArray().Sum(static call => call.Work);
         OutcomeBytes = batch.Outcome!.Outcomes.Sum(static outcome => outcome.Length);
         Assert.InRange(OutcomeBytes, 0, _states[0].Options.MaxBatchOutcomeBytes);
+        return Commit(batch, trials);
+    }
+
+    /// <summary>Executes a request for a service that needs no endorsements, such as the ledger.</summary>
+    public ImmutableArray<OperationResult> ExecuteWithoutTrial(Core.Request request) =>
+        Commit(BatchEncoding.Encode(Now, [request]), new EndorsedTrial?[_states.Length])[0];
+
+    private ImmutableArray<OperationResult>[] Commit(Batch batch, EndorsedTrial?[] trials)
+    {
         foreach (var (state, trial) in _states.Zip(trials))
         {
             Assert.True(
@@ -118,7 +127,7 @@ internal sealed class ExecutedGrains
         }
 
         Assert.Single(_states.Select(static state => state.ComputeDigest()).Distinct());
-        return [.. requests.Select(ResultsOf)];
+        return [.. batch.Requests.Select(ResultsOf)];
     }
 
     /// <summary>Polls while the clock says that work is due, as a silo does. Returns the number of polls.</summary>

@@ -70,6 +70,9 @@ public sealed class Dossier(
     [Id(0)]
     private string? _title;
 
+    [Indexed]
+    private string? Title => _title;
+
     public Task<string> Rename(string title)
     {
         _title = title;
