@@ -42,7 +42,7 @@ public sealed class ErasureTests
         _grains.Call(CallOf(nameof(IDossier.RenameBoth), "a", Marker + " junior", "agent") with { Key = "agent" });
         _grains.Call(CallOf(nameof(IDossier.File), Marker, Marker, 0));
         _grains.Call(CallOf(nameof(IDossier.Move), Marker, 5000));
-        _grains.Call(CallOf(nameof(IDossier.Schedule), Marker));
+        var onlyMessages = _grains.Call(CallOf(nameof(IDossier.Schedule), Marker)).LedgerIndex!.Value;
         _grains.RunScheduled();
         var proof = _grains.Call(GrainCall.ReadHistory(nameof(Dossier), "a", new() { Number = 1 })).LedgerIndex!.Value;
         Assert.Superset(
@@ -74,7 +74,7 @@ public sealed class ErasureTests
 
         // Each copy ends as the guide says. The two that are left wait for 16 MiB of other traffic.
         AssertEnds(["~event/", "~history/"], () => _grains.RunScheduled());
-        AssertEnds([ILedger.ServiceName], () => EraseInLedger(proof));
+        AssertEnds([ILedger.ServiceName], () => Array.ForEach([proof, onlyMessages], EraseInLedger));
         _grains.Wait(TimeSpan.FromHours(25));
         AssertEnds(["sessions", "~call/", "~outbox/"], () =>
         {
