@@ -71,7 +71,7 @@ public sealed class Dossier(
     private string? _title;
 
     [Indexed]
-    private string? Title => _title;
+    public string? Title => _title;
 
     public Task<string> Rename(string title)
     {
