@@ -54,7 +54,8 @@ public sealed class ErasureTests
             SearchReads(feed)
         );
 
-        foreach (var entry in new HistoryStore(_grains.Service.Values, new(nameof(Dossier), "a")).Read(new()).Entries)
+        var history = new HistoryStore(_grains.Service.Values, new(nameof(Dossier), "a")).Read(new());
+        foreach (var entry in history.Entries.Where(static entry => entry.Cause == HistoryCause.Call))
             EraseInLedger(
                 ServiceJson.Decode<long>(
                     _grains.Ledger.Inspect(new FindEntry(entry.Sequence, entry.Operation).Encode())
