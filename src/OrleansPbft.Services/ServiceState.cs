@@ -55,8 +55,15 @@ internal sealed class ServiceState(OrderedStore store, Action<long>? onUnseenByt
 
     /// <summary>Enumerates the keys with a prefix, and their values. The state must not change meanwhile.</summary>
     /// <param name="from">The inclusive lower bound, without the prefix.</param>
-    public IEnumerable<(string Key, ReadOnlyMemory<byte> Bytes)> RangeBytes(string prefix, string from = "") =>
-        Entries(prefix, from).Select(entry => (Encoding.UTF8.GetString(entry.Key.Span), ValueOf(entry)));
+    /// <inheritdoc cref="Keys" path="/param"/>
+    public IEnumerable<(string Key, ReadOnlyMemory<byte> Bytes)> RangeBytes(
+        string prefix,
+        string from = "",
+        string? to = null,
+        bool isDescending = false
+    ) =>
+        Entries(prefix, from, to, isDescending)
+            .Select(entry => (Encoding.UTF8.GetString(entry.Key.Span), ValueOf(entry)));
 
     /// <summary>Enumerates the keys with a prefix, without that prefix, from <paramref name="from"/> on.</summary>
     /// <param name="to">The exclusive upper bound, without the prefix. Null for no bound.</param>

@@ -19,8 +19,8 @@ internal readonly record struct HistoryHeader(long Last, long Erased, long Expir
 
 /// <summary>The history of one <i>subject</i>: a grain, or a built-in thing whose name begins with a tilde (ADR 0078).</summary>
 /// <remarks>
-/// The header and each entry are one row, and an entry's key follows from its number. So appending writes two rows, a
-/// page reads one row for each entry, and neither scans. The keys include <see cref="HistoryHeader.Erased"/>, so an
+/// The header and each entry are one row, and an entry's key follows from its number. So appending writes two rows,
+/// and a page is one scan. The keys include <see cref="HistoryHeader.Erased"/>, so an
 /// erasure deletes one prefix, and the later entries get another.
 /// </remarks>
 internal sealed class HistoryStore(ServiceState state, GrainPath subject)
@@ -99,10 +99,17 @@ internal sealed class HistoryStore(ServiceState state, GrainPath subject)
         var header = Header;
         var (low, high) = BoundsOf(query, header);
         List<HistoryEntry> entries = [];
-        for (var bytes = 0; entries.Count < query.Limit && entries.Count <= high - low; )
+        var bytes = 0;
+        var rows = state.RangeBytes(
+            EntriesOf(header),
+            Ordered(low),
+            Ordered(high + 1),
+            isDescending: !query.OldestFirst
+        );
+        foreach (var (key, stored) in rows.Take(query.Limit))
         {
             var number = query.OldestFirst ? low + entries.Count : high - entries.Count;
-            var stored = Load(header, number);
+            Invariant.Require(key == KeyOf(header, number), "a history has no gaps");
             GrainMeter.Charge(GrainPrices.StepsPerLookup);
             var entry = state.Decode<StoredEntry>(stored).ToDocument(number, query.Parts ?? HistoryParts.All);
             bytes += HistoryJson.Encode(entry).Length;
@@ -137,7 +144,11 @@ internal sealed class HistoryStore(ServiceState state, GrainPath subject)
             return $"the header {_header} is missing, or its numbers are out of range.";
         if (key != _header)
             return
-                long.TryParse(key.AsSpan(key.LastIndexOf('/') + 1), CultureInfo.InvariantCulture, out var own)
+                long.TryParse(
+                    key.AsSpan(key.AsSpan().LastIndexOfAnyExceptInRange('0', '9') + 1),
+                    CultureInfo.InvariantCulture,
+                    out var own
+                )
                 && own >= header.First
                 && own <= header.Last
                 && key == KeyOf(header, own)
@@ -201,6 +212,12 @@ internal sealed class HistoryStore(ServiceState state, GrainPath subject)
     private string EntriesOf(HistoryHeader header) =>
         string.Create(CultureInfo.InvariantCulture, $"{_header}{header.Erased}/");
 
-    private string KeyOf(HistoryHeader header, long number) =>
-        string.Create(CultureInfo.InvariantCulture, $"{EntriesOf(header)}{number:D10}");
+    private string KeyOf(HistoryHeader header, long number) => EntriesOf(header) + Ordered(number);
+
+    /// <summary>Writes a number so that it sorts as text, after a letter for its length: a9, b10.</summary>
+    private static string Ordered(long number)
+    {
+        var digits = number.ToString(CultureInfo.InvariantCulture);
+        return (char)('a' + digits.Length - 1) + digits;
+    }
 }

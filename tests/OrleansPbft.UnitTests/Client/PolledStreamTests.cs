@@ -128,9 +128,7 @@ public sealed class PolledStreamTests : IAsyncLifetime
 
         await _far.WriteAsync(new byte[1], Cancelled);
 
-        var hasStayed = await leaving.InTime();
-        await Task.CompletedTask.ConfigureAwait(ConfigureAwaitOptions.ForceYielding); // a thread cannot join itself
-        Assert.False(hasStayed);
+        Assert.False(await leaving.InTime());
 
         async Task<bool> LeaveAsync()
         {
@@ -140,7 +138,9 @@ public sealed class PolledStreamTests : IAsyncLifetime
             var disposal = visit.DisposeAsync();
             Thread.Sleep(50); // simulates a preemption
             await disposal;
-            return thread.IsCurrent;
+            var hasStayed = thread.IsCurrent;
+            await Task.CompletedTask.ConfigureAwait(ConfigureAwaitOptions.ForceYielding); // leaves the polling thread
+            return hasStayed;
         }
     }
 
