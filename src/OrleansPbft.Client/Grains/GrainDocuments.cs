@@ -168,7 +168,14 @@ internal sealed record GrainOperationTrace(
     DateTimeOffset Time,
     string Client,
     IReadOnlyList<GrainCallTrace> Calls
-);
+)
+{
+    /// <summary>
+    /// The name of the user, or else the current name or the id of the client whose rights the calls had. Null for work
+    /// without a caller, such as a reminder.
+    /// </summary>
+    public string? Caller { get; init; }
+}
 
 /// <summary>One call of a grain.</summary>
 /// <param name="Method">The name of the method or reminder.</param>
@@ -182,6 +189,14 @@ internal sealed record GrainCallTrace(string Grain, string Key, string Method, i
 
     /// <summary>The message of the exception that the call threw, or null if the call succeeded.</summary>
     public string? Error { get; set; }
+
+    /// <summary>The client whose rights the call had; null for none. A client that only polls for work is no caller.</summary>
+    [JsonIgnore]
+    public ClientId? Client { get; set; }
+
+    /// <summary>The name of the user for whom that client called; null for none.</summary>
+    [JsonIgnore]
+    public string? User { get; set; }
 
     /// <summary>When the call began, as a <see cref="Stopwatch"/> timestamp.</summary>
     [JsonIgnore]

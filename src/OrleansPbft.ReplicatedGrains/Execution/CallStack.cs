@@ -146,6 +146,8 @@ internal sealed class CallStack(GrainTransaction transaction, CallBudget budget,
         trace?.Steps = (int)(ended.Steps - began.Steps);
         trace?.Began = began.Ticks;
         trace?.Ended = ended.Ticks;
+        trace?.Client = transaction.Caller;
+        trace?.User = transaction.User?.Name;
         var own = ended - began - nested;
         _recorded += own;
         var kind = _running.Count > 0 ? InvocationKind.Nested : transaction.Kind;

@@ -98,6 +98,9 @@ internal sealed class ReplicatedGrainService(
 
     public byte[]? ToText(ReadOnlyMemory<byte> value) => StoredForm.TryToJson(value);
 
+    /// <summary>The name of a client; null if it has none. Call this between requests.</summary>
+    public string? FindName(ClientId client) => new ClientDirectory(Values).Find(client)?.Name;
+
     /// <inheritdoc cref="GrainRunner.Inspect"/>
     /// <remarks>Call this between requests.</remarks>
     public JsonElement Inspect(GrainCall call)

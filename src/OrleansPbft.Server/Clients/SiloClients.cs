@@ -39,6 +39,9 @@ internal sealed class SiloClients(
     /// </summary>
     public GrainClient Application => _application?.Value ?? Grains;
 
+    /// <summary>The id of the key with which <see cref="Application"/> signs.</summary>
+    public string ApplicationId => application?.KeyId ?? $"{callerKey.Keys.ClientId}";
+
     /// <summary>
     /// Calls the replicated service that changes the cluster's configuration. Not available if all replicas run in this
     /// process.

@@ -194,6 +194,8 @@ internal static class AgreedExtensions
 [JsonSerializable(typeof(EntryList))]
 [JsonSerializable(typeof(OperationAnswer))]
 [JsonSerializable(typeof(HealthDocument))]
+[JsonSerializable(typeof(CallerDocument))]
+[JsonSerializable(typeof(MethodDocument[]))]
 [JsonSerializable(typeof(GrainCall))]
 [JsonSerializable(typeof(GrainContract[]))]
 [JsonSerializable(typeof(GrainOperationTrace[]))]

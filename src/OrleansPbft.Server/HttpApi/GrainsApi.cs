@@ -39,15 +39,10 @@ internal static class GrainsApi
             .WithSummary("Lists the types of replicated grains of this silo, and their methods.");
 
         var data = endpoints.MapGroup("/v1/grains").WithTags("Replicated grains").AddEndpointFilter(RequireGrainsAsync);
-        data.MapGet("/calls", static (SiloServices silo, long? sequence) =>
-                TypedResults.Ok(
-                    Array.FindAll(silo.GrainMonitor.Operations, operation =>
-                        sequence is null || operation.Sequence == sequence
-                    )
-                )
-            )
+        data.MapCallerApi();
+        data.MapGet("/calls", ListCalls)
             .WithSummary(
-                $"The last {GrainMonitor.Kept} ordered operations at this silo, newest first, with their nested calls, steps and errors. Only the first {GrainOperation.MaxTracedInBatch} of each batch are kept."
+                $"The last {GrainMonitor.Kept} ordered operations at this silo, newest first, with their callers, nested calls, steps and errors. Only the first {GrainOperation.MaxTracedInBatch} of each batch are kept."
             );
         data.MapGet("/domains", static (SiloServices silo) =>
                 TypedResults.Ok(DomainDocument.AllOf(silo.Cluster.RoleAuthority))
@@ -82,6 +77,32 @@ internal static class GrainsApi
                 "The class must let the user, or else the silo's key, read them with [AllowRead]. after or the header Last-Event-ID is the position to resume after. "
                     + "A failure in the stream is an event of the type 'failure', after which the stream ends."
             );
+    }
+
+    /// <exception cref="BadHttpRequestException">The silo has no such class.</exception>
+    public static GrainClass RequireClass(SiloServices silo, string grain) =>
+        silo.GrainClasses.Find(grain)
+        ?? throw new BadHttpRequestException($"There is no grain '{grain}' here. GET /v1/grains lists all.");
+
+    private static GrainOperationTrace[] ListCalls(SiloServices silo, long? sequence)
+    {
+        var operations = Array.FindAll(silo.GrainMonitor.Operations, operation =>
+            sequence is null || operation.Sequence == sequence
+        );
+
+        // The names are looked up here, because a trace must not make a call read more rows.
+        var clients = operations.Select(static operation => operation.Calls[0].Client).OfType<ClientId>().Distinct();
+        var names = silo.Nodes.TryInspect(
+            (ReplicatedGrainService grains) => clients.ToDictionary(static client => client, grains.FindName)
+        );
+        return Array.ConvertAll(operations, operation =>
+            operation.Calls[0] is { Client: { } client, User: var user }
+                ? operation with
+                {
+                    Caller = user ?? names?[client] ?? $"{client}",
+                }
+                : operation
+        );
     }
 
     private static async Task<IResult> WatchAsync(
@@ -196,9 +217,7 @@ internal static class GrainsApi
     {
         if (call.User is not null)
             throw new BadHttpRequestException($"Name the user in the header {GrainCaller.Header}, not in the body.");
-        var grain = silo.GrainClasses.Find(call.Grain)
-            ?? throw new BadHttpRequestException($"There is no grain '{call.Grain}' here. GET /v1/grains lists all.");
-        var method = grain.Find(call.Call)?.Method
+        var method = RequireClass(silo, call.Grain).Find(call.Call)?.Method
             ?? throw new BadHttpRequestException(
                 $"The grain {call.Grain} has no method '{call.Call}'. GET /v1/grains lists all."
             );

@@ -1,0 +1,60 @@
+using System.Text.Json;
+using Microsoft.AspNetCore.Http.HttpResults;
+using OrleansPbft.Client;
+using OrleansPbft.ReplicatedGrains;
+
+namespace OrleansPbft.Server;
+
+/// <summary>Whom grains see as the caller of an HTTP request.</summary>
+/// <param name="Client">The id of the key with which the silo signs.</param>
+/// <param name="Named">The name and the roles of the user, or else of that key; null if the key has no name.</param>
+internal sealed record CallerDocument(string Client, ClientInfo? Named);
+
+/// <summary>A method that can be called over HTTP.</summary>
+/// <param name="Examples">A value for each parameter, which shows the form of its type.</param>
+/// <param name="OnlyFor">Who may call the method, if this caller may not; otherwise null.</param>
+internal sealed record MethodDocument(MethodContract Method, JsonElement[] Examples, string? OnlyFor);
+
+/// <summary>Tells a <see cref="GrainCaller"/> its name and its roles, and which methods those let it call.</summary>
+internal static class CallerApi
+{
+    public static void MapCallerApi(this RouteGroupBuilder grains)
+    {
+        grains
+            .MapGet("/caller", GetCallerAsync)
+            .WithSummary("The name and the roles of the user, or else of the silo's key.");
+        grains
+            .MapGet("/{grain}/methods", ListMethodsAsync)
+            .WithSummary(
+                "The methods that HTTP can call, with examples of their arguments, and the roles that the caller lacks."
+            );
+    }
+
+    /// <summary>Lists the methods of a class, without those that only grains or clients with observers can call.</summary>
+    public static MethodDocument[] MethodsOf(GrainClass grain, ClientInfo? caller) =>
+        [
+            .. from entry in grain.Methods
+            where !entry.Rule.IsOnlyForGrains && !entry.Method.TakesObservers
+            select new MethodDocument(
+                entry.Method.Contract,
+                [.. entry.Method.Parameters.Select(static parameter => ExampleValue.Of(parameter.Codec))],
+                entry.Rule.FindRefusal(callingGrain: null, () => caller)
+            ),
+        ];
+
+    private static async Task<Ok<CallerDocument>> GetCallerAsync(
+        GrainCaller caller,
+        SiloServices silo,
+        CancellationToken cancelled
+    ) => TypedResults.Ok(new CallerDocument(silo.Clients.ApplicationId, await FindNameAsync(caller, cancelled)));
+
+    private static async Task<Ok<MethodDocument[]>> ListMethodsAsync(
+        GrainCaller caller,
+        SiloServices silo,
+        string grain,
+        CancellationToken cancelled
+    ) => TypedResults.Ok(MethodsOf(GrainsApi.RequireClass(silo, grain), await FindNameAsync(caller, cancelled)));
+
+    private static Task<ClientInfo?> FindNameAsync(GrainCaller caller, CancellationToken cancelled) =>
+        new GrainClient(caller.Client).ReadAsync<ClientInfo?>(GrainCall.WhoAmI, cancelled);
+}
