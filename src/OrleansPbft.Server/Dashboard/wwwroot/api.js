@@ -20,14 +20,29 @@ export function setToken(token) {
   sessionStorage.setItem(tokenKey, token);
 }
 
-/** Fetches and parses a JSON document. */
-export function read(path) {
-  return exchange('GET', path);
+/** Runs an action and ignores API errors, because the banner already shows when the silo does not answer. */
+export async function ignoreSilence(act) {
+  try {
+    await act();
+  } catch (error) {
+    if (!(error instanceof ApiError)) throw error;
+  }
 }
 
-/** Fetches a response as plain text. */
-export async function readText(path) {
-  const response = await send(path, { headers: {} });
+/** Makes a path below /v1/grains. In the query, an array repeats its parameter, and undefined leaves it out. */
+export function grainPath(segments, query = {}) {
+  const parameters = Object.entries(query).flatMap(([name, values]) => [values ?? []].flat().map((value) => [name, value]));
+  return `/v1/grains/${segments.map(encodeURIComponent).join('/')}?${new URLSearchParams(parameters)}`;
+}
+
+/** Fetches and parses a JSON document. Here and below, a user is the optional { name, roles } for whom the silo acts. */
+export function read(path, user) {
+  return exchange('GET', path, undefined, user);
+}
+
+/** Fetches a response as plain text. With a body, the request is a POST. */
+export async function readText(path, body, user) {
+  const response = await send(path, requestOf(body === undefined ? 'GET' : 'POST', body, user));
   return response.text().catch(() => {
     throw new ApiError(0, 'unreachable', 'The silo does not answer.');
   });
@@ -44,8 +59,8 @@ export async function readIfAny(path) {
 }
 
 /** Sends a PUT, POST or DELETE, and returns the parsed response. The body is an object, or JSON as text. */
-export function change(method, path, body) {
-  return exchange(method, path, body);
+export function change(method, path, body, user) {
+  return exchange(method, path, body, user);
 }
 
 /**
@@ -80,10 +95,15 @@ function keepLargeIntegers(key, value, context) {
   return typeof value === 'number' && Math.abs(value) > Number.MAX_SAFE_INTEGER && JSON.rawJSON ? JSON.rawJSON(context.source) : value;
 }
 
-async function exchange(method, path, body) {
-  const headers = { Accept: 'application/json' };
+function requestOf(method, body, user) {
+  const headers = {};
   if (body !== undefined) headers['Content-Type'] = 'application/json';
-  const response = await send(path, { method, headers, body: typeof body === 'object' ? JSON.stringify(body) : body });
+  if (user !== undefined) headers['Pbft-User'] = JSON.stringify(user).replace(/[^ -~]/g, (unit) => `\\u${unit.charCodeAt(0).toString(16).padStart(4, '0')}`);
+  return { method, headers, body: typeof body === 'object' ? JSON.stringify(body) : body };
+}
+
+async function exchange(method, path, body, user) {
+  const response = await send(path, requestOf(method, body, user));
   try {
     return JSON.parse(await response.text(), keepLargeIntegers);
   } catch {

@@ -1,20 +1,21 @@
 // The dashboard's entry point. It passes the data from the silo's event stream to the panels. A trace is the recorded
 // message exchange of one batch, view change or checkpoint.
 
-import { ApiError, hasToken, readIfAny } from './api.js';
+import { hasToken, ignoreSilence, read, readIfAny } from './api.js';
 import { LiveView } from './charts.js';
 import { ClusterView } from './cluster.js';
 import { ask } from './dialog.js';
 import { byId, setAttribute, setText, show } from './dom.js';
 import { EventLog } from './events.js';
+import { Explorer } from './explorer.js';
 import { list } from './format.js';
-import { GrainsPanel } from './grains.js';
 import { HealthView } from './health.js';
 import { LedgerPanel } from './ledger.js';
 import { follow } from './live.js';
 import { MembersPanel } from './members.js';
 import { ProtocolPanel } from './protocol.js';
 import { ReplicaNames } from './replicas.js';
+import { currentRoute } from './routes.js';
 import { StoreForm } from './store.js';
 import { TraceStrip } from './traces.js';
 
@@ -31,17 +32,9 @@ const live = new LiveView();
 const replicas = new ReplicaNames();
 const protocol = new ProtocolPanel((layout) => replicas.place(layout));
 const ledger = new LedgerPanel();
-const grains = new GrainsPanel({
-  types: (types) => ledger.offerGrains(types),
-  used: (type, key) => ledger.showHistory(key, type),
-  pick: (sequence) => {
-    traces.pick(`n${sequence}`);
-    byId('protocol').focus();
-  },
-});
 const traces = new TraceStrip((trace) => {
   protocol.show(trace);
-  grains.showTrace(trace);
+  explorer?.calls.showTrace(trace);
 });
 const members = new MembersPanel();
 const events = new EventLog();
@@ -51,6 +44,8 @@ const store = new StoreForm({
   written: (sequence) => traces.pick(`n${sequence}`),
   used: (key) => ledger.showHistory(key),
 });
+let explorer = null; // null if the cluster has no grains
+let typesOfBoot = null; // the boot id for which the grain types were requested
 let boot = null; // the silo's boot id in the last status
 
 /** Loads everything that the stream does not send. If that fails, the next connection tries again. */
@@ -83,9 +78,40 @@ function showStatus(status) {
   health.update(status);
   ledger.update(status);
   store.update(status.service);
-  grains.update(status.service);
-  grains.showProblems(status.replicas);
   members.update(status.service);
+  if (status.service.split(',').includes('Grains')) ignoreSilence(() => showGrains(status));
+}
+
+async function showGrains(status) {
+  if (explorer === null) {
+    explorer = new Explorer();
+    explorer.calls.showTrace(traces.shown);
+  }
+
+  explorer.update(status);
+  if (typesOfBoot === boot) return;
+  typesOfBoot = boot;
+  try {
+    explorer.offer(await read('/v1/grains'));
+  } catch (error) {
+    typesOfBoot = null; // the next status retries
+    throw error;
+  }
+
+  show(byId('tabs'), true);
+  show(byId('grains-hint'), byId('kv-form').hidden);
+  showRoute();
+}
+
+function showRoute() {
+  const route = currentRoute();
+  if (byId('tabs').hidden) return;
+  for (const tab of byId('tabs').children) {
+    setAttribute(tab, 'aria-current', tab.dataset.view === route.view ? 'page' : null);
+    show(byId(`${tab.dataset.view}-view`), tab.dataset.view === route.view);
+  }
+
+  explorer.open(route);
 }
 
 function showState(state) {
@@ -102,15 +128,6 @@ function showState(state) {
   setText(byId('banner'), words[1]);
   show(byId('banner'), words[1] !== '');
   show(byId('api-links'), !hasToken()); // a hyperlink cannot send the token
-}
-
-/** Runs an action and ignores API errors, because the banner already shows when the silo does not answer. */
-async function ignoreSilence(act) {
-  try {
-    await act();
-  } catch (error) {
-    if (!(error instanceof ApiError)) throw error;
-  }
 }
 
 function setUpHeader() {
@@ -132,6 +149,13 @@ function setUpHeader() {
 }
 
 setUpHeader();
+addEventListener('hashchange', () => {
+  showRoute();
+  const { trace } = currentRoute();
+  if (trace === undefined) return;
+  traces.pick(trace);
+  byId('protocol').focus();
+});
 follow({
   state: showState,
   begin,

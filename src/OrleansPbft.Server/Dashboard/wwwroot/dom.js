@@ -25,6 +25,13 @@ function fill(node, attributes, children) {
   return node;
 }
 
+/** Makes a table. Each row is an array with the contents of its cells. */
+export function tableOf(headings, rows) {
+  return el('table', {},
+    el('thead', {}, el('tr', {}, ...headings.map((heading) => el('th', { scope: 'col' }, heading)))),
+    el('tbody', {}, ...rows.map((cells) => el('tr', {}, ...cells.map((cell) => el('td', {}, cell))))));
+}
+
 /** Finds the element with this id. */
 export function byId(id) {
   return document.getElementById(id);

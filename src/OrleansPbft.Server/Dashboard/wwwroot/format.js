@@ -63,3 +63,8 @@ export function shortDigest(digest) {
 export function plural(number, noun) {
   return `${count(number)} ${noun}${number === 1 ? '' : 's'}`;
 }
+
+/** Escapes the characters of an untrusted text that are invisible, or that change the direction of its neighbours. */
+export function visible(text) {
+  return text === '' ? '""' : text.replace(/[\p{Cc}\p{Cf}]/gu, (character) => `\\u{${character.codePointAt(0).toString(16)}}`);
+}

@@ -1,11 +1,11 @@
 // The panel for the ledger, which is the log of executed operations. It shows the ledger's size, the history of a key
-// or grain (the calls that changed it), and each call's receipt (a quorum's signed proof of the call).
+// of the store (the calls that changed it), and each call's receipt (a quorum's signed proof of the call).
 
 import { ApiError, read, readText } from './api.js';
-import { byId, el, replace, save, setAttribute, setText, show } from './dom.js';
+import { byId, el, replace, setText, show } from './dom.js';
 import { bytes, count } from './format.js';
+import { callReceiptNote, receiptButton } from './receipt.js';
 
-const store = ''; // used in place of a grain type, to select the key-value store
 const shownChars = 300; // a call can have hundreds of kilobytes; its receipt has the full text
 
 export class LedgerPanel {
@@ -14,13 +14,11 @@ export class LedgerPanel {
 
   constructor() {
     this.panel = byId('ledger');
-    this.type = byId('history-type');
     this.key = byId('history-key');
     byId('history-form').addEventListener('submit', (event) => {
       event.preventDefault(); // the Content Security Policy forbids submitting forms
-      this.showHistory(this.key.value, this.type.value);
+      this.showHistory(this.key.value);
     });
-    byId('receipt-close').addEventListener('click', () => byId('receipt-dialog').close());
   }
 
   /** Shows the panel if the cluster keeps a ledger. */
@@ -31,28 +29,18 @@ export class LedgerPanel {
     if (status.clusterId === this.#clusterId) return;
     this.#clusterId = status.clusterId;
     this.#begin(null); // clears the history, whose ledger indexes belong to the previous cluster
-    if (services.includes('KeyValueStore')) this.#offer('the key-value store', store);
-  }
-
-  /** Lets the user choose these types of grains. */
-  offerGrains(types) {
-    for (const type of types) this.#offer(type, type);
+    show(byId('history-form'), services.includes('KeyValueStore'));
   }
 
   /**
    * Lists the newest calls that changed a key. The list is not refreshed automatically, because each query may make the
    * silo scan the ledger's whole index.
    */
-  showHistory(key, type = store) {
+  showHistory(key) {
     if (this.panel.hidden || key === '') return;
-    [this.type.value, this.key.value] = [type, key];
-    this.#begin(type === store ? { key } : { grain: type, key });
+    this.key.value = key;
+    this.#begin({ key });
     this.#showPage(this.#query);
-  }
-
-  #offer(text, type) {
-    if (![...this.type.options].some((option) => option.value === type)) this.type.append(el('option', { value: type }, text));
-    show(byId('history-form'), true);
   }
 
   #begin(query) {
@@ -97,7 +85,7 @@ function row(entry) {
   const isErased = typeof entry.call !== 'string';
   return el('tr', {},
     el('th', { scope: 'row', class: 'number' }, String(entry.index)),
-    el('td', {}, el('button', { type: 'button', class: 'link', 'aria-label': `Receipt of entry ${entry.index}`, onclick: (event) => showReceipt(entry.index, event.currentTarget) }, 'Receipt')),
+    el('td', {}, receiptButton(entry.index, byId('ledger-problem'), () => fetchReceipt(entry.index))),
     el('td', { class: isErased ? 'call faint' : 'call mono' }, isErased ? 'erased' : shorten(entry.call)),
     el('td', { class: 'result mono' }, shorten(entry.result ?? '')),
     el('td', { class: 'mono', title: entry.client }, entry.client.slice(0, 8)),
@@ -108,21 +96,6 @@ function shorten(text) {
   return text.length > shownChars ? `${text.slice(0, shownChars)}…` : text;
 }
 
-async function showReceipt(index, button) {
-  setText(byId('ledger-problem'), '');
-  setAttribute(button, 'aria-busy', true); // a quorum must sign the receipt, so the request may last until the silo's time-out
-  try {
-    const receipt = await readText(`/v1/receipts/${index}`);
-    const file = `${index}.tlog-proof`;
-    setText(byId('receipt-title'), `The receipt of entry ${index}`);
-    setText(byId('receipt-text'), receipt);
-    setText(byId('receipt-command'), `pbft ledger verify ${file} --cluster cluster.json`);
-    byId('receipt-download').onclick = () => save(file, receipt, 'application/octet-stream'); // with a text type, browsers would append .txt
-    byId('receipt-dialog').showModal();
-  } catch (error) {
-    if (!(error instanceof ApiError)) throw error;
-    setText(byId('ledger-problem'), error.message);
-  } finally {
-    setAttribute(button, 'aria-busy', null);
-  }
+async function fetchReceipt(index) {
+  return { text: await readText(`/v1/receipts/${index}`), name: String(index), title: `The receipt of entry ${index}`, note: callReceiptNote };
 }

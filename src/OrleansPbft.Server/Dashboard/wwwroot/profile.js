@@ -1,6 +1,6 @@
 // The table of what each grain method costs. The silo reports running totals, and the page computes means and shares.
 
-import { read } from './api.js';
+import { ignoreSilence, read } from './api.js';
 import { byId, el, replace, setText, show } from './dom.js';
 import { bytes, count, duration } from './format.js';
 
@@ -18,12 +18,11 @@ export class ProfileTable {
   #profile = null; // the silo's latest report
   #baseline = null; // the report at the click on "Count from now", and the time of that click; null for none
 
-  /** attempt(action) runs an action that calls the silo, and shows the error if the action fails. */
-  constructor(attempt) {
+  constructor() {
     this.order = byId('profile-order');
     replace(this.order, ...Object.keys(orders).map((name) => el('option', {}, name)));
     this.order.addEventListener('change', () => this.#draw());
-    byId('profile-reset').addEventListener('click', () => attempt(() => this.#reset()));
+    byId('profile-reset').addEventListener('click', () => ignoreSilence(() => this.#reset()));
   }
 
   async refresh() {

@@ -4,6 +4,7 @@
 import { ApiError, read } from './api.js';
 import { byId, el, replace, setAttribute, setText, show } from './dom.js';
 import { count, duration, timeOfDay } from './format.js';
+import { currentRoute } from './routes.js';
 
 const kept = 60;
 
@@ -30,7 +31,7 @@ export class TraceStrip {
   #following = true;
   #followTimer = 0;
   #refreshTimer = 0;
-  #wanted = /^#([nvc]\d+)$/.exec(location.hash)?.[1] ?? null; // the URL's fragment can name a trace, as in #n17
+  #wanted = currentRoute().trace ?? null; // the URL's fragment can name a trace, as in #n17
   #asking = 0; // numbers the HTTP requests for traces, so that only the latest response is shown
 
   /** onTrace(trace) gets the trace to draw, or null for none. */
@@ -50,6 +51,11 @@ export class TraceStrip {
     }
 
     byId('follow').addEventListener('click', () => this.follow(!this.#following));
+  }
+
+  /** The trace that is drawn; null for none. */
+  get shown() {
+    return this.#shown;
   }
 
   /** Loads the list: at the beginning, after a restart, and when the user selects another kind. */
@@ -102,14 +108,14 @@ export class TraceStrip {
   /** Shows one trace, and stops following the newest. */
   pick(id) {
     this.follow(false);
-    history.replaceState(null, '', `#${id}`);
+    if (currentRoute().view === 'protocol') history.replaceState(null, '', `#${id}`);
     return this.#load(id);
   }
 
   /** Starts or stops showing the newest trace automatically. */
   follow(following) {
     this.#following = following;
-    if (following) history.replaceState(null, '', location.pathname);
+    if (following && currentRoute().trace) history.replaceState(null, '', location.pathname);
     setAttribute(byId('follow'), 'aria-pressed', following);
     if (following && this.#items.length > 0 && this.#items[0].id !== this.#selected) this.#load(this.#items[0].id);
   }

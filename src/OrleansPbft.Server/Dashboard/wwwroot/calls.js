@@ -1,0 +1,79 @@
+// The recent grain calls, the calls that the replicas did not compute alike, and the quarantines.
+
+import { read } from './api.js';
+import { byId, el, replace, setText, tableOf } from './dom.js';
+import { count, list, shortDigest, timeOfDay } from './format.js';
+import { Pages } from './pages.js';
+import { linkToGrain, linkToTrace } from './routes.js';
+import { showText } from './values.js';
+
+const shownOperations = 50;
+const problemTexts = {
+  'not-agreed': (call) => `The replicas did not agree on ${call}, so it failed without effect.`,
+  'not-finished': (call) => `Too few replicas could finish ${call}, so it failed without effect.`,
+  outvoted: (call, replica) => `Replica ${replica} was outvoted on ${call}, and applied the agreed outcome.`,
+  abandoned: (call, replica) => `Replica ${replica} could not finish ${call}.`,
+};
+
+export class CallsView {
+  #recent = new Pages(byId('grain-calls'));
+  #ofTrace = new Pages(byId('trace-calls'));
+  #problems = ''; // the listed problems, as JSON
+
+  constructor() {
+    this.#recent.open(async () => (await read('/v1/grains/calls')).slice(0, shownOperations), ([operations]) =>
+      showCalls(operations) ?? el('p', { class: 'note' }, 'This silo has tried no call yet.'));
+  }
+
+  refresh() {
+    return this.#recent.refresh();
+  }
+
+  /** Lists the grain calls that a batch executed, below that batch's diagram. */
+  showTrace(trace) {
+    if (trace?.kind === 'request') this.#ofTrace.open(() => read(`/v1/grains/calls?sequence=${trace.sequence}`), ([operations]) => showCalls(operations.toReversed()));
+    else this.#ofTrace.close();
+  }
+
+  /** Equal reports of several replicas are listed once. */
+  showProblems(replicas) {
+    const reports = replicas.flatMap(({ id, health }) => (health?.callProblems ?? [])
+      .filter((problem) => problem && Object.hasOwn(problemTexts, problem.kind))
+      .map((problem) => ({ ...problem, replica: id, text: problemTexts[problem.kind](problem.call, id) })));
+    const problems = [...Map.groupBy(reports, (report) => report.text).values()].map((same) => same.find((report) => report.cause) ?? same[0]);
+    const quarantines = describeQuarantines(replicas);
+    const listed = JSON.stringify([problems, quarantines]);
+    if (listed === this.#problems) return; // drawing them again would take the focus from a link
+    this.#problems = listed;
+    setText(byId('problem-count'), problems.length + quarantines.length || '');
+    replace(byId('call-problems'),
+      ...quarantines.map((text) => el('li', {}, showText(text))),
+      ...problems.map(({ at, text, sequence, replica, cause }) => el('li', {},
+        showText(`${timeOfDay(at).slice(0, 8)} ${text} `),
+        sequence > 0 ? linkToTrace(sequence) : null,
+        cause ? el('div', { class: 'mono' }, `Replica ${replica} says: ${cause}`) : null)));
+  }
+}
+
+function describeQuarantines(replicas) {
+  const reports = replicas.flatMap(({ id, health }) => (health?.quarantines ?? []).filter(Boolean).map(({ calls, hasHung, isOnlyForReads, until }) => ({
+    id,
+    text: `${isOnlyForReads ? 'unordered reads of ' : ''}${calls ?? 'some calls'}, because ${hasHung ? 'a call has hung' : 'the process ended during a call'}. ${
+      until ? `It ends at ${new Date(until).toLocaleString()}.` : 'That call still hangs.'}`,
+  })));
+  return [...Map.groupBy(reports, ({ text }) => text)].map(([text, same]) => `In quarantine at replica ${list(same.map(({ id }) => id))}: ${text}`);
+}
+
+function showCalls(operations) {
+  return operations.length === 0 ? null : tableOf(['time', 'trace', 'caller', 'call', 'steps', 'outcome'], operations.flatMap((operation) => operation.calls.map((call, i) => [
+    ...(i === 0 ? [timeOfDay(operation.time).slice(0, 8), linkToTrace(operation.sequence), showCaller(operation)] : ['', '', '']),
+    el('span', { class: 'call mono' }, call.depth === 0 ? '' : `${'\u00a0\u00a0'.repeat(call.depth - 1)}└\u00a0`, linkToGrain(call.grain, call.key), showText(`.${call.method}`)),
+    count(call.steps),
+    typeof call.error === 'string' ? el('span', { class: 'failure' }, showText(call.error)) : 'done',
+  ])));
+}
+
+function showCaller({ caller }) {
+  if (!caller) return el('span', { class: 'faint' }, 'scheduled');
+  return /^[0-9a-f]{32}$/.test(caller) ? el('span', { class: 'mono', title: caller }, shortDigest(caller)) : showText(caller);
+}

@@ -1,0 +1,79 @@
+// Finds the grains of one type: by their keys, or by an index.
+
+import { grainPath, read } from './api.js';
+import { byId, el, replace, setAttribute, show } from './dom.js';
+import { count, plural } from './format.js';
+import { Pages } from './pages.js';
+import { rangeForm } from './range.js';
+import { addressOf, linkToGrain } from './routes.js';
+
+const pageSize = 50;
+
+export class Finder {
+  #type = null;
+  #key;
+  #index = byId('grain-index');
+  #keys = new Pages(byId('grain-keys'), 'More keys');
+  #fills = new Pages(byId('index-fills'));
+
+  constructor() {
+    const select = byId('grain-type');
+    select.addEventListener('change', () => location.assign(addressOf(select.value)));
+    this.#index.addEventListener('change', () => this.#list());
+    byId('grain-open').addEventListener('submit', (event) => {
+      event.preventDefault(); // the Content Security Policy forbids submitting forms
+      location.assign(addressOf(select.value, byId('grain-key').value));
+    });
+  }
+
+  offer(types) {
+    replace(byId('grain-type'), ...types.map((type) => el('option', { value: type.name }, type.name)));
+  }
+
+  open(type, key) {
+    this.#key = key;
+    this.#mark(byId('grain-keys'));
+    if (type === this.#type) return;
+    this.#type = type;
+    byId('grain-type').value = type.name;
+    Object.assign(byId('grain-key'), { value: '', placeholder: type.keyType });
+    replace(this.#index, el('option', { value: '' }, 'key'), ...type.indexes.map((index) => el('option', {}, index.name)));
+    show(this.#index.parentElement, type.indexes.length > 0);
+    if (type.indexes.length > 0) this.#fills.open(() => read(grainPath([type.name, 'indexes'])), ([indexes]) => showFills(indexes));
+    else this.#fills.close();
+    this.#list();
+  }
+
+  refresh() {
+    return Promise.all([this.#keys.refresh(), this.#fills.refresh()]);
+  }
+
+  #list() {
+    const index = this.#type.indexes.find(({ name }) => name === this.#index.value);
+    const path = [this.#type.name, ...(index ? ['indexes', index.name] : ['keys'])];
+    const search = (range) => this.#keys.open(
+      (after) => read(grainPath(path, { ...range, after, limit: pageSize })),
+      (pages) => this.#draw(pages.flatMap((page) => page.keys), index ? 'No grain matches.' : 'None exists yet. Open a new key, and call a method.'));
+    replace(byId('index-range'), index ? rangeForm(index.name, index.parts, search) : null);
+    search({});
+  }
+
+  #draw(keys, noneText) {
+    if (keys.length === 0) return el('p', { class: 'note' }, noneText);
+    return this.#mark(el('ul', {}, ...keys.map((key) => el('li', { title: key }, linkToGrain(this.#type.name, key, key)))));
+  }
+
+  #mark(list) {
+    for (const item of list.querySelectorAll('li')) setAttribute(item.firstChild, 'aria-current', item.title === this.#key ? 'page' : null);
+    return list;
+  }
+}
+
+/** Lists the indexes that are incomplete. The number of grains is unknown, so a fill has no percentage. */
+function showFills(indexes) {
+  return el('ul', { class: 'warning notices' }, ...indexes.filter((index) => index.state !== 'Ready' || index.unindexed > 0).map(({ name, state, scanned, unindexed }) =>
+    el('li', {},
+      state === 'Ready' ? null : `The index ${name} is ${state.toLowerCase()}: ${plural(scanned, 'grain')} so far. `,
+      unindexed > 0 ? `${name} lacks ${count(unindexed)} whose property has failed.` : null,
+      state === 'Filling' ? el('progress', { 'aria-label': `Filling ${name}` }) : null)));
+}

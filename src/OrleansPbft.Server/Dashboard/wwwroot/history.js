@@ -1,0 +1,125 @@
+// Shows one grain's history, newest first: who changed what, and the receipt of each entry.
+
+import { ApiError, grainPath, read, readText } from './api.js';
+import { byId, el, setText } from './dom.js';
+import { shortDigest } from './format.js';
+import { Pages } from './pages.js';
+import { callReceiptNote, receiptButton } from './receipt.js';
+import { linkToGrain } from './routes.js';
+import { isRecord, showKey, showText, showValue } from './values.js';
+
+const pageSize = 10;
+const causes = { OneWayCall: 'as a one-way call', Reminder: 'for the reminder', StreamItem: 'for an item of the stream', OutboxCallback: 'for the answer to the request' };
+const noteTexts = {
+  Deleted: 'The call deleted the grain.',
+  ErasedHistory: 'The call erased the earlier history.',
+  FollowsGap: 'Earlier changes may be missing, because the history was off.',
+  Continued: 'The call has several entries.',
+  Abridged: 'The entry was too large, and is abridged.',
+  CallerRevoked: 'The caller had lost its rights when the call ran.',
+};
+
+export class HistoryPanel {
+  #pages = new Pages(byId('grain-history'), 'Older entries');
+  #context;
+
+  /** context() returns { user, clusterId, hasLedger }. */
+  constructor(context) {
+    this.#context = context;
+  }
+
+  open(type, key) {
+    setText(byId('history-problem'), '');
+    if (type.keepsHistory) this.#pages.open((after) => read(grainPath([type.name, 'history'], { key, after, limit: pageSize })), (pages) => this.#draw(pages));
+    else this.#pages.close(`${type.name} keeps no history. To see who changes its grains, give its class `, el('code', {}, '[KeepHistory]'), '.');
+  }
+
+  refresh() {
+    return this.#pages.refresh();
+  }
+
+  #draw(pages) {
+    const [newest] = pages;
+    const known = new Map();
+    const items = pages.flatMap((page) => page.entries).reverse().map((entry) => this.#itemOf(newest, entry, known)).reverse();
+    return el('div', {},
+      newest.endsWithGap ? note('Later changes may be missing, because the history was off.') : null,
+      items.length > 0 ? el('ol', { class: 'history' }, ...items) : note('No entries.'),
+      newest.erasedThrough > 0 ? note(`The grain has erased its entries up to ${newest.erasedThrough}.`) : null,
+      newest.expiredThrough > 0 ? note(`The entries up to ${newest.expiredThrough} have expired.`) : null);
+  }
+
+  /** known has the values that the older entries have set. Around an unusual entry they may be out of date. */
+  #itemOf(page, entry, known) {
+    const { clusterId, hasLedger } = this.#context();
+    const notes = (entry.notes ?? 'None').split(', ').filter((name) => name !== 'None').map((name) => noteTexts[name] ?? name);
+    if (entry.cluster !== clusterId) notes.push('It is from an earlier cluster. Only the founders vouch for it.');
+    if (notes.length > 0) known.clear();
+    const changes = (entry.changes ?? []).flatMap((change) => showChange(change, notes.length > 0 ? new Map() : known));
+    return el('li', {},
+      el('p', { class: 'entry-head' },
+        el('span', { class: 'entry-number' }, String(entry.number)),
+        el('strong', {}, [entry.method, ...(entry.reentrantMethods ?? [])].join(', ')),
+        el('time', { class: 'faint', datetime: entry.time, title: entry.time }, new Date(entry.time).toLocaleString()),
+        hasLedger ? receiptButton(entry.number, byId('history-problem'), () => this.#prove(page, entry)) : null),
+      showOrigin(entry),
+      ...notes.map(note),
+      changes.length > 0 ? el('dl', { class: 'members changed' }, ...changes) : null,
+      ...(entry.events ?? []).map((event) => el('details', {}, el('summary', {}, 'Published ', showText(event.name)), event.digest ? showDigest(event.digest) : showValue(event.data ?? null))));
+  }
+
+  /** The replicas prove an entry only to who may read it. The operator can always get the receipt of the outer call. */
+  async #prove({ grain, key }, { number, cluster, sequence, operation }) {
+    const { user, clusterId } = this.#context();
+    try {
+      const text = await readText(grainPath([grain, 'history', 'proof']), { key, number }, user);
+      return { text, name: `${grain}-${number}`, title: `The receipt of entry ${number}`, note: 'It shows this entry to whoever gets it, with the values and events that the caller may read.' };
+    } catch (error) {
+      if (!(error instanceof ApiError) || error.code !== 'forbidden' || cluster !== clusterId) throw error;
+      return {
+        text: await readText(`/v1/receipts/${sequence}/${operation}`),
+        name: `call-${sequence}.${operation}`,
+        title: `The receipt of the call that led to entry ${number}`,
+        note: `${user?.name ?? 'The silo’s key'} may not read this history, so this does not prove the entry itself. ${callReceiptNote}`,
+      };
+    }
+  }
+}
+
+function note(text) {
+  return el('p', { class: 'note' }, text);
+}
+
+function showOrigin({ caller, callingGrain, cause, source }) {
+  const signer = caller?.clientName ?? `the key ${shortDigest(caller?.client)}`;
+  const [type, ...key] = callingGrain?.split('/') ?? [];
+  return el('p', { class: 'origin' },
+    ...(caller ? ['by ', el('b', { title: `Signed by ${caller.client}` }, showText(caller.user ?? signer)), caller.user ? `, says ${signer} ` : ' '] : []),
+    ...(callingGrain ? ['through ', linkToGrain(type, key.join('/')), ' '] : []),
+    ...(Object.hasOwn(causes, cause) ? [`${causes[cause]} `, source ? showText(source) : null] : []));
+}
+
+function showDigest(digest) {
+  return el('span', { class: 'faint', title: digest }, `a large value with the digest ${shortDigest(digest)}`);
+}
+
+function showChange({ name, key, kind, value = null, digest }, known) {
+  const id = JSON.stringify([name, key]);
+  const before = known.get(id);
+  const row = (path, ...content) => [el('dt', {}, showText(name), ...(key === undefined ? [] : ['[', showKey(key), ']']), path ? showText(path) : null), el('dd', {}, ...content)];
+  if (kind !== 'Set' || digest) {
+    known.clear();
+    return row('', digest ? showDigest(digest) : el('span', { class: 'faint' }, kind.toLowerCase()));
+  }
+
+  known.set(id, value);
+  return differences(before, value).flatMap(([path, old, now]) =>
+    row(path, ...(old === undefined || (typeof old === 'object' && old !== null) ? [] : [el('span', { class: 'old' }, showValue(old), ' → ')]), showValue(now)));
+}
+
+/** Lists [path, before, after] for the members that differ. Objects whose members have other names are listed whole. */
+function differences(before, after, path = '') {
+  const areEqual = (left, right) => JSON.stringify(left) === JSON.stringify(right);
+  if (!isRecord(before) || !isRecord(after) || areEqual(before, after) || !areEqual(Object.keys(before), Object.keys(after))) return [[path, before, after]];
+  return Object.keys(after).filter((name) => !areEqual(before[name], after[name])).flatMap((name) => differences(before[name], after[name], `${path}.${name}`));
+}

@@ -1,0 +1,118 @@
+// The forms that call one grain, as the silo or for one of its users.
+
+import { ApiError, change, grainPath, read } from './api.js';
+import { byId, el, replace } from './dom.js';
+import { list } from './format.js';
+import { Pages } from './pages.js';
+import { linkToTrace } from './routes.js';
+import { showText, showValue } from './values.js';
+
+export class MethodsPanel {
+  /** The { name, roles } for whom the forms call; undefined for the silo itself. */
+  user;
+  #caller = new Pages(byId('grain-caller'));
+  #methods = new Pages(byId('grain-methods'));
+  #forms = new Map(); // by method, so that another user does not empty the inputs
+  #onCalled;
+
+  constructor(onCalled) {
+    this.#onCalled = onCalled;
+    this.#caller.open(() => read('/v1/grains/caller'), ([silo]) => this.#showCaller(silo));
+  }
+
+  /** Nothing here is polled, because these reads go to all replicas. */
+  open(type, key) {
+    this.#forms.clear();
+    this.#caller.refresh();
+    this.#methods.open(() => read(grainPath([type.name, 'methods']), this.user), ([methods]) => this.#showMethods(type, key, methods));
+  }
+
+  #choose(user) {
+    const hasChanged = JSON.stringify(user) !== JSON.stringify(this.user);
+    this.user = user;
+    if (hasChanged) this.#methods.refresh();
+  }
+
+  #showCaller({ client, named }) {
+    this.#choose(undefined);
+    if (!named?.users) return explainGrant(client, named);
+    const { domain, roles } = named.users;
+    const name = el('input', { placeholder: 'none', spellcheck: 'false', autocomplete: 'off' });
+    const boxes = roles.map(() => el('input', { type: 'checkbox', disabled: true }));
+    const oninput = () => {
+      for (const box of boxes) box.disabled = name.value === '';
+      const whole = name.value.endsWith(`@${domain}`) ? name.value : `${name.value}@${domain}`;
+      this.#choose(name.value === '' ? undefined : { name: whole, roles: roles.filter((role, i) => boxes[i].checked) });
+    };
+    return el('div', { class: 'caller', oninput },
+      el('label', { class: 'row' }, 'For the user', name, `@${domain}`),
+      ...roles.map((role, i) => el('label', { class: 'check' }, boxes[i], role)),
+      el('p', { class: 'note' }, `Without a user, the silo calls as ${named.name}.`));
+  }
+
+  #showMethods(type, key, methods) {
+    const forms = methods.filter(({ onlyFor }) => !onlyFor).map(({ method, examples }) => {
+      if (!this.#forms.has(method.name)) this.#forms.set(method.name, this.#formOf(grainPath([type.name, method.name], { key }), method, examples));
+      return this.#forms.get(method.name);
+    });
+    const refused = Map.groupBy(methods.filter(({ onlyFor }) => onlyFor), ({ onlyFor }) => onlyFor);
+    return el('div', {}, ...forms,
+      ...[...refused].map(([onlyFor, group]) => el('p', { class: 'note' }, `${list(group.map(({ method }) => method.name))}: only for ${onlyFor}.`)),
+      methods.length === 0 ? el('p', { class: 'note' }, 'No method can be called over HTTP.') : null);
+  }
+
+  #formOf(path, method, examples) {
+    const inputs = method.parameters.map((parameter, i) => inputOf(parameter, examples[i]));
+    const button = el('button', { type: 'submit', class: method.isReadOnly ? null : 'primary', title: method.isReadOnly ? 'read-only' : null }, method.name);
+    const answer = el('output');
+    const onsubmit = async (event) => {
+      event.preventDefault(); // the Content Security Policy forbids submitting forms
+      if (button.ariaBusy) return; // a double click must not pay twice
+      // The arguments are sent as they were typed, because JSON.parse would round large numbers.
+      const args = method.parameters.flatMap((parameter, i) =>
+        (parameter.isOptional && inputs[i].value === '' ? [] : [`"${parameter.name}":${toJson(inputs[i].value, parameter.type, examples[i])}`]));
+      button.ariaBusy = 'true';
+      replace(answer, 'waiting for f + 1 replicas');
+      try {
+        const done = await change('POST', path, `{${args.join(',')}}`, this.user);
+        replace(answer, method.result === '' ? 'done' : showValue(done.answer ?? null), ' ', method.isReadOnly ? null : linkToTrace(done.sequence));
+      } catch (error) {
+        if (!(error instanceof ApiError)) throw error;
+        replace(answer, el('span', { class: 'failure' }, showText(error.message)));
+      } finally {
+        button.ariaBusy = null;
+      }
+
+      this.#onCalled();
+    };
+    return el('form', { 'aria-label': method.name, autocomplete: 'off', onsubmit }, button,
+      ...method.parameters.map(({ name, type, isOptional }, i) => el('label', {}, el('span', {}, name, el('small', {}, ` ${type}${isOptional ? ', optional' : ''}`)), inputs[i])),
+      answer);
+  }
+}
+
+function explainGrant(client, named) {
+  return el('details', {},
+    el('summary', {}, `The silo calls ${named ? `as ${named.name}` : 'with a key that has no name'}. To call for a user…`),
+    el('p', { class: 'note' }, `A role authority must ${named ? '' : 'name the silo’s key with “pbft grains roles”, and '}give it a grant. Then reload this page.`),
+    el('code', {}, `pbft grains roles users ${client} DOMAIN ROLE…`));
+}
+
+/** A required record or list begins as its example, which the user edits. */
+function inputOf({ type, isOptional }, example) {
+  const attributes = { spellcheck: 'false', required: !isOptional && type !== 'String' };
+  if (typeof example !== 'object') return el('input', { ...attributes, placeholder: String(example) });
+  const text = JSON.stringify(example, null, 2);
+  return el('textarea', { ...attributes, placeholder: text, rows: Math.min(12, text.split('\n').length) }, isOptional ? '' : text);
+}
+
+/** Text that is no JSON is sent as a string, for which the replicas say what they expect. */
+function toJson(text, type, example) {
+  if (typeof example === 'string' && (type === 'String' || text !== 'null')) return JSON.stringify(text);
+  try {
+    JSON.parse(text);
+    return text;
+  } catch {
+    return JSON.stringify(text);
+  }
+}

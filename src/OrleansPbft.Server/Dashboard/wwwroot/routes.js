@@ -1,0 +1,29 @@
+// The addresses of the page's views. They are fragments, so they are never sent to the silo.
+
+import { el } from './dom.js';
+import { visible } from './format.js';
+
+/** The address of a grain type, or of one grain: #grains/Account/alice. */
+export function addressOf(...typeAndKey) {
+  return ['#grains', ...typeAndKey.map((part) => encodeURIComponent(part.toWellFormed()).replaceAll('%40', '@'))].join('/');
+}
+
+export function linkToGrain(type, key, text = `${type}/${key}`) {
+  return el('a', { href: addressOf(type, key) }, el('bdi', {}, visible(text)));
+}
+
+export function linkToTrace(sequence) {
+  return el('a', { href: `#n${sequence}`, class: 'trace-link', title: 'Show the diagram' }, `n ${sequence}`);
+}
+
+/** Reads the current address as { view, type, key, trace }. What the address does not name is undefined. */
+export function currentRoute() {
+  const [view, type, ...key] = location.hash.slice(1).split('/').map(decode);
+  if (view === 'grains' || view === 'organisations') return { view, type, key: key.length > 0 ? key.join('/') : undefined };
+  return { view: 'protocol', trace: /^[nvc]\d+$/.test(view) ? view : undefined };
+}
+
+/** Unlike decodeURIComponent, this accepts a percent sign that somebody has typed. */
+function decode(part) {
+  return new URLSearchParams(`part=${part.replace(/[+&]/g, encodeURIComponent)}`).get('part');
+}

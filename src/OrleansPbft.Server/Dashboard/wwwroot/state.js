@@ -1,0 +1,52 @@
+// Shows one grain's fields and states, and the entries of its durable collections.
+
+import { grainPath, read } from './api.js';
+import { byId, el, replace, setText, tableOf } from './dom.js';
+import { count } from './format.js';
+import { Pages } from './pages.js';
+import { rangeForm } from './range.js';
+import { showKey, showMembers, showValue } from './values.js';
+
+const pageSize = 10;
+
+export class StatePanel {
+  #state = new Pages(byId('grain-state'));
+  #collections = [];
+
+  open(type, key) {
+    this.#collections = type.collections.map((collection) => openCollection(type, key, collection));
+    replace(byId('grain-collections'), ...this.#collections.map(({ section }) => section));
+    this.#state.open(async () => ({ state: await read(grainPath([type.name, 'state'], { key })) }), ([{ state }]) => this.#draw(state));
+  }
+
+  refresh() {
+    return Promise.all([this.#state, ...this.#collections.map(({ entries }) => entries)].map((pages) => pages.refresh()));
+  }
+
+  #draw(state) {
+    for (const { name, size } of this.#collections) setText(size, count(state?.[name]?.count ?? 0));
+    if (state === null) return el('p', { class: 'note' }, 'Nothing is stored for this key.');
+    return showMembers(Object.entries(state)
+      .filter(([name]) => !this.#collections.some((collection) => collection.name === name))
+      .flatMap(([name, value]) => (name === '$fields' ? Object.entries(value) : [[name, value]])));
+  }
+}
+
+function openCollection(type, key, { name, isDictionary, parts }) {
+  const size = el('span', { class: 'badge', title: 'entries' });
+  const search = (range) => entries.open(
+    (after) => read(grainPath([type.name, 'entries'], { key, collection: name, ...range, after, limit: pageSize })),
+    (pages) => showEntries(pages, isDictionary));
+  const section = el('section', { class: 'collection', 'aria-label': name },
+    el('h3', {}, name, size),
+    el('details', {}, el('summary', {}, 'Filter'), rangeForm('key', parts, search)));
+  const entries = new Pages(section, 'More entries');
+  search({});
+  return { name, section, size, entries };
+}
+
+function showEntries(pages, isDictionary) {
+  const rows = pages.flatMap(({ entries, problem }) =>
+    entries?.map((entry) => (isDictionary ? [showKey(entry.key), showValue(entry.value)] : [showValue(entry)])) ?? [[el('span', { class: 'failure' }, problem)]]);
+  return rows.length === 0 ? el('p', { class: 'note' }, 'No entries.') : tableOf(isDictionary ? ['key', 'value'] : ['element'], rows);
+}
