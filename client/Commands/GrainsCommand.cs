@@ -16,6 +16,7 @@ internal static class GrainsCommand
             IndexCommands.CreateFind(context),
             IndexCommands.CreateList(context),
             CreateState(context),
+            CreateEntries(context),
             CreateWatch(context),
             HistoryCommands.CreateHistory(context),
             HistoryCommands.CreateProve(context),
@@ -68,6 +69,39 @@ internal static class GrainsCommand
             return state is null
                 ? CommandOutput.Error(ExitCode.NotFound, "not-found", "Nothing is stored for this grain.")
                 : CommandOutput.Done([JsonSerializer.Serialize(state, ConsoleJson.OneLine)], new { state });
+        });
+    }
+
+    private static Command CreateEntries(CommandContext context)
+    {
+        var command = new Command("entries", "List the entries of a grain's durable collection.");
+        var grain = AddGrain(command, context);
+        var key = command.AddArgument<string>("key", "The grain's key.");
+        var collection = command.AddArgument<string>("collection", "The collection's name.");
+        var range = new RangeOptions(command);
+        var after = command.AddOption<string?>("--after", "cursor", "Continue after the previous page.");
+        var limit = command.AddOption("--limit", "number", "How many entries at most, up to 1000.", 100);
+        return context.WithAction(command, async (parse, cancelled) =>
+        {
+            var grains = await context.ConnectToGrainsAsync(parse, cancelled);
+            var query = new EntryQuery(
+                parse.GetRequiredValue(collection),
+                range.Read(parse),
+                parse.GetValue(after),
+                parse.GetValue(limit)
+            );
+            var page = await grains.ReadAsync<EntryPageDocument>(
+                GrainCall.ReadEntries(parse.GetRequiredValue(grain), parse.GetRequiredValue(key), query),
+                cancelled
+            );
+            var lines = page.Entries?.Select(static entry => JsonSerializer.Serialize(entry, ConsoleJson.OneLine))
+                ?? [page.Problem!];
+            return CommandOutput.Done(
+                page.Next is null
+                    ? lines.DefaultIfEmpty("There are none.")
+                    : lines.Append($"  There are more: --after {page.Next}"),
+                JsonSerializer.SerializeToElement(page, GrainClient.Json)
+            );
         });
     }
 

@@ -51,6 +51,22 @@ public interface IDurableDictionary<TKey, TValue> : IDictionary<TKey, TValue>
     /// <returns>A lazy sequence that loads each entry as it is enumerated.</returns>
     /// <exception cref="ArgumentNullException"><paramref name="limit"/> is null.</exception>
     IEnumerable<KeyValuePair<TKey, TValue>> Before(TKey limit);
+
+    /// <summary>Enumerates the entries whose keys begin with a text, or with some parts of a tuple or a record.</summary>
+    /// <param name="range">Such as <c>ValueRange.Of(owner)</c> or <c>ValueRange.All.StartingWith("al")</c>.</param>
+    /// <returns>A lazy sequence in the range's order, which loads each entry as it is enumerated.</returns>
+    /// <exception cref="ArgumentNullException"><paramref name="range"/> is null.</exception>
+    /// <exception cref="OperationRejectedException">The range does not fit the type of the keys.</exception>
+    IEnumerable<KeyValuePair<TKey, TValue>> Within(ValueRange range);
+
+    /// <summary>Looks up a key, and adds no entry.</summary>
+    /// <returns>The key's value; the default of <typeparamref name="TValue"/> if there is no such key.</returns>
+    /// <exception cref="ArgumentNullException"><paramref name="key"/> is null.</exception>
+    TValue? GetValueOrDefault(TKey key);
+
+    /// <inheritdoc cref="GetValueOrDefault(TKey)"/>
+    /// <returns>The key's value; <paramref name="defaultValue"/> if there is no such key.</returns>
+    TValue GetValueOrDefault(TKey key, TValue defaultValue);
 }
 
 /// <summary>
@@ -86,6 +102,12 @@ public interface IDurableSet<T> : ISet<T>
     /// <returns>A lazy sequence that loads each element as it is enumerated.</returns>
     /// <exception cref="ArgumentNullException"><paramref name="limit"/> is null.</exception>
     IEnumerable<T> Before(T limit);
+
+    /// <summary>Enumerates the elements that begin with a text, or with some parts of a tuple or a record.</summary>
+    /// <returns>A lazy sequence in the range's order, which loads each element as it is enumerated.</returns>
+    /// <exception cref="ArgumentNullException"><paramref name="range"/> is null.</exception>
+    /// <exception cref="OperationRejectedException">The range does not fit the type of the elements.</exception>
+    IEnumerable<T> Within(ValueRange range);
 }
 
 /// <summary>

@@ -130,6 +130,49 @@ public static class GrainDataExtensions
         where TGrain : IReplicatedGrain =>
         ReadAsync<JsonElement?>(client, GrainCall.GetState(NameOf<TGrain>(), key), cancellationToken);
 
+    /// <summary>Reads a page of a grain's durable collection. The class must allow <see cref="GrainData.State"/>.</summary>
+    /// <typeparam name="TGrain">The grain's interface.</typeparam>
+    /// <typeparam name="TEntry">The type of the elements; for a dictionary, a <see cref="KeyValuePair{TKey, TValue}"/>.</typeparam>
+    /// <param name="client">The client that signs the read.</param>
+    /// <param name="key">The grain's key.</param>
+    /// <param name="collection">The name in the collection's <c>[FromKeyedServices]</c>.</param>
+    /// <param name="range">The keys to read; null for all. For a list or a queue, it can only choose the direction.</param>
+    /// <param name="after"><see cref="EntryPage{TEntry}.Next"/> of the previous page; null for the first page.</param>
+    /// <param name="limit">The maximum number of entries, from 1 to 1,000.</param>
+    /// <param name="cancellationToken">Cancels the wait.</param>
+    /// <returns>The page, which is empty if the grain does not exist. Calls may change the collection between two pages.</returns>
+    /// <exception cref="UnauthorizedAccessException">The client may not read this grain's state.</exception>
+    /// <exception cref="PbftOperationException">There is no such collection, or the range, cursor or limit is invalid.</exception>
+    /// <exception cref="PbftResultUnreadableException">The entries do not fit <typeparamref name="TEntry"/>.</exception>
+    /// <exception cref="PbftException">
+    /// The cluster did not answer, or refused the request for another reason.
+    /// </exception>
+    public static async Task<EntryPage<TEntry>> ReadEntriesAsync<TGrain, TEntry>(
+        this IPbftClient client,
+        string key,
+        string collection,
+        ValueRange? range = null,
+        string? after = null,
+        int limit = 100,
+        CancellationToken cancellationToken = default
+    )
+        where TGrain : IReplicatedGrain
+    {
+        var call = GrainCall.ReadEntries(
+            NameOf<TGrain>(),
+            key,
+            new(collection, range?.Query ?? RangeQuery.All, after, limit)
+        );
+        return new(
+            await ReadAsync<EntryPageDocument>(client, call, cancellationToken),
+            Codecs.For(typeof(TGrain).Assembly).Of<TEntry>(),
+            new ClientGrainFactory(client).Reader with
+            {
+                RequiresAllMembers = true,
+            }
+        );
+    }
+
     /// <summary>
     /// Streams the events of a grain type in order, without duplicates. The grain class must allow
     /// <see cref="GrainData.Events"/>. The replicas notify the client of new events. If the cluster does not answer,

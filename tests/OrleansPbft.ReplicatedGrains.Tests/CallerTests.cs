@@ -291,7 +291,7 @@ public sealed class CallerTests
         await ExpectAsync($"POST grains/Witness/Note?key={AdaName}", Ada, HttpStatusCode.OK, "ledgerIndex");
         await ExpectAsync($"GET grains/Witness/state?key={AdaName}", Ada, HttpStatusCode.OK, "by silo");
         await ExpectAsync("GET grains/Witness/keys", user: null, HttpStatusCode.OK, AdaName);
-        foreach (var read in new[] { "state?", "keys?", "events?" })
+        foreach (var read in new[] { "state?", "keys?", "events?", "entries?collection=any&" })
             await ExpectAsync($"GET grains/Witness/{read}key={AdaName}", Eve, HttpStatusCode.Forbidden, "may not read");
 
         const string Find = $"GET grains/Witness/indexes/Notes?value={AdaName}";
@@ -309,6 +309,8 @@ public sealed class CallerTests
             HttpStatusCode.OK,
             "Notes(String Owner, Int32 Count)"
         );
+        await ExpectAsync("GET grains/caller", Ada, HttpStatusCode.OK, "[\"teller\"]");
+        await ExpectAsync("GET grains/Witness/methods", Eve, HttpStatusCode.OK, "clients with the role teller");
 
         // None of these may fall back on the rights of the silo or its operator.
         foreach (var malformed in new[] { "", "null", AdaName, $"{Eve},{Ada}", """{"name":null,"roles":[]}""" })

@@ -32,7 +32,7 @@ public sealed class StateViewTests
     {
         using var read = new GrainTransaction(_classes, new(new()), operation: null, caller: null, new());
 
-        var json = new StateView(read).ToJson(_classes.Get("Herald"), new("Herald", key), RecordOf(stored));
+        var json = new StateView(read, "Read").ToJson(_classes.Get("Herald"), new("Herald", key), RecordOf(stored));
 
         Assert.Equal($$"""{"$fields":{{shown}}}""", Encoding.UTF8.GetString(json));
         Assert.Equal(0, read.State.Revision);
@@ -112,7 +112,7 @@ public sealed class StateViewTests
             {
                 DecodedStates = cache,
             };
-            var value = new StateView(read).ToFeedCached(source, FeedLocation.Parse($"Larder/{key}"), stored);
+            var value = new StateView(read, "Read").ToFeedCached(source, FeedLocation.Parse($"Larder/{key}"), stored);
             return (value.Bytes!, budget.Steps);
         }
     }

@@ -107,6 +107,10 @@ internal sealed record GrainCall(
     /// <summary>Asks for an object with a grain's fields and states; null if it does not exist.</summary>
     public static GrainCall GetState(string grain, string key) => With(nameof(GetState), grain, key);
 
+    /// <summary>Asks for a page of one of a grain's durable collections, as an <see cref="EntryPageDocument"/>.</summary>
+    public static GrainCall ReadEntries(string grain, string key, EntryQuery query) =>
+        With(nameof(ReadEntries), grain, key, query);
+
     /// <summary>
     /// Asks for the next page of published events, as an <see cref="EventPage"/>. A null key selects the events of all
     /// keys.

@@ -1,6 +1,7 @@
 using System.Reflection;
 using Microsoft.Extensions.DependencyInjection;
 using Orleans.Transactions.Abstractions;
+using OrleansPbft.Client;
 
 namespace OrleansPbft.ReplicatedGrains;
 
@@ -32,6 +33,9 @@ internal sealed record GrainFacet(string Name, Codec Codec, Func<GrainActivation
     /// index.
     /// </summary>
     public Func<object, string>? KeyOfEntry { get; private init; }
+
+    /// <summary>The parts of the keys of a dictionary or a set; otherwise null.</summary>
+    public KeyLayout? Keys { get; private init; }
 
     /// <summary>True for a queue, the only collection whose first index need not be 0.</summary>
     public bool IsQueue { get; private init; }
@@ -102,6 +106,7 @@ internal sealed record GrainFacet(string Name, Codec Codec, Func<GrainActivation
         GrainFacet Keyed(GrainFacet collection, Func<object, object?> keyOf) =>
             collection with
             {
+                Keys = OrderedKey.Supports(arguments[0]) ? KeyLayout.OfCollection(arguments[0], codecs) : null,
                 KeyOfEntry = item => OrderedKey.Encode(keyOf(item)),
                 Problem = collection.Problem
                     ?? (
@@ -120,6 +125,19 @@ internal sealed record GrainFacet(string Name, Codec Codec, Func<GrainActivation
                         ? $"needs a name under which it is stored, without / and $. Give it [{attribute}(\"{parameter.Name}\")]."
                         : null,
             };
+    }
+
+    /// <summary>Finds the encoded keys of a range of this collection.</summary>
+    /// <exception cref="OperationRejectedException">The range does not fit the keys.</exception>
+    public KeyBounds Resolve(RangeQuery range, ValueReader reader)
+    {
+        if (Keys is not null)
+            return Keys.Resolve(range, reader);
+        return range is { Values: [], Prefix: null, From: null, Before: null }
+            ? new(From: "", To: null, range.Descending)
+            : throw new OperationRejectedException(
+                $"The collection '{Name}' has no keys. Read all of it, from either end."
+            );
     }
 
     private static Func<GrainActivation, GrainFacet, IGrainStorage> CreatorOf(Type storage, params Type[] arguments)

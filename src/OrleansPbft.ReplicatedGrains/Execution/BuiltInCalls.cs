@@ -52,6 +52,7 @@ internal sealed class BuiltInCalls(GrainTransaction transaction)
                 transaction.State.Contains(PathIn(call, RequireReadable(call, GrainData.Keys, hasKey: true)).ToString())
             ),
             nameof(GrainCall.GetState) => GetState(call, RequireReadable(call, GrainData.State, hasKey: true)),
+            nameof(GrainCall.ReadEntries) => Write(ReadEntries(call)),
             nameof(GrainCall.ReadEvents) => Write(ReadEvents(call)),
             nameof(GrainCall.WaitForEvents) => WaitForEvents(call),
             nameof(GrainCall.LatestEvent) => Write(GetLatestEvent(call)),
@@ -133,6 +134,15 @@ internal sealed class BuiltInCalls(GrainTransaction transaction)
         return Argument<string?>(call, 4) is { } digest
             ? Write(OpenFeed(call).ReadFurtherPart(key, offset, digest))
             : AskFeed(call, feed => feed.ReadPart(key, offset));
+    }
+
+    private EntryPageDocument ReadEntries(GrainCall call)
+    {
+        var grain = RequireReadable(call, GrainData.State, hasKey: true);
+        var query = Required<EntryQuery>(call, 2);
+        if (query.Collection == GrainFacet.Journal) // it tells more than the current state does
+            RequireReadable(call, GrainData.Events, hasKey: true);
+        return new CollectionReader(transaction, grain, PathIn(call, grain), query).Read();
     }
 
     private FeedQuery OpenFeed(GrainCall call)
@@ -239,6 +249,6 @@ internal sealed class BuiltInCalls(GrainTransaction transaction)
     /// </summary>
     private byte[] GetState(GrainCall call, GrainClass grain) =>
         PathIn(call, grain) is var path && transaction.State.FindBytes(path.ToString()) is { } stored
-            ? new StateView(transaction).ToJson(grain, path, stored)
+            ? new StateView(transaction, call.Call).ToJson(grain, path, stored)
             : Write<object?>(null);
 }

@@ -125,6 +125,17 @@ internal sealed class ReplicatedGrainService(
         return copy;
     }
 
+    /// <summary>Like <see cref="CopyRecord"/>, with a page of one of the grain's collections.</summary>
+    public ReplicatedGrainService CopyEntries(GrainPath grain, EntryQuery query)
+    {
+        var copy = CopyRecord(grain);
+        var (found, path) = classes.Resolve(grain);
+        using var culture = CommonCulture.Enter();
+        using var transaction = new GrainTransaction(classes, Values, operation: null, caller: null, budget: null);
+        new CollectionReader(transaction, found, path, query).CopyTo(copy.Values);
+        return copy;
+    }
+
     /// <remarks>
     /// Decides whether a client may see another client's call in the ledger. Only the read rules of the directly called
     /// grain count. Otherwise a less protected grain that the call also changed would expose the call's arguments and

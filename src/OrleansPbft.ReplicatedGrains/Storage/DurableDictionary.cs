@@ -44,6 +44,12 @@ internal sealed class DurableDictionary<TKey, TValue>(GrainActivation activation
 
     public IEnumerable<KeyValuePair<TKey, TValue>> Before(TKey limit) => Between("", OrderedKey.Encode(limit));
 
+    public IEnumerable<KeyValuePair<TKey, TValue>> Within(ValueRange range)
+    {
+        var (from, to, isReversed) = Resolve(range);
+        return Between(from, to, isReversed);
+    }
+
     public IEnumerable<KeyValuePair<TKey, TValue>> Enumerate(bool isDescending) =>
         Between("", null).Enumerate(isDescending);
 
@@ -55,6 +61,11 @@ internal sealed class DurableDictionary<TKey, TValue>(GrainActivation activation
         value = entry.GetValueOrDefault().Value;
         return entry is not null;
     }
+
+    public TValue? GetValueOrDefault(TKey key) => GetValueOrDefault(key, default!);
+
+    public TValue GetValueOrDefault(TKey key, TValue defaultValue) =>
+        TryGetValue(key, out var value) ? value : defaultValue;
 
     public void Add(TKey key, TValue value) =>
         this[key] = ContainsKey(key)
@@ -72,6 +83,8 @@ internal sealed class DurableDictionary<TKey, TValue>(GrainActivation activation
 
     public void CopyTo(KeyValuePair<TKey, TValue>[] array, int arrayIndex) => this.CopyInto(array, arrayIndex);
 
-    private DurableRange<KeyValuePair<TKey, TValue>> Between(string from, string? to) =>
-        new(isDescending => KeysIn(from, to, isDescending).Select(GetExisting<KeyValuePair<TKey, TValue>>));
+    private DurableRange<KeyValuePair<TKey, TValue>> Between(string from, string? to, bool isReversed = false) =>
+        new(isDescending =>
+            KeysIn(from, to, isDescending != isReversed).Select(GetExisting<KeyValuePair<TKey, TValue>>)
+        );
 }

@@ -20,6 +20,12 @@ internal sealed class DurableSet<T>(GrainActivation activation, GrainFacet facet
 
     public IEnumerable<T> Before(T limit) => Between("", OrderedKey.Encode(limit));
 
+    public IEnumerable<T> Within(ValueRange range)
+    {
+        var (from, to, isReversed) = Resolve(range);
+        return Between(from, to, isReversed);
+    }
+
     public IEnumerable<T> Enumerate(bool isDescending) => Between("", null).Enumerate(isDescending);
 
     public bool Contains(T item) => Has(OrderedKey.Encode(item));
@@ -82,6 +88,8 @@ internal sealed class DurableSet<T>(GrainActivation activation, GrainFacet facet
         return (common, items.Count - common);
     }
 
-    private DurableRange<T> Between(string from, string? to) =>
-        new(isDescending => KeysIn(from, to, isDescending).Select(key => (T)Find(key, isTracked: false)!.Value!));
+    private DurableRange<T> Between(string from, string? to, bool isReversed = false) =>
+        new(isDescending =>
+            KeysIn(from, to, isDescending != isReversed).Select(key => (T)Find(key, isTracked: false)!.Value!)
+        );
 }

@@ -154,6 +154,13 @@ internal abstract class EntryTable(GrainActivation activation, GrainFacet facet)
         return true;
     }
 
+    /// <inheritdoc cref="GrainFacet.Resolve"/>
+    protected KeyBounds Resolve(ValueRange range)
+    {
+        ArgumentNullException.ThrowIfNull(range);
+        return facet.Resolve(range.Query, activation.RequireLoaded().Transaction.Reader);
+    }
+
     /// <summary>Enumerates keys. It seeks again after each write, so the collection may change meanwhile.</summary>
     /// <param name="to">The exclusive upper bound; null for no bound.</param>
     protected IEnumerable<string> KeysIn(string from, string? to, bool isDescending)

@@ -38,7 +38,7 @@ internal sealed class FeedQuery(GrainTransaction transaction, FeedSource[] sourc
     private const int MaxInlineBytes = 24 << 10;
 
     private readonly EventLog _log = new(transaction.State, EventLog.Changes);
-    private readonly StateView _view = new(transaction);
+    private readonly StateView _view = new(transaction, nameof(GrainCall.ReadChanges));
     private readonly CallBudget _budget = GrainMeter.Current!;
 
     /// <summary>Runs one of the other methods, unless the caller has values from another history.</summary>

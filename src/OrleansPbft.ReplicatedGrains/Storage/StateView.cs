@@ -19,7 +19,8 @@ internal readonly record struct FeedValue(byte[]? Bytes, string? Problem = null,
 /// the caller has no value until a real call stores it. Nothing tells which members such an input has reached. So if a
 /// constructor reads any of these, all members that its object has not stored are left out.
 /// </remarks>
-internal sealed class StateView(GrainTransaction transaction)
+/// <param name="call">The built-in call to blame if a constructor hangs.</param>
+internal sealed class StateView(GrainTransaction transaction, string call)
 {
     private const int MaxProblemChars = 500;
 
@@ -33,7 +34,7 @@ internal sealed class StateView(GrainTransaction transaction)
     /// <summary>Converts a grain's record to JSON, with only the count of each collection.</summary>
     public byte[] ToJson(GrainClass grain, GrainPath path, ReadOnlyMemory<byte> stored)
     {
-        transaction.Announce(path, nameof(GrainCall.GetState));
+        transaction.Announce(path, call);
         transaction.UseSchema(grain);
         List<(string Name, ReadOnlyMemory<byte> Bytes)> members = [];
         try
@@ -57,12 +58,12 @@ internal sealed class StateView(GrainTransaction transaction)
         return ValueWriter.ConvertToJson(GrainRecord.Join(members), dropsLabels: true, new("The state", path));
     }
 
-    /// <summary>Converts a grain's fields, a state or a collection entry for a projection.</summary>
+    /// <summary>Converts a grain's fields, a state or a collection entry. A failure is returned, and not thrown.</summary>
     public FeedValue ToFeed(FeedSource source, GrainPath path, ReadOnlyMemory<byte> stored)
     {
         // Announcing a call takes longer than converting a small value, so a page announces each class only once.
         if (_announced.Add(source.Grain))
-            transaction.Announce(path, nameof(GrainCall.ReadChanges));
+            transaction.Announce(path, call);
         _steps = 0;
         FeedValue value;
         try

@@ -25,6 +25,7 @@ internal sealed class SiloClients(
     private readonly Lazy<GrainClient>? _application = application is null
         ? null
         : new Lazy<GrainClient>(() => new(cluster.OpenSession("application", application.Client.Key)));
+    private readonly string? _applicationId = application?.KeyId;
     private uint _turn;
 
     /// <summary>
@@ -40,7 +41,7 @@ internal sealed class SiloClients(
     public GrainClient Application => _application?.Value ?? Grains;
 
     /// <summary>The id of the key with which <see cref="Application"/> signs.</summary>
-    public string ApplicationId => application?.KeyId ?? $"{callerKey.Keys.ClientId}";
+    public string ApplicationId => _applicationId ?? $"{callerKey.Keys.ClientId}";
 
     /// <summary>
     /// Calls the replicated service that changes the cluster's configuration. Not available if all replicas run in this

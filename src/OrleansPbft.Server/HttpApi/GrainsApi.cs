@@ -68,6 +68,9 @@ internal static class GrainsApi
             .Produces<object>()
             .WithSummary("The fields and states of a grain; null if it does not exist.");
         data.MapIndexesApi();
+        data.MapGet("/{grain}/entries", ReadEntriesAsync)
+            .Produces<EntryPageDocument>()
+            .WithSummary("A page of one of a grain's durable collections.");
         data.MapGet("/{grain}/events", WatchAsync)
             .Produces<string>(contentType: "text/event-stream")
             .WithSummary(
@@ -102,6 +105,22 @@ internal static class GrainsApi
                     Caller = user ?? names?[client] ?? $"{client}",
                 }
                 : operation
+        );
+    }
+
+    private static Task<IResult> ReadEntriesAsync(
+        GrainCaller caller,
+        string grain,
+        string key,
+        string collection,
+        [AsParameters] RangeParameters range,
+        string? after,
+        int limit = 100
+    )
+    {
+        var query = new EntryQuery(collection, range.ToQuery(), after, limit);
+        return caller.ReadAsync(GrainCall.ReadEntries(grain, key, query), grains =>
+            grains.CopyEntries(new(grain, key), query)
         );
     }
 
