@@ -9,7 +9,7 @@ public interface ILot : IReplicatedGrain, IGrainWithGuidKey
 {
     /// <summary>Puts the lot up for sale.</summary>
     [Authorize(Roles = "seller")]
-    Task Open(string title, TimeSpan duration);
+    Task Open(Offer offer);
 
     /// <summary>Bids in cents.</summary>
     /// <exception cref="BidTooLowException">Somebody has bid as much.</exception>
@@ -20,6 +20,9 @@ public interface ILot : IReplicatedGrain, IGrainWithGuidKey
     [ReadOnly]
     Task<Standing> Show();
 }
+
+/// <summary>What a seller offers, and for how long.</summary>
+public sealed record Offer(string Title, int Seconds);
 
 /// <summary>How a lot stands. It is also the event that says so.</summary>
 /// <param name="Title">What is sold.</param>
@@ -55,16 +58,23 @@ public sealed class BidTooLowException(long highestCents) : Exception("The bid i
 }
 
 /// <inheritdoc cref="ILot"/>
+/// <param name="bids">The highest bid of each bidder, in cents.</param>
+[KeepHistory]
 [AllowRead(GrainData.Events | GrainData.Changes)]
-public sealed class Lot : ReplicatedGrain, ILot, IRemindable
+[AllowRead(GrainData.Keys | GrainData.State | GrainData.History, Roles = "bidder,seller")]
+public sealed class Lot([FromKeyedServices("bids")] IDurableDictionary<string, long> bids) : ReplicatedGrain, ILot, IRemindable
 {
     private Standing? _standing;
 
     private Standing Standing => _standing ?? throw new KeyNotFoundException("There is no such lot.");
 
+    [Indexed]
+    private (string Seller, long Cents)? Sales => _standing is null ? null : (_standing.Seller, _standing.Cents);
+
     /// <inheritdoc/>
-    public Task Open(string title, TimeSpan duration)
+    public Task Open(Offer offer)
     {
+        var (title, duration) = (offer.Title, TimeSpan.FromSeconds(offer.Seconds));
         if (_standing is not null)
             throw new InvalidOperationException("This lot has been opened already.");
         if (title.Length is 0 or > 80 || duration < TimeSpan.FromSeconds(1) || duration > TimeSpan.FromDays(7))
@@ -82,6 +92,7 @@ public sealed class Lot : ReplicatedGrain, ILot, IRemindable
             throw new InvalidOperationException("This lot is closed.");
         if (cents <= Standing.Cents)
             throw new BidTooLowException(Standing.Cents);
+        bids[CallerName!] = cents;
         Update(Standing with { Cents = cents, Bidder = CallerName });
         return Task.CompletedTask;
     }

@@ -58,7 +58,7 @@ var own = app.MapGroup("/api/lots")
     );
 own.MapPost("", async (ClaimsPrincipal user, Offer offer) =>
     await Receipts.CallAsync((await connected.Task).ForUser(user, Domain), Guid.NewGuid(), lot =>
-        lot.Open(offer.Title, TimeSpan.FromSeconds(offer.Seconds))
+        lot.Open(offer)
     )
 );
 own.MapPost("/{id}/bids", async (ClaimsPrincipal user, Guid id, Bid bid) =>
@@ -93,7 +93,7 @@ await authority.SetRolesAsync(site.Id, "auction-site", []);
 await authority.AllowUsersAsync(site.Id, new(Domain, ["bidder", "seller"]));
 await site.ForUser(PrincipalOf("sam"), Domain)
     .GetGrain<ILot>(Guid.NewGuid())
-    .Open("A brass lamp", TimeSpan.FromMinutes(30));
+    .Open(new("A brass lamp", Seconds: 30 * 60));
 connected.SetResult(site);
 Console.WriteLine($"The replicas' dashboard is at {dashboard}");
 Console.WriteLine($"The auction is at {app.Urls.First()}");
@@ -118,8 +118,6 @@ async Task<object> SearchAsync(
 }
 
 internal sealed record Login(string Name);
-
-internal sealed record Offer(string Title, int Seconds);
 
 internal sealed record Bid(long Cents);
 

@@ -20,33 +20,37 @@ public sealed class GrainTests(BrowserFixture browser)
         var page = dashboard.Page;
         var transfer = page.GetByRole(AriaRole.Form, new() { Name = "Transfer" });
 
+        await dashboard.Tab("Grains").ClickAsync();
         await page.Locator("#grain-keys").GetByText("alice").ClickAsync();
-        await Expect(page.Locator("#grain-state")).ToContainTextAsync("\"cents\": 70");
+        await Expect(page.Locator("#grain-state")).ToContainTextAsync("cents70");
         await TransferAsync("500");
         await Expect(transfer.Locator("output")).ToHaveTextAsync("alice cannot pay 500 cents.");
-        await Expect(page.Locator("#grain-call-rows .outcome[data-problem]").First)
+        await Expect(page.Locator("#grain-calls .failure").First)
             .ToHaveTextAsync("alice cannot pay 500 cents.");
         await TransferAsync("5");
-        await Expect(page.Locator("#grain-state")).ToContainTextAsync("\"cents\": 65");
+        await Expect(page.Locator("#grain-state")).ToContainTextAsync("cents65");
         await Expect(page.Locator("#grain-keys")).ToContainTextAsync("<carol>");
-        await page.Locator("#grain-call-rows button").First.ClickAsync();
+        await Expect(page.Locator("#grain-history")).ToContainTextAsync("Account keeps no history.");
+        await DashboardPage.SaveAsync(page, "grains.png");
+        await transfer.GetByRole(AriaRole.Link).ClickAsync();
 
-        await Expect(page.Locator("#trace-call-rows td.mono"))
+        await Expect(page.Locator("#trace-calls .call"))
             .ToHaveTextAsync(["Account/alice.Transfer", "└ Account/<carol>.Deposit"]);
         Assert.DoesNotContain(dashboard.Complaints, static complaint =>
             !complaint.Contains("400", StringComparison.Ordinal)
-        );
-        await DashboardPage.SaveAsync(page, "grains.png");
+);
+        await page.GoBackAsync();
 
         var notAgreed = page.Locator("#call-problems li", new() { HasText = "did not agree on Branch/london.Open" });
         await Expect(notAgreed).ToContainTextAsync("' here and '");
         await Expect(page.Locator("#call-problems")).ToContainTextAsync("was outvoted on Clerk/clerk.CloseDay");
-        await notAgreed.GetByRole(AriaRole.Button).ClickAsync();
+        await notAgreed.GetByRole(AriaRole.Link).ClickAsync();
         await Expect(page.Locator("#trace-title")).ToContainTextAsync("Branch.Open; a call failed without effect");
         await Expect(dashboard.Arrows("draft")).ToHaveCountAsync(3);
         await Expect(dashboard.Diagram.Locator(".message[data-mark=differing]").Nth(1)).ToBeAttachedAsync();
         await DashboardPage.SaveAsync(page, "not-agreed.png");
 
+        await dashboard.Tab("Grains").ClickAsync();
         var costs = page.Locator("#profile-rows tr", new() { HasText = "Account." });
         await Expect(costs.Filter(new() { HasText = "Account.Transfer" })).ToContainTextAsync("Ordered");
         await page.GetByRole(AriaRole.Button, new() { Name = "Count from now" }).ClickAsync();

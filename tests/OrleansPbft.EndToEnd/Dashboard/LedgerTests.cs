@@ -40,7 +40,7 @@ public sealed class LedgerTests(BrowserFixture browser)
         await Expect(calls.First).ToContainTextAsync(Key);
         await Expect(older).ToBeHiddenAsync();
         await Expect(page.Locator("#ledger-size")).ToContainTextAsync(" of 16.0 MiB.");
-        await SaveWideAndNarrowAsync(page, "ledger");
+        await DashboardPage.SaveWideAndNarrowAsync(page, "ledger");
 
         await Button(page, "Receipt of entry 3").ClickAsync();
         var (name, text) = await DashboardPage.DownloadAsync(Button(page, "Download"));
@@ -49,7 +49,7 @@ public sealed class LedgerTests(BrowserFixture browser)
         Assert.Equal(text, await page.Locator("#receipt-text").TextContentAsync());
         var proven = Receipt.Verify(text, await ClusterInfo.FetchAsync(silo.Address, Cancelled));
         Assert.Contains("\"v1\"", proven.Entry.Call!.OperationText, StringComparison.Ordinal);
-        await SaveWideAndNarrowAsync(page, "receipt");
+        await DashboardPage.SaveWideAndNarrowAsync(page, "receipt");
 
         await Button(page, "Close").ClickAsync();
         await page.GetByLabel("of the key").FillAsync("never written");
@@ -61,7 +61,7 @@ public sealed class LedgerTests(BrowserFixture browser)
     }
 
     [Fact]
-    public async Task The_auction_hands_out_receipts_and_an_auditor_sees_changed_ones_fail()
+    public async Task The_auction_hands_out_receipts_that_an_auditor_checks_and_the_dashboard_explores_it()
     {
         var silo = $"http://127.0.0.1:{Federation.FreePorts().HttpPort}";
         await using var auction = ProgramProcess.Start(
@@ -81,7 +81,7 @@ public sealed class LedgerTests(BrowserFixture browser)
         }
 
         await Expect(receipts.First).ToContainTextAsync("and was refused");
-        await SaveWideAndNarrowAsync(page, "auction-receipts");
+        await DashboardPage.SaveWideAndNarrowAsync(page, "auction-receipts");
         var (name, refused) = await DashboardPage.DownloadAsync(receipts.First.GetByText("Download"));
         var (_, accepted) = await DashboardPage.DownloadAsync(receipts.Last.GetByText("Download"));
         await page.GotoAsync($"{address}/{await receipts.Last.GetByText("Check").GetAttributeAsync("href")}");
@@ -89,12 +89,12 @@ public sealed class LedgerTests(BrowserFixture browser)
 
         await Expect(verdict).ToContainTextAsync("The receipt is valid.");
         await Expect(verdict).ToContainTextAsync(".Bid(cents: 1500)");
-        await SaveWideAndNarrowAsync(page, "audit-valid");
+        await DashboardPage.SaveWideAndNarrowAsync(page, "audit-valid");
 
         await Button(page, "Change the amount").ClickAsync();
         await Expect(page.Locator("#claim")).ToHaveTextAsync("It claims a bid of 95.00.");
         await Expect(verdict).ToContainTextAsync("Its call or result was changed");
-        await SaveWideAndNarrowAsync(page, "audit-forged");
+        await DashboardPage.SaveWideAndNarrowAsync(page, "audit-forged");
         await Button(page, "Undo").ClickAsync();
         await Expect(verdict).ToContainTextAsync("The receipt is valid.");
 
@@ -125,30 +125,11 @@ public sealed class LedgerTests(BrowserFixture browser)
         );
         await page.CloseAsync();
 
-        // The refused bid has changed nothing, so it is not in the lot's history.
         await using var dashboard = await browser.OpenAsync(new(silo));
-        await dashboard.Page.Locator("#grain-keys li button").ClickAsync();
-        await Expect(dashboard.Page.Locator("#history-rows .call")).ToHaveCountAsync(2);
-        await Expect(dashboard.Page.Locator("#history-rows .call"))
-            .ToContainTextAsync([".Bid(cents: 1500)", ".Open(title: \"A brass lamp\""]);
-        await SaveWideAndNarrowAsync(dashboard.Page, "ledger-grain");
+        await new AuctionExplorer(dashboard, trusted).CheckAsync();
     }
 
     private static ILocator Button(IPage page, string name) =>
         page.GetByRole(AriaRole.Button, new() { Name = name, Exact = true });
 
-    /// <summary>Also checks that the page fits on a phone.</summary>
-    private static async Task SaveWideAndNarrowAsync(IPage page, string name)
-    {
-        await DashboardPage.SaveAsync(page, $"{name}.png");
-        var wide = page.ViewportSize!;
-        await page.SetViewportSizeAsync(360, 740);
-        await page.EmulateMediaAsync(new() { ColorScheme = ColorScheme.Dark });
-        await page.WaitForFunctionAsync(
-            "() => document.documentElement.scrollWidth <= document.documentElement.clientWidth"
-        );
-        await DashboardPage.SaveAsync(page, $"{name}-narrow.png");
-        await page.SetViewportSizeAsync(wide.Width, wide.Height);
-        await page.EmulateMediaAsync(new() { ColorScheme = ColorScheme.Light });
-    }
 }

@@ -26,7 +26,8 @@ public sealed class ScreenshotTests(BrowserFixture browser)
         await using var silo = await SiloProcess.StartAsync("--Pbft:FaultInjection:Enabled=true");
         await using var page = await browser.OpenAsync(silo.Address, WindowOf(1440, 960));
         await WarmUpAsync(page);
-        await TakeAsync(page, "dashboard-light.png");
+        await Expect(page.Page.Locator("#trace-list [aria-selected=true]")).ToBeVisibleAsync();
+        await TakeIfWantedAsync(page.Page, "dashboard-light.png");
     }
 
     /// <summary>Sends a few requests, because JIT compilation makes the first requests slow.</summary>
@@ -37,11 +38,11 @@ public sealed class ScreenshotTests(BrowserFixture browser)
         await page.PutUntilAllTakePartAsync(await page.Page.Locator("#pips li").CountAsync(), "greeting", "hello");
     }
 
-    private static async Task TakeAsync(DashboardPage page, string name)
+    internal static async Task TakeIfWantedAsync(IPage page, string name)
     {
-        await Expect(page.Page.Locator("#trace-list [aria-selected=true]")).ToBeVisibleAsync();
-        await page.Page.EvaluateAsync("() => { document.activeElement.blur(); scrollTo(0, 0); }");
-        await page.Page.ScreenshotAsync(new() { Path = PathOf(name), Animations = ScreenshotAnimations.Disabled });
+        if (Folder is null) return;
+        await page.EvaluateAsync("() => { document.activeElement.blur(); scrollTo(0, 0); }");
+        await page.ScreenshotAsync(new() { Path = PathOf(name), Animations = ScreenshotAnimations.Disabled });
         Assert.True(
             new FileInfo(PathOf(name)).Length <= MaxBytes,
             $"{name} has {new FileInfo(PathOf(name)).Length} bytes; {MaxBytes} is the most"

@@ -25,6 +25,7 @@ public sealed class SmokeTests(SharedSilos silos, BrowserFixture browser)
         await Expect(page.Page.Locator("#state-note")).ToContainTextAsync(" of 8.0 GiB.");
         await Expect(page.Diagram).ToBeVisibleAsync();
         await Expect(page.Page.Locator("#ledger")).ToBeHiddenAsync(); // this cluster has no ledger
+        await Expect(page.Tab("Grains")).ToBeHiddenAsync();
         Assert.DoesNotContain(page.Requests, static url => url.Contains("/v1/history", StringComparison.Ordinal));
         Assert.Empty(page.Complaints);
     }

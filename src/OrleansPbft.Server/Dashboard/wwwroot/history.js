@@ -14,14 +14,15 @@ const noteTexts = {
   Deleted: 'The call deleted the grain.',
   ErasedHistory: 'The call erased the earlier history.',
   FollowsGap: 'Earlier changes may be missing, because the history was off.',
-  Continued: 'The call has several entries.',
-  Abridged: 'The entry was too large, and is abridged.',
+  Continued: 'The next entry has more of this call.',
+  Abridged: 'There was no room for the changes and events.',
   CallerRevoked: 'The caller had lost its rights when the call ran.',
 };
 
 export class HistoryPanel {
   #pages = new Pages(byId('grain-history'), 'Older entries');
   #context;
+  #sets = []; // the names of the grain's sets, whose elements have no values
 
   /** context() returns { user, clusterId, hasLedger }. */
   constructor(context) {
@@ -29,6 +30,7 @@ export class HistoryPanel {
   }
 
   open(type, key) {
+    this.#sets = type.collections.filter(({ isDictionary, parts }) => !isDictionary && parts.length > 0).map(({ name }) => name);
     setText(byId('history-problem'), '');
     if (type.keepsHistory) this.#pages.open((after) => read(grainPath([type.name, 'history'], { key, after, limit: pageSize })), (pages) => this.#draw(pages));
     else this.#pages.close(`${type.name} keeps no history. To see who changes its grains, give its class `, el('code', {}, '[KeepHistory]'), '.');
@@ -49,13 +51,15 @@ export class HistoryPanel {
       newest.expiredThrough > 0 ? note(`The entries up to ${newest.expiredThrough} have expired.`) : null);
   }
 
-  /** known has the values that the older entries have set. Around an unusual entry they may be out of date. */
+  /** known has the values that the older entries have set, by name and key. Around an unusual entry they may be out of date. */
   #itemOf(page, entry, known) {
     const { clusterId, hasLedger } = this.#context();
     const notes = (entry.notes ?? 'None').split(', ').filter((name) => name !== 'None').map((name) => noteTexts[name] ?? name);
     if (entry.cluster !== clusterId) notes.push('It is from an earlier cluster. Only the founders vouch for it.');
     if (notes.length > 0) known.clear();
-    const changes = (entry.changes ?? []).flatMap((change) => showChange(change, notes.length > 0 ? new Map() : known));
+    const changes = (entry.changes ?? [])
+      .map((change) => (change.kind === 'Set' && this.#sets.includes(change.name) ? { ...change, kind: 'Added' } : change))
+      .flatMap((change) => showChange(change, notes.length > 0 ? new Map() : known));
     return el('li', {},
       el('p', { class: 'entry-head' },
         el('span', { class: 'entry-number' }, String(entry.number)),
@@ -65,7 +69,7 @@ export class HistoryPanel {
       showOrigin(entry),
       ...notes.map(note),
       changes.length > 0 ? el('dl', { class: 'members changed' }, ...changes) : null,
-      ...(entry.events ?? []).map((event) => el('details', {}, el('summary', {}, 'Published ', showText(event.name)), event.digest ? showDigest(event.digest) : showValue(event.data ?? null))));
+      ...(entry.events ?? []).map((event) => el('details', {}, el('summary', {}, 'Published ', showText(event.name)), showValue(event.data ?? null))));
   }
 
   /** The replicas prove an entry only to who may read it. The operator can always get the receipt of the outer call. */
@@ -104,15 +108,15 @@ function showDigest(digest) {
 }
 
 function showChange({ name, key, kind, value = null, digest }, known) {
-  const id = JSON.stringify([name, key]);
-  const before = known.get(id);
-  const row = (path, ...content) => [el('dt', {}, showText(name), ...(key === undefined ? [] : ['[', showKey(key), ']']), path ? showText(path) : null), el('dd', {}, ...content)];
-  if (kind !== 'Set' || digest) {
-    known.clear();
-    return row('', digest ? showDigest(digest) : el('span', { class: 'faint' }, kind.toLowerCase()));
-  }
+  // A value replaces its members, and a member outdates the value that contains it.
+  for (const other of known.keys()) if (other.startsWith(`${name}.`) || name.startsWith(`${other}.`)) known.delete(other);
+  if (!known.has(name) || kind === 'Cleared') known.set(name, new Map());
+  const before = known.get(name).get(JSON.stringify(key));
+  const hasValue = kind === 'Set' && !digest;
+  known.get(name).set(JSON.stringify(key), hasValue ? value : undefined);
 
-  known.set(id, value);
+  const row = (path, ...content) => [el('dt', {}, showText(name), ...(key === undefined ? [] : ['[', showKey(key), ']']), path ? showText(path) : null), el('dd', {}, ...content)];
+  if (!hasValue) return row('', digest ? showDigest(digest) : el('span', { class: 'faint' }, kind.toLowerCase()));
   return differences(before, value).flatMap(([path, old, now]) =>
     row(path, ...(old === undefined || (typeof old === 'object' && old !== null) ? [] : [el('span', { class: 'old' }, showValue(old), ' → ')]), showValue(now)));
 }

@@ -41,6 +41,9 @@ internal sealed class DashboardPage(IBrowserContext window, Uri silo) : IAsyncDi
 
     public ILocator Caption => Page.Locator("#caption");
 
+    /// <summary>The link to one of the page's views.</summary>
+    public ILocator Tab(string name) => Page.GetByRole(AriaRole.Navigation).GetByText(name);
+
     /// <summary>Loads the page.</summary>
     public async Task OpenAsync()
     {
@@ -173,6 +176,21 @@ internal sealed class DashboardPage(IBrowserContext window, Uri silo) : IAsyncDi
     {
         if (Environment.GetEnvironmentVariable("PBFT_SCREENSHOTS") is { Length: > 0 } folder)
             await page.ScreenshotAsync(new() { Path = Path.Combine(folder, name), FullPage = true });
+    }
+
+    /// <summary>Also checks that the page fits on a phone.</summary>
+    public static async Task SaveWideAndNarrowAsync(IPage page, string name)
+    {
+        await SaveAsync(page, $"{name}.png");
+        var wide = page.ViewportSize!;
+        await page.SetViewportSizeAsync(360, 740);
+        await page.EmulateMediaAsync(new() { ColorScheme = ColorScheme.Dark });
+        await page.WaitForFunctionAsync(
+            "() => document.documentElement.scrollWidth <= document.documentElement.clientWidth"
+        );
+        await SaveAsync(page, $"{name}-narrow.png");
+        await page.SetViewportSizeAsync(wide.Width, wide.Height);
+        await page.EmulateMediaAsync(new() { ColorScheme = ColorScheme.Light });
     }
 
     /// <summary>Clicks something that saves a file, and returns the file's name and text.</summary>
