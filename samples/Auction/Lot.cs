@@ -60,9 +60,12 @@ public sealed class BidTooLowException(long highestCents) : Exception("The bid i
 /// <inheritdoc cref="ILot"/>
 /// <param name="bids">The highest bid of each bidder, in cents.</param>
 [KeepHistory]
-[AllowRead(GrainData.Events | GrainData.Changes)]
-[AllowRead(GrainData.Keys | GrainData.State | GrainData.History, Roles = "bidder,seller")]
-public sealed class Lot([FromKeyedServices("bids")] IDurableDictionary<string, long> bids) : ReplicatedGrain, ILot, IRemindable
+[AllowRead(GrainData.State | GrainData.Events | GrainData.Changes)]
+[AllowRead(GrainData.History, Roles = "bidder,seller")]
+public sealed class Lot([FromKeyedServices("bids")] IDurableDictionary<string, long> bids)
+    : ReplicatedGrain,
+        ILot,
+        IRemindable
 {
     private Standing? _standing;
 

@@ -57,9 +57,7 @@ var own = app.MapGroup("/api/lots")
                 : new(Results.Problem("Log in first.", statusCode: StatusCodes.Status401Unauthorized))
     );
 own.MapPost("", async (ClaimsPrincipal user, Offer offer) =>
-    await Receipts.CallAsync((await connected.Task).ForUser(user, Domain), Guid.NewGuid(), lot =>
-        lot.Open(offer)
-    )
+    await Receipts.CallAsync((await connected.Task).ForUser(user, Domain), Guid.NewGuid(), lot => lot.Open(offer))
 );
 own.MapPost("/{id}/bids", async (ClaimsPrincipal user, Guid id, Bid bid) =>
     await Receipts.CallAsync((await connected.Task).ForUser(user, Domain), id, lot => lot.Bid(bid.Cents))

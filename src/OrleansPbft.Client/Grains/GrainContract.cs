@@ -14,6 +14,8 @@ internal sealed record GrainContract(
 )
 {
     public bool KeepsHistory { get; init; }
+
+    public CollectionContract[] Collections { get; init; } = [];
 }
 
 /// <summary>One method of a grain.</summary>
@@ -34,5 +36,9 @@ internal sealed record IndexContract(string Name, PartContract[] Parts)
         $"{Name}({string.Join(", ", Parts.Select(static part => $"{part.Type} {part.Name}"))})";
 }
 
-/// <summary>One part of an indexed value.</summary>
+/// <summary>One durable collection of a grain type.</summary>
+/// <param name="Parts">The parts of the keys of a dictionary or a set; otherwise empty.</param>
+internal sealed record CollectionContract(string Name, bool IsDictionary, PartContract[] Parts);
+
+/// <summary>One part of an indexed value, or of a collection's key.</summary>
 internal sealed record PartContract(string Name, string Type);

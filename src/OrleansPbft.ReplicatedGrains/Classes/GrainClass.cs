@@ -184,6 +184,7 @@ internal sealed class GrainClass
         )
         {
             KeepsHistory = History is not null,
+            Collections = [.. Facets.Where(static facet => facet.IsCollection).Select(static facet => facet.Contract)],
         };
 
     public (GrainMethod Method, AccessRule Rule)? Find(string method) =>

@@ -46,6 +46,17 @@ internal sealed record GrainFacet(string Name, Codec Codec, Func<GrainActivation
     /// <summary>The reason why this state or collection cannot be stored; null if it can.</summary>
     public string? Problem { get; private init; }
 
+    /// <summary>Describes a collection to callers that do not have its class.</summary>
+    public CollectionContract Contract =>
+        new(
+            Name,
+            IsDictionary: Parameter?.ParameterType.GetGenericTypeDefinition() == typeof(IDurableDictionary<,>),
+            Array.ConvertAll(Keys?.Parts ?? [], static part => new PartContract(
+                part.Name,
+                TypeNames.Describe(part.Codec.Type)
+            ))
+        );
+
     public static GrainFacet OfState(string name, Type state, Codecs codecs) =>
         new(name, codecs.Of(state), CreatorOf(typeof(PersistentState<>), state));
 

@@ -42,7 +42,10 @@ internal sealed class ExampleValue
         return codec.Children.Select(static child => child.Codec).ToArray() switch
         {
             [var value] when Nullable.GetUnderlyingType(codec.Type) is not null => Create(value),
-            [_] when codec.Type is { IsArray: true, IsSZArray: false } => new JsonArray(JsonSerializer.SerializeToNode(new int[codec.Type.GetArrayRank()]), new JsonArray()),
+            [_] when codec.Type is { IsArray: true, IsSZArray: false } => new JsonArray(
+                JsonSerializer.SerializeToNode(new int[codec.Type.GetArrayRank()]),
+                new JsonArray()
+            ),
             [var element] => ArrayOf(Create(element)),
             [{ Token: JsonValueKind.Undefined } key, var value] => ArrayOf(
                 new JsonObject { ["key"] = Create(key), ["value"] = Create(value) }

@@ -28,9 +28,12 @@ internal sealed class AuctionExplorer(DashboardPage dashboard, ClusterInfo clust
         await CheckReceiptsAsync();
         await CheckPagesAsync();
         await CheckHostileValuesAsync();
+        await CheckConsoleAsync();
         await CheckSearchAsync();
         await CheckOrganisationsAsync();
-        Assert.All(dashboard.Complaints, static complaint => Assert.Contains("403", complaint, StringComparison.Ordinal));
+        Assert.All(dashboard.Complaints, static complaint =>
+            Assert.Contains("403", complaint, StringComparison.Ordinal)
+        );
         await CheckNoticesAsync();
     }
 
@@ -53,12 +56,18 @@ internal sealed class AuctionExplorer(DashboardPage dashboard, ClusterInfo clust
 
     private async Task CheckReceiptsAsync()
     {
+        await Page.GetByRole(AriaRole.Checkbox, new() { Name = "values" }).CheckAsync();
         var proven = Assert.Single(Receipt.Verify(await DownloadAsync(), cluster).History!.Entries);
         Assert.Equal((2, "ada@site"), (proven.Number, proven.Caller!.User));
+        Assert.Contains(proven.Changes!, static change => change.Name == "bids");
 
         // The silo's own key may not read the history, so the operator gets the receipt of the call.
         await Page.GetByLabel("For the user").ClearAsync();
-        Assert.Contains(".Bid(cents: 1500)", Receipt.Verify(await DownloadAsync(), cluster).Entry.Call!.OperationText, StringComparison.Ordinal);
+        Assert.Contains(
+            ".Bid(cents: 1500)",
+            Receipt.Verify(await DownloadAsync(), cluster).Entry.Call!.OperationText,
+            StringComparison.Ordinal
+        );
 
         async Task<string> DownloadAsync()
         {
@@ -109,6 +118,18 @@ internal sealed class AuctionExplorer(DashboardPage dashboard, ClusterInfo clust
         await Expect(Page.Locator("main img")).ToHaveCountAsync(0);
     }
 
+    private async Task CheckConsoleAsync()
+    {
+        var silo = new Uri(Page.Url).GetLeftPart(UriPartial.Authority);
+        await using var console = ProgramProcess.Start(
+            "Client",
+            ["grains", "entries", "Lot", NewLot, "bids", "--prefix", "<", "--endpoint", silo]
+        );
+
+        Assert.Equal(0, await console.ExitAsync());
+        Assert.Equal(long.MaxValue, (long)JsonNode.Parse(console.Output)!["value"]!);
+    }
+
     private async Task CheckSearchAsync()
     {
         var form = Page.GetByRole(AriaRole.Form, new() { Name = "Search by Sales" });
@@ -141,7 +162,10 @@ internal sealed class AuctionExplorer(DashboardPage dashboard, ClusterInfo clust
     {
         await ChangeAnswersAsync("/indexes", static indexes => indexes[0]!["state"] = $"{IndexState.Filling}");
         await ChangeAnswersAsync("/v1/status", static status =>
-            status["replicas"]![1]!["health"]!["quarantines"] = JsonNode.Parse("""[{"calls":"Lot.Bid","hasHung":true}]"""));
+            status["replicas"]![1]!["health"]!["quarantines"] = JsonNode.Parse(
+                """[{"calls":"Lot.Bid","hasHung":true}]"""
+            )
+        );
         await Page.RouteAsync("**/v1/events", static route => route.FulfillAsync(new() { Status = 429 })); // the page then polls
         await dashboard.Tab("Grains").ClickAsync();
         await Page.ReloadAsync();
@@ -159,12 +183,15 @@ internal sealed class AuctionExplorer(DashboardPage dashboard, ClusterInfo clust
     }
 
     private Task ChangeAnswersAsync(string endOfPath, Action<JsonNode> change) =>
-        Page.RouteAsync(url => new Uri(url).AbsolutePath.EndsWith(endOfPath, StringComparison.Ordinal), async route =>
-        {
-            var answer = JsonNode.Parse(await (await route.FetchAsync()).TextAsync())!;
-            change(answer);
-            await route.FulfillAsync(new() { Body = answer.ToJsonString() });
-        });
+        Page.RouteAsync(
+            url => new Uri(url).AbsolutePath.EndsWith(endOfPath, StringComparison.Ordinal),
+            async route =>
+            {
+                var answer = JsonNode.Parse(await (await route.FetchAsync()).TextAsync())!;
+                change(answer);
+                await route.FulfillAsync(new() { Body = answer.ToJsonString() });
+            }
+        );
 
     private ILocator Button(string name) => Page.GetByRole(AriaRole.Button, new() { Name = name, Exact = true });
 

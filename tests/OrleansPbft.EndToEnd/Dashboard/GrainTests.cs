@@ -25,8 +25,7 @@ public sealed class GrainTests(BrowserFixture browser)
         await Expect(page.Locator("#grain-state")).ToContainTextAsync("cents70");
         await TransferAsync("500");
         await Expect(transfer.Locator("output")).ToHaveTextAsync("alice cannot pay 500 cents.");
-        await Expect(page.Locator("#grain-calls .failure").First)
-            .ToHaveTextAsync("alice cannot pay 500 cents.");
+        await Expect(page.Locator("#grain-calls .failure").First).ToHaveTextAsync("alice cannot pay 500 cents.");
         await TransferAsync("5");
         await Expect(page.Locator("#grain-state")).ToContainTextAsync("cents65");
         await Expect(page.Locator("#grain-keys")).ToContainTextAsync("<carol>");
@@ -38,7 +37,7 @@ public sealed class GrainTests(BrowserFixture browser)
             .ToHaveTextAsync(["Account/alice.Transfer", "└ Account/<carol>.Deposit"]);
         Assert.DoesNotContain(dashboard.Complaints, static complaint =>
             !complaint.Contains("400", StringComparison.Ordinal)
-);
+        );
         await page.GoBackAsync();
 
         var notAgreed = page.Locator("#call-problems li", new() { HasText = "did not agree on Branch/london.Open" });

@@ -131,5 +131,4 @@ public sealed class LedgerTests(BrowserFixture browser)
 
     private static ILocator Button(IPage page, string name) =>
         page.GetByRole(AriaRole.Button, new() { Name = name, Exact = true });
-
 }

@@ -40,7 +40,8 @@ public sealed class ScreenshotTests(BrowserFixture browser)
 
     internal static async Task TakeIfWantedAsync(IPage page, string name)
     {
-        if (Folder is null) return;
+        if (Folder is null)
+            return;
         await page.EvaluateAsync("() => { document.activeElement.blur(); scrollTo(0, 0); }");
         await page.ScreenshotAsync(new() { Path = PathOf(name), Animations = ScreenshotAnimations.Disabled });
         Assert.True(

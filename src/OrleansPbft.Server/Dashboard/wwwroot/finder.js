@@ -52,7 +52,7 @@ export class Finder {
     const index = this.#type.indexes.find(({ name }) => name === this.#index.value);
     const path = [this.#type.name, ...(index ? ['indexes', index.name] : ['keys'])];
     const search = (range) => this.#keys.open(
-      (after) => read(grainPath(path, { ...range, after, limit: pageSize })),
+      (after) => read(grainPath(path, { ...range, after, limit: pageSize, local: index && true })),
       (pages) => this.#draw(pages.flatMap((page) => page.keys), index ? 'No grain matches.' : 'None exists yet. Open a new key, and call a method.'));
     replace(byId('index-range'), index ? rangeForm(index.name, index.parts, search) : null);
     search({});

@@ -1,8 +1,8 @@
 // Shows one grain's history, newest first: who changed what, and the receipt of each entry.
 
 import { ApiError, grainPath, read, readText } from './api.js';
-import { byId, el, setText } from './dom.js';
-import { shortDigest } from './format.js';
+import { byId, el, setText, show } from './dom.js';
+import { list, shortDigest } from './format.js';
 import { Pages } from './pages.js';
 import { callReceiptNote, receiptButton } from './receipt.js';
 import { linkToGrain } from './routes.js';
@@ -32,6 +32,7 @@ export class HistoryPanel {
   open(type, key) {
     this.#sets = type.collections.filter(({ isDictionary, parts }) => !isDictionary && parts.length > 0).map(({ name }) => name);
     setText(byId('history-problem'), '');
+    show(byId('proof-parts'), type.keepsHistory && this.#context().hasLedger);
     if (type.keepsHistory) this.#pages.open((after) => read(grainPath([type.name, 'history'], { key, after, limit: pageSize })), (pages) => this.#draw(pages));
     else this.#pages.close(`${type.name} keeps no history. To see who changes its grains, give its class `, el('code', {}, '[KeepHistory]'), '.');
   }
@@ -72,19 +73,21 @@ export class HistoryPanel {
       ...(entry.events ?? []).map((event) => el('details', {}, el('summary', {}, 'Published ', showText(event.name)), showValue(event.data ?? null))));
   }
 
-  /** The replicas prove an entry only to who may read it. The operator can always get the receipt of the outer call. */
+  /** The replicas prove an entry only to a caller who may read it. The operator can always get the receipt of the outer call. */
   async #prove({ grain, key }, { number, cluster, sequence, operation }) {
     const { user, clusterId } = this.#context();
     try {
-      const text = await readText(grainPath([grain, 'history', 'proof']), { key, number }, user);
-      return { text, name: `${grain}-${number}`, title: `The receipt of entry ${number}`, note: 'It shows this entry to whoever gets it, with the values and events that the caller may read.' };
+      const parts = { values: byId('prove-values').checked, events: byId('prove-events').checked };
+      const text = await readText(grainPath([grain, 'history', 'proof']), { key, number, ...parts }, user);
+      const shown = ['caller', 'method', 'time', ...Object.keys(parts).filter((part) => parts[part])];
+      return { text, name: `${grain}-${number}`, title: `The receipt of entry ${number}`, note: `It shows the entry’s ${list(shown)} to whoever gets it.` };
     } catch (error) {
       if (!(error instanceof ApiError) || error.code !== 'forbidden' || cluster !== clusterId) throw error;
       return {
         text: await readText(`/v1/receipts/${sequence}/${operation}`),
         name: `call-${sequence}.${operation}`,
         title: `The receipt of the call that led to entry ${number}`,
-        note: `${user?.name ?? 'The silo’s key'} may not read this history, so this does not prove the entry itself. ${callReceiptNote}`,
+        note: `${user?.name ?? 'The silo’s key'} may not read this history, or the chosen parts of it. So this does not prove the entry itself. ${callReceiptNote}`,
       };
     }
   }

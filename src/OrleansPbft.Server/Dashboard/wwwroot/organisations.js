@@ -11,8 +11,8 @@ export class OrganisationsView {
 
   open() {
     this.#pages.open(
-      async (after) => ({ domains: after === undefined ? await read('/v1/grains/domains') : [], ...await readPage('clients', { after }, ({ id }) => id) }),
-      (pages) => showAll(pages[0].domains, pages.flatMap((page) => page.items), pages.at(-1).next === null));
+      readPage,
+      (pages) => showAll(pages[0].domains, pages.flatMap((page) => page.clients), pages.at(-1).next === null));
   }
 
   refresh() {
@@ -20,11 +20,11 @@ export class OrganisationsView {
   }
 }
 
-/** These lists end with an empty page, so this reads one page ahead. */
-async function readPage(name, query, cursorOf) {
-  const items = await read(grainPath([name], query));
-  const after = items.length > 0 ? cursorOf(items.at(-1)) : null;
-  return { items, next: after !== null && (await read(grainPath([name], { ...query, after }))).length > 0 ? after : null };
+/** The list of clients ends with an empty page, so this reads one page ahead. */
+async function readPage(after) {
+  const [domains, clients] = await Promise.all([after === undefined ? read('/v1/grains/domains') : [], read(grainPath(['clients'], { after }))]);
+  const last = clients.at(-1)?.id;
+  return { domains, clients, next: last && (await read(grainPath(['clients'], { after: last }))).length > 0 ? last : null };
 }
 
 function showAll(domains, clients, isComplete) {
@@ -45,7 +45,7 @@ function showDomain({ name, member, keys, roles }, clients, isComplete) {
     el('div', { class: 'panel-head' }, el('h2', {}, name ? `@${name}` : 'All domains'), member ? el('p', { class: 'faint' }, `of the member ${member}`) : null),
     el('dl', { class: 'members' }, ...facts.flatMap(([term, fact]) => [el('dt', {}, term), el('dd', {}, fact)])),
     clients.length > 0 ? showNames(clients) : el('p', { class: 'note' }, isComplete ? 'It has named no key.' : 'None of the names so far is of this domain.'),
-    name ? showChanges(name) : null);
+    showChanges(name ?? '*'));
 }
 
 function showNames(clients) {
@@ -58,12 +58,16 @@ function showRights({ roles, users }) {
 
 function showChanges(domain) {
   const details = el('details', {}, el('summary', {}, 'Changes of names and roles'));
-  const changes = new Pages(details, 'Later changes');
+  const changes = new Pages(details, 'Older changes');
   details.addEventListener('toggle', () => details.open && changes.open(
-    (after) => readPage('role-changes', { domain, after }, ({ number }) => number),
-    (pages) => tableOf(['time', 'name', 'key', 'roles'], pages.flatMap((page) => page.items).map(({ time, client, isRemoval }) =>
-      [new Date(time).toLocaleString(), showText(client.name), showId(client.id), isRemoval ? 'removed' : showRights(client)]))));
+    (after) => read(grainPath(['~names', 'history'], { key: domain, after })),
+    (pages) => tableOf(['time', 'name', 'key', 'roles'], pages.flatMap((page) => page.entries).map(cellsOfChange))));
   return details;
+}
+
+function cellsOfChange({ time, changes = [] }) {
+  const { name = '', client, roles, users } = Object.fromEntries(changes.map((change) => [change.name, change.value]));
+  return [new Date(time).toLocaleString(), showText(name), showId(client), roles ? showRights({ roles, users }) : 'removed'];
 }
 
 function showId(id) {
