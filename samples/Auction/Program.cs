@@ -1,4 +1,5 @@
 using System.Security.Claims;
+using System.Text.Json.Nodes;
 using Auction;
 using Microsoft.AspNetCore.DataProtection;
 using Microsoft.AspNetCore.Mvc;
@@ -30,7 +31,7 @@ builder.UseOrleans(silo =>
     silo.UseOneProcess()
         .AddPbftLocalCluster(options =>
         {
-            options.RoleAuthority = $"{authorityKey.ClientId}";
+            options.RoleAuthority = $"domain={Domain} keys={authorityKey.ClientId} roles=bidder,seller";
             options.Protocol = options.Protocol with { LedgerMiB = 256 };
         })
         .AddPbftEndpoints(dashboard)
@@ -87,8 +88,12 @@ await using var authority = await PbftClient.ConnectAsync(
     new PbftClientOptions { Key = authorityKey }.UseOrleans(orleans)
 );
 await using var site = await PbftClient.ConnectAsync(new PbftClientOptions { Key = siteKey }.UseOrleans(orleans));
-await authority.SetRolesAsync(site.Id, "auction-site", []);
-await authority.AllowUsersAsync(site.Id, new(Domain, ["bidder", "seller"]));
+await EnrollAsync(KeyConsent.Create(siteKey, Domain), "web");
+
+// The dashboard's forms may call for the site's users too. They sign with the silo's key.
+using var http = new HttpClient();
+var caller = await http.GetFromJsonAsync<JsonNode>($"{dashboard}/v1/grains/caller");
+await EnrollAsync(KeyConsent.Parse((string)caller!["consents"]![Domain]!), "dashboard");
 await site.ForUser(PrincipalOf("sam"), Domain)
     .GetGrain<ILot>(Guid.NewGuid())
     .Open(new("A brass lamp", Seconds: 30 * 60));
@@ -96,6 +101,12 @@ connected.SetResult(site);
 Console.WriteLine($"The replicas' dashboard is at {dashboard}");
 Console.WriteLine($"The auction is at {app.Urls.First()}");
 await app.WaitForShutdownAsync();
+
+async Task EnrollAsync(KeyConsent server, string name)
+{
+    await authority.EnrollAsync(server, $"{name}@{Domain}", []);
+    await authority.AllowUsersAsync(server.Client, new(Domain, ["bidder", "seller"]));
+}
 
 ClaimsPrincipal PrincipalOf(string name) =>
     new(new ClaimsIdentity([new(ClaimTypes.Name, name), new(ClaimTypes.Role, people[name])], "Cookies"));

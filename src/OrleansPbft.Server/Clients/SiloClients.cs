@@ -25,7 +25,7 @@ internal sealed class SiloClients(
     private readonly Lazy<GrainClient>? _application = application is null
         ? null
         : new Lazy<GrainClient>(() => new(cluster.OpenSession("application", application.Client.Key)));
-    private readonly string? _applicationId = application?.KeyId;
+    private readonly ClientSetup? _setup = application?.Client;
     private uint _turn;
 
     /// <summary>
@@ -40,8 +40,8 @@ internal sealed class SiloClients(
     /// </summary>
     public GrainClient Application => _application?.Value ?? Grains;
 
-    /// <summary>The id of the key with which <see cref="Application"/> signs.</summary>
-    public string ApplicationId => _applicationId ?? $"{callerKey.Keys.ClientId}";
+    /// <summary>The key with which <see cref="Application"/> signs.</summary>
+    public KeyPair ApplicationKey => _setup?.Key ?? callerKey.Keys;
 
     /// <summary>
     /// Calls the replicated service that changes the cluster's configuration. Not available if all replicas run in this

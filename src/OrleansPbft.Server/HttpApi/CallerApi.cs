@@ -8,7 +8,11 @@ namespace OrleansPbft.Server;
 /// <summary>Whom grains see as the caller of an HTTP request.</summary>
 /// <param name="Client">The id of the key with which the silo signs.</param>
 /// <param name="Named">The name and the roles of the user, or else of that key; null if the key has no name.</param>
-internal sealed record CallerDocument(string Client, ClientInfo? Named);
+/// <param name="Consents">
+/// For the unnamed key of a local cluster, its <see cref="KeyConsent"/> to each domain; otherwise null. That key may exist
+/// only in memory. Other silos have a key file, and their token must not be enough to give the key to a rival.
+/// </param>
+internal sealed record CallerDocument(string Client, ClientInfo? Named, Dictionary<string, string>? Consents);
 
 /// <summary>A method that can be called over HTTP.</summary>
 /// <param name="Examples">A value for each parameter, which shows the form of its type.</param>
@@ -46,7 +50,19 @@ internal static class CallerApi
         GrainCaller caller,
         SiloServices silo,
         CancellationToken cancelled
-    ) => TypedResults.Ok(new CallerDocument(silo.Clients.ApplicationId, await FindNameAsync(caller, cancelled)));
+    )
+    {
+        var key = silo.Clients.ApplicationKey;
+        var named = await FindNameAsync(caller, cancelled);
+        var consents =
+            named is null && silo.Member is null
+                ? silo.Cluster.RoleAuthority.Domains.ToDictionary(
+                    static domain => domain.Name,
+                    domain => $"{KeyConsent.Create(key, domain.Name)}"
+                )
+                : null;
+        return TypedResults.Ok(new CallerDocument($"{key.ClientId}", named, consents));
+    }
 
     private static async Task<Ok<MethodDocument[]>> ListMethodsAsync(
         GrainCaller caller,

@@ -30,6 +30,8 @@ public sealed class GrainTests(BrowserFixture browser)
         await Expect(page.Locator("#grain-state")).ToContainTextAsync("cents65");
         await Expect(page.Locator("#grain-keys")).ToContainTextAsync("<carol>");
         await Expect(page.Locator("#grain-history")).ToContainTextAsync("Account keeps no history.");
+        await page.GetByText("To call for a user").ClickAsync();
+        await Expect(page.GetByText("grains roles users")).ToBeVisibleAsync();
         await DashboardPage.SaveAsync(page, "grains.png");
         await transfer.GetByRole(AriaRole.Link).ClickAsync();
 
@@ -83,7 +85,7 @@ public sealed class GrainTests(BrowserFixture browser)
     {
         await using var auction = ProgramProcess.Start(
             "Auction",
-            ["--urls", "http://127.0.0.1:0", "--dashboard", "http://127.0.0.1:0"]
+            ["--urls", "http://127.0.0.1:0", "--dashboard", $"http://127.0.0.1:{Federation.FreePorts().HttpPort}"]
         );
         var address = (await auction.LineAsync("The auction is at")).Split(' ')[^1];
         var (mine, theirs) = (await browser.NewPageAsync(), await browser.NewPageAsync());

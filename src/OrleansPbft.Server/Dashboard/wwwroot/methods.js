@@ -33,9 +33,9 @@ export class MethodsPanel {
     if (hasChanged) this.#methods.refresh();
   }
 
-  #showCaller({ client, named }) {
+  #showCaller({ client, named, consents }) {
     this.#choose(undefined);
-    if (!named?.users) return explainGrant(client, named);
+    if (!named?.users) return explainGrant(client, named, consents);
     const { domain, roles } = named.users;
     const name = el('input', { placeholder: 'none', spellcheck: 'false', autocomplete: 'off' });
     const boxes = roles.map(() => el('input', { type: 'checkbox', disabled: true }));
@@ -75,7 +75,7 @@ export class MethodsPanel {
       replace(answer, 'waiting for f + 1 replicas');
       try {
         const done = await change('POST', path, `{${args.join(',')}}`, this.user);
-        replace(answer, method.result === '' ? 'done' : showValue(done.answer ?? null), ' ', method.isReadOnly ? null : linkToTrace(done.sequence));
+        replace(answer, method.result === '' ? 'done' : showValue(done.answer ?? null), ...(method.isReadOnly ? [] : [' · ', linkToTrace(done.sequence, 'see its messages')]));
       } catch (error) {
         if (!(error instanceof ApiError)) throw error;
         replace(answer, el('span', { class: 'failure' }, showText(error.message)));
@@ -91,11 +91,14 @@ export class MethodsPanel {
   }
 }
 
-function explainGrant(client, named) {
+function explainGrant(client, named, consents = {}) {
+  const [domain, consent] = Object.entries(consents)[0] ?? [named?.domain ?? 'DOMAIN'];
+  const commands = [...(named ? [] : [`set ${consent ?? client} silo@${domain}`]), `users ${client} ${domain} ROLE…`];
   return el('details', {},
     el('summary', {}, `The silo calls ${named ? `as ${named.name}` : 'with a key that has no name'}. To call for a user…`),
-    el('p', { class: 'note' }, `A role authority must ${named ? '' : 'name the silo’s key with “pbft grains roles”, and '}give it a grant. Then reload this page.`),
-    el('code', {}, `pbft grains roles users ${client} DOMAIN ROLE…`));
+    el('p', { class: 'note' }, 'A role authority must give that key a grant. Then reload this page.',
+      named || consent ? null : ' The authority of a domain names a key by what “pbft keys consent” prints, in place of its id.'),
+    ...commands.map((command) => el('p', { class: 'mono' }, `pbft --key authority.pem grains roles ${command}`)));
 }
 
 /** A required record or list begins as its example, which the user edits. */

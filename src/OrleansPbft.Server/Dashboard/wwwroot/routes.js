@@ -12,8 +12,8 @@ export function linkToGrain(type, key, text = `${type}/${key}`) {
   return el('a', { href: addressOf(type, key) }, el('bdi', {}, visible(text)));
 }
 
-export function linkToTrace(sequence) {
-  return el('a', { href: `#n${sequence}`, class: 'trace-link', title: 'Show the diagram' }, `n ${sequence}`);
+export function linkToTrace(sequence, text = `n ${sequence}`) {
+  return el('a', { href: `#n${sequence}`, class: 'trace-link', title: 'Show the diagram' }, text);
 }
 
 /** Reads the current address as { view, type, key, trace }. What the address does not name is undefined. */
