@@ -99,7 +99,7 @@ internal sealed class ReplicatedGrainService(
     public byte[]? ToText(ReadOnlyMemory<byte> value) => StoredForm.TryToJson(value);
 
     /// <summary>The name of a client; null if it has none. Call this between requests.</summary>
-    public string? FindName(ClientId client) => new ClientDirectory(Values).Find(client)?.Name;
+    public string? FindName(ClientId client) => new ClientDirectory(Values, RoleAuthority).Find(client)?.Name;
 
     /// <inheritdoc cref="GrainRunner.Inspect"/>
     /// <remarks>Call this between requests.</remarks>

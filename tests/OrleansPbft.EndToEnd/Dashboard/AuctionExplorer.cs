@@ -183,7 +183,7 @@ internal sealed class AuctionExplorer(DashboardPage dashboard, ClusterInfo clust
         await input.PressAsync("Enter");
     }
 
-    private Task ChangeAnswersAsync(string endOfPath, Action<JsonNode> change) =>
+    private Task<IAsyncDisposable> ChangeAnswersAsync(string endOfPath, Action<JsonNode> change) =>
         Page.RouteAsync(
             url => new Uri(url).AbsolutePath.EndsWith(endOfPath, StringComparison.Ordinal),
             async route =>

@@ -62,6 +62,8 @@ internal sealed class HostileOrganisation
             ["Grains/ListUnindexedKeys"] = () => Encode(GrainCall.ListUnindexedKeys(Grain, Index, null, limit: 10)),
             ["Grains/Exists"] = () => Encode(GrainCall.Exists(Grain, Owner())),
             ["Grains/GetState"] = () => Encode(GrainCall.GetState(Grain, Owner())),
+            ["Grains/ReadEntries"] = () =>
+                Encode(GrainCall.ReadEntries(Grain, Owner(), new("balances", RangeQuery.All, After: null, Limit: 10))),
             ["Grains/ReadEvents"] = () => Encode(GrainCall.ReadEvents(Grain, Owner(), after: null)),
             ["Grains/WaitForEvents"] = () => Encode(GrainCall.WaitForEvents(Grain, Owner(), after: default)),
             ["Grains/LatestEvent"] = () => Encode(GrainCall.LatestEvent(Grain, Owner())),
