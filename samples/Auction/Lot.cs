@@ -71,8 +71,9 @@ public sealed class Lot([FromKeyedServices("bids")] IDurableDictionary<string, l
 
     private Standing Standing => _standing ?? throw new KeyNotFoundException("There is no such lot.");
 
+    /// <summary>Finds the lots of a seller, by their highest bids.</summary>
     [Indexed]
-    private (string Seller, long Cents)? Sales => _standing is null ? null : (_standing.Seller, _standing.Cents);
+    public (string Seller, long Cents)? Sales => _standing is null ? null : (_standing.Seller, _standing.Cents);
 
     /// <inheritdoc/>
     public Task Open(Offer offer)

@@ -370,6 +370,8 @@ public sealed class HttpApiTests(SiloFixture fixture) : IClassFixture<SiloFixtur
                 "/v1/grains",
                 "/v1/grains/caller",
                 "/v1/grains/calls",
+                "/v1/grains/clients",
+                "/v1/grains/domains",
                 "/v1/grains/profile",
                 "/v1/grains/{grain}/entries",
                 "/v1/grains/{grain}/events",

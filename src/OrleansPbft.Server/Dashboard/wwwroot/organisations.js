@@ -53,6 +53,7 @@ function showNames(clients) {
 }
 
 function showRights({ roles, users }) {
+  if (roles.length === 0 && !users) return el('span', { class: 'faint' }, 'none');
   return el('div', {}, showBadges(roles), users ? el('p', { class: 'faint' }, `calls for users @${users.domain} `, showBadges(users.roles)) : null);
 }
 
