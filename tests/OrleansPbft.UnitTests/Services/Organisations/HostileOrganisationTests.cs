@@ -126,6 +126,8 @@ public sealed class HostileOrganisationTests
                 .. attacker.Reads.Keys.Where(_ => round % 5 == 0),
             ];
             random.Shuffle(operations);
+            if (round == 0) // the attacker's random changes soon end the grant of its own web server
+                operations = [.. Enumerable.Repeat(HostileOrganisation.ForUser, 30), .. operations];
             foreach (var operation in operations)
             {
                 var usual = operation is "Grains/Method" or HostileOrganisation.ForUser ? "web@rival" : "rival";
