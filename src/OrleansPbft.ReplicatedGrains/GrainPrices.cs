@@ -65,7 +65,7 @@ internal static class GrainPrices
     public const int StepsPerStackallocByteInLoop = MaxSteps / 250_000; // freed only when the method returns
 
     // Grains and their storage.
-    public const int StepsPerNestedCall = 200;
+    public const int StepsPerNestedCall = 200; // or one for each character of a longer key
     public const int StepsPerFailedCall = 1000;
     public const int StepsPerLookup = 100;
     public const int StepsPerChange = 300; // beside the look-up: a checkpoint sorts, hashes and stores the row
@@ -75,6 +75,9 @@ internal static class GrainPrices
     public const int StepsPerFeedEntry = 500;
     public const int StepsPerIndexChange = 3 * (StepsPerLookup + StepsPerChange); // removes a row, and writes two
     public const int StepsPerIndexQuery = 1000; // beside the parts and the keys: the status, and a seek
+
+    /// <summary>Entries of histories cost a call nothing up to this size, and then a step for each byte.</summary>
+    public const int FreeHistoryBytes = 2 << 20;
 
     /// <summary>A page for a projection ends after this many steps.</summary>
     public const int MaxPageSteps = MaxSteps / 10;

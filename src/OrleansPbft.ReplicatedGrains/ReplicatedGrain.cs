@@ -226,7 +226,10 @@ public abstract class ReplicatedGrain : IGrainBase
     /// Erases the grain's history, and the events that it has published so far. That is cheap, however many there are.
     /// The history goes on with an entry that names this call's caller, but has none of its values.
     /// </summary>
-    /// <remarks>The ledger, stream items and the results of call ids may have other copies (docs/guides/erasure.md).</remarks>
+    /// <remarks>
+    /// The ledger, stream items and the results of call ids may have other copies (docs/guides/erasure.md). The log of a
+    /// journaled grain is part of its state, which <see cref="DeleteGrain"/> deletes.
+    /// </remarks>
     /// <exception cref="OperationRejectedException">The call is read-only.</exception>
     protected void EraseHistory() => Transaction.History.Erase(Activation);
 

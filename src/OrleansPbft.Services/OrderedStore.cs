@@ -60,7 +60,7 @@ internal sealed class OrderedStore
 
     /// <summary>
     /// The total size of the keys and values that this instance has stored, including writes that were rolled back.
-    /// The figure differs between replicas, and serves only metrics.
+    /// Replicas agree only on its increase during a call.
     /// </summary>
     public long BytesWritten { get; private set; }
 

@@ -145,7 +145,7 @@ public enum HistoryNotes
     /// <summary>The next entry has more changes or events of the same call.</summary>
     Continued = 8,
 
-    /// <summary>The changes and events were left out, because a call that must not fail had no room for them.</summary>
+    /// <summary>Some changes or events were left out, because a call that must not fail had no room for them.</summary>
     Abridged = 16,
 
     /// <summary>The caller had lost its access when this one-way call ran, so the call had none of its rights.</summary>

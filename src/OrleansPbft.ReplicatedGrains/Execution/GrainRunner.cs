@@ -392,7 +392,12 @@ internal sealed class GrainRunner(GrainClasses classes, ProtocolOptions options,
             && (call.WasAccepted || HistoryLimits.IsDeletion(tried.Changes))
         )
         {
-            HistoryLimits.Abridge(Values, tried.Changes);
+            HistoryLimits.Abridge(
+                Values,
+                tried.Changes,
+                tried.Outcome.Length - options.MaxOutcomeBytes,
+                onlyRemovals: !call.WasAccepted
+            );
             tried = Encode(call, ordered, result);
         }
 

@@ -111,6 +111,9 @@ internal sealed class GrainTransaction : GrainFactoryBase, IDisposable
 
     public TransactionHistory History => new(this);
 
+    /// <summary>The bytes that entries of histories have taken so far, including those that were rolled back.</summary>
+    public long HistoryBytes { get; set; }
+
     /// <inheritdoc cref="GrainSettings.Cluster"/>
     public string Cluster { get; init; } = "";
 
@@ -307,7 +310,7 @@ internal sealed class GrainTransaction : GrainFactoryBase, IDisposable
             throw CallEnded();
         try
         {
-            _budget.Charge(GrainPrices.StepsPerNestedCall);
+            _budget.Charge(Math.Max(GrainPrices.StepsPerNestedCall, grain.Key.Length));
             if (callId is not null)
                 throw new OperationRejectedException(
                     "A call between replicated grains cannot have an id. Give the id to the call from outside."

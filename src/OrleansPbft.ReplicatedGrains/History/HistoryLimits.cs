@@ -7,6 +7,9 @@ namespace OrleansPbft.ReplicatedGrains;
 /// <summary>Keeps a call's entries from failing a deletion, or work that was accepted earlier.</summary>
 internal static class HistoryLimits
 {
+    /// <summary>The most that <see cref="HistoryNotes.Abridged"/> adds to a row.</summary>
+    private const int NoteBytes = 16;
+
     /// <summary>True if a call frees space, apart from its entries.</summary>
     /// <remarks>A call that only keeps the size does not count, because repeating it would grow a full state without end.</remarks>
     public static bool IsDeletion(RowChange[] changes)
@@ -31,13 +34,49 @@ internal static class HistoryLimits
         return growth < 0 || (growth == 0 && erases);
     }
 
-    /// <summary>Removes the changes and events from a call's entries.</summary>
-    public static void Abridge(ServiceState state, RowChange[] changes)
+    /// <summary>Removes details from a call's entries, but no more than is needed to save so many bytes.</summary>
+    /// <remarks>
+    /// The changes of collections go first, the events last, and large details before small ones. So padding displaces
+    /// itself, and not the amount of a payment.
+    /// </remarks>
+    /// <param name="onlyRemovals">True for a call from outside, which must not be able to hide a new value or an event.</param>
+    public static void Abridge(ServiceState state, RowChange[] changes, int bytes, bool onlyRemovals)
     {
+        List<(string Key, StoredEntry Entry)> entries = [];
+        List<(int Rank, int Bytes, object Detail)> details = [];
         foreach (var key in ServiceState.KeysIn(changes).Where(HistoryStore.IsEntry))
         {
-            if (state.Get<StoredEntry>(key) is { } entry and not { Changes: [], Events: [] })
-                state.Put(key, entry with { Changes = [], Events = [], Notes = entry.Notes | HistoryNotes.Abridged });
+            if (state.Get<StoredEntry>(key) is not { } entry)
+                continue;
+            entries.Add((key, entry));
+            foreach (
+                var change in entry.Changes.Where(change => !onlyRemovals || change.Kind == HistoryChangeKind.Removed)
+            )
+                details.Add((change.Key == Payload.Null ? 1 : 0, StoredRecords.Encode(change).Length, change));
+            foreach (var published in onlyRemovals ? [] : entry.Events)
+                details.Add((2, StoredRecords.Encode(published).Length, published));
+        }
+
+        bytes += NoteBytes * entries.Count;
+        HashSet<object> dropped = new(ReferenceEqualityComparer.Instance);
+        foreach (var (_, size, detail) in details.OrderBy(static next => (next.Rank, -next.Bytes)))
+        {
+            dropped.Add(detail);
+            bytes -= size;
+            if (bytes <= 0)
+                break;
+        }
+
+        foreach (var (key, entry) in entries)
+        {
+            var kept = entry with
+            {
+                Changes = Array.FindAll(entry.Changes, change => !dropped.Contains(change)),
+                Events = Array.FindAll(entry.Events, published => !dropped.Contains(published)),
+                Notes = entry.Notes | HistoryNotes.Abridged,
+            };
+            if (kept.Changes.Length < entry.Changes.Length || kept.Events.Length < entry.Events.Length)
+                state.Put(key, kept);
         }
     }
 }

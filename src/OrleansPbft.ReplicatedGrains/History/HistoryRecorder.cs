@@ -4,7 +4,7 @@ using OrleansPbft.Services;
 namespace OrleansPbft.ReplicatedGrains;
 
 /// <summary>Follows one activation of a grain that keeps its history, and appends the entry when the grain has been saved.</summary>
-/// <remarks>The entry is written inside the call's savepoint, so it is rolled back with the call. It costs the call no steps.</remarks>
+/// <remarks>The entry is written inside the call's savepoint, so it is rolled back with the call.</remarks>
 internal sealed class HistoryRecorder(GrainActivation grain)
 {
     private readonly Savepoint _start = grain.Transaction.State.Save();
@@ -49,6 +49,7 @@ internal sealed class HistoryRecorder(GrainActivation grain)
             Notes =
                 entry.Notes | (isDeleted ? HistoryNotes.Deleted : 0) | (_isErasing ? HistoryNotes.ErasedHistory : 0),
         };
+        var written = transaction.State.BytesWritten;
         var period = transaction.HistoryPeriods!().Of(grain.Class);
         if (
             new HistoryStore(transaction.State, grain.Path).Append(
@@ -59,5 +60,9 @@ internal sealed class HistoryRecorder(GrainActivation grain)
             )
         )
             transaction.Ordered.Effects |= OperationEffects.Scheduled;
+        written = transaction.State.BytesWritten - written;
+        transaction.HistoryBytes += written;
+        if (transaction.HistoryBytes > GrainPrices.FreeHistoryBytes)
+            GrainMeter.Charge(written);
     }
 }

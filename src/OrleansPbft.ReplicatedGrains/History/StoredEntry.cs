@@ -62,7 +62,12 @@ internal sealed record StoredEntry(
             ReentrantMethods = Reentries,
             Notes = Notes,
             Changes = parts.HasFlag(HistoryParts.Values)
-                ? Array.ConvertAll(Changes, static change => change.ToDocument())
+                ?
+                [
+                    .. Changes
+                        .Where(change => parts.HasFlag(HistoryParts.Events) || !change.IsOfJournal)
+                        .Select(static change => change.ToDocument()),
+                ]
                 : null,
             Events = parts.HasFlag(HistoryParts.Events)
                 ? Array.ConvertAll(Events, published => published.ToDocument(Sequence, Operation))
@@ -82,6 +87,9 @@ internal sealed record StoredChange(
     public int MaxJsonBytes =>
         StoredEntry.JsonBytesPerDetail
         + (StoredEntry.JsonBytesPerByte * (Name.Length + Key.Bytes.Length + Value.Bytes.Length));
+
+    /// <summary>True for an event of a journaled grain, which only a reader of events may see.</summary>
+    public bool IsOfJournal => Name.StartsWith(GrainFacet.Journal, StringComparison.Ordinal);
 
     /// <summary>Describes a new value of a built-in subject. The value must be small.</summary>
     public static StoredChange Of<T>(string name, T value) =>

@@ -50,7 +50,19 @@ public sealed class ErasureTests
             SearchBackup().ToHashSet()
         );
         Assert.Equal(
-            ["state", "history", "events", "all events", "stream", "changes", "scan", "value", "index", "ledger"],
+            [
+                "state",
+                "entries",
+                "history",
+                "events",
+                "all events",
+                "stream",
+                "changes",
+                "scan",
+                "value",
+                "index",
+                "ledger",
+            ],
             SearchReads(feed)
         );
 
@@ -206,6 +218,7 @@ public sealed class ErasureTests
         [
             ("keys", GrainCall.ListKeys(Grain, after: null, limit: 100)),
             ("state", GrainCall.GetState(Grain, "a")),
+            ("entries", GrainCall.ReadEntries(Grain, "a", new("files", RangeQuery.All, null, 10))),
             ("history", GrainCall.ReadHistory(Grain, "a", new())),
             ("caller's history", GrainCall.ReadHistory(Grain, "agent", new())),
             ("events", GrainCall.ReadEvents(Grain, "a", after: null)),

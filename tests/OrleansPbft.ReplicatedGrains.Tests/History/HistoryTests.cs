@@ -156,7 +156,7 @@ public sealed class HistoryTests
         _grains.RunReminders();
 
         Assert.Contains("writes too much", refusal.Message, StringComparison.Ordinal);
-        Assert.Equal(HistoryNotes.Abridged, (await ReadAsync()).Entries[0].Notes);
+        Assert.Contains(await ReadAllAsync(new()), static entry => entry.Notes.HasFlag(HistoryNotes.Abridged));
     }
 
     [Theory]

@@ -15,7 +15,7 @@ const noteTexts = {
   ErasedHistory: 'The call erased the earlier history.',
   FollowsGap: 'Earlier changes may be missing, because the history was off.',
   Continued: 'The next entry has more of this call.',
-  Abridged: 'There was no room for the changes and events.',
+  Abridged: 'There was no room for all changes and events.',
   CallerRevoked: 'The caller had lost its rights when the call ran.',
 };
 
