@@ -59,6 +59,10 @@ internal static class GrainAttacks
                 Id = $"{Guid.NewGuid()}",
             }
         ),
+        Of("Method/history", "more entries than fit, with the longest key", static _ =>
+                Call<Diary>("author", nameof(IDiary.Dictate), new string('€', GrainInterface.MaxKeyChars), int.MaxValue)
+            )
+            .RejectedWith("so it was stopped"),
         Of("Method/publish", "small events", static _ => Call<Archive>("0", nameof(IArchive.Announce), 100)),
         Of("Method/one-way", "queues writes, which the silos poll for", static _ => WriteLater()) with
         {
@@ -85,6 +89,14 @@ internal static class GrainAttacks
             .OrderedAndRead(),
         .. Of("FindKeys", "full pages", static _ =>
                 GrainCall.FindKeys(nameof(Archive), nameof(Archive.Text), RangeQuery.All, after: null, limit: 1000)
+            )
+            .OrderedAndRead(),
+        .. Of("ReadEntries", "full pages", static _ =>
+                GrainCall.ReadEntries(nameof(Shelf), "full", new("items", RangeQuery.All, After: null, Limit: 1000))
+            )
+            .OrderedAndRead(),
+        .. Of("ReadHistory", "full pages", static _ =>
+                GrainCall.ReadHistory(nameof(Diary), "full", new() { Limit = HistoryQuery.MaxLimit })
             )
             .OrderedAndRead(),
         .. Of("ListIndexes", "one index", static _ => GrainCall.ListIndexes(nameof(Archive))).OrderedAndRead(),
@@ -172,6 +184,7 @@ internal static class GrainAttacks
                 LargeChars / CharsPerWrite
             ),
             Call<Archive>("0", nameof(IArchive.Announce), 1000),
+            Call<Diary>("author", nameof(IDiary.Dictate), "full", HistoryQuery.MaxLimit),
         ];
         await federation.CallAllAsync(GrainCall.Service, calls.Select(static call => call.Encode()), perRequest: 1);
         await ChangeArchivesAsync(federation, Archives);

@@ -40,8 +40,17 @@ public interface IArchive : IReplicatedGrain, IGrainWithStringKey
     Task Announce(int events);
 }
 
+/// <summary>A grain with a history.</summary>
+public interface IDiary : IReplicatedGrain, IGrainWithStringKey
+{
+    Task Write();
+
+    Task Dictate(string other, int entries);
+}
+
 public sealed record Note(string Text) : IOutboxRequest<int>;
 
+[AllowRead(GrainData.State)]
 public sealed class Shelf([FromKeyedServices("items")] IDurableDictionary<int, long> items) : ReplicatedGrain, IShelf
 {
     /// <summary>The keys of the items are scattered below this number.</summary>
@@ -113,5 +122,19 @@ public sealed class Archive : ReplicatedGrain, IArchive
         for (var i = 0; i < events; i++)
             Publish(new Note(""));
         return Task.CompletedTask;
+    }
+}
+
+[KeepHistory, AllowRead(GrainData.History | GrainData.State)]
+public sealed class Diary : ReplicatedGrain, IDiary
+{
+    private long _entries;
+
+    public Task Write() => Task.FromResult(++_entries);
+
+    public async Task Dictate(string other, int entries)
+    {
+        for (var i = 0; i < entries; i++)
+            await GrainFactory.GetGrain<IDiary>(other).Write();
     }
 }
