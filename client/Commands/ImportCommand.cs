@@ -42,7 +42,7 @@ internal static class ImportCommand
             var founders = Array.ConvertAll(parse.GetValue(members)!, static path => MemberFile.Load(path.FullName));
             using var silo = new SiloProgram();
             founding
-                .Found(parse, founders, KeysCommand.ClientsOf(parse, clients), GrainCall.Service)
+                .Assemble(parse, founders, KeysCommand.ClientsOf(parse, clients), GrainCall.Service)
                 .Save(silo.PathOf(ConfigFolder.Cluster));
             var task = new OfflineTask(new(Backup: null, [], [], Until: null), IsRecovery: false)
             {

@@ -96,7 +96,7 @@ internal static class KeysCommand
             var founders = Array.ConvertAll(parse.GetValue(members)!, static member =>
                 MemberFile.Load(member.FullName)
             );
-            var file = founding.Found(parse, founders, ClientsOf(parse, clients));
+            var file = founding.Assemble(parse, founders, ClientsOf(parse, clients));
             var path = parse.GetRequiredValue(output);
             KeyFolder.WritePublic(path.FullName, file.ToJson());
             return CommandOutput
@@ -138,7 +138,7 @@ internal static class KeysCommand
             "A client that may always use the cluster and allow others: its folder, or the line that 'keys client' printed, in quotes."
         );
 
-    internal static ListedClient[] ClientsOf(ParseResult parse, Option<string[]> option) =>
+    internal static SignedName[] ClientsOf(ParseResult parse, Option<string[]> option) =>
         [.. (parse.GetValue(option) ?? []).Select(ClientOf)];
 
     /// <exception cref="UsageException">The text is not a host and a port.</exception>
@@ -208,11 +208,17 @@ internal static class KeysCommand
             "organisation",
             "A domain. For 'keys allow' alone, the name of a member will do too."
         );
+        var isAuthority = command.AddFlag(
+            "--authority",
+            "Print instead the proof that lets the key be that domain's role authority."
+        );
         return context.WithAction(command, parse =>
         {
             var (path, name) = (parse.GetRequiredValue(file), RequireName(parse.GetRequiredValue(organisation)));
             using var key = Directory.Exists(path) ? LoadKey(path) : KeyFile.LoadOrCreate(path);
-            var consent = $"{KeyConsent.Create(key, name)}";
+            var consent = parse.GetValue(isAuthority)
+                ? $"{ClientClaim.Prove(ClientClaim.AuthorityOf(name), key)}"
+                : $"{KeyConsent.Create(key, name)}";
             return CommandOutput.Done([consent], new { client = key.ClientId, consent });
         });
     }
@@ -261,21 +267,38 @@ internal static class KeysCommand
     private static Command CreateRemove(CommandContext context)
     {
         var command = new Command("remove", "Let a client use the cluster no longer.");
-        var id = command.AddArgument<string>("client", "The client's id or name, as 'keys list' shows them.");
+        var id = command.AddArgument<string>(
+            "client",
+            "The client's id, or its name if this key has allowed it. 'keys list' shows both."
+        );
         return context.WithAction(command, async (parse, cancelled) =>
         {
-            var client = parse.GetRequiredValue(id);
-            var all = await ReadAllAsync(ListOf(await context.ConnectAsync(parse, cancelled)), cancelled);
-            var found = all.FindAll(entry => entry.Client == client || entry.Name == client) switch
-            {
-                [] => throw new UsageException($"There is no client {client} on the list."),
-                [var only] => only,
-                _ => throw new UsageException($"There are several clients {client}. Give the id of one."),
-            };
+            var sender = await context.ConnectAsync(parse, cancelled);
+            var found = FindEntry(await ReadAllAsync(ListOf(sender), cancelled), parse.GetRequiredValue(id), sender.Id);
             await ChangeAsync(context, parse, new RemoveClient(found.Client), cancelled);
             var json = new { found.Client, found.Name };
             return CommandOutput.Done([$"{found.Name} may no longer use the cluster"], json);
         });
+    }
+
+    /// <summary>
+    /// Finds an entry by its id, or among the sender's own by its name. A rival can give its entries any name, also
+    /// another's id, and must not be able to hinder a revocation with that.
+    /// </summary>
+    /// <exception cref="UsageException">There is no such entry, or there are several.</exception>
+    internal static ListedEntry FindEntry(List<ListedEntry> all, string idOrName, ClientId sender)
+    {
+        if (ClientId.TryParse(idOrName, out var id))
+            return all.Find(entry => entry.Client == $"{id}")
+                ?? throw new UsageException($"There is no client {id} on the list.");
+        return all.FindAll(entry => entry.Name == idOrName && entry.By == $"{sender}") switch
+        {
+            [] => throw new UsageException(
+                $"This key has allowed no client {idOrName}. Use the key that has, which 'keys list' shows."
+            ),
+            [var only] => only,
+            _ => throw new UsageException($"This key has allowed several clients {idOrName}. Give the id of one."),
+        };
     }
 
     private static Command CreateList(CommandContext context) =>
@@ -314,16 +337,16 @@ internal static class KeysCommand
             ? new(client)
             : throw new UsageException("This cluster serves every client that has a key, so it has no list.");
 
-    /// <summary>Reads a client's folder, its key file, or the line that 'keys client' printed.</summary>
-    internal static ListedClient ClientOf(string given)
+    /// <summary>Gets a client's proof from its folder, its key file, or the line that 'keys client' printed.</summary>
+    internal static SignedName ClientOf(string given)
     {
         if (Path.Exists(given))
         {
             using var key = LoadKey(given);
-            return new(key.PublicKey, RequireName(NameOf(given)));
+            return ClientClaim.Prove(RequireName(NameOf(given)), key);
         }
 
-        return ClientList.TryParse(given, out var clients, out _) && clients is [var client]
+        return SignedName.TryParse(given.Trim()) is { } client && IClientList.IsName(client.Name)
             ? client
             : throw new UsageException(
                 $"'{given}' is neither a client's folder, nor a key file, nor a line that 'keys client' printed. "

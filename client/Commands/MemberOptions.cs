@@ -165,7 +165,10 @@ internal sealed class MemberOptions(CommandContext context, Command command, boo
         var changes = ConfigurationChanges.Between(current.Settings, draft.Settings);
         using var admin = KeyFile.LoadCurrent(AdminKeyOf(parse), draft.Proposer.AdminKey);
         var record = await service.ReadAsync(draft.Proposer.Name, cancelled);
-        var propose = Propose.Of(current, record, changes, draft.Proofs, admin);
+        var propose = Propose.Of(current, record, changes, draft.Proofs, admin) with
+        {
+            ClientProofs = [.. draft.ClientProofs.Select(static proof => $"{proof}")],
+        };
         return Describe(current, propose.Id, changes, await service.SubmitAsync(propose, cancelled));
     }
 
@@ -258,6 +261,15 @@ internal sealed class ProposalDraft(ClusterConfiguration current, Member propose
     /// <summary>The signatures that prove possession of the new keys, by key fingerprint.</summary>
     public Dictionary<string, byte[]> Proofs { get; } = [];
 
+    /// <summary>The proofs of the new <see cref="ClientClaim"/>s.</summary>
+    public List<SignedName> ClientProofs { get; } = [];
+
+    public void AddClient(SignedName proof)
+    {
+        Settings[Setting.Client + proof.Name] = proof.Key.ToString();
+        ClientProofs.Add(proof);
+    }
+
     /// <summary>
     /// Appends a member. If the cluster serves only listed clients, also lists the client key of the member's silo.
     /// </summary>
@@ -270,7 +282,7 @@ internal sealed class ProposalDraft(ClusterConfiguration current, Member propose
         Settings[Setting.Members] += $",{file.Name}";
         Set(file.ToMember().Settings);
         if (current.Access == AccessMode.Listed)
-            Settings[Setting.Client + file.Name] = file.ClientKey;
+            AddClient(file.ToClientProof());
         foreach (var (key, proof) in file.Proofs)
             Proofs[key] = proof;
     }

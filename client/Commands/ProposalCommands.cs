@@ -62,6 +62,7 @@ internal static class ProposalCommands
                         defaultMembers: [draft.Proposer.Name]
                     )
                 );
+                draft.ClientProofs.AddRange(RoleAuthorityList.ProofsIn(parse.GetValue(authority)));
                 foreach (var name in parse.GetValue(removed) ?? [])
                 {
                     if (!draft.Settings.Remove(Setting.Client + name))
@@ -71,7 +72,7 @@ internal static class ProposalCommands
                 }
 
                 foreach (var client in KeysCommand.ClientsOf(parse, added))
-                    draft.Settings[Setting.Client + client.Name] = client.Key.ToString();
+                    draft.AddClient(client);
             }
         );
     }

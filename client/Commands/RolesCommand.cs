@@ -82,7 +82,13 @@ internal static class RolesCommand
     {
         var command = new Command("remove", "Take a client's name and roles away.");
         var client = command.AddArgument<string>("client", ClientDescription);
-        return WithCall(context, command, parse => GrainCall.RemoveRoles(parse.GetValue(client)!), isReadOnly: false);
+        return context.WithAction(command, async (parse, cancelled) =>
+        {
+            var id = parse.GetRequiredValue(client);
+            var grains = await context.ConnectToGrainsAsync(parse, cancelled);
+            await grains.AskAsync(GrainCall.RemoveRoles(id), isReadOnly: false, cancelled);
+            return Describe([], $"{id} no longer has a name or roles.");
+        });
     }
 
     /// <summary>

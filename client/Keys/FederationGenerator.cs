@@ -114,7 +114,8 @@ internal static class FederationGenerator
     /// The document, followed by copies that other founders have signed. All signatures are saved in the first file.
     /// </param>
     /// <exception cref="InvalidDataException">
-    /// The document does not list this member with the address and keys in the member's own file.
+    /// The document does not list this member with the address and keys in the member's own file, or a key lacks its
+    /// proof.
     /// </exception>
     public static CommandOutput Sign(FileInfo[] copies, string folder, string adminKey)
     {
@@ -143,6 +144,9 @@ internal static class FederationGenerator
         if (!file.Signatures.ContainsKey(own.Name))
         {
             ComputedDigest.Require(file, folder);
+            // This founder has computed an import or a recovery itself, from keys that were proven then.
+            if (file.Founding.Recovered == default)
+                ClientClaim.RequireProofs(ClientClaim.In(file.Founding), file.ClientProofs);
             using var admin = KeyFile.Load(adminKey);
             file = file.WithSignature(own.Name, SigningInput.Founding(file.Founding).Sign(admin));
         }
@@ -169,7 +173,7 @@ internal static class FederationGenerator
     {
         using var key = KeyPair.Create();
         WriteClient(folder.FullName, key, cluster);
-        var line = new ListedClient(key.PublicKey, name).ToString();
+        var line = ClientClaim.Prove(name, key).ToString();
         var (publicKey, client) = (key.PublicKey.ToString(), key.ClientId);
         string[] needed = cluster is null ? [$"The folder also needs the cluster's {ConfigFolder.Cluster}."] : [];
         return CommandOutput.Done(

@@ -36,7 +36,7 @@ internal sealed class FoundingOptions(Command command, bool isTrial = false)
         command.AddOption<string[]>(
             "--role-authority",
             "domain",
-            "Who may give which names and roles: \"domain=bank keys=ID roles=teller,auditor member=alice\". Repeat it for each domain. An Orleans cluster may have client ids instead."
+            "Who may give which names and roles: \"domain=bank keys=ID roles=teller,auditor member=alice\". Repeat it for each domain. Except in a trial, give what 'keys consent --authority' prints in place of a new key's id. An Orleans cluster may have client ids instead."
         );
 
     public static Option<string[]> AddSettings(Command command) =>
@@ -133,6 +133,23 @@ internal sealed class FoundingOptions(Command command, bool isTrial = false)
         {
             throw new UsageException(wrong.Message);
         }
+    }
+
+    /// <summary>Makes the founding document of separate organisations, with the proofs that each founder checks.</summary>
+    /// <param name="clients">The proofs of the permanent clients, besides the members' silos.</param>
+    /// <exception cref="InvalidDataException">A key of a client or of an authority lacks its proof.</exception>
+    public ClusterFile Assemble(ParseResult parse, MemberFile[] members, SignedName[] clients, string? services = null)
+    {
+        var listed = Array.ConvertAll(clients, static client => new ListedClient(client.Key, client.Name));
+        var founding = Found(parse, members, listed, services).Founding;
+        var proofs = members
+            .Select(static member => member.ToClientProof())
+            .Concat(clients)
+            .Concat(RoleAuthorityList.ProofsIn(parse.GetValue(_authority)))
+            .Select(static proof => $"{proof}")
+            .ToArray();
+        ClientClaim.RequireProofs(ClientClaim.In(founding), proofs);
+        return ClusterFile.Of(founding, proofs);
     }
 
     /// <summary>Makes the founding document that the command line describes.</summary>

@@ -74,8 +74,8 @@ public sealed class PbftNotListedException : PbftException
     /// </param>
     public PbftNotListedException(ClientId client, bool mayHaveExecuted)
         : this(
-            $"This cluster serves only listed clients, and the client {client} is not on its list. Ask one of the organisations to allow it, "
-                + "with the console's 'keys allow' and your key file or the line that 'keys client' printed. Or use a listed key with --config.",
+            $"This cluster serves only listed clients, and the client {client} is not on its list. Run 'pbft keys consent FILE DOMAIN', or name a member in place of the domain. "
+                + "Give the result to that organisation, for 'grains roles set' or 'keys allow'. Keep the key file to yourself. Or use a listed key with --config.",
             mayHaveExecuted
         ) { }
 

@@ -45,7 +45,7 @@ public sealed class EpochTests : IAsyncDisposable
         // Pad member a's record to the maximum result size, so that it has no room for the name of a ready silo.
         var padding = Changes(
             ("domain:a:member", "a"),
-            ("domain:a:keys", string.Join(',', Enumerable.Range(1, 200).Select(static i => $"{i:x32}")))
+            ("domain:a:roles", string.Join(',', Enumerable.Range(1, 200).Select(static i => $"{i:x32}")))
         );
         var now = DateTimeOffset.UtcNow.ToUnixTimeMilliseconds() * 1000;
         var record = new MemberRecord("a", 1, new("a-1", padding, ["a", "b", "c"], [], now), null, [], null, 0)

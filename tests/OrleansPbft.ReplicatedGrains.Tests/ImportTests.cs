@@ -199,6 +199,29 @@ public sealed class ImportTests : IDisposable
         Assert.Contains("Leave the version out", refusal.Message, StringComparison.Ordinal);
     }
 
+    [Fact]
+    public void The_report_names_a_role_that_no_longer_counts()
+    {
+        var id = new ClientId(1);
+        File.WriteAllText(
+            _file,
+            $$$"""{"service":"{{{ExportedEntry.GrainsTable}}}","key":"~client/{{{id}}}","json":{"id":"{{{id}}}","name":"ada@bank","roles":["keeper","teller"]}}"""
+        );
+
+        var (_, report) = CreateImport(Grains, "domain=bank roles=teller").Run(_file);
+
+        Assert.Collection(
+            report,
+            static line =>
+                Assert.EndsWith(
+                    "1 line, with 0 grains, and the names and roles of 1 client.",
+                    line,
+                    StringComparison.Ordinal
+                ),
+            static line => Assert.StartsWith("The domain bank lacks the role keeper", line, StringComparison.Ordinal)
+        );
+    }
+
     internal static string Export(StateSnapshot state) =>
         TestReplica.Export(new StateTable(new StateBuffer(state).Tables[1]));
 

@@ -27,6 +27,10 @@ internal static class TestMembers
 
     public static KeyPair PairOf(PublicKey key) => Key(Names[key]);
 
+    /// <returns>Null if no test has made the key.</returns>
+    public static KeyPair? FindPair(ClientId client) =>
+        Names.Keys.Where(key => key.ClientId == client).Select(PairOf).FirstOrDefault();
+
     public static MemberFile FileOf(string name, ReplicaAddress? address = null) =>
         MemberFile.Of(
             name,

@@ -90,7 +90,7 @@ internal static class AdministrationAttacks
         {
             var record = await SubmitAsync(federation, new ReadMember(FaultyMember));
             if (record.Open is null)
-                record = await SubmitAsync(federation, ProposeClients(federation, record));
+                record = await SubmitAsync(federation, ProposeKeys(federation, record, Setting.Program));
             var operation = command(federation, record).Encode();
             return _ => operation;
         });
@@ -109,28 +109,31 @@ internal static class AdministrationAttacks
                     federation.FaultyAdminKey
                 )
             );
-        var operation = ProposeClients(
+        var operation = ProposeKeys(
                 federation,
                 record,
+                Setting.Client,
                 [new(Setting.Option + nameof(ProtocolOptions.LedgerMiB), "0")]
             )
             .Encode();
         return _ => operation;
     }
 
-    private static Propose ProposeClients(
+    /// <param name="prefix">Begins the settings' names. Keys that pose as parts of the program need no proofs.</param>
+    private static Propose ProposeKeys(
         AttackedFederation federation,
         MemberRecord record,
+        string prefix,
         params KeyValuePair<string, string>[] further
     )
     {
-        var clients = Enumerable
+        var keys = Enumerable
             .Range(0, 200)
-            .Select(static number => new KeyValuePair<string, string>($"{Setting.Client}c{number}", NewKey()));
+            .Select(number => new KeyValuePair<string, string>($"{prefix}c{number}", NewKey()));
         return Propose.Of(
             federation.Cluster.Configuration!,
             record,
-            ConfigurationChanges.Of([.. clients, .. further]),
+            ConfigurationChanges.Of([.. keys, .. further]),
             [],
             federation.FaultyAdminKey
         );

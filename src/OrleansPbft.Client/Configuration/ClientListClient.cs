@@ -28,9 +28,8 @@ internal sealed class ClientListClient(IPbftClient client)
         if (!authority.Cluster.Services.Contains(IClientList.ServiceName))
             return;
         var list = new ClientListClient(authority);
-        var label = name.Replace('@', '.').Replace(':', '.');
         if (await list.FindAsync(consent.Client, cancellationToken) is null)
-            await list.ChangeAsync(new AllowClient($"{consent.Client}", label, $"{consent}"), cancellationToken);
+            await list.ChangeAsync(new AllowClient($"{consent.Client}", name, $"{consent}"), cancellationToken);
     }
 
     /// <exception cref="PbftOperationException">The replicas refuse the change.</exception>

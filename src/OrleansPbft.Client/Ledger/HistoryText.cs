@@ -5,6 +5,11 @@ namespace OrleansPbft;
 /// <summary>Describes a history for people. Text that a client may have chosen is quoted, so it cannot pass for a line.</summary>
 internal static class HistoryText
 {
+    /// <summary>Takes the place of a grain type in the history of names. The key is a domain, or <see cref="NoDomain"/>.</summary>
+    public const string Names = "~names";
+
+    public const string NoDomain = "*";
+
     private static readonly (HistoryNotes Note, string Text)[] Notes =
     [
         (HistoryNotes.FollowsGap, "The history was off for some time before this entry."),
@@ -18,9 +23,12 @@ internal static class HistoryText
     /// <param name="cluster">The cluster that has answered.</param>
     public static IEnumerable<string> Describe(GrainHistoryPage page, ClusterId cluster)
     {
+        var authority = page is { Grain: Names, Key: not NoDomain } ? $", the authority of {Show(page.Key)}" : "";
         foreach (var entry in page.Entries)
         {
-            yield return Invariant($"{entry.Number}  {entry.Time:u}  {string.Join(", ", DescribeCall(entry))}");
+            yield return Invariant(
+                $"{entry.Number}  {entry.Time:u}  {string.Join(", ", DescribeCall(entry))}{authority}"
+            );
             foreach (var detail in DescribeDetails(entry, cluster))
                 yield return $"     {detail}";
         }

@@ -337,6 +337,7 @@ internal sealed class GrainRunner(GrainClasses classes, ProtocolOptions options,
         {
             RoleAuthority = _settings.RoleAuthority,
             ListedClients = _settings.ListedClients,
+            MaxStateBytes = options.MaxStateBytes,
             Monitor = call.Monitor,
             Cluster = _settings.Cluster,
             HistoryPeriods = GetPeriods,

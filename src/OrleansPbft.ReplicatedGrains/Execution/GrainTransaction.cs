@@ -96,6 +96,9 @@ internal sealed class GrainTransaction : GrainFactoryBase, IDisposable
     /// <summary>The clients that may use the cluster; null if all may.</summary>
     public IClientList? ListedClients { get; init; }
 
+    /// <summary>The quota of the current epoch.</summary>
+    public long MaxStateBytes { get; init; }
+
     public RoleAuthorityList RoleAuthority
     {
         get => field ??= [];

@@ -12,10 +12,17 @@ namespace OrleansPbft.ReplicatedGrains;
 /// </remarks>
 internal sealed class RoleCalls(GrainTransaction transaction)
 {
-    /// <summary>Takes the place of a grain type in the history of names. The key is a domain.</summary>
-    public const string HistorySubject = "~names";
+    /// <inheritdoc cref="HistoryText.Names"/>
+    public const string HistorySubject = HistoryText.Names;
 
-    private const string NoDomain = "*";
+    private const string NoDomain = HistoryText.NoDomain;
+
+    // What a change counts for without its roles: its entry in the history, the client's rows, and their later removal.
+    private const int BytesPerChange = 2048;
+
+    // A role can be in a client's own list and in its grant, both in the entry and in the client's row.
+    private const int CopiesOfRole = 4;
+    private const int BytesAroundRole = 4;
 
     private readonly ClientDirectory _clients = transaction.Clients;
     private readonly RoleAuthorityList _authority = transaction.RoleAuthority;
@@ -42,13 +49,17 @@ internal sealed class RoleCalls(GrainTransaction transaction)
         var domain = RequireAuthority();
         var client = KeyConsent.TryParse(idOrConsent, out var consent) ? consent.Client : ParseId(idOrConsent);
         ClientDirectory.RequireName(name);
-        var before = FindOwn(domain, client);
+        var before = FindOwn(
+            domain,
+            client,
+            "A key stays in its first domain, so its holder needs a new key to join another."
+        );
         var entry = new ClientInfo($"{client}", name, roles)
         {
             Users = before?.Users,
             Domain = _clients.DomainOf(name),
         };
-        RequireApproved(domain, entry.Domain, roles);
+        RequireApproved(domain, entry.Domain, roles, "give only names that");
         if (domain is not null && OwnerOf(client) is null)
         {
             GrainMeter.Charge(GrainPrices.StepsPerSignature);
@@ -65,7 +76,7 @@ internal sealed class RoleCalls(GrainTransaction transaction)
         var before = FindOwn(domain, client)
             ?? throw new OperationRejectedException($"The client {client} has no name. Give it one first.");
         if (users is not null)
-            RequireApproved(domain, users.Domain, users.Roles);
+            RequireApproved(domain, users.Domain, users.Roles, "let a client call only for users whose names");
         return Replace(nameof(GrainCall.AllowUsers), domain, client, before, before with { Users = users });
     }
 
@@ -95,12 +106,12 @@ internal sealed class RoleCalls(GrainTransaction transaction)
             ? client
             : throw new OperationRejectedException("A client's id has 32 hexadecimal digits.");
 
-    private static void RequireApproved(Domain? own, string? domain, IEnumerable<string> roles)
+    private static void RequireApproved(Domain? own, string? domain, IEnumerable<string> roles, string right)
     {
         if (own is null)
             return;
         if (domain != own.Name)
-            throw new UnauthorizedAccessException($"This authority may give only names that end with @{own.Name}.");
+            throw new UnauthorizedAccessException($"This authority may {right} end with @{own.Name}.");
         if (roles.Except(own.Roles).Any())
             throw new UnauthorizedAccessException(
                 $"The domain {own.Name} has only these roles: {string.Join(", ", own.Roles.DefaultIfEmpty("none"))}. The members can add one with 'pbft members propose --role-authority'."
@@ -144,19 +155,38 @@ internal sealed class RoleCalls(GrainTransaction transaction)
     private string? OwnerOf(ClientId client) => _clients.DomainOf(client) ?? _authority.DomainOf(client)?.Name;
 
     /// <summary>Gets a client's stored entry, and throws unless the key is free or of this domain.</summary>
-    private ClientInfo? FindOwn(Domain? domain, ClientId client)
+    private ClientInfo? FindOwn(
+        Domain? domain,
+        ClientId client,
+        string advice = "Only the authority of its own domain can change its rights."
+    )
     {
         var stored = _clients.FindStored(client);
         var owner = OwnerOf(client);
         return domain is null || owner == domain.Name || (owner is null && stored is null)
             ? stored
-            : throw new UnauthorizedAccessException(
-                $"The key {client} does not belong to {domain.Name}. A key stays in its first domain, so its holder needs a new key to join another."
+            : throw new UnauthorizedAccessException($"The key {client} does not belong to {domain.Name}. {advice}");
+    }
+
+    /// <summary>
+    /// Keeps a member's authority from filling the state with a history that nobody can delete. The domains have equal
+    /// shares of half of the quota. Each change counts as the largest that the domain's roles allow.
+    /// </summary>
+    private void RequireRoom(Domain domain)
+    {
+        var bytesPerChange =
+            BytesPerChange + (CopiesOfRole * domain.Roles.Sum(static role => role.Length + BytesAroundRole));
+        var limit = transaction.MaxStateBytes / 2 / _authority.Domains.Length / bytesPerChange;
+        if (new HistoryStore(transaction.State, new(HistorySubject, domain.Name)).Header.Last >= limit)
+            throw new OperationRejectedException(
+                $"The domain {domain.Name} has made the {limit} changes that fit its share of the quota, so it can only remove names. The members can raise MaxStateMiB."
             );
     }
 
     private ClientInfo? Replace(string method, Domain? domain, ClientId client, ClientInfo? before, ClientInfo? after)
     {
+        if (after is not null && domain is { Member: not null })
+            RequireRoom(domain);
         var revision = transaction.State.Revision;
         if (after is null)
             _clients.Remove(client);
@@ -166,7 +196,7 @@ internal sealed class RoleCalls(GrainTransaction transaction)
             transaction.History.Append(
                 new(HistorySubject, domain?.Name ?? NoDomain),
                 method,
-                [.. Describe(before, after)]
+                [.. Describe(before, _clients.FindStored(client))]
             );
 
         // A thief could otherwise keep a stolen key's rights by filling the state. Each right can be taken only once.

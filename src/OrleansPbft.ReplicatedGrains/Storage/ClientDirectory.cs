@@ -97,9 +97,10 @@ internal sealed class ClientDirectory(ServiceState state, RoleAuthorityList auth
 
     /// <summary>Adds a client of an export. Its name stays as it is, because grains have it in their keys and values.</summary>
     /// <param name="defaultDomain">For an entry that shows no domain; null for none.</param>
+    /// <returns>The roles of the client and of its grant that its domain lacks, each with that domain.</returns>
     /// <exception cref="InvalidDataException">The entry does not fit the cluster's domains.</exception>
     /// <inheritdoc cref="Set" path="/exception"/>
-    public void Import(ClientInfo entry, string? defaultDomain)
+    public IEnumerable<(string Domain, string Role)> Import(ClientInfo entry, string? defaultDomain)
     {
         if (!ClientId.TryParse(entry.Id, out var client))
             throw new InvalidDataException("A client's id has 32 hexadecimal digits.");
@@ -122,6 +123,9 @@ internal sealed class ClientDirectory(ServiceState state, RoleAuthorityList auth
         }
 
         Set(client, entry with { Domain = domain });
+        return authority.Find(domain) is { } own
+            ? entry.Roles.Concat(entry.Users?.Roles ?? []).Except(own.Roles).Select(role => (own.Name, role))
+            : [];
     }
 
     /// <summary>

@@ -60,6 +60,9 @@ internal sealed class GrainImport(GrainClasses classes, OrderedStore store, Prot
     /// <summary>How many named clients were imported.</summary>
     public long Clients { get; private set; }
 
+    /// <summary>The imported roles that do not count, because the domain of their holder lacks them.</summary>
+    public HashSet<(string Domain, string Role)> UnapprovedRoles { get; } = [];
+
     /// <summary>The members that the checked lines lack.</summary>
     public MissingMembers Missing { get; } = new();
 
@@ -202,7 +205,9 @@ internal sealed class GrainImport(GrainClasses classes, OrderedStore store, Prot
             return; // the new cluster fills all indexes again
         if (Begins(ClientDirectory.ById))
         {
-            new ClientDirectory(_state, RoleAuthority).Import(ServiceJson.Decode<ClientInfo>(json), DefaultDomain);
+            UnapprovedRoles.UnionWith(
+                new ClientDirectory(_state, RoleAuthority).Import(ServiceJson.Decode<ClientInfo>(json), DefaultDomain)
+            );
             Clients++;
         }
         else if (Begins(ClientDirectory.Former))

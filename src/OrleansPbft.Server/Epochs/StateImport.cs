@@ -100,9 +100,12 @@ internal sealed class StateImport(ReplicatedState empty, IServiceProvider servic
         return (
             state,
             [
-                FormattableString.Invariant(
-                    $"It has read {lines:N0} lines, with {_grains?.Grains ?? 0:N0} grains, and the names and roles of {_grains?.Clients ?? 0:N0} clients."
-                ),
+                $"It has read {Count(lines, "line")}, with {Count(_grains?.Grains ?? 0, "grain")}, and the names and roles of {Count(_grains?.Clients ?? 0, "client")}.",
+                .. (_grains?.UnapprovedRoles ?? [])
+                    .Select(static lacking =>
+                        $"The domain {lacking.Domain} lacks the role {lacking.Role}, so that role no longer counts for its names. To keep it, add it to --role-authority."
+                    )
+                    .Order(StringComparer.Ordinal),
                 .. missing.Select(static member => $"{member} It gets its default."),
                 .. skipped == 0
                     ? Array.Empty<string>()
@@ -115,6 +118,9 @@ internal sealed class StateImport(ReplicatedState empty, IServiceProvider servic
             ]
         );
     }
+
+    private static string Count(long number, string noun) =>
+        FormattableString.Invariant($"{number:N0} {noun}{(number == 1 ? "" : "s")}");
 
     private static bool IsOfGrains(ExportedEntry line) => line.Service == ReplicatedGrainService.TableName;
 

@@ -172,8 +172,8 @@ internal sealed class ClientRegister : IStateMachine, IClientList, ICountedServi
         var client = new ListedEntry(command.Client, command.Name, By: sender.Client);
         if (!TryParse(client.Client, out var id))
             throw new OperationRejectedException("A client's id has 32 hexadecimal digits, in lower case.");
-        if (!IClientList.IsName(client.Name))
-            throw new OperationRejectedException($"A client's name has {IClientList.NameRule}.");
+        if (!Domain.IsRole(client.Name))
+            throw new OperationRejectedException($"A client's name has {Domain.RoleRule}.");
         var isNew = FindOwn(client.Client, client.By) is null;
         var limit = MaxClients / _allowedCounts.Count;
         if (isNew && _allowedCounts[client.By] >= limit)

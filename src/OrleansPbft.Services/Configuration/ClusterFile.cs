@@ -3,6 +3,7 @@ using System.Collections.Immutable;
 using System.Security.Cryptography;
 using System.Text;
 using System.Text.Json;
+using System.Text.Json.Serialization;
 using OrleansPbft.Core;
 using OrleansPbft.Security;
 
@@ -59,6 +60,12 @@ internal sealed class ClusterFile
     /// <summary>The certificate of each epoch but the current one.</summary>
     public ImmutableList<EpochCertificate> Certificates { get; }
 
+    /// <summary>
+    /// The unverified proofs of the founding document's <see cref="ClientClaim"/>s, which each founder checks before it
+    /// signs. They are saved only until all have signed.
+    /// </summary>
+    public string[]? ClientProofs { get; private init; }
+
     public ClusterConfiguration Founding => _configurations[0].Value;
 
     /// <summary>The newest configuration that this file knows.</summary>
@@ -76,9 +83,12 @@ internal sealed class ClusterFile
     private static ReadOnlySpan<long> CandidateVersions => [2, 3];
 
     /// <summary>Makes the file of a new cluster, which nobody has signed yet.</summary>
-    public static ClusterFile Of(ClusterConfiguration founding) =>
+    public static ClusterFile Of(ClusterConfiguration founding, string[]? clientProofs = null) =>
         founding.Epoch == 0
             ? new([new(founding)], ImmutableSortedDictionary.Create<string, byte[]>(StringComparer.Ordinal), [])
+            {
+                ClientProofs = clientProofs,
+            }
             : throw new InvalidDataException("The founding document must have the epoch 0.");
 
     /// <summary>Adds a founder's signature.</summary>
@@ -87,7 +97,7 @@ internal sealed class ClusterFile
     /// </exception>
     public ClusterFile WithSignature(string founder, byte[] signature) =>
         Founding.Find(founder) is { } member && SigningInput.Founding(Founding).IsSignedBy(member.AdminKey, signature)
-            ? new(_configurations, Signatures.SetItem(founder, signature), Certificates)
+            ? new(_configurations, Signatures.SetItem(founder, signature), Certificates) { ClientProofs = ClientProofs }
             : throw new InvalidDataException(
                 "The founding document is not the one that its founders signed. Get it again."
             );
@@ -136,7 +146,14 @@ internal sealed class ClusterFile
     }
 
     public ClusterFileContent ToContent() =>
-        new(Version, Id.ToString(), ConfigurationChanges.Of(Founding.Settings), new(Signatures), [.. Certificates]);
+        new(
+            Version,
+            Id.ToString(),
+            ConfigurationChanges.Of(Founding.Settings),
+            new(Signatures),
+            [.. Certificates],
+            Unsigned is [] ? null : ClientProofs
+        );
 
     /// <summary>Returns the file's contents as indented JSON.</summary>
     public string ToJson() => _json ??= EpochJson.Indent(ToContent(), EpochJson.Default.ClusterFileContent);
@@ -245,7 +262,7 @@ internal sealed class ClusterFile
     /// <inheritdoc cref="Parse"/>
     public static ClusterFile Of(ClusterFileContent content, bool allowsUnsigned = false)
     {
-        var file = Of(new ClusterConfiguration(content.Founding));
+        var file = Of(new ClusterConfiguration(content.Founding), content.ClientProofs);
         if (content.Version != Version || file.Id.ToString() != content.Id)
             throw new InvalidDataException(
                 $"The cluster file says that it describes the cluster {content.Id}, but its founding document is that of {file.Id}. "
@@ -381,5 +398,6 @@ internal sealed record ClusterFileContent(
     string Id,
     ConfigurationChanges Founding,
     Dictionary<string, byte[]> Signatures,
-    EpochCertificate[] Epochs
+    EpochCertificate[] Epochs,
+    [property: JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingNull)] string[]? ClientProofs = null
 );

@@ -33,19 +33,21 @@ internal sealed record RequestCheckpoint(string Member) : ReadMember(Member);
 /// <param name="Id">The proposer's <see cref="MemberRecord.NextProposal"/>.</param>
 /// <param name="Epoch">The epoch that the changes are meant for.</param>
 /// <param name="Proofs">
-/// For each key that the changes add, the key's signature of <see cref="SigningInput.Possession"/>, which proves that
+/// For each new key of a member, the key's signature of <see cref="SigningInput.Possession"/>, which proves that
 /// its member holds the private key. The dictionary's keys are the fingerprints.
 /// </param>
 /// <param name="Signature">
 /// The signature of <see cref="SigningInput.Proposal"/> by the proposing member's administrator.
 /// </param>
+/// <param name="ClientProofs">The proof of each <see cref="ClientClaim"/> that the changes add.</param>
 internal sealed record Propose(
     string Member,
     string Id,
     long Epoch,
     ConfigurationChanges Changes,
     Dictionary<string, byte[]> Proofs,
-    byte[] Signature
+    byte[] Signature,
+    [property: JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingNull)] string[]? ClientProofs = null
 ) : ConfigurationCommand(Member)
 {
     public static Propose Of(

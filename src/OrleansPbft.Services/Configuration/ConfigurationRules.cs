@@ -137,6 +137,13 @@ internal static class ConfigurationRules
                 return $"The domain {domain.Name} belongs to a former member {owner}, so nobody can take that name. Choose another.";
         }
 
-        return null;
+        // The client's key would become that of the member's silo, and its proof does not tell the two apart.
+        return
+            current
+                .Clients.Select(static client => client.Name)
+                .FirstOrDefault(name => current.Find(name) is null && next.Find(name) is not null)
+                is { } taken
+            ? $"The cluster has a client {taken} already. The new member needs another name."
+            : null;
     }
 }

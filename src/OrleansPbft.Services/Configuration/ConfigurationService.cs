@@ -169,7 +169,9 @@ internal sealed class ConfigurationService(ClusterConfiguration current, IClient
         );
         RequireAdmin(SigningInput.Proposal(current, propose.Id, propose.Changes), member, propose.Signature);
         Require(record.Open is null, $"{member.Name} has an open proposal already. Withdraw {record.Open?.Id} first.");
-        RequireNewKeys(Check(current, propose.Changes), propose.Proofs);
+        var next = Check(current, propose.Changes);
+        RequireNewKeys(next, propose.Proofs);
+        RequireNewClients(next, propose.ClientProofs);
         var proposal = new Proposal(propose.Id, propose.Changes, [member.Name], Ready: [], Round: null);
         return Update(record with { Proposals = record.Proposals + 1 }, proposal.BeginRound(current, now));
     }
@@ -351,6 +353,17 @@ internal sealed class ConfigurationService(ClusterConfiguration current, IClient
                 );
             }
         }
+    }
+
+    private void RequireNewClients(ClusterConfiguration next, string[]? proofs)
+    {
+        var claims = ClientClaim.In(next).Except(ClientClaim.In(current)).ToArray();
+        Require(
+            Math.Max(claims.Length, proofs?.Length ?? 0) <= ClientClaim.MaxInProposal,
+            $"A proposal adds at most {ClientClaim.MaxInProposal} keys of clients and authorities. Make several."
+        );
+        Steps += Work.OfMemberSignature * claims.Length;
+        ClientClaim.RequireProofs(claims, proofs);
     }
 
     private void RequireAdmin(SigningInput statement, Member member, byte[] signature) =>

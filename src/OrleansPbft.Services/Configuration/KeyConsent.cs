@@ -1,4 +1,3 @@
-using System.Buffers;
 using System.Diagnostics.CodeAnalysis;
 using OrleansPbft.Core;
 using OrleansPbft.Services;
@@ -18,21 +17,15 @@ namespace OrleansPbft;
 /// </example>
 public sealed class KeyConsent
 {
-    private readonly PublicKey _key;
-    private readonly byte[] _signature;
+    private readonly SignedName _signed;
 
-    private KeyConsent(string organisation, PublicKey key, byte[] signature)
-    {
-        Organisation = organisation;
-        _key = key;
-        _signature = signature;
-    }
+    private KeyConsent(SignedName signed) => _signed = signed;
 
     /// <summary>The id of the key that consents.</summary>
-    public ClientId Client => _key.ClientId;
+    public ClientId Client => _signed.Key.ClientId;
 
     /// <summary>A domain, or the name of a member or of another client in the cluster file.</summary>
-    public string Organisation { get; }
+    public string Organisation => _signed.Name;
 
     /// <summary>Signs a consent. That needs no connection.</summary>
     /// <param name="key">The key that consents.</param>
@@ -44,7 +37,7 @@ public sealed class KeyConsent
         ArgumentNullException.ThrowIfNull(key);
         ArgumentNullException.ThrowIfNull(organisation);
         return IClientList.IsName(organisation)
-            ? new(organisation, key.PublicKey, SigningInput.Consent(organisation).Sign(key))
+            ? new(new(organisation, key.PublicKey, SigningInput.Consent(organisation).Sign(key)))
             : throw new ArgumentException($"An organisation's name has {IClientList.NameRule}.", nameof(organisation));
     }
 
@@ -58,19 +51,11 @@ public sealed class KeyConsent
 
     /// <summary>Formats the consent as one word.</summary>
     /// <returns>The organisation, the public key and the signature, with colons. The last two have 128 hexadecimal digits each.</returns>
-    public override string ToString() => $"{Organisation}:{_key}:{Convert.ToHexStringLower(_signature)}";
+    public override string ToString() => _signed.ToString();
 
     internal static bool TryParse(string? text, [NotNullWhen(true)] out KeyConsent? consent)
     {
-        var signature = new byte[EnvelopeEncoding.SignatureBytes];
-        consent =
-            text?.Split(':', 3)
-                is [var organisation, var keyText, { Length: 2 * EnvelopeEncoding.SignatureBytes } digits]
-            && IClientList.IsName(organisation)
-            && PublicKey.TryParse(keyText, out var key)
-            && Convert.FromHexString(digits, signature, out _, out _) == OperationStatus.Done
-                ? new(organisation, key, signature)
-                : null;
+        consent = SignedName.TryParse(text) is { } signed && IClientList.IsName(signed.Name) ? new(signed) : null;
         return consent is not null;
     }
 
@@ -81,7 +66,7 @@ public sealed class KeyConsent
         if (
             !TryParse(text, out var consent)
             || consent.Client != client
-            || !SigningInput.Consent(organisation).IsSignedBy(consent._key, consent._signature)
+            || !SigningInput.Consent(organisation).IsSignedBy(consent._signed.Key, consent._signed.Signature)
         )
             throw new OperationRejectedException(
                 $"The key {client} has not consented to {organisation}. Its holder runs 'pbft keys consent FILE {organisation}', or KeyConsent.Create. "

@@ -92,6 +92,13 @@ internal sealed record MemberFile(
 
     public ListedClient ToClient() => new(Proven(ClientKey), Name);
 
+    /// <summary>Gets the proof for the <see cref="ClientClaim"/> of the member's silo.</summary>
+    public SignedName ToClientProof()
+    {
+        var key = Proven(ClientKey);
+        return new(Name, key, Proofs[key.Fingerprint]);
+    }
+
     public string ToJson() => EpochJson.Indent(this, EpochJson.Default.MemberFile);
 
     private PublicKey Proven(string text) =>

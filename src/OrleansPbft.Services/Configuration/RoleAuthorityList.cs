@@ -100,12 +100,19 @@ internal sealed class RoleAuthorityList : IEnumerable<ClientId>
         return new(ParseKeys(settings.GetValueOrDefault(Setting.RoleAuthority, "")), domains.Values);
     }
 
-    /// <summary>Reads client ids that are separated by commas, and sorts them.</summary>
+    /// <summary>Reads client ids that are separated by commas, and sorts them. A key's proof stands for its id.</summary>
     /// <exception cref="FormatException">An id is malformed.</exception>
     public static ImmutableArray<ClientId> ParseKeys(string text) =>
         text.Length == 0
             ? []
             : [.. text.Split(',', StringSplitOptions.TrimEntries).Select(ParseKey).Distinct().Order()];
+
+    /// <summary>Finds the proofs of <see cref="ClientClaim"/>s that texts for <see cref="With"/> have in place of ids.</summary>
+    public static IEnumerable<SignedName> ProofsIn(string[]? texts) =>
+        (texts ?? [])
+            .SelectMany(static text => text.Split([';', ' ', '=', ','], Words))
+            .Select(SignedName.TryParse)
+            .OfType<SignedName>();
 
     /// <summary>Replaces what a text mentions. Other domains, and the other fields of a domain, stay.</summary>
     /// <exception cref="FormatException">The text is malformed. The message says why.</exception>
@@ -161,7 +168,8 @@ internal sealed class RoleAuthorityList : IEnumerable<ClientId>
     private static ClientId ParseKey(string text) =>
         ClientId.TryParse(text, out var id)
             ? id
-            : throw new FormatException(
-                $"'{text}' is not a client id, which has 32 hexadecimal digits. 'pbft keys id FILE' prints the id of a key file."
-            );
+            : SignedName.TryParse(text)?.Key.ClientId
+                ?? throw new FormatException(
+                    $"'{text}' is not a client id, which has 32 hexadecimal digits. 'pbft keys id FILE' prints the id of a key file."
+                );
 }

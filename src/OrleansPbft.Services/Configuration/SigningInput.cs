@@ -19,10 +19,10 @@ internal readonly struct SigningInput
     public static SigningInput Founding(ClusterConfiguration founding) => Of("found", founding.Digest.ToHex());
 
     /// <summary>
-    /// The statement that a new key signs to prove that it belongs to a member. Without this proof, a member could
-    /// register another member's public key as its own.
+    /// The statement that a new key signs to prove that it belongs to a member, or to the holder in a
+    /// <see cref="ClientClaim"/>. Without this proof, a member could register another's public key as its own.
     /// </summary>
-    public static SigningInput Possession(string member) => Of("possess", member);
+    public static SigningInput Possession(string holder) => Of("possess", holder);
 
     /// <summary>The statement of a <see cref="KeyConsent"/>.</summary>
     public static SigningInput Consent(string organisation) => Of("consent", organisation);

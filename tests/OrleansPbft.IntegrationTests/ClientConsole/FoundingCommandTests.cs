@@ -81,6 +81,47 @@ public sealed class FoundingCommandTests : IAsyncLifetime
         Assert.Empty(ClusterFile.Load(PathOf("doc.json"), allowsUnsigned: true).Signatures);
     }
 
+    [Theory]
+    [InlineData("domain:d:keys")]
+    [InlineData("client:d")]
+    [InlineData("client:further")]
+    public async Task A_founder_does_not_sign_if_the_assembler_claims_a_key_without_its_proof(string setting)
+    {
+        await AssembleAsync("doc.json");
+        var honest = ClusterFile.Load(PathOf("doc.json"), allowsUnsigned: true);
+        using var victim = KeyPair.Create();
+        var settings = honest
+            .Founding.Settings.Add("domain:d:member", "d")
+            .SetItem(setting, setting == "domain:d:keys" ? $"{victim.ClientId}" : $"{victim}");
+        ClusterFile
+            .Of(new ClusterConfiguration(ConfigurationChanges.Of(settings)), honest.ClientProofs)
+            .Save(PathOf("doc.json"));
+
+        await RefusedAsync($"holds the key {victim.ClientId}", "keys sign /doc.json --folder /a");
+    }
+
+    [Fact]
+    public async Task An_authority_is_founded_with_its_proof_and_not_with_its_id_or_consent()
+    {
+        foreach (var unproven in new[] { "keys id /bank.pem", "keys consent /bank.pem bank" })
+            Assert.Contains("FILE bank --authority", await AssembleWithAsync(unproven), StringComparison.Ordinal);
+
+        Assert.Equal("", await AssembleWithAsync("keys consent /bank.pem bank --authority"));
+        await DoneAsync("keys sign /doc.json --folder /a");
+
+        using var key = KeyFile.Load(PathOf("bank.pem"));
+        var founded = ClusterFile.Load(PathOf("a/cluster.json"));
+        Assert.Equal(key.ClientId, Assert.Single(founded.Current.RoleAuthority));
+        Assert.Null(founded.ClientProofs);
+
+        async Task<string> AssembleWithAsync(string command)
+        {
+            var domain = $"domain=bank member=a keys={(await RunAsync(command)).Output.Trim()}";
+            string[] files = [PathOf("a/member.json"), "--out", PathOf("doc.json")];
+            return (await ConsoleRun.OfAsync(["keys", "assemble", .. files, "--role-authority", domain])).Errors;
+        }
+    }
+
     [Fact]
     public async Task Only_the_founders_own_admin_key_signs()
     {

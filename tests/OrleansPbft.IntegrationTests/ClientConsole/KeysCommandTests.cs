@@ -167,8 +167,7 @@ public sealed class KeysCommandTests : IDisposable
 
         Assert.Equal(ExitCode.Done, run.ExitCode);
         using var key = KeyFile.Load(Path.Combine(_directory, "alice", "client.pem"));
-        Assert.True(ClientList.TryParse(run.Json.GetProperty("line").GetString()!, out var clients, out _));
-        Assert.Equal([new(key.PublicKey, "alice")], clients);
+        AssertProves("alice", key.PublicKey, run.Json.GetProperty("line").GetString()!);
         Assert.Equal(key.PublicKey.ClientId.ToString(), run.Json.GetProperty("client").GetString());
         AssertSameAsPublic(Path.Combine(_directory, "alice"), "cluster.json");
     }
@@ -261,9 +260,26 @@ public sealed class KeysCommandTests : IDisposable
         File.Copy(Path.Combine(folder, "client.pem"), file);
 
         var key = KeyIn(folder, "client.pem");
-        Assert.Equal(new(key, "bob"), KeysCommand.ClientOf(folder));
-        Assert.Equal(new(key, "shop"), KeysCommand.ClientOf(file));
+        AssertProves("bob", key, folder);
+        AssertProves("shop", key, file);
         Assert.Throws<UsageException>(() => KeysCommand.ClientOf($"{file}.missing"));
+    }
+
+    [Fact]
+    public void No_name_that_a_rival_lists_hinders_the_removal_of_a_client()
+    {
+        var (bank, rival) = (new ClientId(1), new ClientId(2));
+        var ada = new ListedEntry($"{new ClientId(3)}", "ada@bank", By: $"{bank}");
+        List<ListedEntry> all =
+        [
+            new($"{new ClientId(4)}", ada.Client, By: $"{rival}"),
+            new($"{new ClientId(5)}", ada.Name, By: $"{rival}"),
+            ada,
+        ];
+
+        Assert.Equal(ada, KeysCommand.FindEntry(all, ada.Client, bank));
+        Assert.Equal(ada, KeysCommand.FindEntry(all, ada.Name, bank));
+        Assert.Throws<UsageException>(() => KeysCommand.FindEntry(all[..^1], ada.Name, bank));
     }
 
     [Fact]
@@ -283,6 +299,13 @@ public sealed class KeysCommandTests : IDisposable
     public void Dispose() => Directory.Delete(_directory, recursive: true);
 
     private Task<ConsoleRun> InitAsync() => ConsoleRun.OfAsync("keys", "init", "--replicas", "4", "--out", Out);
+
+    private static void AssertProves(string name, PublicKey key, string given)
+    {
+        var proof = KeysCommand.ClientOf(given);
+        Assert.Equal((name, key), (proof.Name, proof.Key));
+        Assert.True(SigningInput.Possession(name).IsSignedBy(key, proof.Signature));
+    }
 
     private static PublicKey KeyIn(string folder, string name) =>
         KeyFile.PublicKeyIn(Path.Combine(folder, name))!.Value;

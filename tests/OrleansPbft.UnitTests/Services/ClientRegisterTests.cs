@@ -56,10 +56,10 @@ public sealed class ClientRegisterTests
         Refuses("stays on the list", new AllowClient($"{Operator}", "me"));
         Refuses("32 hexadecimal digits", new AllowClient("A11CE", "alice"));
         Refuses("32 hexadecimal digits", new AllowClient($"{Alice}".ToUpperInvariant(), "alice"));
-        Refuses("1 to 64 letters", new AllowClient($"{Alice}", ""));
-        Refuses("1 to 64 letters", new AllowClient($"{Alice}", "a\nb"));
+        Refuses("1 to 64 ASCII letters", new AllowClient($"{Alice}", ""));
+        Refuses("1 to 64 ASCII letters", new AllowClient($"{Alice}", "a\nb"));
         // A non-ASCII letter takes six bytes in JSON, so a page of such names might not fit into a reply.
-        Refuses("1 to 64 letters", new AllowClient($"{Alice}", "álice"));
+        Refuses("1 to 64 ASCII letters", new AllowClient($"{Alice}", "álice"));
 
         Assert.Equal(root, ((IStateMachine)_register).State.Root);
     }

@@ -223,7 +223,7 @@ public sealed class ConfigurationServiceTests
     {
         var renewal = _test.Renewal("d", "d/2");
         _test.Pass(_test.Current.ToMembers("a", "b", "c", "e"));
-        _test.Pass(Wider);
+        _test.Pass(Changes(("client:d", null)));
         var proposal = _test.Open("b", Widest);
 
         _test.AssertRefused("d is no member in epoch 2", _test.Response("d", proposal, Approve));

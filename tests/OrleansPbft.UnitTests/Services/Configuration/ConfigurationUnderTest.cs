@@ -81,7 +81,7 @@ internal sealed class ConfigurationUnderTest
         Assert.Equal(before, (Service.State.Root, Service.HasEnded, Clients.State.Root));
     }
 
-    /// <summary>Makes a proposal, with a proof for each key of a member in it.</summary>
+    /// <summary>Makes a proposal, with a proof for each key in it.</summary>
     public Propose Proposal(string member, ConfigurationChanges changes, string? key = null)
     {
         Dictionary<string, byte[]> proofs = [];
@@ -91,7 +91,10 @@ internal sealed class ConfigurationUnderTest
                 proofs[one.Fingerprint] = SigningInput.Possession(holder).Sign(PairOf(one));
         }
 
-        return Propose.Of(Current, Service.RecordOf(member), changes, proofs, Key(key ?? $"{member}/admin"));
+        return Propose.Of(Current, Service.RecordOf(member), changes, proofs, Key(key ?? $"{member}/admin")) with
+        {
+            ClientProofs = [.. changes.Values.SelectMany(static change => ProveClients(change.Key, change.Value))],
+        };
     }
 
     public Proposal Open(string member, ConfigurationChanges changes) => Send(Proposal(member, changes)).Open!;
@@ -129,6 +132,19 @@ internal sealed class ConfigurationUnderTest
 
     public RenewVotingKey Renewal(string member, string next, string? key = null) =>
         RenewVotingKey.Of(Current, member, ProvenKey.Of(member, Key(next)), Now, Key(key ?? $"{member}/admin"));
+
+    private static IEnumerable<string> ProveClients(string setting, string? value) =>
+        setting.Split(':') switch
+        {
+            ["client", var name] when PublicKey.TryParse(value, out var key) =>
+            [
+                $"{ClientClaim.Prove(name, PairOf(key))}",
+            ],
+            ["domain", var name, "keys"] => RoleAuthorityList
+                .ParseKeys(value ?? "")
+                .Select(id => $"{ClientClaim.Prove(ClientClaim.AuthorityOf(name), FindPair(id)!)}"),
+            _ => [],
+        };
 
     private void Enter()
     {

@@ -33,24 +33,33 @@ public sealed class DomainTests
     [Fact]
     public void A_server_gets_only_users_of_its_own_domain_whose_names_have_one_at_sign()
     {
-        AssertRefused("end with @rival", "rival", GrainCall.AllowUsers(IdOf("web@rival"), new("north", [])));
+        AssertRefused(
+            "for users whose names end with @rival",
+            "rival",
+            GrainCall.AllowUsers(IdOf("web@rival"), new("north", []))
+        );
         AssertRefused("no other @", "web@rival", GrainCall.WhoAmI with { User = new("ada@north@rival", []) });
     }
 
     [Fact]
     public void Other_members_see_that_an_authority_has_borrowed_a_name_of_its_own_people()
     {
-        _cluster.Call("rival", GrainCall.SetRoles(IdOf("rival"), "saver@rival", ["teller"]));
+        _cluster.Call("rival", GrainCall.SetRoles(IdOf("rival"), "saver@rival", ["teller", "teller"]));
         _cluster.Call("rival", GrainCall.RemoveRoles(IdOf("rival")));
         var read = GrainCall.ReadHistory(RoleCalls.HistorySubject, "rival", new() { OldestFirst = true });
 
-        var entries = HistoryJson.Decode(_cluster.Call("a/client", read).Span).Entries;
+        var page = HistoryJson.Decode(_cluster.Call("a/client", read).Span);
 
         Assert.Equal(
             [$"SetRoles {IdOf("rival")} saver@rival [\"teller\"]", $"RemoveRoles {IdOf("rival")} saver@rival "],
-            entries.Select(static entry =>
+            page.Entries.Select(static entry =>
                 $"{entry.Method} {string.Join(' ', entry.Changes!.Select(static change => change.Value))}"
             )
+        );
+        Assert.EndsWith(
+            ", the authority of rival",
+            HistoryText.Describe(page, default).First(),
+            StringComparison.Ordinal
         );
         AssertRefused("Only role authorities and members", "ada@north", read);
     }
@@ -91,6 +100,26 @@ public sealed class DomainTests
 
         Assert.Null(_cluster.Directory.Find(Key("ada@north").ClientId));
         Assert.Equal(size, _cluster.Grains.Values.Size);
+    }
+
+    [Fact]
+    public void A_domain_that_has_used_its_share_of_the_quota_can_only_remove_names()
+    {
+        var share =
+            _cluster.Configuration.Current.Options.MaxStateBytes / 2 / _cluster.Grains.RoleAuthority.Domains.Length;
+        var named = Enumerable
+            .Range(0, 200)
+            .TakeWhile(number => _cluster.Submit("rival", Name(number)).Status == ExecutionStatus.Done)
+            .Count();
+
+        AssertRefused("its share of the quota", "rival", Name(named));
+        for (var number = 0; number < named; number++)
+            _cluster.Call("rival", GrainCall.RemoveRoles(IdOf($"x/{number}")));
+        _cluster.Enroll("bob@north");
+        Assert.InRange(_cluster.Grains.Values.Size, share / 10, share);
+
+        static GrainCall Name(int number) =>
+            GrainCall.SetRoles(ConsentOf($"x/{number}", "rival"), $"{number:d58}@rival", ["teller"]);
     }
 
     [Theory]
@@ -148,6 +177,60 @@ public sealed class DomainTests
         void Refused(string reason, ConfigurationChanges changes) =>
             configuration.AssertRefused(reason, configuration.Proposal("a", changes));
     }
+
+    [Fact]
+    public void A_further_client_is_captured_neither_by_a_domain_nor_by_a_member_of_its_name()
+    {
+        var configuration = _cluster.Configuration;
+        configuration.Pass(Changes(("client:audit", $"{Key("audit")}")));
+        var domain = configuration.Proposal(
+            "d",
+            Changes(("domain:audit:member", "d"), ("domain:audit:keys", IdOf("audit")))
+        );
+        var member = configuration.Proposal("d", configuration.Current.ToMembers([.. Founders, "audit"]));
+
+        configuration.AssertRefused(
+            "keys consent FILE audit --authority",
+            domain with
+            {
+                ClientProofs = [$"{ClientClaim.Prove("audit", Key("audit"))}"],
+            }
+        );
+        configuration.AssertRefused("has a client audit already", member);
+    }
+
+    [Fact]
+    public void A_proposal_adds_a_limited_number_of_clients()
+    {
+        var clients = Enumerable
+            .Range(0, ClientClaim.MaxInProposal + 1)
+            .Select(static number => ($"client:x{number}", (string?)$"{Key($"x/{number}")}"));
+
+        _cluster.Configuration.AssertRefused(
+            "adds at most",
+            _cluster.Configuration.Proposal("d", Changes([.. clients]))
+        );
+    }
+
+    [Fact]
+    public void A_refusal_to_touch_the_key_of_another_domain_fits_the_call()
+    {
+        AssertRefused("needs a new key", "rival", GrainCall.SetRoles(IdOf("ada@north"), "ada@rival", []));
+        AssertRefused("Only the authority of its own domain", "rival", GrainCall.RemoveRoles(IdOf("ada@north")));
+    }
+
+    [Fact]
+    public void A_key_can_be_listed_under_its_name() =>
+        AssertDone(
+            _cluster.Submit("north", IClientList.ServiceName, new AllowClient(IdOf("ada@north"), "ada@north").Encode())
+        );
+
+    [Fact]
+    public void An_unlisted_client_is_told_to_pass_on_a_consent_and_to_keep_its_key() =>
+        Assert.Matches(
+            "keys consent.*Keep the key file",
+            new PbftNotListedException(Key("spare").ClientId, mayHaveExecuted: false).Message
+        );
 
     [Fact]
     public void No_proposal_adds_an_authority_without_a_domain()

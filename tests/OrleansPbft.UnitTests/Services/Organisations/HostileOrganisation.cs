@@ -132,6 +132,31 @@ internal sealed class HostileOrganisation
             _cluster.Submit("web@rival", call with { User = new(call.Key, ["judge", "teller"]) });
     }
 
+    /// <summary>Makes proposals that claim a key, each with one of the proofs that it can make, replay or forge.</summary>
+    /// <param name="holder">Its own authority, its own member, or a further client.</param>
+    public IEnumerable<Propose> Claim(string key, string holder)
+    {
+        var changes = Changes(
+            Domain.In(holder) is { } domain
+                ? (
+                    $"domain:{domain}:keys",
+                    string.Join(',', RoleAuthorityList.ParseKeys($"{IdOf(domain)},{IdOf(key)}"))
+                )
+                : (Setting.Client + holder, $"{Key(key)}")
+        );
+        var (own, overheard) = (ClientClaim.Prove(holder, Key("spare")), ClientClaim.Prove("a", Key(key)));
+        string[] proofs =
+        [
+            "",
+            $"{overheard}",
+            $"{overheard with { Name = holder }}",
+            $"{SignedName.TryParse(ConsentOf(key, Domain.In(holder) ?? holder))! with { Name = holder }}",
+            $"{own with { Key = overheard.Key }}",
+            $"{own}",
+        ];
+        return proofs.Select(proof => _cluster.Configuration.Proposal("d", changes) with { ClientProofs = [proof] });
+    }
+
     /// <summary>Chooses the first value half of the time, so that many operations are hostile in only one way.</summary>
     public T Choose<T>(params ReadOnlySpan<T> values) =>
         _random is null || _random.Next(2) == 0 ? values[0] : values[_random.Next(1, values.Length)];

@@ -86,6 +86,41 @@ public sealed class HostileOrganisationTests
         Assert.Equal(BuiltInOperations.All.Append(HostileOrganisation.ForUser).Order(), succeeded.Order());
     }
 
+    [Theory]
+    [InlineData("authority@rival")]
+    [InlineData("d")]
+    [InlineData("further")]
+    public void An_approved_proposal_captures_no_key_of_another_organisation(string holder)
+    {
+        var cluster = new FederationUnderTest();
+        var victim = new HonestOrganisation(cluster);
+        var attacker = new HostileOrganisation(cluster, victim, random: null);
+        var configuration = cluster.Configuration;
+        cluster.AgreeOnProgram();
+        var before = victim.Describe().ToArray();
+
+        foreach (var key in HonestOrganisation.Keys)
+        {
+            ProposeAndApprove(key);
+            AssertUnchanged(before, victim, $"The claim of {key}");
+        }
+
+        ProposeAndApprove("spare"); // the same steps succeed with a key that the attacker holds
+        Assert.Contains(new(holder, TestMembers.Key("spare").ClientId), ClientClaim.In(configuration.Current));
+        victim.UseRights();
+
+        // To the other members, each of these proposals looks like the rotation of a key.
+        void ProposeAndApprove(string key)
+        {
+            foreach (var proposal in attacker.Claim(key, holder))
+            {
+                cluster.Submit("rival", IConfigurationService.ServiceName, proposal.Encode());
+                if (configuration.Service.RecordOf("d").Open is { } open)
+                    configuration.Answer(open, approving: "bc", ready: "bcd");
+            }
+        }
+    }
+
     /// <summary>Reads a cell such as "Grains: `Exists`, `GetState`. Clients: `list`".</summary>
     private static string[] OperationsIn(string cell) =>
         [

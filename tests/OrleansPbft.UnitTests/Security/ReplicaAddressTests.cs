@@ -3,8 +3,8 @@ using OrleansPbft.Services;
 
 namespace OrleansPbft.Security.Tests;
 
-/// <summary>The addresses and clients that people write on a command line.</summary>
-public sealed class AddressAndClientListTests
+/// <summary>The addresses that people write on a command line.</summary>
+public sealed class ReplicaAddressTests
 {
     [Theory]
     [InlineData("127.0.0.1:7000", "127.0.0.1", 7000)]
@@ -65,41 +65,5 @@ public sealed class AddressAndClientListTests
             new HashSet<UriHostNameType> { UriHostNameType.Dns, UriHostNameType.IPv4, UriHostNameType.IPv6 },
             accepted
         );
-    }
-
-    [Fact]
-    public void A_list_of_clients_reads_as_it_was_written()
-    {
-        using var alice = KeyPair.Create();
-        using var bob = KeyPair.Create();
-        ListedClient[] clients = [new(alice.PublicKey, "alice"), new(bob.PublicKey, "bob.smith_2-x")];
-
-        Assert.True(
-            ClientList.TryParse($"# these\r\n\n  {clients[0]}\r\n{clients[1]}", out var read, out var problem),
-            problem
-        );
-
-        Assert.Equal(clients, read);
-    }
-
-    [Fact]
-    public void An_invalid_line_in_a_client_list_is_refused_with_its_number()
-    {
-        using var alice = KeyPair.Create();
-        var line = new ListedClient(alice.PublicKey, "alice").ToString();
-
-        ExpectListProblem("\nalice", "Line 2");
-        ExpectListProblem(alice.PublicKey.ToString(), "Line 1");
-        ExpectListProblem($"{alice.PublicKey} a/b", "Line 1");
-        ExpectListProblem($"{line} too", "Line 1");
-        ExpectListProblem($"{line}\n{line}", "already on line 1");
-        ExpectListProblem($"{default(PublicKey)} nobody", "not a P-256 public key");
-    }
-
-    private static void ExpectListProblem(string text, string expected)
-    {
-        Assert.False(ClientList.TryParse(text, out var clients, out var problem));
-        Assert.Empty(clients);
-        Assert.Contains(expected, problem, StringComparison.Ordinal);
     }
 }
