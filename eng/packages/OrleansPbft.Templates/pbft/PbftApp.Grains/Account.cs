@@ -23,6 +23,9 @@ public interface IAccount : IReplicatedGrain, IGrainWithStringKey
     Task<long> Balance();
 }
 
+/// <summary>An outgoing payment. A history keeps no arguments, so this event says where the money went.</summary>
+public sealed record Paid(string Payee, long Cents);
+
 /// <summary>An incoming payment. The payee can prove this event without revealing the balance.</summary>
 public sealed record Received(string Payer, long Cents);
 
@@ -48,6 +51,7 @@ public sealed class Account : ReplicatedGrain, IAccount
         if (cents > _cents)
             throw new InvalidOperationException($"{Key} cannot pay {cents} cents.");
         _cents -= cents;
+        Publish(new Paid(to.GetPrimaryKeyString(), cents));
         return to.Receive(cents);
     }
 

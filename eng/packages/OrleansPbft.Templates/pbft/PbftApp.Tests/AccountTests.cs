@@ -25,16 +25,19 @@ public class AccountTests
     }
 
     [Fact]
-    public async Task The_payee_sees_who_has_paid()
+    public async Task Both_owners_see_a_payment_in_their_histories()
     {
         await OpenAccountsAsync();
         await Alice.Transfer(Bob, 30);
+
+        var ofAlice = await _grains.GetHistoryAsync<IAccount>("alice@bank");
         _grains.SignInAs("bob@bank");
+        var ofBob = await _grains.GetHistoryAsync<IAccount>("bob@bank");
 
-        var history = await _grains.GetHistoryAsync<IAccount>("bob@bank");
-
-        Assert.True(history.Entries[0].Events![0].TryGet<Received>(out var payment));
-        Assert.Equal(new("alice@bank", 30), payment);
+        Assert.True(ofAlice.Entries[0].Events![0].TryGet<Paid>(out var paid));
+        Assert.Equal(new("bob@bank", 30), paid);
+        Assert.True(ofBob.Entries[0].Events![0].TryGet<Received>(out var received));
+        Assert.Equal(new("alice@bank", 30), received);
     }
 
     [Fact]
