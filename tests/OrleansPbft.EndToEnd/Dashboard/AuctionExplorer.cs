@@ -43,9 +43,13 @@ internal sealed class AuctionExplorer(DashboardPage dashboard, ClusterInfo clust
         await Expect(History.Locator(".origin b")).ToHaveTextAsync(["ada@site", "sam@site"]);
         await Expect(Page.Locator("#grain-methods form > button")).ToHaveTextAsync(["Show"]);
         await Expect(Page.Locator("#grain-methods")).ToContainTextAsync("Bid: only for clients with the role bidder.");
+        var shown = Page.GetByRole(AriaRole.Form, new() { Name = "Show" }).Locator("output");
+        await Button("Show").ClickAsync();
+        await Expect(shown).ToContainTextAsync("1500");
 
         await BidAsync("bob", 1800);
 
+        await Expect(shown).ToBeEmptyAsync();
         await Expect(Page.Locator("#grain-state")).ToContainTextAsync("bidderbob@site");
         await Expect(History.First).ToContainTextAsync("by bob@site, says dashboard@site");
         await Expect(Bids.Locator("td")).ToHaveTextAsync(["ada@site", "1500", "bob@site", "1800"]);
@@ -58,21 +62,25 @@ internal sealed class AuctionExplorer(DashboardPage dashboard, ClusterInfo clust
     private async Task CheckReceiptsAsync()
     {
         await Page.GetByRole(AriaRole.Checkbox, new() { Name = "values" }).CheckAsync();
-        var proven = Assert.Single(Receipt.Verify(await DownloadAsync(), cluster).History!.Entries);
+        var proven = Assert.Single(Receipt.Verify(await DownloadAsync("Receipt of entry 2"), cluster).History!.Entries);
         Assert.Equal((2, "ada@site"), (proven.Number, proven.Caller!.User));
         Assert.Contains(proven.Changes!, static change => change.Name == "bids");
 
-        // The silo's own key may not read the history, so the operator gets the receipt of the call.
+        // The silo's own key may not read the history. The receipt of the call reveals more, so it is only suggested.
         await Page.GetByLabel("For the user").ClearAsync();
+        await Button("Receipt of entry 2").ClickAsync();
+        await Expect(Page.Locator("#history-problem")).ToContainTextAsync("reveals its arguments and its result");
+        await Expect(Page.Locator("#receipt-dialog")).ToBeHiddenAsync();
+        await DashboardPage.SaveAsync(Page, "explorer-refused.png");
         Assert.Contains(
             ".Bid(cents: 1500)",
-            Receipt.Verify(await DownloadAsync(), cluster).Entry.Call!.OperationText,
+            Receipt.Verify(await DownloadAsync("Get the call’s receipt"), cluster).Entry.Call!.OperationText,
             StringComparison.Ordinal
         );
 
-        async Task<string> DownloadAsync()
+        async Task<string> DownloadAsync(string button)
         {
-            await Button("Receipt of entry 2").ClickAsync();
+            await Button(button).ClickAsync();
             var (_, text) = await DashboardPage.DownloadAsync(Button("Download"));
             await Button("Close").ClickAsync();
             return text;
@@ -161,7 +169,12 @@ internal sealed class AuctionExplorer(DashboardPage dashboard, ClusterInfo clust
     /// <summary>A fill needs an upgrade, and a quarantine needs a hang. So the test adds both to the silo's answers.</summary>
     private async Task CheckNoticesAsync()
     {
-        await ChangeAnswersAsync("/indexes", static indexes => indexes[0]!["state"] = $"{IndexState.Filling}");
+        await ChangeAnswersAsync("/indexes", static indexes =>
+        {
+            indexes[0]!["state"] = $"{IndexState.Filling}";
+            indexes[0]!["unindexed"] = 1;
+        });
+        await ChangeAnswersAsync("/unindexed", static page => page["keys"] = new JsonArray(NewLot));
         await ChangeAnswersAsync("/v1/status", static status =>
             status["replicas"]![1]!["health"]!["quarantines"] = JsonNode.Parse(
                 """[{"calls":"Lot.Bid","hasHung":true}]"""
@@ -172,6 +185,8 @@ internal sealed class AuctionExplorer(DashboardPage dashboard, ClusterInfo clust
         await Page.ReloadAsync();
 
         await Expect(Page.GetByRole(AriaRole.Progressbar, new() { Name = "Filling Sales" })).ToBeVisibleAsync();
+        await Expect(Page.Locator("#index-fills")).ToContainTextAsync("Sales lacks 1 grain,");
+        await Expect(Page.Locator("#index-fills a")).ToHaveAttributeAsync("href", $"#grains/Lot/{NewLot}");
         await Expect(Page.Locator("#call-problems")).ToContainTextAsync("In quarantine at replica 1: Lot.Bid");
         await DashboardPage.SaveAsync(Page, "explorer-notices.png");
         await Page.UnrouteAllAsync(new() { Behavior = UnrouteBehavior.IgnoreErrors });

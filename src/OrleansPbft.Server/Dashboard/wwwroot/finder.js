@@ -2,12 +2,13 @@
 
 import { grainPath, read } from './api.js';
 import { byId, el, replace, setAttribute, show } from './dom.js';
-import { count, plural } from './format.js';
+import { plural } from './format.js';
 import { Pages } from './pages.js';
 import { rangeForm } from './range.js';
 import { addressOf, linkToGrain } from './routes.js';
 
 const pageSize = 50;
+const unindexedShown = 5;
 
 export class Finder {
   #type = null;
@@ -39,8 +40,6 @@ export class Finder {
     Object.assign(byId('grain-key'), { value: '', placeholder: type.keyType });
     replace(this.#index, el('option', { value: '' }, 'key'), ...type.indexes.map((index) => el('option', {}, index.name)));
     show(this.#index.parentElement, type.indexes.length > 0);
-    if (type.indexes.length > 0) this.#fills.open(() => read(grainPath([type.name, 'indexes'])), ([indexes]) => showFills(indexes));
-    else this.#fills.close();
     this.#list();
   }
 
@@ -56,6 +55,9 @@ export class Finder {
       (pages) => this.#draw(pages.flatMap((page) => page.keys), index ? 'No grain matches.' : 'None exists yet. Open a new key, and call a method.'));
     replace(byId('index-range'), index ? rangeForm(index.name, index.parts, search) : null);
     search({});
+    const { name, indexes } = this.#type;
+    if (indexes.length > 0) this.#fills.open(() => readIncomplete(name, index?.name), ([incomplete]) => showFills(name, incomplete));
+    else this.#fills.close();
   }
 
   #draw(keys, noneText) {
@@ -69,11 +71,21 @@ export class Finder {
   }
 }
 
-/** Lists the indexes that are incomplete. The number of grains is unknown, so a fill has no percentage. */
-function showFills(indexes) {
-  return el('ul', { class: 'warning notices' }, ...indexes.filter((index) => index.state !== 'Ready' || index.unindexed > 0).map(({ name, state, scanned, unindexed }) =>
+/** Reads the incomplete indexes, each with a page of the grains that it lacks. Without a chosen index, all count. */
+async function readIncomplete(type, chosen) {
+  const indexes = await read(grainPath([type, 'indexes']));
+  return Promise.all(indexes
+    .filter(({ name, state, unindexed }) => name === (chosen ?? name) && (state !== 'Ready' || unindexed > 0))
+    .map(async (index) => ({ ...index, lacking: await read(grainPath([type, 'indexes', index.name, 'unindexed'], { limit: unindexedShown })) })));
+}
+
+/** The number of grains is unknown, so a fill has no percentage. */
+function showFills(type, indexes) {
+  return el('ul', { class: 'warning notices' }, ...indexes.map(({ name, state, scanned, unindexed, lacking }) =>
     el('li', {},
       state === 'Ready' ? null : `The index ${name} is ${state.toLowerCase()}: ${plural(scanned, 'grain')} so far. `,
-      unindexed > 0 ? `${name} lacks ${count(unindexed)} whose property has failed.` : null,
+      unindexed > 0 ? `The index ${name} lacks ${plural(unindexed, 'grain')}, for which its getter has failed: ` : null,
+      ...lacking.keys.flatMap((key, i) => [i > 0 ? ', ' : null, linkToGrain(type, key, key)]),
+      lacking.next ? ', …' : null,
       state === 'Filling' ? el('progress', { 'aria-label': `Filling ${name}` }) : null)));
 }

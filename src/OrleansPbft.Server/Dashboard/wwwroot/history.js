@@ -1,10 +1,10 @@
 // Shows one grain's history, newest first: who changed what, and the receipt of each entry.
 
 import { ApiError, grainPath, read, readText } from './api.js';
-import { byId, el, setText, show } from './dom.js';
+import { byId, el, replace, setText, show } from './dom.js';
 import { list, shortDigest } from './format.js';
 import { Pages } from './pages.js';
-import { callReceiptNote, receiptButton } from './receipt.js';
+import { callReceiptNote, offerOnClick, receiptButton } from './receipt.js';
 import { linkToGrain } from './routes.js';
 import { isRecord, showKey, showText, showValue } from './values.js';
 
@@ -73,7 +73,7 @@ export class HistoryPanel {
       ...(entry.events ?? []).map((event) => el('details', {}, el('summary', {}, 'Published ', showText(event.name)), showValue(event.data ?? null))));
   }
 
-  /** The replicas prove an entry only to a caller who may read it. The operator can always get the receipt of the outer call. */
+  /** The replicas prove an entry only to a caller who may read it. */
   async #prove({ grain, key }, { number, cluster, sequence, operation }) {
     const { user, clusterId } = this.#context();
     try {
@@ -83,14 +83,25 @@ export class HistoryPanel {
       return { text, name: `${grain}-${number}`, title: `The receipt of entry ${number}`, note: `It shows the entry’s ${list(shown)} to whoever gets it.` };
     } catch (error) {
       if (!(error instanceof ApiError) || error.code !== 'forbidden' || cluster !== clusterId) throw error;
-      return {
-        text: await readText(`/v1/receipts/${sequence}/${operation}`),
-        name: `call-${sequence}.${operation}`,
-        title: `The receipt of the call that led to entry ${number}`,
-        note: `${user?.name ?? 'The silo’s key'} may not read this history, or the chosen parts of it. So this does not prove the entry itself. ${callReceiptNote}`,
-      };
+      suggestCallReceipt(user, number, sequence, operation);
+      return null;
     }
   }
+}
+
+/** The operator can get the receipt of the outer call. That may reveal more than was ticked, so it needs another click. */
+function suggestCallReceipt(user, number, sequence, operation) {
+  const problem = byId('history-problem');
+  const onclick = offerOnClick(problem, async () => ({
+    text: await readText(`/v1/receipts/${sequence}/${operation}`),
+    name: `call-${sequence}.${operation}`,
+    title: `The receipt of the call that led to entry ${number}`,
+    note: `This does not prove the entry itself. ${callReceiptNote}`,
+  }));
+  replace(problem,
+    `${user?.name ?? 'The silo’s key'} may not read this history, or the chosen parts of it, and so cannot prove entry ${number}. `,
+    'The receipt of the outer call reveals its arguments and its result, whatever is ticked. ',
+    el('button', { type: 'button', class: 'link', onclick }, 'Get the call’s receipt'));
 }
 
 function note(text) {

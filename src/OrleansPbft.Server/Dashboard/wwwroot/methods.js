@@ -61,6 +61,11 @@ export class MethodsPanel {
       methods.length === 0 ? el('p', { class: 'note' }, 'No method can be called over HTTP.') : null);
   }
 
+  /** A change outdates the earlier answers. */
+  #clearAnswers() {
+    for (const form of this.#forms.values()) if (!form.querySelector('[aria-busy]')) replace(form.querySelector('output'));
+  }
+
   #formOf(path, method, examples) {
     const inputs = method.parameters.map((parameter, i) => inputOf(parameter, examples[i]));
     const button = el('button', { type: 'submit', class: method.isReadOnly ? null : 'primary', title: method.isReadOnly ? 'read-only' : null }, method.name);
@@ -75,7 +80,9 @@ export class MethodsPanel {
       replace(answer, 'waiting for f + 1 replicas');
       try {
         const done = await change('POST', path, `{${args.join(',')}}`, this.user);
-        replace(answer, method.result === '' ? 'done' : showValue(done.answer ?? null), ...(method.isReadOnly ? [] : [' · ', linkToTrace(done.sequence, 'see its messages')]));
+        if (!method.isReadOnly) this.#clearAnswers();
+        replace(answer, method.result === '' ? 'done' : showValue(done.answer ?? null), ' · ',
+          method.isReadOnly ? el('span', { class: 'faint' }, `at ${new Date().toLocaleTimeString()}`) : linkToTrace(done.sequence, 'see its messages'));
       } catch (error) {
         if (!(error instanceof ApiError)) throw error;
         replace(answer, el('span', { class: 'failure' }, showText(error.message)));
@@ -85,20 +92,24 @@ export class MethodsPanel {
 
       this.#onCalled();
     };
-    return el('form', { 'aria-label': method.name, autocomplete: 'off', onsubmit }, button,
+    return el('form', { 'aria-label': method.name, autocomplete: 'off', onsubmit },
       ...method.parameters.map(({ name, type, isOptional }, i) => el('label', {}, el('span', {}, name, el('small', {}, ` ${type}${isOptional ? ', optional' : ''}`)), inputs[i])),
-      answer);
+      button, answer);
   }
 }
 
-function explainGrant(client, named, consents = {}) {
-  const [domain, consent] = Object.entries(consents)[0] ?? [named?.domain ?? 'DOMAIN'];
-  const commands = [...(named ? [] : [`set ${consent ?? client} silo@${domain}`]), `users ${client} ${domain} ROLE…`];
+/** consents is missing for a named key, and for a member's key, which consents only through its file. */
+function explainGrant(client, named, consents) {
+  const needsFile = !named && !consents;
+  const [domain, consent] = Object.entries(consents ?? {})[0] ?? [named?.domain ?? 'DOMAIN', client];
+  const naming = `set ${needsFile ? `$(pbft keys consent MEMBER-FOLDER ${domain})` : consent} silo@${domain}`;
+  const commands = [...(named ? [] : [naming]), `users ${client} ${domain} ROLE…`];
   return el('details', {},
     el('summary', {}, `The silo calls ${named ? `as ${named.name}` : 'with a key that has no name'}. To call for a user…`),
     el('p', { class: 'note' }, 'A role authority must give that key a grant. Then reload this page.',
-      named || consent ? null : ' The authority of a domain names a key by what “pbft keys consent” prints, in place of its id.'),
-    ...commands.map((command) => el('p', { class: 'mono' }, `pbft --key authority.pem grains roles ${command}`)));
+      named ? ' In a federation, add --config CLIENT-FOLDER.' : null,
+      needsFile ? ' MEMBER-FOLDER is this silo’s folder, or the application’s key file if it has one. An authority without a domain takes the id in place of the consent.' : null),
+    ...commands.map((command) => el('p', { class: 'mono' }, `pbft ${needsFile ? '--config CLIENT-FOLDER ' : ''}--key authority.pem grains roles ${command}`)));
 }
 
 /** A required record or list begins as its example, which the user edits. */

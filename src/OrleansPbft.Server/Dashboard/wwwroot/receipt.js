@@ -5,22 +5,30 @@ import { byId, el, save, setAttribute, setText } from './dom.js';
 
 export const callReceiptNote = 'It shows the call and its result to whoever gets it.';
 
-/** fetchReceipt() returns { text, name, title, note }. If it fails, the element "problem" says why. */
 export function receiptButton(number, problem, fetchReceipt) {
-  const onclick = async ({ currentTarget: button }) => {
+  return el('button', { type: 'button', class: 'link', 'aria-label': `Receipt of entry ${number}`, onclick: offerOnClick(problem, fetchReceipt) }, 'Receipt');
+}
+
+/**
+ * Makes a button's listener. fetchReceipt() returns { text, name, title, note }, or null after it has filled the element
+ * "problem". If it fails, that element says why.
+ */
+export function offerOnClick(problem, fetchReceipt) {
+  return async ({ currentTarget: button }) => {
     setText(problem, '');
     setAttribute(button, 'aria-busy', true); // a quorum must sign the receipt, so the request may last until the silo's time-out
     try {
-      offer(await fetchReceipt());
+      const receipt = await fetchReceipt();
+      if (receipt) offer(receipt);
     } catch (error) {
       if (!(error instanceof ApiError)) throw error;
       setText(problem, error.message);
-      problem.scrollIntoView({ block: 'nearest' });
     } finally {
       setAttribute(button, 'aria-busy', null);
     }
+
+    if (problem.hasChildNodes()) problem.scrollIntoView({ block: 'nearest' });
   };
-  return el('button', { type: 'button', class: 'link', 'aria-label': `Receipt of entry ${number}`, onclick }, 'Receipt');
 }
 
 function offer({ text, name, title, note }) {
