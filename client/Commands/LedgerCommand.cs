@@ -42,23 +42,28 @@ internal static class LedgerCommand
             if (index < 0)
                 throw new UsageException($"{index} is not an index. The ledger begins with entry 0.");
             Receipt receipt;
+            string whyOmitted;
             if (parse.GetValue(audit) is { } path)
             {
                 var folder = await AuditFolder.OpenAsync(path.FullName, cluster: null, cancelled);
                 receipt = folder.GetReceipt(index);
                 receipt.Verify(folder.Cluster);
+                whyOmitted =
+                    "the folder does not have that. 'ledger audit --bodies' archives the calls that its key may read.";
             }
             else
             {
                 var client = await context.ConnectAsync(parse, cancelled);
                 receipt = await client.GetReceiptAsync(index, cancelled);
+                whyOmitted =
+                    receipt.Body.IsEmpty && await new LedgerClient(client).IsErasedAsync(index, cancelled)
+                        ? "that was erased."
+                        : "this key may not read that. Use the caller's key, with --key or --config.";
             }
 
             if (receipt.Body.IsEmpty)
                 await context.Io.Errors.WriteLineAsync(
-                    parse.GetValue(audit) is null
-                        ? "This receipt does not say what was called: that was erased, or this key may not read it. Use the caller's key, with --key or --config."
-                        : "This receipt does not say what was called, because the folder does not have that. 'ledger audit --bodies' archives the calls that its key may read."
+                    $"This receipt does not say what was called, because {whyOmitted}"
                 );
             if (parse.GetValue(output) is not { } file)
                 return CommandOutput.Bytes(Encoding.UTF8.GetBytes($"{receipt}"), new { receipt = $"{receipt}" });

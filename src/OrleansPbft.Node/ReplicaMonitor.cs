@@ -124,6 +124,7 @@ internal sealed class ReplicaMonitor : ILoopObserver
             Storage = _hasStepped ? DescribeStorage() : null,
             OldestWork = DescribeWaiting(_backlog?.OldestWork),
             OldestRequest = DescribeWaiting(_backlog?.OldestRequest),
+            UnindexedGrains = _backlog?.UnindexedGrains is > 0 and var unindexed ? unindexed : null,
             CallProblems = Array.ConvertAll(CallProblems, static problem => problem with { Cause = null }),
             Quarantines = _resources.ListQuarantines(),
         };

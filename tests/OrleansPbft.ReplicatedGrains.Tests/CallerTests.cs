@@ -268,7 +268,10 @@ public sealed class CallerTests
         Assert.NotNull((await ada.GetReceiptAsync(index, Cancelled)).Verify(web.Cluster).Entry.Call);
         Assert.Null((await ForUser(web, "eve").GetReceiptAsync(index, Cancelled)).Verify(web.Cluster).Entry.Call);
         await Assert.ThrowsAsync<NotSupportedException>(() => new LedgerClient(ada).EraseAsync(index, Cancelled));
+        var ofOtherKey = new LedgerClient(silo.Services.GetRequiredService<IPbftClient>());
+        Assert.False(await ofOtherKey.IsErasedAsync(index, Cancelled));
         await new LedgerClient(web).EraseAsync(index, Cancelled);
+        Assert.True(await ofOtherKey.IsErasedAsync(index, Cancelled));
         await silo.StopAsync(Cancelled);
     }
 
@@ -285,6 +288,7 @@ public sealed class CallerTests
         await authority.AllowUsersAsync(silo.Services.GetRequiredService<CallerKey>().Keys.ClientId, Grant, Cancelled);
         await ExpectAsync(Who, Ada, HttpStatusCode.OK, "ada@bank by silo [teller]");
         await ExpectAsync(Who, Eve, HttpStatusCode.OK, "ève@bank by silo []");
+        await ExpectAsync(Who, """{"name":"ada@bank"}""", HttpStatusCode.OK, "ada@bank by silo []");
         await ExpectAsync(Who, """{"name":"ada@rival","roles":[]}""", HttpStatusCode.Forbidden, "@bank");
         await ExpectAsync("POST grains/Witness/Recur?key=a", Eve, HttpStatusCode.Forbidden, "the role teller");
 
@@ -293,6 +297,8 @@ public sealed class CallerTests
         await ExpectAsync("GET grains/Witness/keys", user: null, HttpStatusCode.OK, AdaName);
         foreach (var read in new[] { "state?", "keys?", "events?", "entries?collection=any&" })
             await ExpectAsync($"GET grains/Witness/{read}key={AdaName}", Eve, HttpStatusCode.Forbidden, "may not read");
+        await ExpectAsync("GET grains/Witness/state?key=a", Ada, HttpStatusCode.Forbidden, "The user ada@bank of");
+        await ExpectAsync("GET grains/Witness/state?key=a", Ada, HttpStatusCode.Forbidden, "the State of Witness/a.");
 
         const string Find = $"GET grains/Witness/indexes/Notes?value={AdaName}";
         await ExpectAsync($"{Find}&value=1", Ada, HttpStatusCode.OK, AdaName);
@@ -301,6 +307,10 @@ public sealed class CallerTests
         await ExpectAsync($"{Find}&local=true", Eve, HttpStatusCode.Forbidden, "may not query");
         await ExpectAsync(Find, user: null, HttpStatusCode.Forbidden, "may not query");
         await ExpectAsync($"{Find}&local=true", user: null, HttpStatusCode.OK, AdaName);
+        await ExpectAsync(Find, user: null, HttpStatusCode.Forbidden, "The client silo (");
+        await ExpectAsync(Find, Ada, HttpStatusCode.OK, "\"next\":null");
+        foreach (var range in new[] { Find, "GET grains/Witness/entries?key=a&collection=any" })
+            await ExpectAsync($"{range}&values=1", Ada, HttpStatusCode.BadRequest, "has no parameter");
         await ExpectAsync("GET grains/Witness/indexes", Ada, HttpStatusCode.OK, "Ready");
         await ExpectAsync("GET grains/Witness/indexes/Notes/unindexed", user: null, HttpStatusCode.OK, "[]");
         await ExpectAsync(

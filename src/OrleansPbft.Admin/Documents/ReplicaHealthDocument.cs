@@ -81,6 +81,9 @@ public sealed record ReplicaHealthDocument
     /// <summary>The oldest unanswered request from a grain to an external system. Null if there is none.</summary>
     public WaitingWorkDocument? OldestRequest { get; init; }
 
+    /// <summary>How many grains an index lacks because its getter has failed, summed over all indexes. Null for none.</summary>
+    public long? UnindexedGrains { get; init; }
+
     /// <summary>
     /// The newest problem of each <see cref="CallProblemDocument.Kind"/> in the last hour. A restart or a new epoch
     /// empties the list. Only members of the cluster get the names of the calls.

@@ -82,6 +82,16 @@ internal sealed class GrainClient(IPbftClient client)
     public static (string Message, string? Details) SplitDetails(string reason) =>
         reason.Split(DetailsSeparator, 2) is [var message, var details] ? (message, details) : (reason, null);
 
+    /// <summary>Makes the exception for a refusal that has details (see <see cref="SplitDetails"/>).</summary>
+    public static PbftException ToException(ExecutionStatus status, string message, string details)
+    {
+        var thrown = JsonSerializer.Deserialize<ExceptionDetails>(details, Json)!;
+        return thrown.ClassName == typeof(PbftCallIdConflictException).FullName
+                ? new PbftCallIdConflictException(message)
+            : thrown.ClassName == typeof(PbftIndexNotReadyException).FullName ? new PbftIndexNotReadyException(message)
+            : new PbftOperationException(status, message) { Details = thrown };
+    }
+
     /// <summary>Sends a call as a query or as an ordered request, and throws if the replicas refuse the call.</summary>
     public async Task<GrainAnswer> AskAsync(GrainCall call, bool isReadOnly, CancellationToken cancellationToken)
     {
@@ -99,11 +109,7 @@ internal sealed class GrainClient(IPbftClient client)
         }
         catch (PbftOperationException refusal) when (SplitDetails(refusal.Message) is (var message, { } details))
         {
-            var thrown = JsonSerializer.Deserialize<ExceptionDetails>(details, Json)!;
-            throw thrown.ClassName == typeof(PbftCallIdConflictException).FullName
-                ? new PbftCallIdConflictException(message)
-            : thrown.ClassName == typeof(PbftIndexNotReadyException).FullName ? new PbftIndexNotReadyException(message)
-            : new PbftOperationException(refusal.Status, message) { Details = thrown };
+            throw ToException(refusal.Status, message, details);
         }
     }
 

@@ -63,6 +63,9 @@ internal interface IBacklogSource
     /// <summary>The oldest unanswered request of the outbox; null for none. Thread-safe.</summary>
     WaitingWork? OldestRequest { get; }
 
+    /// <summary>The sum of <see cref="IndexStatus.Unindexed"/> over all indexes. Thread-safe.</summary>
+    long UnindexedGrains { get; }
+
     /// <summary>
     /// The number of unanswered requests by member name, without the members that have none. Thread-safe.
     /// </summary>

@@ -7,7 +7,7 @@ using OrleansPbft.Services;
 namespace OrleansPbft;
 
 /// <summary>
-/// Reads a cluster's ledger, which is the log of ordered calls and their results (docs/guides/receipts.md). The
+/// Reads a cluster's ledger, which is the log of ordered calls and their results. The
 /// replicas retain only the newest entries, up to a size limit. At least f + 1 replicas agree on each answer.
 /// </summary>
 /// <remarks>
@@ -104,6 +104,10 @@ public sealed class LedgerClient
         PbftOperationException.ThrowUnlessDone(
             (await _client.SubmitAsync([new EraseBody(index).Encode()], cancellationToken)).Results[0]
         );
+
+    /// <summary>Tells an erased body from one that this client may not read. A receipt omits both.</summary>
+    internal async Task<bool> IsErasedAsync(long index, CancellationToken cancellationToken) =>
+        EntryPart.Read(await AskAsync(new ReadEntry(index, 0), cancellationToken)).BodyBytes == 0;
 
     internal async Task<LedgerRange> GetRangeAsync(CancellationToken cancellationToken) =>
         JsonSerializer.Deserialize(

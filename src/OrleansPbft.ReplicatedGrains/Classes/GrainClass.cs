@@ -220,8 +220,10 @@ internal sealed class GrainClass
     public bool RetiresEvent(string name) =>
         Type.GetCustomAttributes<RetiredEventAttribute>(inherit: true).Any(retired => retired.Name == name);
 
-    public string DescribeRefusal(GrainData data, ClientId client) =>
-        $"The client {client} may not read the {data} of {Name}. That needs [AllowRead(GrainData.{data})] on its class, and one of the roles that it names. With OwnerOnly, the client's name must be the key.";
+    /// <param name="key">The grain's key; null for all grains.</param>
+    /// <param name="reader">See <see cref="GrainTransaction.DescribeReader"/>.</param>
+    public string DescribeRefusal(GrainData data, string? key, string reader) =>
+        $"{reader} may not read the {data} of {Name}{(key is null ? "" : $"/{key}")}. That needs [AllowRead(GrainData.{data})] on its class, and one of the roles that it names. With OwnerOnly, the reader's name must be the key.";
 
     public static IEnumerable<Type> AncestorsOf(Type? type)
     {

@@ -123,7 +123,9 @@ internal sealed class BuiltInCalls(GrainTransaction transaction)
     private GrainClass RequireReadable(GrainClass grain, GrainData data, string? key) =>
         transaction.Caller is not { } caller || grain.AllowsRead(data, transaction.CallerInfo, key)
             ? grain
-            : throw new UnauthorizedAccessException(grain.DescribeRefusal(data, caller));
+            : throw new UnauthorizedAccessException(
+                grain.DescribeRefusal(data, key, transaction.DescribeReader(caller))
+            );
 
     private byte[] AskFeed<T>(GrainCall call, Func<FeedQuery, T> read)
         where T : class => Write(OpenFeed(call).Answer(Argument<EventPosition?>(call, 1), read));

@@ -9,7 +9,7 @@ namespace OrleansPbft.ReplicatedGrains;
 /// outbox. It knows no grain class, so a replay needs no code of the application.
 /// </summary>
 /// <param name="clock">Is told when scheduled work is due; null if nobody polls.</param>
-/// <param name="indexes">Only tells whether a fill needs a poll to begin, because nobody may call.</param>
+/// <param name="indexes">Counts unindexed grains, and tells whether a fill needs a poll to begin, because nobody may call.</param>
 internal sealed class GrainOutcomeApplier(ReminderClock? clock, IGrainServiceObserver? observer, IndexCatalog indexes)
     : IOutcomeApplier
 {
@@ -25,6 +25,7 @@ internal sealed class GrainOutcomeApplier(ReminderClock? clock, IGrainServiceObs
     private volatile ImmutableSortedDictionary<string, int> _waiting = ImmutableSortedDictionary<string, int>.Empty;
     private volatile WaitingWork? _oldestWork;
     private volatile WaitingWork? _oldestRequest;
+    private long _unindexedGrains;
 
     public StateTable State => _store.State;
 
@@ -44,6 +45,8 @@ internal sealed class GrainOutcomeApplier(ReminderClock? clock, IGrainServiceObs
     public WaitingWork? OldestWork => _oldestWork;
 
     public WaitingWork? OldestRequest => _oldestRequest;
+
+    public long UnindexedGrains => Volatile.Read(ref _unindexedGrains);
 
     /// <summary>True if the last call has changed more than the stored results of calls with ids.</summary>
     public bool WasLastPrivileged { get; private set; }
@@ -70,6 +73,7 @@ internal sealed class GrainOutcomeApplier(ReminderClock? clock, IGrainServiceObs
         _batchEffects = OperationEffects.None;
         OnOutboxChanged();
         _oldestWork = new Reminders(Values).Oldest;
+        CountUnindexed();
         clock?.OnScheduled(_store.MayHaveHidden || indexes.NeedsFill(Values) ? 0 : NextDue);
         return true;
     }
@@ -134,6 +138,10 @@ internal sealed class GrainOutcomeApplier(ReminderClock? clock, IGrainServiceObs
             clock?.OnScheduled(NextDue);
         }
 
+        // A fill runs in polls, and any call may repair a grain.
+        if (_batchEffects.HasFlag(OperationEffects.Polled) || UnindexedGrains > 0)
+            CountUnindexed();
+
         if ((_batchEffects & (OperationEffects.Polled | OperationEffects.Scheduled)) != 0)
             _oldestWork = new Reminders(Values).Oldest;
         _batchEffects = OperationEffects.None;
@@ -155,6 +163,8 @@ internal sealed class GrainOutcomeApplier(ReminderClock? clock, IGrainServiceObs
 
     public IEnumerable<GrainCallTrace> CallsIn(long sequence) =>
         _recorded.Where(recorded => recorded.Sequence == sequence).SelectMany(static recorded => recorded.Calls);
+
+    private void CountUnindexed() => Volatile.Write(ref _unindexedGrains, indexes.CountUnindexed(Values));
 
     private void OnOutboxChanged()
     {

@@ -402,6 +402,12 @@ internal sealed class GrainTransaction : GrainFactoryBase, IDisposable
         );
     }
 
+    /// <summary>Names the <see cref="Caller"/> or its user, as the subject of the sentence that refuses a read.</summary>
+    public string DescribeReader(ClientId caller) =>
+        User is { } user ? $"The user {user.Name} of the client {caller}"
+        : ClientInfo is { } named ? $"The client {named.Name} ({caller})"
+        : $"The client {caller}";
+
     /// <summary>Notes that the call relies on the schema of a class, or of one of its messages.</summary>
     public void UseSchema(GrainClass grain, MessageSlot? slot = null)
     {

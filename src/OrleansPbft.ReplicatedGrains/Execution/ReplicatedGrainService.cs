@@ -69,6 +69,8 @@ internal sealed class ReplicatedGrainService(
 
     public WaitingWork? OldestRequest => _applier.OldestRequest;
 
+    public long UnindexedGrains => _applier.UnindexedGrains;
+
     public bool WasLastPrivileged => _applier.WasLastPrivileged;
 
     public bool Restore(StateTable state) => _applier.Restore(state);

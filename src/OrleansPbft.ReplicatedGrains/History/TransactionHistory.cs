@@ -69,7 +69,9 @@ internal readonly struct TransactionHistory(GrainTransaction transaction)
             )
                 parts &= query.Parts is null
                     ? ~part
-                    : throw new UnauthorizedAccessException(grain.DescribeRefusal(right, caller));
+                    : throw new UnauthorizedAccessException(
+                        grain.DescribeRefusal(right, path.Key, transaction.DescribeReader(caller))
+                    );
         }
 
         var store = new HistoryStore(transaction.State, path);

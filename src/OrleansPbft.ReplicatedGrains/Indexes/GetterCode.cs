@@ -26,7 +26,7 @@ internal sealed class GetterCode
             Read(_methods.GetAt(next).Key);
     }
 
-    /// <summary>A field of the grain that the code uses, and that is not stored; null for none.</summary>
+    /// <summary>A field that the code reads, and that is not stored with its grain or object; null for none.</summary>
     public FieldInfo? UnstoredField { get; private set; }
 
     public override string ToString() => _text.ToString();
@@ -58,7 +58,7 @@ internal sealed class GetterCode
                     or OperandType.InlineTok
                     or OperandType.InlineType
             )
-                AddMember(method.Module.ResolveMember(token, ofType, ofMethod)!);
+                AddMember(method.Module.ResolveMember(token, ofType, ofMethod)!, code);
             else
                 Add(code == OpCodes.Ldstr ? method.Module.ResolveString(token) : Convert.ToHexString(bytes.Span));
         }
@@ -71,24 +71,24 @@ internal sealed class GetterCode
         }
     }
 
-    private void AddMember(MemberInfo member)
+    private void AddMember(MemberInfo member, OpCode code)
     {
         if (member is Type type)
             AddInstance(type);
         else if (member is FieldInfo field)
-            AddField(field);
+            AddField(field, isRead: code != OpCodes.Stfld);
         else
             AddCall((MethodBase)member);
     }
 
-    private void AddField(FieldInfo field)
+    private void AddField(FieldInfo field, bool isRead)
     {
         var owner = field.DeclaringType!;
         Add(NameOf(field));
         AddName(field.FieldType);
         if (field.IsStatic && IsFollowed(owner) && owner.TypeInitializer is { } initializer)
             Follow(initializer);
-        if (owner.IsAssignableTo(typeof(ReplicatedGrain)) && field.IsDefined(typeof(NonSerializedAttribute)))
+        if (isRead && field.IsDefined(typeof(NonSerializedAttribute)))
             UnstoredField ??= field;
     }
 

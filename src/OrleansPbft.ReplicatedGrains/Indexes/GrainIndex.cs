@@ -104,7 +104,7 @@ internal sealed class GrainIndex(GrainClass grain, PropertyInfo property)
         if (_readers.Any(static rule => rule.OwnerOnly) && Layout.Parts[0].Codec.Type != typeof(string))
             return "has OwnerOnly, so its first part must be a string with the owner's name.";
         return Code.UnstoredField is { } unstored
-            ? $"uses {unstored.Name}, which is not stored. Compute the value from stored data."
+            ? $"uses {unstored.Name.TrimStart('<').Split('>')[0]} of {TypeNames.Describe(unstored.DeclaringType!)}, which is not stored. Compute the value from stored data."
             : null;
     }
 

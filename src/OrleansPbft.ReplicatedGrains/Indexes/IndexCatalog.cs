@@ -35,6 +35,10 @@ internal sealed class IndexCatalog(IEnumerable<GrainIndex> declared)
             Open(state, index) is null && IndexStore.InitialStatus(state, index).State != IndexState.Ready
         );
 
+    /// <summary>Sums up <see cref="IndexStatus.Unindexed"/> of all indexes.</summary>
+    public long CountUnindexed(ServiceState state) =>
+        _declared.Values.Sum(index => Open(state, index)?.Status.Unindexed ?? 0);
+
     /// <summary>Opens an index; null until <see cref="Update"/> has added it.</summary>
     public IndexStore? Open(ServiceState state, GrainIndex index) =>
         Read(state).Prefixes.TryGetValue(index, out var prefix) ? new(state, index, prefix) : null;

@@ -128,6 +128,12 @@ internal sealed class KeyLayout
             var value = (reader with { IsExact = true }).ReadAll(codec, JsonElement.Parse(json), what);
             return OrderedKey.Escape(OrderedKey.Encode(value), depth);
         }
+        catch (OperationRejectedException) when (codec is IEnumCodec choices)
+        {
+            throw new OperationRejectedException(
+                $"{what} is '{JsonEncodedText.Encode(text)}', but {TypeNames.Describe(codec.Type)} has only: {string.Join(", ", choices.Names)}."
+            );
+        }
         catch (JsonException) // its message may differ between versions of .NET
         {
             throw new OperationRejectedException($"{what} must be of the type {TypeNames.Describe(codec.Type)}.");

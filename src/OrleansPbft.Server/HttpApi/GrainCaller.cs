@@ -90,22 +90,34 @@ internal sealed class GrainCaller(HttpContext http, GrainUser? user) : IEndpoint
     public async Task<IResult> ReadAsync(
         GrainCall read,
         Func<ReplicatedGrainService, ReplicatedGrainService>? copy = null
-    ) =>
-        TypedResults.Json(
-            user is null
-                ? Inspect(read, copy)
-                : JsonElement.Parse(
-                    (await new GrainClient(Client).AskAsync(read, isReadOnly: true, http.RequestAborted)).Json.Span
-                )
-        );
+    ) => user is null ? TypedResults.Json(Inspect(read, copy)) : await AskReplicasAsync(read);
+
+    /// <summary>Has the replicas answer a built-in read, with the rights of <see cref="Client"/>.</summary>
+    public async Task<IResult> AskReplicasAsync(GrainCall read)
+    {
+        var answer = await new GrainClient(Client).AskAsync(read, isReadOnly: true, http.RequestAborted);
+        return TypedResults.Json(JsonElement.Parse(answer.Json.Span));
+    }
+
+    /// <summary>Translates a refusal of this silo's replica for the <see cref="ProblemMapper"/>.</summary>
+    internal static Exception Translate(OperationRejectedException refusal)
+    {
+        var (message, details) = GrainClient.SplitDetails(refusal.Message);
+        return
+            details is not null
+            && GrainClient.ToException(ExecutionStatus.Rejected, message, details)
+                is PbftIndexNotReadyException notReady
+            ? notReady
+            : new BadHttpRequestException(message, refusal);
+    }
 
     private static GrainUser Parse(string text)
     {
         try
         {
             // Clients disagree on the encoding of other characters in a header, so one name could arrive as another.
-            return Ascii.IsValid(text) && JsonSerializer.Deserialize<GrainUser>(text, GrainClient.Json) is { } user
-                ? user
+            return Ascii.IsValid(text) && JsonSerializer.Deserialize<UserHeader>(text, GrainClient.Json) is { } user
+                ? new(user.Name, user.Roles ?? [])
                 : throw Malformed();
         }
         catch (JsonException)
@@ -131,9 +143,11 @@ internal sealed class GrainCaller(HttpContext http, GrainUser? user) : IEndpoint
         }
         catch (OperationRejectedException refusal)
         {
-            throw new BadHttpRequestException(GrainClient.SplitDetails(refusal.Message).Message, refusal);
+            throw Translate(refusal);
         }
     }
+
+    private sealed record UserHeader(string Name, string[]? Roles = null);
 
     private sealed class TakesUser;
 }

@@ -69,6 +69,7 @@ internal static class GrainsApi
             .WithSummary("The fields and states of a grain; null if it does not exist.");
         data.MapIndexesApi();
         data.MapGet("/{grain}/entries", ReadEntriesAsync)
+            .AddEndpointFilter(RangeParameters.RefuseOthersThan("key", "collection", "after", "limit"))
             .Produces<EntryPageDocument>()
             .WithSummary("A page of one of a grain's durable collections.");
         data.MapGet("/{grain}/events", WatchAsync)

@@ -18,6 +18,7 @@ internal static class IndexesApi
             .WithSummary("The indexes of a grain type, and how far each is filled.");
         indexes
             .MapGet("/{index}", FindAsync)
+            .AddEndpointFilter(RangeParameters.RefuseOthersThan("after", "limit", "local"))
             .WithMetadata(OperationLimiter.Marker)
             .Produces<IndexPage>()
             .ProducesOrderingProblems()
@@ -32,9 +33,8 @@ internal static class IndexesApi
             .WithSummary("A page of the grains for which the getter of an index fails.");
     }
 
-    private static async Task<IResult> FindAsync(
+    private static Task<IResult> FindAsync(
         GrainCaller caller,
-        HttpContext http,
         string grain,
         string index,
         [AsParameters] RangeParameters range,
@@ -45,8 +45,6 @@ internal static class IndexesApi
     )
     {
         var query = GrainCall.FindKeys(grain, index, range.ToQuery(), after, limit);
-        return local
-            ? await caller.ReadAsync(query)
-            : TypedResults.Ok(await new GrainClient(caller.Client).ReadAsync<IndexPage>(query, http.RequestAborted));
+        return local ? caller.ReadAsync(query) : caller.AskReplicasAsync(query);
     }
 }

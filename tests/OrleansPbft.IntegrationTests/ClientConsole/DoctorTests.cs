@@ -331,6 +331,22 @@ public sealed class DoctorTests
     }
 
     [Theory]
+    [InlineData(0, null)]
+    [InlineData(2, "because its getter has failed: 2.")]
+    public void The_median_number_of_unindexed_grains_is_reported(int count, string? cause)
+    {
+        var status = Status(Healthy(0), Lacking(1, count), Lacking(2, count), Lacking(3, 99));
+
+        AssertWarning(DoctorCommand.Describe(status), "grains-unindexed", cause);
+
+        static ReplicaStatusDocument Lacking(int id, int grains) =>
+            Healthy(id) with
+            {
+                Health = Healthy(id).Health! with { UnindexedGrains = grains },
+            };
+    }
+
+    [Theory]
     [InlineData("work-late", 59, null)]
     [InlineData("work-late", 60, "The oldest scheduled work has waited for 60 s: Pay.")]
     [InlineData("outbox-late", 59, null)]

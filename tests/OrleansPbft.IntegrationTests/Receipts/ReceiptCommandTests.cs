@@ -148,7 +148,11 @@ public sealed class ReceiptCommandTests(LedgerSilo silo) : IClassFixture<LedgerS
         await silo.RunAsync("ledger", "erase", $"{index}", "--key", silo.AuthorityKey).Says("is erased");
 
         var again = await silo.RunAsync("ledger", "receipt", $"{index}", "--out", after).Says();
-        Assert.Contains("does not say what was called", again.Errors, StringComparison.Ordinal);
+        Assert.Contains(
+            "does not say what was called, because that was erased.",
+            again.Errors,
+            StringComparison.Ordinal
+        );
         await VerifyAsync(after).Says("made a call.", $"entry {index} in");
         await VerifyAsync(before).Says("secret");
         await silo.RunAsync("ledger", "history", "person").Says("(erased)");

@@ -180,7 +180,7 @@ public sealed class OwnHostTests : IAsyncDisposable
         foreach (var path in paths.Append("/health/ready"))
         {
             using var answer = await _http.GetAsync(
-                Ours(app) + path.Replace("{id}", "0", StringComparison.Ordinal) + "?key=a",
+                Ours(app) + path.Replace("{id}", "0", StringComparison.Ordinal) + "?key=a&collection=a",
                 Cancelled
             );
             Assert.True(

@@ -182,6 +182,25 @@ public sealed class FaultyAsset : AssetBase
     }
 }
 
+public sealed class CachingState
+{
+    public string? Stored { get; set; }
+
+    [field: NonSerialized]
+    public string Cache { get; set; } = "";
+}
+
+public sealed class CachingAsset : AssetBase
+{
+    public CachingState? Details { get; set; }
+
+    [Indexed]
+    public string? Cached => Details?.Cache;
+
+    [Indexed]
+    public string? Initializing => (Details ?? new()).Stored;
+}
+
 public sealed class InvalidAsset : AssetBase
 {
     [NonSerialized]

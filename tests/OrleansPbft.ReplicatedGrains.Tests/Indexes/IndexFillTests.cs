@@ -2,6 +2,7 @@ using System.Text.Json;
 using Microsoft.Extensions.DependencyInjection;
 using OrleansPbft.Client;
 using OrleansPbft.Core;
+using OrleansPbft.Server;
 using OrleansPbft.Services;
 using OrleansPbft.Testing;
 using static OrleansPbft.ReplicatedGrains.Tests.Indexes.AssetTester;
@@ -183,6 +184,22 @@ public sealed class IndexFillTests
         Poll(service, Later with { Timestamp = clock.Next.Due });
         Assert.Equal(new("Owner", IndexState.Ready, 1, 0), StatusOf(service));
         Assert.Equal(Instant.Never, clock.Next.Due);
+    }
+
+    [Fact]
+    public async Task The_operator_learns_of_a_fill_and_of_unindexed_grains_until_they_are_repaired()
+    {
+        var service = Restore<FaultyAsset>(await StoreAsync<PlainAsset>("throw", "ann"), clock: null);
+        var query = GrainCall.FindKeys("Asset", "Owner", Ann.Query, after: null, limit: 1);
+        var refusal = Assert.ThrowsAny<OperationRejectedException>(() => service.Inspect(query));
+        Assert.IsType<PbftIndexNotReadyException>(GrainCaller.Translate(refusal));
+
+        Poll(service, Later);
+        Assert.Equal(1, service.UnindexedGrains);
+
+        service.Apply(new GrainCall("Asset", "0", "Store", [JsonElement.Parse("null")]).Encode(), Later);
+        service.EndBatch();
+        Assert.Equal(0, service.UnindexedGrains);
     }
 
     [Fact]

@@ -167,6 +167,15 @@ public sealed class IndexTests
         );
 
     [Fact]
+    public void A_getter_may_not_read_an_unstored_member_of_a_stored_object()
+    {
+        var problems = Assert.Throws<NotSupportedException>(static () => Start<CachingAsset>()).Message;
+
+        Assert.Contains("Cached uses Cache of CachingState, which is not stored", problems, StringComparison.Ordinal);
+        Assert.DoesNotContain(nameof(CachingAsset.Initializing), problems, StringComparison.Ordinal);
+    }
+
+    [Fact]
     public void The_contract_names_the_parts() =>
         Assert.Equal(
             "Look(String Colour, Int32 Size) Owner(String Owner)",

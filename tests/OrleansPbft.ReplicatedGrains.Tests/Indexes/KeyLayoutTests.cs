@@ -41,6 +41,15 @@ public sealed class KeyLayoutTests
         Assert.Equal(OrderedKey.Encode(key), Resolve(key.GetType(), ValueRange.Of(key)).From);
     }
 
+    [Fact]
+    public void An_unknown_name_of_an_enum_is_refused_with_the_known_names() =>
+        Assert.Equal(
+            "Part 1 of the range is 'Solar', but DateTimeKind has only: Unspecified, Utc, Local.",
+            Assert
+                .Throws<OperationRejectedException>(static () => Resolve(typeof(DateTimeKind), ValueRange.Of("Solar")))
+                .Message
+        );
+
     private static void Check<TKey>(Func<string, TKey> keyOf, params object[] leading)
     {
         var head = ValueRange.Of(leading);
