@@ -170,7 +170,8 @@ public sealed class SilosTests : IAsyncLifetime
     {
         using var key = KeyPair.Create();
         await using var client = await PbftClient.ConnectAsync(
-            new PbftClientOptions { Key = key }.UseOrleans(_orleans.Client)
+            new PbftClientOptions { Key = key }.UseOrleans(_orleans.Client),
+            TestContext.Current.CancellationToken
         );
         var store = new KeyValueClient(client);
         await store.IncrementAsync("visits", cancellationToken: TestContext.Current.CancellationToken);
