@@ -114,8 +114,19 @@ internal sealed class AttackedFederation(string? keptFolder) : IAsyncDisposable
             new ParallelOptions { MaxDegreeOfParallelism = 4 },
             async (bundle, stop) =>
             {
-                foreach (var result in (await _client!.For(service).SubmitAsync([.. bundle], stop)).Results)
-                    PbftOperationException.ThrowUnlessDone(result);
+                for (var done = 0; done < bundle.Length; )
+                {
+                    var outcome = await _client!.For(service).SubmitAsync([.. bundle[done..]], stop);
+                    foreach (
+                        var result in outcome.Results.TakeWhile(static result =>
+                            result.Status != ExecutionStatus.NotExecuted
+                        )
+                    )
+                    {
+                        PbftOperationException.ThrowUnlessDone(result);
+                        done++;
+                    }
+                }
             }
         );
 
