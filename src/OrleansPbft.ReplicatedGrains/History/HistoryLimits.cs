@@ -10,6 +10,8 @@ internal static class HistoryLimits
     /// <summary>The most that <see cref="HistoryNotes.Abridged"/> adds to a row.</summary>
     private const int NoteBytes = 16;
 
+    private const int SmallDetailBytes = 256;
+
     /// <summary>True if a call frees space, apart from its entries.</summary>
     /// <remarks>A call that only keeps the size does not count, because repeating it would grow a full state without end.</remarks>
     public static bool IsDeletion(RowChange[] changes)
@@ -36,8 +38,8 @@ internal static class HistoryLimits
 
     /// <summary>Removes details from a call's entries, but no more than is needed to save so many bytes.</summary>
     /// <remarks>
-    /// The changes of collections go first, the events last, and large details before small ones. So padding displaces
-    /// itself, and not the amount of a payment.
+    /// Large details go before any small one, so that padding does not displace the amount of a payment. Within both
+    /// groups, the changes of collections go first, and the events last.
     /// </remarks>
     /// <param name="onlyRemovals">True for a call from outside, which must not be able to hide a new value or an event.</param>
     public static void Abridge(ServiceState state, RowChange[] changes, int bytes, bool onlyRemovals)
@@ -59,7 +61,11 @@ internal static class HistoryLimits
 
         bytes += NoteBytes * entries.Count;
         HashSet<object> dropped = new(ReferenceEqualityComparer.Instance);
-        foreach (var (_, size, detail) in details.OrderBy(static next => (next.Rank, -next.Bytes)))
+        foreach (
+            var (_, size, detail) in details.OrderBy(static next =>
+                (next.Bytes <= SmallDetailBytes, next.Rank, -next.Bytes)
+            )
+        )
         {
             dropped.Add(detail);
             bytes -= size;

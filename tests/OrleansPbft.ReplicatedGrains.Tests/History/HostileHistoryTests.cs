@@ -20,6 +20,12 @@ public sealed class HostileHistoryTests
         Task PayLater(int cents, int notes, int chars);
 
         Task PayOften(string payee, int times);
+
+        /// <summary>Writes one short note, and publishes so many large events.</summary>
+        [OneWay]
+        Task Advertise(int events);
+
+        Task AdvertiseLater(int events);
     }
 
     public interface IBidBook : IReplicatedGrain, IGrainWithStringKey
@@ -61,6 +67,18 @@ public sealed class HostileHistoryTests
     }
 
     [Fact]
+    public async Task Large_events_do_not_displace_a_small_change()
+    {
+        await Book.AdvertiseLater(events: 35);
+        _grains.RunReminders();
+
+        var entries = (await ReadAsync<ICashbook>(new() { Parts = HistoryParts.Values })).Entries;
+
+        Assert.Contains(entries, static entry => entry.Notes.HasFlag(HistoryNotes.Abridged));
+        Assert.Single(entries.SelectMany(static entry => entry.Changes!), static change => change.Name == "notes");
+    }
+
+    [Fact]
     public async Task Entries_that_could_never_be_stored_use_up_the_steps()
     {
         var key = new string('€', GrainInterface.MaxKeyChars - 1);
@@ -96,6 +114,8 @@ public sealed class HostileHistoryTests
 
     public sealed record Amount(int Cents);
 
+    public sealed record Slogan(string Text);
+
     public sealed class BidCount
     {
         public int Bids { get; set; }
@@ -130,6 +150,16 @@ public sealed class HostileHistoryTests
 
         public Task PayLater(int cents, int notes, int chars) =>
             GrainFactory.GetGrain<ICashbook>(Key).PayOneWay(cents, notes, chars);
+
+        public Task Advertise(int events)
+        {
+            texts[0] = "short";
+            for (var i = 0; i < events; i++)
+                Publish(new Slogan(new('x', 15_000)));
+            return Task.CompletedTask;
+        }
+
+        public Task AdvertiseLater(int events) => GrainFactory.GetGrain<ICashbook>(Key).Advertise(events);
 
         public async Task PayOften(string payee, int times)
         {
