@@ -128,6 +128,7 @@ internal sealed class GrainWorkload : IMachine
             $"Liveness: liars hold up this work: {string.Join(", ", Model.Work.Owed)}."
         );
         disturbs = false;
+        _run.Administrators.Furthest?.Grains!.CompareAllAssets();
     }
 
     /// <summary>Reads all accounts as a client. No work may be waiting, and all members must have caught up.</summary>

@@ -24,14 +24,17 @@ internal sealed class ScriptGenerator(Prng random)
         StepKind.PaintAsset,
     ];
 
-    /// <summary>Makes a deterministic script that schedules work of each kind.</summary>
-    public static Script WithAllScheduledWork() =>
-        new([
-            new(StepKind.OneWayCall, 1, new([]) { Amount = 1 }),
-            new(StepKind.Publish, 1, new([])),
-            new(StepKind.SetReminder, 0, new([]) { Ticks = 1 }) { Time = TimeSpan.Zero },
-            new(StepKind.AskAllMembers, 0, new([])) { Time = TimeSpan.FromSeconds(5) },
+    /// <summary>Makes a deterministic script that schedules work of each kind. Each item adds to an asset's history.</summary>
+    public static Script WithAllScheduledWork()
+    {
+        var paint = new Script([new(StepKind.PaintAsset, 0)]);
+        return new([
+            new(StepKind.OneWayCall, 1, paint with { Amount = 1 }),
+            new(StepKind.Publish, 1, paint),
+            new(StepKind.SetReminder, 0, paint with { Ticks = 1 }) { Time = TimeSpan.Zero },
+            new(StepKind.AskAllMembers, 0, paint) { Time = TimeSpan.FromSeconds(5) },
         ]);
+    }
 
     public static Script PaintingAllAssets() =>
         new([.. Enumerable.Range(0, Asset.Count).Select(static asset => new ScriptStep(StepKind.PaintAsset, asset))]);
