@@ -132,8 +132,9 @@ internal sealed class StartOptions
 
     private static string RequireSetting(string setting) =>
         setting.StartsWith("Pbft:Http:Token=", StringComparison.OrdinalIgnoreCase)
+        || setting.StartsWith("Pbft:Http:ApplicationToken=", StringComparison.OrdinalIgnoreCase)
             ? throw new UsageException(
-                "Every user of this machine could read the token in the silos' command lines. Put it into a private file 'token' in each member's folder, or into the variable Pbft__Http__Token."
+                "Every user of this machine could read the token in the silos' command lines. Put it into a private file 'token' or 'application-token' in each member's folder, or into the variable Pbft__Http__Token or Pbft__Http__ApplicationToken."
             )
         : setting.IndexOf('=', StringComparison.Ordinal) > 0 && !setting.StartsWith('-') ? setting
         : throw new UsageException($"'{setting}' is not a setting. Write --setting Pbft:StateCacheMiB=256.");

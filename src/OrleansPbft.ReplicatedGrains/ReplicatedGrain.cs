@@ -250,7 +250,9 @@ public abstract class ReplicatedGrain : IGrainBase
     /// The event is too large or cannot be serialized, or the call is read-only.
     /// </exception>
     /// <exception cref="ArgumentNullException"><paramref name="event"/> is null.</exception>
-    protected void Publish(object @event)
+    /// <typeparam name="TEvent">The silo's OpenAPI document describes this type, and those derived from it.</typeparam>
+    protected void Publish<TEvent>(TEvent @event)
+        where TEvent : notnull
     {
         ArgumentNullException.ThrowIfNull(@event);
         Transaction.Publish(Activation, @event);

@@ -1,12 +1,7 @@
-using System.Net;
-using System.Net.Http.Json;
 using Microsoft.AspNetCore.Authorization;
-using Microsoft.Extensions.DependencyInjection;
-using Microsoft.Extensions.Hosting;
 using Orleans.Concurrency;
 using Orleans.Streams;
 using OrleansPbft.Client;
-using OrleansPbft.Server;
 using OrleansPbft.Services;
 using OrleansPbft.Testing;
 using OrleansPbft.Tests;
@@ -15,15 +10,16 @@ namespace OrleansPbft.ReplicatedGrains.Tests;
 
 /// <summary>
 /// Tests each case in docs/guides/callers.md: no caller acts with rights that were not delegated to it.
+/// <see cref="HttpCallerTests"/> has the cases that need a silo.
 /// </summary>
 public sealed class CallerTests
 {
-    private const string AdaName = "ada@bank";
-    private const string AsAda = "ada@bank by web [teller]";
+    internal const string AdaName = "ada@bank";
+    internal const string AsAda = "ada@bank by web [teller]";
     private const string AsServer = "web by web [admin]";
     private const string AsNobody = "nobody";
 
-    private static readonly UserGrant Grant = new("bank", ["teller"]);
+    internal static readonly UserGrant Grant = new("bank", ["teller"]);
 
     private readonly ReplicatedGrainTester _server = new(typeof(Witness), typeof(Confidant));
     private readonly IPbftClient _ada;
@@ -229,120 +225,7 @@ public sealed class CallerTests
     public Task A_users_client_cannot_call_for_another_user() =>
         Assert.ThrowsAsync<UnauthorizedAccessException>(ForUser(_ada, "bob").GetGrain<IWitness>("a").Who);
 
-    [Fact]
-    [Trait("Category", "Long")]
-    public async Task A_silo_calls_with_its_own_keys_and_a_user_sees_only_its_own_part_of_the_ledger()
-    {
-        using var key = KeyPair.Create();
-        using var silo = await HostTests.StartAsync(
-            typeof(Witness),
-            options =>
-            {
-                options.RoleAuthority = $"{key.ClientId}";
-                options.Protocol = options.Protocol with { LedgerMiB = 16 };
-            },
-            add: static silo => silo.AddPbftEndpoints("http://127.0.0.1:0")
-        );
-        var orleans = silo.Services.GetRequiredService<IClusterClient>();
-        await using var web = await PbftClient.ConnectAsync(
-            new PbftClientOptions { Key = key, RequestTimeout = SafetyNet.Limit }.UseOrleans(orleans),
-            Cancelled
-        );
-        await web.SetRolesAsync(silo.Services.GetRequiredService<CallerKey>().Keys.ClientId, "silo", [], Cancelled);
-        await web.SetRolesAsync(web.Id, "web", ["admin"], Cancelled);
-        await web.AllowUsersAsync(web.Id, Grant, Cancelled);
-
-        RequestContext.Set("user", AdaName);
-        Assert.Equal("silo by silo []", await orleans.GetGrain<IWitness>("a").Who());
-        Assert.Equal("silo by silo []", await orleans.GetGrain<IWitness>("a").WithCallId("id").Who());
-        Assert.Equal(
-            "silo by silo []",
-            await silo.Services.GetRequiredService<IPbftClient>().GetGrain<IWitness>("a").Who()
-        );
-        await CheckUsersOverHttpAsync(silo, web);
-
-        var ada = ForUser(web, "ada");
-        var call = ada.WithReceipt();
-        Assert.Equal(AsAda, await call.GetGrain<IWitness>("a").Who());
-        var index = call.LedgerIndex!.Value;
-        Assert.NotNull((await ada.GetReceiptAsync(index, Cancelled)).Verify(web.Cluster).Entry.Call);
-        Assert.Null((await ForUser(web, "eve").GetReceiptAsync(index, Cancelled)).Verify(web.Cluster).Entry.Call);
-        await Assert.ThrowsAsync<NotSupportedException>(() => new LedgerClient(ada).EraseAsync(index, Cancelled));
-        var ofOtherKey = new LedgerClient(silo.Services.GetRequiredService<IPbftClient>());
-        Assert.False(await ofOtherKey.IsErasedAsync(index, Cancelled));
-        await new LedgerClient(web).EraseAsync(index, Cancelled);
-        Assert.True(await ofOtherKey.IsErasedAsync(index, Cancelled));
-        await silo.StopAsync(Cancelled);
-    }
-
-    private static async Task CheckUsersOverHttpAsync(IHost silo, IPbftClient authority)
-    {
-        const string Ada = $$"""{"name":"{{AdaName}}","roles":["teller","admin"]}""";
-        const string Eve = """{"name":"\u00e8ve@bank","roles":[]}""";
-        const string Who = "POST grains/Witness/Who?key=a";
-        var address = silo.Services.GetServices<IHostedService>().OfType<EndpointServer>().Single().Urls.First();
-        using var http = new HttpClient { BaseAddress = new($"{address}/v1/") };
-
-        await ExpectAsync(Who, user: null, HttpStatusCode.OK, "silo by silo []");
-        await ExpectAsync(Who, Ada, HttpStatusCode.Forbidden, "may call for no user");
-        await authority.AllowUsersAsync(silo.Services.GetRequiredService<CallerKey>().Keys.ClientId, Grant, Cancelled);
-        await ExpectAsync(Who, Ada, HttpStatusCode.OK, "ada@bank by silo [teller]");
-        await ExpectAsync(Who, Eve, HttpStatusCode.OK, "ève@bank by silo []");
-        await ExpectAsync(Who, """{"name":"ada@bank"}""", HttpStatusCode.OK, "ada@bank by silo []");
-        await ExpectAsync(Who, """{"name":"ada@rival","roles":[]}""", HttpStatusCode.Forbidden, "@bank");
-        await ExpectAsync("POST grains/Witness/Recur?key=a", Eve, HttpStatusCode.Forbidden, "the role teller");
-
-        await ExpectAsync($"POST grains/Witness/Note?key={AdaName}", Ada, HttpStatusCode.OK, "ledgerIndex");
-        await ExpectAsync($"GET grains/Witness/state?key={AdaName}", Ada, HttpStatusCode.OK, "by silo");
-        await ExpectAsync("GET grains/Witness/keys", user: null, HttpStatusCode.OK, AdaName);
-        foreach (var read in new[] { "state?", "keys?", "events?", "entries?collection=any&" })
-            await ExpectAsync($"GET grains/Witness/{read}key={AdaName}", Eve, HttpStatusCode.Forbidden, "may not read");
-        await ExpectAsync("GET grains/Witness/state?key=a", Ada, HttpStatusCode.Forbidden, "The user ada@bank of");
-        await ExpectAsync("GET grains/Witness/state?key=a", Ada, HttpStatusCode.Forbidden, "the State of Witness/a.");
-
-        const string Find = $"GET grains/Witness/indexes/Notes?value={AdaName}";
-        await ExpectAsync($"{Find}&value=1", Ada, HttpStatusCode.OK, AdaName);
-        await ExpectAsync($"{Find}&from=2", Ada, HttpStatusCode.OK, "[]");
-        await ExpectAsync($"{Find}&before=two", Ada, HttpStatusCode.BadRequest, "Int32");
-        await ExpectAsync($"{Find}&local=true", Eve, HttpStatusCode.Forbidden, "may not query");
-        await ExpectAsync(Find, user: null, HttpStatusCode.Forbidden, "may not query");
-        await ExpectAsync($"{Find}&local=true", user: null, HttpStatusCode.OK, AdaName);
-        await ExpectAsync(Find, user: null, HttpStatusCode.Forbidden, "The client silo (");
-        await ExpectAsync(Find, Ada, HttpStatusCode.OK, "\"next\":null");
-        foreach (var range in new[] { Find, "GET grains/Witness/entries?key=a&collection=any" })
-            await ExpectAsync($"{range}&values=1", Ada, HttpStatusCode.BadRequest, "has no parameter");
-        await ExpectAsync("GET grains/Witness/indexes", Ada, HttpStatusCode.OK, "Ready");
-        await ExpectAsync("GET grains/Witness/indexes/Notes/unindexed", user: null, HttpStatusCode.OK, "[]");
-        await ExpectAsync(
-            $"GET {HttpApi.OpenApiPath}",
-            user: null,
-            HttpStatusCode.OK,
-            "Notes(String Owner, Int32 Count)"
-        );
-        await ExpectAsync("GET grains/caller", Ada, HttpStatusCode.OK, "[\"teller\"]");
-        await ExpectAsync("GET grains/Witness/methods", Eve, HttpStatusCode.OK, "clients with the role teller");
-
-        // None of these may fall back on the rights of the silo or its operator.
-        foreach (var malformed in new[] { "", "null", AdaName, $"{Eve},{Ada}", """{"name":null,"roles":[]}""" })
-            await ExpectAsync(Who, malformed, HttpStatusCode.BadRequest, "must be JSON");
-        foreach (var ofOperator in new[] { "GET grains/calls", "GET receipts/0", "POST backup" })
-            await ExpectAsync(ofOperator, Ada, HttpStatusCode.BadRequest, "knows no users");
-        var inBody = ExecutedGrains.CallOf<Witness>(nameof(IWitness.Who)) with { User = new(AdaName, []) };
-        using var refused = await http.PostAsJsonAsync("grains", inBody, Cancelled);
-        Assert.Equal(HttpStatusCode.BadRequest, refused.StatusCode);
-
-        async Task ExpectAsync(string line, string? user, HttpStatusCode status, string part)
-        {
-            using var request = new HttpRequestMessage(new(line.Split(' ')[0]), line.Split(' ')[1]);
-            if (user is not null)
-                request.Headers.Add(GrainCaller.Header, user);
-            using var response = await http.SendAsync(request, Cancelled);
-            Assert.Contains(part, await response.Content.ReadAsStringAsync(Cancelled), StringComparison.Ordinal);
-            Assert.Equal(status, response.StatusCode);
-        }
-    }
-
-    private static IPbftClient ForUser(IPbftClient server, string name) =>
+    internal static IPbftClient ForUser(IPbftClient server, string name) =>
         server.ForUser(UserTests.User(name, "teller", "admin"), Grant.Domain);
 
     private async Task RevokeAsync(string what)
@@ -422,7 +305,8 @@ public sealed class CallerTests
 
     public sealed record Announced(IWitness By);
 
-    [AllowRead(GrainData.Events | GrainData.State, OwnerOnly = true)]
+    [KeepHistory]
+    [AllowRead(GrainData.Events | GrainData.State | GrainData.History, OwnerOnly = true)]
     [AllowSubscribers(typeof(IConfidant))]
     public sealed class Witness : ReplicatedGrain, IWitness, IRemindable, IAsyncObserver<IWitness>
     {

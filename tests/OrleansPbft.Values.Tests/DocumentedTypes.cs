@@ -28,6 +28,7 @@ internal static class DocumentedTypes
         },
         Quoted("Guid", $"{Guid.Empty} 0c7f3a52-9d1e-4b68-a4c0-5e2f8b7d1a93"),
         Quoted("ClientId", "00000000000000000000000000000001 f0e1d2c3b4a5968778695a4b3c2d1e0f"),
+        Quoted("Commitment", $"{1:x64} {UInt128.MaxValue:x32}{2:x32}"),
         Quoted("DateTime", "0001-01-01T00:00:00 2030-01-02T03:04:05.5Z 9999-12-31T23:59:59.9999999"),
         Quoted("DateTimeOffset", "2030-01-02T03:04:05+00:00 1969-12-31T23:59:59.0000001-09:30"),
         Quoted("DateOnly", "0001-01-01 2028-02-29 9999-12-31"),

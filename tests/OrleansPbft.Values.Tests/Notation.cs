@@ -59,6 +59,7 @@ public sealed class Notation(IGrainFactory grains, IStreamProvider streams)
             static text => new ClientId(UInt128.Parse(text, NumberStyles.HexNumber, Invariant)),
             static id => $"{id.Value:x32}"
         ),
+        Of(Commitment.Parse, static commitment => $"{commitment}"),
         Of(InstantPattern.ExtendedIso),
         Of(LocalDatePattern.Iso),
         Of(LocalTimePattern.ExtendedIso),

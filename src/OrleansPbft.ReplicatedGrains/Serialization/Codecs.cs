@@ -40,6 +40,7 @@ internal sealed class Codecs
         new DateTimeCodec(),
         new BigIntegerCodec(),
         new ClientIdCodec(),
+        new CommitmentCodec(),
     }.ToDictionary(static codec => codec.Type);
 
     // Each declared collection, and what it is read back as.

@@ -153,6 +153,16 @@ internal sealed class UriCodec : ScalarCodec<Uri>
         Uri.TryCreate(ArgumentFilters.Relative(text), UriKind.RelativeOrAbsolute, out var uri) ? uri : null;
 }
 
+internal sealed class CommitmentCodec : ScalarCodec<Commitment>
+{
+    public override string Format(Commitment value) => value.Digest.ToHex();
+
+    public override Commitment Parse(ValueReader reader, string text) =>
+        Commitment.TryParse(text, out var commitment) ? commitment : throw Mismatch();
+
+    public override Commitment Copy(ref ValueCopier copier, Commitment value) => value;
+}
+
 internal sealed class ClientIdCodec : ScalarCodec<ClientId>
 {
     public override string Format(ClientId value) => $"{value}";

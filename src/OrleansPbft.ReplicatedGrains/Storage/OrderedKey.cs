@@ -35,6 +35,7 @@ internal static class OrderedKey
         typeof(TimeOnly),
         typeof(TimeSpan),
         typeof(ClientId),
+        typeof(Commitment),
     ];
 
     public static bool Supports(Type type) => Supports(type, depth: 0);
@@ -64,6 +65,7 @@ internal static class OrderedKey
             int number => Encode((long)number),
             long number => Encode(number),
             Guid or ClientId => $"{key}",
+            Commitment commitment => commitment.Digest.ToHex(),
             decimal number => EncodeDecimal(number),
             DateTime time => Encode(time.Ticks),
             DateTimeOffset time => Encode(time.UtcTicks),

@@ -37,9 +37,12 @@ internal static class ConfigFolder
     public const string ClientKey = "client.pem";
 
     /// <summary>
-    /// The optional file with the token of the silo's HTTP API. It is used if no setting gives a token.
+    /// The optional file with the operator's token for the HTTP API. It is used if no setting gives a token.
     /// </summary>
     public const string Token = "token";
+
+    /// <summary>Like <see cref="Token"/>, for the token that reaches only grains.</summary>
+    public const string ApplicationToken = "application-token";
 
     /// <summary>Describes the build that a member has checked and installed for the next upgrade.</summary>
     public const string NextProgram = "program.next.json";

@@ -24,9 +24,9 @@ namespace OrleansPbft.Server;
 internal sealed class ReplicaFolder : IMemberFolder
 {
     private const string UrlsKey = "Urls";
-    private const string TokenKey = $"{PbftOptions.Section}:{HttpOptions.Section}:{nameof(HttpOptions.Token)}";
+    private const string HttpSection = $"{PbftOptions.Section}:{HttpOptions.Section}";
 
-    private readonly string? _token;
+    private readonly Dictionary<string, string?> _tokens; // by the keys of their settings
     private volatile Credentials _credentials;
 
     private ReplicaFolder(
@@ -35,14 +35,14 @@ internal sealed class ReplicaFolder : IMemberFolder
         Member first,
         Credentials identity,
         KeyPair clientKeys,
-        string? token
+        Dictionary<string, string?> tokens
     )
     {
         Path = path;
         File = file;
         Member = first.Name;
         ClientKeys = clientKeys;
-        _token = token;
+        _tokens = tokens;
         Address = (file.Current.Find(Member) ?? first).Address;
         _credentials = identity;
     }
@@ -99,7 +99,11 @@ internal sealed class ReplicaFolder : IMemberFolder
         var wanted = member is null ? null : file?.Current.Find(member.Name)?.IdentityKey;
         var identity = Try(ConfigFolder.IdentityKey, key => Credentials.Load(key, wanted));
         var clientKeys = Try(ConfigFolder.ClientKey, KeyFile.Load);
-        var token = Try(ConfigFolder.Token, LoadToken);
+        Dictionary<string, string?> tokens = new()
+        {
+            [$"{HttpSection}:{nameof(HttpOptions.Token)}"] = Try(ConfigFolder.Token, LoadToken),
+            [$"{HttpSection}:{nameof(HttpOptions.ApplicationToken)}"] = Try(ConfigFolder.ApplicationToken, LoadToken),
+        };
         if (problems.Count > before)
             return null;
         if (
@@ -107,7 +111,7 @@ internal sealed class ReplicaFolder : IMemberFolder
             || wanted == identity!.Key.PublicKey
             || file!.ValuesOf(Setting.IdentityKeyOf(member!.Name)).Contains($"{member.IdentityKey}")
         )
-            return new(path, file!, member!, identity!, clientKeys!, token);
+            return new(path, file!, member!, identity!, clientKeys!, tokens);
         problems.Add(
             $"The keys in {path} are not those of {member!.Name} in its {ConfigFolder.Cluster}. That file is from another cluster."
         );
@@ -182,7 +186,7 @@ internal sealed class ReplicaFolder : IMemberFolder
             InitialData =
             [
                 new(KeyOf(nameof(PbftOptions.JournalDirectory)), ConfigFolder.Journals),
-                .. _token is null ? [] : new KeyValuePair<string, string?>[] { new(TokenKey, _token) },
+                .. _tokens.Where(static token => token.Value is not null),
             ],
         };
         var place = 1 + sources.ToList().FindLastIndex(static source => source is JsonConfigurationSource);
@@ -226,7 +230,7 @@ internal sealed class ReplicaFolder : IMemberFolder
     }
 
     /// <summary>
-    /// Reads the HTTP API's token; null if the file does not exist. An empty file is an error, because it would
+    /// Reads a token of the HTTP API; null if the file does not exist. An empty file is an error, because it would
     /// silently leave the API without a token.
     /// </summary>
     private static string? LoadToken(string path) =>

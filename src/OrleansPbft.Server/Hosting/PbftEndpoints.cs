@@ -62,7 +62,14 @@ public static class PbftEndpoints
         builder
             .Services.AddSingleton(settings)
             .AddSingleton(settings.Http)
-            .AddSingleton(new OperatorAccess { Token = settings.Http.Token, Hosts = settings.Http.HostNames });
+            .AddSingleton(
+                new HttpAccess
+                {
+                    Token = settings.Http.Token,
+                    ApplicationToken = settings.Http.ApplicationToken,
+                    Hosts = settings.Http.HostNames,
+                }
+            );
         builder.Services.AddPbftClientPort();
         if (settings.Problems.Count == 0) // otherwise the start is about to fail, and must not load any keys
             builder.Services.AddOptions<ClientPortOptions>().Configure<SiloServices>(FitLongestRequest);

@@ -10,7 +10,8 @@ namespace OrleansPbft.Server;
 /// <param name="Named">The name and the roles of the user, or else of that key; null if the key has no name.</param>
 /// <param name="Consents">
 /// For the unnamed key of a local cluster, its <see cref="KeyConsent"/> to each domain; otherwise null. That key may exist
-/// only in memory. Other silos have a key file, and their token must not be enough to give the key to a rival.
+/// only in memory. Other silos have a key file, and their token must not be enough to give the key to a rival. Only the
+/// operator gets them.
 /// </param>
 internal sealed record CallerDocument(string Client, ClientInfo? Named, Dictionary<string, string>? Consents);
 
@@ -26,9 +27,11 @@ internal static class CallerApi
     {
         grains
             .MapGet("/caller", GetCallerAsync)
+            .AllowApplication()
             .WithSummary("The name and the roles of the user, or else of the silo's key.");
         grains
             .MapGet("/{grain}/methods", ListMethodsAsync)
+            .AllowApplication()
             .WithSummary(
                 "The methods that HTTP can call, with examples of their arguments, and the roles that the caller lacks."
             );
@@ -55,7 +58,7 @@ internal static class CallerApi
         var key = silo.Clients.ApplicationKey;
         var named = await FindNameAsync(caller, cancelled);
         var consents =
-            named is null && silo.Member is null
+            caller.IsOperator && named is null && silo.Member is null
                 ? silo.Cluster.RoleAuthority.Domains.ToDictionary(
                     static domain => domain.Name,
                     domain => $"{KeyConsent.Create(key, domain.Name)}"

@@ -13,7 +13,7 @@ namespace OrleansPbft.Server;
 
 /// <summary>
 /// On whose behalf an HTTP request calls and reads grains: the user that <see cref="Header"/> names, or else the silo's
-/// operator. A route takes a user by having a parameter of this type.
+/// key. A route with a parameter of this type takes a user, and counts for the <see cref="OperationLimiter"/>.
 /// </summary>
 /// <remarks>The silo only claims the user. The replicas check that claim against the <see cref="UserGrant"/> of its key.</remarks>
 internal sealed class GrainCaller(HttpContext http, GrainUser? user) : IEndpointParameterMetadataProvider
@@ -23,29 +23,37 @@ internal sealed class GrainCaller(HttpContext http, GrainUser? user) : IEndpoint
 
     private const string Form = """JSON in ASCII, such as {"name":"ada@bank-a","roles":["teller"]}""";
 
-    /// <summary>Null for the operator.</summary>
+    /// <summary>Null if the request names none.</summary>
     public GrainUser? User => user;
 
     /// <summary>Signs with the silo's key, and has only the user's rights if there is a user.</summary>
     public IPbftClient Client => user is null ? Signer : new UserClient(Signer, user);
 
+    /// <summary>True if the operator asks for itself. Only then may a read ignore the grains' rules of access.</summary>
+    public bool IsOperator => user is null && Caller.Of(http).IsOperator;
+
     private IPbftClient Signer => SiloServices.Of(http).Clients.Application.Client;
 
     /// <summary>ASP.NET Core calls this to get a handler's argument.</summary>
-    /// <exception cref="BadHttpRequestException">The header is malformed, empty, or there twice.</exception>
-    public static ValueTask<GrainCaller?> BindAsync(HttpContext http) =>
-        new(new GrainCaller(http, http.Request.Headers.TryGetValue(Header, out var text) ? Parse($"{text}") : null));
+    /// <exception cref="BadHttpRequestException">The header is malformed, empty, or there twice, or the route names no grain.</exception>
+    public static ValueTask<GrainCaller?> BindAsync(HttpContext http)
+    {
+        // Built-in reads also take subjects such as ~names and ~observers, which the silo's key reads in its own right.
+        if (!Caller.Of(http).IsOperator && http.GetRouteValue("grain") is string grain)
+            GrainsApi.RequireClass(SiloServices.Of(http), grain);
+        return new(
+            new GrainCaller(http, http.Request.Headers.TryGetValue(Header, out var text) ? Parse($"{text}") : null)
+        );
+    }
 
     public static void PopulateMetadata(ParameterInfo parameter, EndpointBuilder builder)
     {
         builder.Metadata.Add(new TakesUser());
-        builder.Metadata.Add(
-            new ProducesResponseTypeMetadata(
-                StatusCodes.Status403Forbidden,
-                typeof(ProblemDetails),
-                ["application/problem+json"]
-            )
-        );
+        builder.Metadata.Add(OperationLimiter.Marker);
+        foreach (var status in new[] { StatusCodes.Status403Forbidden, StatusCodes.Status429TooManyRequests })
+            builder.Metadata.Add(
+                new ProducesResponseTypeMetadata(status, typeof(ProblemDetails), ["application/problem+json"])
+            );
     }
 
     /// <summary>Adds the header to the description of a route, if that route takes a user.</summary>
@@ -69,19 +77,19 @@ internal sealed class GrainCaller(HttpContext http, GrainUser? user) : IEndpoint
         return Task.CompletedTask;
     }
 
-    /// <summary>Refuses a user at a route that takes none, where the request would have the operator's rights.</summary>
+    /// <summary>Refuses a user at a route that takes none, where the request would have all rights of its token.</summary>
     public static Task RefuseIgnoredUserAsync(HttpContext http, RequestDelegate next) =>
         http.Request.Headers.ContainsKey(Header)
         && http.GetEndpoint() is RouteEndpoint route
         && route.Metadata.GetMetadata<TakesUser>() is null
             ? throw new BadHttpRequestException(
-                $"This path knows no users, so the request would have the operator's rights. Send it without {Header}."
+                $"This path knows no users, so the request would have all rights of its token. Send it without {Header}."
             )
             : next(http);
 
     /// <summary>
-    /// Answers a built-in read. For a user, the replicas answer under the grain's rules of access. The operator reads
-    /// everything, from this silo's replica.
+    /// Answers a built-in read. The operator reads everything, from this silo's replica. For all others, the replicas
+    /// answer under the grain's rules of access.
     /// </summary>
     /// <param name="copy">
     /// For a read that runs the application's code: copies the rows that it needs (see
@@ -90,7 +98,7 @@ internal sealed class GrainCaller(HttpContext http, GrainUser? user) : IEndpoint
     public async Task<IResult> ReadAsync(
         GrainCall read,
         Func<ReplicatedGrainService, ReplicatedGrainService>? copy = null
-    ) => user is null ? TypedResults.Json(Inspect(read, copy)) : await AskReplicasAsync(read);
+    ) => IsOperator ? TypedResults.Json(Inspect(read, copy)) : await AskReplicasAsync(read);
 
     /// <summary>Has the replicas answer a built-in read, with the rights of <see cref="Client"/>.</summary>
     public async Task<IResult> AskReplicasAsync(GrainCall read)

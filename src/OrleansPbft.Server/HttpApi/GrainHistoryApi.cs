@@ -18,15 +18,16 @@ internal static class GrainHistoryApi
         var history = endpoints
             .MapGroup("/v1/grains/{grain}/history")
             .WithTags("Replicated grains")
-            .WithMetadata(OperationLimiter.Marker)
             .AddEndpointFilter(GrainsApi.RequireGrainsAsync);
         history
             .MapGet("", ReadAsync)
+            .AllowApplication()
             .Produces<GrainHistoryPage>()
             .ProducesOrderingProblems()
-            .WithSummary("A page of a grain's history. Without a user, it is read from this silo's replica.");
+            .WithSummary("A page of a grain's history. The operator reads it from this silo's replica.");
         history
             .MapPost("/proof", ProveAsync)
+            .AllowApplication()
             .Produces<string>(contentType: "text/plain")
             .ProducesOrderingProblems()
             .WithSummary(

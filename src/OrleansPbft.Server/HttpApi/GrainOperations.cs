@@ -8,7 +8,7 @@ using static OrleansPbft.Server.ApiSchemas;
 
 namespace OrleansPbft.Server;
 
-/// <summary>Adds an operation for each grain method to the OpenAPI document, with the schemas of its values.</summary>
+/// <summary>Adds an operation for each grain method, index and stream of events to the OpenAPI document, with its schemas.</summary>
 internal sealed partial class GrainOperations(OpenApiDocument document)
 {
     /// <summary>
@@ -34,18 +34,17 @@ internal sealed partial class GrainOperations(OpenApiDocument document)
         foreach (var grain in classes)
         {
             Array.ForEach(grain.Indexes, AddIndex);
+            AddEvents(grain);
             foreach (var (method, _) in grain.Methods.Where(static entry => !entry.Rule.IsOnlyForGrains))
             {
                 var title = ToIdentifier(grain.Name + method.Name);
-                var responses = new OpenApiResponses(general.Responses!)
-                {
-                    ["200"] = new OpenApiResponse { Description = "OK", Content = Json(AnswerOf(method, title)) },
-                };
+                var responses = WithSuccess(general, Content(AnswerOf(method, title)));
                 var operation = new OpenApiOperation
                 {
                     OperationId = NotInNames().Replace($"{grain.Name}_{method.Name}", "_"),
                     Summary = $"{method.Contract}",
                     Tags = general.Tags,
+                    Security = general.Security,
                     Parameters =
                     [
                         .. general.Parameters!.Where(parameter =>
@@ -53,12 +52,11 @@ internal sealed partial class GrainOperations(OpenApiDocument document)
                         ),
                     ],
                     RequestBody = method.Parameters.Any()
-                        ? new OpenApiRequestBody { Required = true, Content = Json(ArgumentsOf(method, title)) }
+                        ? new OpenApiRequestBody { Required = true, Content = Content(ArgumentsOf(method, title)) }
                         : null,
                     Responses = responses,
                 };
-                document.Paths[$"/v1/grains/{Uri.EscapeDataString(grain.Name)}/{Uri.EscapeDataString(method.Name)}"] =
-                    new OpenApiPathItem { Operations = new() { [HttpMethod.Post] = operation } };
+                AddOperation(HttpMethod.Post, [grain.Name, method.Name], operation);
             }
         }
     }
@@ -66,24 +64,88 @@ internal sealed partial class GrainOperations(OpenApiDocument document)
     [GeneratedRegex("[^A-Za-z0-9_]+", RegexOptions.NonBacktracking)]
     private static partial Regex NotInNames();
 
-    private static Dictionary<string, OpenApiMediaType> Json(IOpenApiSchema schema) =>
-        new() { ["application/json"] = new() { Schema = schema } };
+    private static Dictionary<string, OpenApiMediaType> Content(
+        IOpenApiSchema schema,
+        string type = "application/json"
+    ) => new() { [type] = new() { Schema = schema } };
+
+    private static OpenApiResponses WithSuccess(
+        OpenApiOperation general,
+        Dictionary<string, OpenApiMediaType> content
+    ) =>
+        new(general.Responses!)
+        {
+            ["200"] = new OpenApiResponse { Description = "OK", Content = content },
+        };
 
     private static string ToIdentifier(string name) => NotInNames().Replace(name, "_").TrimEnd('_');
+
+    private void AddOperation(HttpMethod method, string[] segments, OpenApiOperation operation)
+    {
+        var path = $"/v1/grains/{string.Join('/', segments.Select(Uri.EscapeDataString))}";
+        document.Paths.TryAdd(path, new OpenApiPathItem { Operations = [] }); // a method may have the name "events"
+        document.Paths[path].Operations![method] = operation;
+    }
+
+    /// <summary>Copies the GET operation of a route, for a path without placeholders.</summary>
+    private OpenApiOperation CopyRead(string route, string id)
+    {
+        var general = document.Paths[route].Operations![HttpMethod.Get];
+        return new(general)
+        {
+            OperationId = ToIdentifier(id),
+            Parameters = [.. general.Parameters!.Where(static parameter => parameter.In != ParameterLocation.Path)],
+        };
+    }
 
     /// <summary>Adds an operation that names the parts of one index.</summary>
     private void AddIndex(GrainIndex index)
     {
-        var general = document.Paths[IndexesApi.Route].Operations![HttpMethod.Get];
-        var operation = new OpenApiOperation(general)
+        var operation = CopyRead(IndexesApi.Route, $"{index.Grain.Name}Index_{index.Name}");
+        operation.Summary = $"Finds grains by {index.Contract}";
+        AddOperation(HttpMethod.Get, [index.Grain.Name, "indexes", index.Name], operation);
+    }
+
+    /// <summary>Adds the stream of a class that publishes events. Its schema is that of one server-sent event's data.</summary>
+    private void AddEvents(GrainClass grain)
+    {
+        if (PublishedTypes.Of(grain).ToArray() is not [_, ..] types)
+            return;
+        var union = Reserve($"{grain.Name}Event");
+        _schemas[union] = new OpenApiSchema
         {
-            OperationId = ToIdentifier($"{index.Grain.Name}Index_{index.Name}"),
-            Summary = $"Finds grains by {index.Contract}",
-            Parameters = [.. general.Parameters!.Where(static parameter => parameter.In != ParameterLocation.Path)],
+            AnyOf =
+            [
+                .. types.Select(type =>
+                    AddEvent(
+                        union + TypeNames.Describe(type),
+                        GrainEvent.NameOf(type),
+                        ValueOf(grain.Codecs.Of(type), declared: null)
+                    )
+                ),
+                AddEvent($"{union}Erased", StoredEvent.ErasedName, new OpenApiSchema { Type = JsonSchemaType.Null }),
+            ],
         };
-        document.Paths[
-            $"/v1/grains/{Uri.EscapeDataString(index.Grain.Name)}/indexes/{Uri.EscapeDataString(index.Name)}"
-        ] = new OpenApiPathItem { Operations = new() { [HttpMethod.Get] = operation } };
+        var operation = CopyRead(GrainsApi.EventsRoute, $"{grain.Name}Events_Watch");
+        operation.Responses = WithSuccess(
+            operation,
+            Content(new OpenApiSchemaReference(union, document), "text/event-stream")
+        );
+        AddOperation(HttpMethod.Get, [grain.Name, "events"], operation);
+    }
+
+    private OpenApiSchemaReference AddEvent(string title, string eventName, IOpenApiSchema data)
+    {
+        var name = Reserve(title);
+        _schemas[name] = ObjectOf([
+            new("position", ScalarOf(typeof(EventPosition))),
+            new("time", ScalarOf(typeof(DateTimeOffset))),
+            new("key", ScalarOf(typeof(string))),
+            new("name", new OpenApiSchema { Type = JsonSchemaType.String, Enum = [eventName] }),
+            new("data", data),
+            new("namespace", OrNull(ScalarOf(typeof(string))), IsRequired: false),
+        ]);
+        return new(name, document);
     }
 
     /// <remarks>

@@ -11,6 +11,8 @@ namespace OrleansPbft.Server;
 /// <summary><c>/v1/grains</c>: calls replicated grains, and shows their keys, states, events and calls.</summary>
 internal static class GrainsApi
 {
+    public const string EventsRoute = "/v1/grains/{grain}/events";
+
     private static readonly JsonSerializerOptions EventJson = new(GrainClient.Json)
     {
         Converters = { new PortableJsonConverter() },
@@ -18,12 +20,10 @@ internal static class GrainsApi
 
     public static void MapGrainsApi(this IEndpointRouteBuilder endpoints)
     {
-        var grains = endpoints
-            .MapGroup("/v1/grains")
-            .WithTags("Replicated grains")
-            .WithMetadata(OperationLimiter.Marker);
+        var grains = endpoints.MapGroup("/v1/grains").WithTags("Replicated grains");
         ReceiptFilter
             .AddTo(grains.MapPost("", CallAsync))
+            .AllowApplication()
             .Produces<OperationAnswer>()
             .ProducesOrderingProblems()
             .WithSummary(
@@ -31,10 +31,12 @@ internal static class GrainsApi
             );
         ReceiptFilter
             .AddTo(grains.MapPost("/{grain}/{method}", CallByNameAsync))
+            .AllowApplication()
             .Produces<OperationAnswer>()
             .ProducesOrderingProblems();
         grains
             .MapGet("", static (SiloServices silo) => TypedResults.Ok(silo.GrainClasses.Contracts))
+            .AllowApplication()
             .Produces<GrainContract[]>()
             .WithSummary("Lists the types of replicated grains of this silo, and their methods.");
 
@@ -60,19 +62,23 @@ internal static class GrainsApi
         data.MapGet("/{grain}/keys", static (GrainCaller caller, string grain, string? after, int limit = 100) =>
                 caller.ReadAsync(GrainCall.ListKeys(grain, after, limit))
             )
+            .AllowApplication()
             .Produces<KeyPage>()
             .WithSummary("A page of the keys of a grain type.");
         data.MapGet("/{grain}/state", static (GrainCaller caller, string grain, string key) =>
                 caller.ReadAsync(GrainCall.GetState(grain, key), grains => grains.CopyRecord(new(grain, key)))
             )
+            .AllowApplication()
             .Produces<object>()
             .WithSummary("The fields and states of a grain; null if it does not exist.");
         data.MapIndexesApi();
         data.MapGet("/{grain}/entries", ReadEntriesAsync)
             .AddEndpointFilter(RangeParameters.RefuseOthersThan("key", "collection", "after", "limit"))
+            .AllowApplication()
             .Produces<EntryPageDocument>()
             .WithSummary("A page of one of a grain's durable collections.");
         data.MapGet("/{grain}/events", WatchAsync)
+            .AllowApplication()
             .Produces<string>(contentType: "text/event-stream")
             .WithSummary(
                 "The events of a grain type or of one grain as server-sent events, each confirmed by f + 1 replicas."
@@ -151,6 +157,7 @@ internal static class GrainsApi
                 "events-expired",
                 PbftEventsExpiredException.Of(grain, expired).Message
             );
+        OperationLimiter.Release(http);
         return TypedResults.ServerSentEvents(StreamAsync(client, grain, key, position, lifetime.ApplicationStopping));
     }
 
@@ -240,6 +247,11 @@ internal static class GrainsApi
         var method = RequireClass(silo, call.Grain).Find(call.Call)?.Method
             ?? throw new BadHttpRequestException(
                 $"The grain {call.Grain} has no method '{call.Call}'. GET /v1/grains lists all."
+            );
+        // The observer would be one of the silo's key, so the silo would deliver its calls into its own Orleans cluster.
+        if (method.TakesObservers && !Caller.Of(http).IsOperator)
+            throw new BadHttpRequestException(
+                $"{call.Grain}.{call.Call} takes an observer, which HTTP cannot offer. Read the grain's events instead."
             );
         var bytes = (call with { User = caller.User }).Encode().Length;
         if (OrderingProblems.FindTooLarge(bytes, silo.Cluster) is { } tooLarge)

@@ -56,6 +56,7 @@ internal static class HttpApi
         services.AddExceptionHandler<ProblemMapper>();
         services.AddOpenApi("v1", static openApi => openApi
                 .AddOperationTransformer(GrainCaller.DescribeAsync)
+                .AddOperationTransformer(RequestGuard.DescribeAsync)
                 .AddDocumentTransformer(
                     static (document, context, _) =>
                     {
@@ -63,6 +64,7 @@ internal static class HttpApi
                         document.Info.Version = ProductVersion.Text;
                         document.Info.Description =
                             "A replicated service that stays correct even if f of n = 3f + 1 replicas are faulty. Every answer names the replicas that agreed on it.";
+                        RequestGuard.DescribeTokens(document);
                         ApiSchemas.Complete(document.Components!.Schemas!);
                         new GrainOperations(document).Add(
                             context.ApplicationServices.GetRequiredService<SiloServices>().GrainClasses.All
@@ -82,7 +84,7 @@ internal static class HttpApi
         app.Use(RefuseTooLargeAsync);
         app.Use(GrainCaller.RefuseIgnoredUserAsync);
         app.Use(app.Services.GetRequiredService<OperationLimiter>().ServeAsync);
-        app.MapOpenApi("/openapi/{documentName}.json");
+        app.MapOpenApi("/openapi/{documentName}.json").AllowApplication();
         app.MapHealthApi();
         var api = app.MapGroup("").WithMetadata(new BodyLimit(silo.Epochs));
         api.MapClusterApi(silo.Links);

@@ -14,12 +14,13 @@ internal static class IndexesApi
         var indexes = grains.MapGroup("/{grain}/indexes");
         indexes
             .MapGet("", static (GrainCaller caller, string grain) => caller.ReadAsync(GrainCall.ListIndexes(grain)))
+            .AllowApplication()
             .Produces<IndexStatus[]>()
             .WithSummary("The indexes of a grain type, and how far each is filled.");
         indexes
             .MapGet("/{index}", FindAsync)
             .AddEndpointFilter(RangeParameters.RefuseOthersThan("after", "limit", "local"))
-            .WithMetadata(OperationLimiter.Marker)
+            .AllowApplication()
             .Produces<IndexPage>()
             .ProducesOrderingProblems()
             .WithSummary("A page of the grains whose indexed values are in a range, confirmed by the replicas.");
@@ -29,6 +30,7 @@ internal static class IndexesApi
                 static (GrainCaller caller, string grain, string index, string? after, int limit = 100) =>
                     caller.ReadAsync(GrainCall.ListUnindexedKeys(grain, index, after, limit))
             )
+            .AllowApplication()
             .Produces<KeyPage>()
             .WithSummary("A page of the grains for which the getter of an index fails.");
     }
@@ -40,7 +42,7 @@ internal static class IndexesApi
         [AsParameters] RangeParameters range,
         [Description("The 'next' of the previous page.")] string? after,
         int limit = 100,
-        [Description("True to ask only this silo's replica, with the operator's rights. Ignored for a user.")]
+        [Description("True to ask only this silo's replica, with the operator's rights. Ignored for all others.")]
             bool local = false
     )
     {

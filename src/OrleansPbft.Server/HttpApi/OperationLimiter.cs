@@ -13,6 +13,9 @@ internal sealed class OperationLimiter(int limit) : IDisposable
     /// <summary>The metadata of the endpoints that submit operations.</summary>
     public static object Marker { get; } = new SubmitsOperations();
 
+    /// <summary>Stops counting a request that becomes a stream. Otherwise idle listeners would keep out all calls.</summary>
+    public static void Release(HttpContext context) => context.Features.Get<RateLimitLease>()!.Dispose();
+
     public Task ServeAsync(HttpContext context, RequestDelegate next) =>
         context.GetEndpoint()?.Metadata.GetMetadata<SubmitsOperations>() is null
             ? next(context)
@@ -25,6 +28,7 @@ internal sealed class OperationLimiter(int limit) : IDisposable
         using var lease = _limiter.AttemptAcquire();
         if (lease.IsAcquired)
         {
+            context.Features.Set(lease);
             await next(context);
             return;
         }

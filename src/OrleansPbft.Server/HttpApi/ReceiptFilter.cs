@@ -96,7 +96,7 @@ internal sealed class ReceiptFilter(bool isWanted)
         {
             ReceiptProblem = LedgerIndex is null
                 ? failure.Message
-                : $"{failure.Message} To get it: GET /v1/receipts/{LedgerIndex}";
+                : $"{failure.Message} The operator can get it: GET /v1/receipts/{LedgerIndex}";
         }
     }
 }

@@ -1,4 +1,6 @@
 using Microsoft.AspNetCore.Authorization;
+using Microsoft.AspNetCore.OpenApi;
+using Microsoft.OpenApi;
 
 namespace OrleansPbft.Server;
 
@@ -8,10 +10,57 @@ namespace OrleansPbft.Server;
 /// </summary>
 /// <remarks>
 /// The silo reads and writes for its callers with its own client key. So every endpoint is for the operator alone,
-/// unless it is marked with <c>AllowAnonymous</c>.
+/// unless it is marked with <c>AllowAnonymous</c> or <see cref="AllowApplication"/>.
 /// </remarks>
 internal static class RequestGuard
 {
+    private const string OperatorScheme = "operatorToken";
+    private const string ApplicationScheme = "applicationToken";
+
+    /// <summary>
+    /// Lets the application's token reach an endpoint. Its handler must not read this silo's replica for that caller, or
+    /// use the rights that the silo's key has as a member or an authority (see <see cref="GrainCaller"/>).
+    /// </summary>
+    public static TBuilder AllowApplication<TBuilder>(this TBuilder endpoint)
+        where TBuilder : IEndpointConventionBuilder => endpoint.WithMetadata(new ForApplication());
+
+    /// <summary>Adds the tokens that reach a route to its description.</summary>
+    public static Task DescribeAsync(
+        OpenApiOperation operation,
+        OpenApiOperationTransformerContext context,
+        CancellationToken _
+    )
+    {
+        var metadata = context.Description.ActionDescriptor.EndpointMetadata;
+        string[] schemes =
+            metadata.OfType<IAllowAnonymous>().Any() ? []
+            : metadata.OfType<ForApplication>().Any() ? [ApplicationScheme, OperatorScheme]
+            : [OperatorScheme];
+        operation.Security =
+        [
+            .. schemes.Select(scheme => new OpenApiSecurityRequirement { [new(scheme, context.Document)] = [] }),
+        ];
+        return Task.CompletedTask;
+    }
+
+    /// <summary>Adds the schemes to which <see cref="DescribeAsync"/> refers.</summary>
+    public static void DescribeTokens(OpenApiDocument document)
+    {
+        Add(ApplicationScheme, "Pbft:Http:ApplicationToken. It reaches only grains, under their rules of access.");
+        Add(OperatorScheme, "Pbft:Http:Token. If the silo has none, programs on its machine need none.");
+
+        void Add(string name, string description) =>
+            document.AddComponent(
+                name,
+                new OpenApiSecurityScheme
+                {
+                    Type = SecuritySchemeType.Http,
+                    Scheme = "bearer",
+                    Description = description,
+                }
+            );
+    }
+
     /// <summary>Lets a request through, or answers with the reason for the refusal.</summary>
     public static Task InvokeAsync(HttpContext context, RequestDelegate next)
     {
@@ -39,9 +88,14 @@ internal static class RequestGuard
             );
         }
 
-        return caller.IsOperator || context.GetEndpoint()?.Metadata.GetMetadata<IAllowAnonymous>() is not null
-            ? next(context)
-            : RefuseAsync(context, caller.HasWrongToken);
+        var metadata = context.GetEndpoint()?.Metadata;
+        var isAllowed =
+            caller.IsOperator
+            || metadata?.GetMetadata<IAllowAnonymous>() is not null
+            || (caller.IsApplication && metadata?.GetMetadata<ForApplication>() is not null)
+            // Routing's own endpoints only answer 405 or 415, which tells a developer what is wrong.
+            || (caller.IsApplication && context.GetEndpoint() is not (null or RouteEndpoint));
+        return isAllowed ? next(context) : RefuseAsync(context, caller);
     }
 
     // A browser lets another site's page send requests, and only hides the responses. That protects plain reads. It
@@ -59,9 +113,19 @@ internal static class RequestGuard
     private static bool IsSet(HttpRequest request, string name) =>
         bool.TryParse(request.Query[name], out var isSet) && isSet;
 
-    private static Task RefuseAsync(HttpContext context, bool hasWrongToken)
+    private static Task RefuseAsync(HttpContext context, Caller caller)
     {
-        if (context.RequestServices.GetRequiredService<OperatorAccess>().Token.Length == 0)
+        if (caller.IsApplication)
+        {
+            return ProblemMapper.WriteAsync(
+                context,
+                StatusCodes.Status403Forbidden,
+                "operator-only",
+                $"The application's token only calls and reads grains, at the paths for which {HttpApi.OpenApiPath} names it. All others need the operator's token (Pbft:Http:Token)."
+            );
+        }
+
+        if (context.RequestServices.GetRequiredService<HttpAccess>().Token.Length == 0)
         {
             return ProblemMapper.WriteAsync(
                 context,
@@ -75,10 +139,12 @@ internal static class RequestGuard
         return ProblemMapper.WriteAsync(
             context,
             StatusCodes.Status401Unauthorized,
-            hasWrongToken ? "token-wrong" : "token-required",
-            hasWrongToken
+            caller.HasWrongToken ? "token-wrong" : "token-required",
+            caller.HasWrongToken
                 ? "This is not the silo's token."
-                : "This needs the silo's token (Pbft:Http:Token), in the header Authorization: Bearer."
+                : "This needs the silo's token (Pbft:Http:Token), in the header Authorization: Bearer. For grains, Pbft:Http:ApplicationToken is enough."
         );
     }
+
+    private sealed class ForApplication;
 }

@@ -23,10 +23,12 @@ internal sealed class HttpOptions
     public int MaxEventStreams { get; set; } = 16;
 
     /// <summary>
-    /// The bearer token that all callers of the HTTP API must send. If it is empty, only programs on the silo's machine
-    /// are served.
+    /// The bearer token of the silo's operator. If it is empty, only programs on the silo's machine are served.
     /// </summary>
     public string Token { get; set; } = "";
+
+    /// <summary>The bearer token that reaches only grains, under their rules of access; empty for none.</summary>
+    public string ApplicationToken { get; set; } = "";
 
     /// <summary>
     /// The host names, besides <c>localhost</c>, by which requests may address the silo, separated by ';'.
@@ -46,9 +48,17 @@ internal sealed class HttpOptions
             yield return $"Http:MaxEventStreams ({MaxEventStreams}) must be 1 to 1024.";
         if (KeepAliveTimeout <= TimeSpan.Zero || KeepAliveTimeout > TimeSpan.FromHours(1))
             yield return $"Http:KeepAliveTimeout ({KeepAliveTimeout}) must be above 0, and at most 1 h.";
-        // The message never quotes the token.
-        if (Token.Length is (> 0 and < 16) or > 256 || Token.Any(static letter => letter is <= ' ' or > '~'))
-            yield return "Http:Token must be 16 to 256 visible ASCII characters without spaces. To make one: openssl rand -hex 24";
+        // The messages never quote a token.
+        foreach (var (name, token) in new[] { (nameof(Token), Token), (nameof(ApplicationToken), ApplicationToken) })
+        {
+            if (token.Length is (> 0 and < 16) or > 256 || token.Any(static letter => letter is <= ' ' or > '~'))
+                yield return $"Http:{name} must be 16 to 256 visible ASCII characters without spaces. To make one: openssl rand -hex 24";
+        }
+
+        if (ApplicationToken.Length > 0 && Token.Length == 0)
+            yield return "Http:ApplicationToken needs an Http:Token too. Without that, an application on this machine would be the operator.";
+        if (ApplicationToken.Length > 0 && Token == ApplicationToken)
+            yield return "Http:ApplicationToken must differ from Http:Token, which is the operator's.";
         foreach (var host in HostNames.Where(static host => Uri.CheckHostName(host) == UriHostNameType.Unknown))
             yield return $"Http:Hosts ('{host}') must be host names without ports, separated by ';'.";
     }

@@ -8,7 +8,7 @@ namespace OrleansPbft.Server;
 /// <remarks>
 /// Trust comes from the connection: its addresses, the port at which it arrived, and the key that TLS has proven.
 /// Request headers, such as the host or a forwarded address, can only reduce trust, because another site's web page or
-/// a proxy may be sending from the operator's machine. The only exception is the operator's token.
+/// a proxy may be sending from the operator's machine. The only exceptions are the silo's tokens.
 /// </remarks>
 internal sealed class Caller
 {
@@ -36,6 +36,9 @@ internal sealed class Caller
     /// <summary>True if the caller may do everything that the silo's operator may.</summary>
     public bool IsOperator => Kind is CallerKind.LocalOperator or CallerKind.Operator;
 
+    /// <inheritdoc cref="CallerKind.Application"/>
+    public bool IsApplication => Kind == CallerKind.Application;
+
     /// <summary>
     /// True if the connection came in by the TLS port for peers and clients. That port serves nothing to operators.
     /// </summary>
@@ -61,7 +64,7 @@ internal sealed class Caller
     /// </summary>
     public bool IsForeignPage { get; private init; }
 
-    /// <summary>True if the request has a token, but not the silo's.</summary>
+    /// <summary>True if the request has a token, but none of the silo's.</summary>
     public bool HasWrongToken { get; private init; }
 
     internal ConnectionIdentity Connection { get; }
@@ -73,12 +76,8 @@ internal sealed class Caller
         if (context.Features.Get<Caller>() is { } known)
             return known;
         var connection = context.Features.Get<ConnectionIdentity>() ?? ConnectionIdentity.Unknown;
-        var caller = Identify(
-            context.Request,
-            connection,
-            context.RequestServices.GetService<OperatorAccess>() ?? new()
-        );
-        caller.Connection.Place?.Use(isProven: caller.Kind == CallerKind.Operator);
+        var caller = Identify(context.Request, connection, context.RequestServices.GetService<HttpAccess>() ?? new());
+        caller.Connection.Place?.Use(isProven: caller.Kind is CallerKind.Operator or CallerKind.Application);
         context.Features.Set(caller);
         return caller;
     }
@@ -95,7 +94,7 @@ internal sealed class Caller
     /// </remarks>
     internal bool MaySpeakFor(ClientId client) => !IsOverTls || Client == client;
 
-    private static Caller Identify(HttpRequest request, ConnectionIdentity connection, OperatorAccess access)
+    private static Caller Identify(HttpRequest request, ConnectionIdentity connection, HttpAccess access)
     {
         var host = request.Host.Host;
         var isLocalName = host.Length == 0 || IsLocalName(host); // only non-browser callers omit the host
@@ -103,20 +102,18 @@ internal sealed class Caller
         var token = header.StartsWith(TokenScheme, StringComparison.OrdinalIgnoreCase)
             ? header[TokenScheme.Length..].Trim()
             : null;
-        var isTokenRight =
-            token is not null
-            && access.Token.Length > 0
-            && CryptographicOperations.FixedTimeEquals(HashOf(token), HashOf(access.Token));
+        CallerKind? holder =
+            IsToken(token, access.ApplicationToken) ? CallerKind.Application
+            : IsToken(token, access.Token) ? CallerKind.Operator
+            : null;
         var isLocal =
             connection.IsLocal
             && isLocalName
             && access.Token.Length == 0
             && !Array.Exists(ProxyHeaders, request.Headers.ContainsKey);
-        var kind =
-            connection.IsOverTls ? connection.Kind
-            : isTokenRight ? CallerKind.Operator
-            : isLocal ? CallerKind.LocalOperator
-            : CallerKind.Stranger;
+        var kind = connection.IsOverTls
+            ? connection.Kind
+            : holder ?? (isLocal ? CallerKind.LocalOperator : CallerKind.Stranger);
         return new(connection, kind)
         {
             AsksByForeignName =
@@ -124,7 +121,7 @@ internal sealed class Caller
                 && !IPAddress.TryParse(host, out _)
                 && !access.Hosts.Contains(host, StringComparer.OrdinalIgnoreCase),
             IsForeignPage = IsOfAnotherSite(request),
-            HasWrongToken = token is not null && !isTokenRight,
+            HasWrongToken = token is not null && holder is null,
         };
     }
 
@@ -149,6 +146,11 @@ internal sealed class Caller
             || (IPAddress.TryParse(name.Trim('[', ']'), out var address) && IPAddress.IsLoopback(address));
     }
 
+    private static bool IsToken(string? sent, string expected) =>
+        sent is not null
+        && expected.Length > 0
+        && CryptographicOperations.FixedTimeEquals(HashOf(sent), HashOf(expected));
+
     // Tokens are compared by their hashes, so that the comparison takes the same time whatever the token's length.
     private static byte[] HashOf(string token) => SHA256.HashData(Encoding.UTF8.GetBytes(token));
 }
@@ -164,6 +166,9 @@ internal enum CallerKind
 
     /// <summary>A replica of this cluster: the connection has proven its key.</summary>
     Replica,
+
+    /// <summary>A program with the application's token, which reaches only grains, under their rules of access.</summary>
+    Application,
 
     /// <summary>The silo's operator, or a program of theirs, on the same machine.</summary>
     LocalOperator,

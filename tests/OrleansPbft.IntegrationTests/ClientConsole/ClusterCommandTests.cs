@@ -260,6 +260,7 @@ public sealed class ClusterCommandTests : IAsyncDisposable
     [InlineData("start --member erin", "has no member erin, but replica-0, replica-1, replica-2, replica-3.")]
     [InlineData("start --setting Durability", "'Durability' is not a setting.")]
     [InlineData("start --setting Pbft:Http:Token=x", "could read the token")]
+    [InlineData("start --setting Pbft:Http:ApplicationToken=x", "could read the token")]
     [InlineData("start --orleans --access Listed", "Only a federation can serve listed clients.")]
     [InlineData("start --project nowhere", "There is no project nowhere.")]
     [InlineData("start --project . -- dotnet", "either --project or a command")]

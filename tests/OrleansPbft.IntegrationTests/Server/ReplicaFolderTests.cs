@@ -30,6 +30,7 @@ public sealed class ReplicaFolderTests : IAsyncLifetime
     public void The_token_is_read_from_its_file_unless_a_setting_has_one(string? setting, string expected)
     {
         WriteToken(Token + "\n", UnixFileMode.UserRead);
+        WriteToken("the-applications-token", UnixFileMode.UserRead, ConfigFolder.ApplicationToken);
         using var configuration = new ConfigurationManager();
         configuration.AddCommandLine(setting is null ? [] : [$"--{TokenKey}={setting}"]);
 
@@ -37,6 +38,7 @@ public sealed class ReplicaFolderTests : IAsyncLifetime
 
         Assert.Empty(_problems);
         Assert.Equal(expected, configuration[TokenKey]);
+        Assert.Equal("the-applications-token", configuration["Pbft:Http:ApplicationToken"]);
     }
 
     [Theory]
@@ -70,9 +72,9 @@ public sealed class ReplicaFolderTests : IAsyncLifetime
         Assert.Equal(canReplace, !File.Exists(ConfigFolder.NextOf(path)));
     }
 
-    private void WriteToken(string text, UnixFileMode mode)
+    private void WriteToken(string text, UnixFileMode mode, string file = ConfigFolder.Token)
     {
-        var path = Path.Combine(Folder, ConfigFolder.Token);
+        var path = Path.Combine(Folder, file);
         File.WriteAllText(path, text);
         if (!OperatingSystem.IsWindows())
             File.SetUnixFileMode(path, mode);

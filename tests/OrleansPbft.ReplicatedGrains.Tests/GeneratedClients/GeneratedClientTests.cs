@@ -68,6 +68,7 @@ public sealed class GeneratedClientTests : IAsyncLifetime
             refused: rejected An id cannot shrink. {"id":"9007199254740993"}
             repeated: 9007199254740995 9007199254740995
             mistyped: 400
+            without a grant: 403
             counter: 9007199254740993
 
             """,

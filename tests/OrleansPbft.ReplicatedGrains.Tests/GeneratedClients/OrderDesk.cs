@@ -66,6 +66,8 @@ public sealed record Order
 
     public byte[] Seal { get; init; } = [1, 2, 255];
 
+    public Commitment Offer { get; init; } = Commitment.Parse(new string('c', 64));
+
     public (int Floor, string? Room) Place { get; init; } = (1, null);
 
     public Dictionary<string, long> Totals { get; init; } = new() { ["all"] = long.MaxValue };

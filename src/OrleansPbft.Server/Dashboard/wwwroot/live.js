@@ -33,9 +33,10 @@ export async function follow(on) {
       }
     } catch (error) {
       if (!(error instanceof ApiError)) throw error;
-      on.state({ 401: 'locked', 403: 'forbidden' }[error.status] ?? 'lost');
-      if (error.status === 401) {
-        const token = await on.askForToken(error.code === 'token-wrong' ? error.message : null);
+      const isLocked = error.status === 401 || error.code === 'operator-only';
+      on.state(isLocked ? 'locked' : error.status === 403 ? 'forbidden' : 'lost');
+      if (isLocked) {
+        const token = await on.askForToken(error.code === 'token-required' ? null : error.message);
         if (token === null) return;
         setToken(token);
       } else {

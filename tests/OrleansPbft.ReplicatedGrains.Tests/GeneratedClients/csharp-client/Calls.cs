@@ -3,6 +3,7 @@ using System;
 using System.Collections.Generic;
 using System.Linq;
 using System.Net.Http;
+using System.Net.ServerSentEvents;
 using System.Text.Json;
 using System.Text.Json.Serialization;
 using System.Threading.Tasks;
@@ -20,6 +21,7 @@ public static class Calls
         using var http = new HttpClient();
         var desk = new OrderDeskClient(http) { BaseUrl = address };
         await CopyOrderAsync(desk);
+        await ReadEventAsync(http, address);
         await PassArgumentsAsync(desk);
         await UseOtherPathsAsync(new Client(http) { BaseUrl = address });
     }
@@ -41,6 +43,18 @@ public static class Calls
 
         order.Memo = "edited";
         await desk.SaveAsync("copy", null, null, null, new OrderDeskSaveArguments { Order = order });
+    }
+
+    private static async Task ReadEventAsync(HttpClient http, string address)
+    {
+        await using var stream = await http.GetStreamAsync($"{address}/v1/grains/OrderDesk/events");
+        var json = (await SseParser.Create(stream).EnumerateAsync().FirstAsync()).Data;
+#if SYSTEM_TEXT_JSON
+        var published = JsonSerializer.Deserialize<OrderDeskEventOrder>(json, Json.Configure(new()));
+#else
+        var published = Newtonsoft.Json.JsonConvert.DeserializeObject<OrderDeskEventOrder>(json);
+#endif
+        Assert.Equal<long>(Id, published.Data.Id);
     }
 
     private static async Task PassArgumentsAsync(OrderDeskClient desk)

@@ -21,8 +21,11 @@ if (saved.error) throw new Error(`${saved.error.detail}`);
 const params = { path: { grain: 'OrderDesk' }, query };
 const state: any = (await client.GET('/v1/grains/{grain}/state', { params })).data;
 console.log(`state: ${state.$fields.order.id}`);
-const events = await client.GET('/v1/grains/{grain}/events', { params, parseAs: 'stream' });
-console.log(`event: ${(await firstEvent(events.response)).data.id}`);
+const events = await client.GET('/v1/grains/OrderDesk/events', { params: { query }, parseAs: 'stream' });
+const event = await firstEvent(events.response);
+console.log(`event: ${event.name === 'Order' && BigInt(event.data.id)}`);
+// @ts-expect-error: an erased event has no data.
+void event.data.id;
 
 const renumber = (id: string, by?: number) =>
   client.POST('/v1/grains/OrderDesk/Renumber', { params: { query, header: { 'Idempotency-Key': id } }, body: { by } });
@@ -33,10 +36,14 @@ console.log(`repeated: ${(await renumber('once')).data?.answer} ${(await renumbe
 const mistyped = await client.POST('/v1/grains/OrderDesk/Renumber', { params: { query }, body: { by: true } });
 console.log(`mistyped: ${mistyped.response.status}`);
 
+const header = { 'Pbft-User': JSON.stringify({ name: 'ada@bank' }) };
+const forUser = await client.POST('/v1/grains/OrderDesk/Load', { params: { query, header } });
+console.log(`without a grant: ${forUser.response.status}`);
+
 const counter = await client.POST('/v1/kv/{key}/increment', { params: { path: { key: 'counter' } }, body: { by: order.id } });
 console.log(`counter: ${BigInt(counter.data!.value)}`);
 
-async function firstEvent(response: Response) {
+async function firstEvent(response: Response): Promise<components['schemas']['OrderDeskEvent']> {
   const reader = response.body!.getReader();
   for (let text = ''; ; ) {
     const { value, done } = await reader.read();

@@ -38,7 +38,16 @@ public sealed class HostileOrganisationTests
         Assert.Equal(operations, attacker.Reads.Keys.Concat(attacker.Writes.Keys).Order());
         Assert.Equal(operations, Table.Values.SelectMany(static row => row).Distinct().Order());
         Assert.Equal(
-            ["client", "web server", "authority", "member", "administrator", "operator's token", "founder"],
+            [
+                "client",
+                "web server",
+                "authority",
+                "member",
+                "administrator",
+                "operator's token",
+                "application's token",
+                "founder",
+            ],
             Table.Keys
         );
     }

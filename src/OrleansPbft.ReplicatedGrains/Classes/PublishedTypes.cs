@@ -1,0 +1,45 @@
+using System.Reflection;
+using System.Reflection.Emit;
+
+namespace OrleansPbft.ReplicatedGrains;
+
+/// <summary>Finds the classes of a grain's events in its calls of <c>Publish</c>, to describe them to clients.</summary>
+/// <remarks>
+/// An event that is passed as an <see cref="object"/>, or through a generic method, is missed. So nothing that replicas
+/// agree on may use this list.
+/// </remarks>
+internal static class PublishedTypes
+{
+    private static readonly MethodInfo Publish = typeof(ReplicatedGrain).GetMethod(nameof(Publish), Member.Own)!;
+
+    /// <summary>Lists the declared classes and those derived from them, sorted by name.</summary>
+    public static IEnumerable<Type> Of(GrainClass grain) =>
+        GrainClass
+            .AncestorsOf(grain.Type)
+            .TakeWhile(static ancestor => !GrainClass.IsOurs(ancestor))
+            .SelectMany(static ancestor => DeclaredIn(ancestor, ancestor.GenericTypeArguments))
+            .Where(static declared => !declared.ContainsGenericParameters)
+            .Distinct()
+            .SelectMany(declared => grain.Codecs.DerivedFrom(declared).Append(declared))
+            .Where(type => !type.IsAbstract && grain.Codecs.Of(type).Problem is null)
+            .Distinct()
+            .OrderBy(KnownTypes.NameOf, StringComparer.Ordinal);
+
+    /// <summary>
+    /// <c>Publish</c> is protected, so only a class and its nested types can call it. Those hold its lambdas and async
+    /// methods.
+    /// </summary>
+    /// <param name="outerArguments">The type arguments of the grain class, which its nested types share.</param>
+    private static IEnumerable<Type> DeclaredIn(Type type, Type[] outerArguments)
+    {
+        Type[] arguments = [.. outerArguments, .. type.GetGenericArguments()[outerArguments.Length..]];
+        var own =
+            from method in type.GetMethods(Member.Own | BindingFlags.Static)
+            from instruction in ILInstruction.Decode(method.GetMethodBody()?.GetILAsByteArray() ?? [])
+            where instruction.Code.OperandType == OperandType.InlineMethod
+            let called = type.Module.ResolveMethod(instruction.Operand, arguments, method.GetGenericArguments())!
+            where called.HasSameMetadataDefinitionAs(Publish)
+            select called.GetGenericArguments()[0];
+        return own.Concat(type.GetNestedTypes(Member.Own).SelectMany(nested => DeclaredIn(nested, outerArguments)));
+    }
+}
