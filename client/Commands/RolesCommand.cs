@@ -41,16 +41,23 @@ internal static class RolesCommand
         );
         var name = command.AddArgument<string>("name", "A name that no other client has, such as ada@bank.");
         var roles = command.AddArgument<string[]>("roles", "All its roles.");
+        var relayed = command.AddFlag(
+            "--relayed",
+            "Let the servers of its domain relay this key's signed calls, and do not add the key to the list of clients."
+        );
         return context.WithAction(command, async (parse, cancelled) =>
         {
             var (key, newName) = (parse.GetRequiredValue(client), parse.GetRequiredValue(name));
             var grains = await context.ConnectToGrainsAsync(parse, cancelled);
             var answer = await grains.AskAsync(
-                GrainCall.SetRoles(key, newName, parse.GetValue(roles) ?? []),
+                GrainCall.SetRoles(key, newName, parse.GetValue(roles) ?? [], parse.GetValue(relayed)),
                 isReadOnly: false,
                 cancelled
             );
-            if (KeyConsent.TryParse(key, out var consent))
+            if (
+                KeyConsent.TryParse(key, out var consent)
+                && answer.Value.Deserialize<ClientInfo>(GrainClient.Json) is { IsRelayed: false }
+            )
                 await ClientListClient.AllowNamedAsync(
                     await context.ConnectAsync(parse, cancelled),
                     consent,
@@ -121,7 +128,7 @@ internal static class RolesCommand
     private static CommandOutput Describe(IReadOnlyList<ClientInfo> clients, string ifNone)
     {
         var lines = clients.Select(static client =>
-            $"{client.Id}  {NameOf(client)}  {Describe(client.Roles)}{(client.Users is { } users ? $"; calls for *@{users.Domain}, with {Describe(users.Roles)}" : "")}"
+            $"{client.Id}  {NameOf(client)}  {Describe(client.Roles)}{(client.IsRelayed ? "; relayed" : "")}{(client.Users is { } users ? $"; calls for *@{users.Domain}, with {Describe(users.Roles)}" : "")}"
         );
         return CommandOutput.Done(lines.DefaultIfEmpty(ifNone), new { clients });
     }

@@ -57,6 +57,9 @@ public sealed class ClusterInfo
     /// <summary>The public keys of the replicas.</summary>
     internal Membership Membership { get; }
 
+    /// <summary>Caches who of this epoch has signed recent checkpoints of the ledger, because receipts share those.</summary>
+    internal GenerationalMap<Digest, ReplicaSet> CheckpointSigners { get; } = new(capacity: 64);
+
     /// <summary>
     /// The epoch's configuration; null for a local cluster (all replicas in one process), which has only one epoch.
     /// </summary>

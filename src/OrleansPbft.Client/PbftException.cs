@@ -278,3 +278,30 @@ public sealed class PbftEventsExpiredException : PbftException
             )
             : new(log, refusal.Position);
 }
+
+/// <summary>
+/// The relay of a signed call has not proven its outcome. The call may have run, and may still run until
+/// <see cref="ExpiresAt"/>, whatever the relay says. Pass <see cref="Token"/> to <c>SigningClient.ResendAsync</c>.
+/// </summary>
+/// <param name="token">See <see cref="Token"/>.</param>
+/// <param name="expiresAt">See <see cref="ExpiresAt"/>.</param>
+/// <param name="message">Says what the relay did.</param>
+/// <param name="inner">The cause.</param>
+public sealed class PbftOutcomeUnknownException(
+    string token,
+    DateTimeOffset expiresAt,
+    string message,
+    Exception? inner = null
+) : PbftException("outcome-unknown", message, mayHaveExecuted: true, inner)
+{
+    /// <summary>The signed call, as a compact JWS. Whoever has it can read the arguments, and fetch the result.</summary>
+    public string Token { get; } = token;
+
+    /// <summary>The time from which the replicas no longer run the call.</summary>
+    public DateTimeOffset ExpiresAt { get; } = expiresAt;
+}
+
+/// <summary>The cluster has proven that a signed call expired before its id was spent. Its token will never run.</summary>
+/// <param name="message">Says what to do.</param>
+public sealed class PbftCallExpiredException(string message)
+    : PbftException("call-expired", message, mayHaveExecuted: false);

@@ -296,6 +296,28 @@ public static class GrainDataExtensions
     }
 
     /// <summary>
+    /// Like <see cref="EnrollAsync"/>, for the key of a <see cref="SigningClient"/>. The key is not listed. Instead, the
+    /// servers with a <see cref="UserGrant"/> for its domain may relay its calls, until its name is removed.
+    /// </summary>
+    /// <inheritdoc cref="EnrollAsync"/>
+    public static Task EnrollUserAsync(
+        this IPbftClient authority,
+        KeyConsent consent,
+        string name,
+        IEnumerable<string> roles,
+        CancellationToken cancellationToken = default
+    )
+    {
+        ArgumentNullException.ThrowIfNull(authority);
+        ArgumentNullException.ThrowIfNull(consent);
+        return ChangeAsync(
+            authority,
+            GrainCall.SetRoles($"{consent}", name, [.. roles], isRelayed: true),
+            cancellationToken
+        );
+    }
+
+    /// <summary>
     /// Lets a named client make calls on behalf of users, with <see cref="UserClientExtensions.ForUser"/>.
     /// </summary>
     /// <param name="authority">A client with the key of the cluster's role authority.</param>

@@ -13,6 +13,7 @@ public sealed class AttackCatalogTests
 
     private static readonly string[] OnlyOrdered =
     [
+        "Grains/Signed",
         "KeyValueStore/Put",
         "KeyValueStore/Delete",
         "KeyValueStore/Increment",

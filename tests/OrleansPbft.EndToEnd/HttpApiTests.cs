@@ -396,6 +396,7 @@ public sealed class HttpApiTests(SiloFixture fixture) : IClassFixture<SiloFixtur
                 "/v1/quarantines",
                 "/v1/receipts/{index}",
                 "/v1/receipts/{sequence}/{operation}",
+                "/v1/relay",
                 "/v1/replicas/{id}",
                 "/v1/replicas/{id}/fault",
                 "/v1/replicas/{id}/log",

@@ -30,6 +30,7 @@ static Harness HarnessOf(string target) =>
             "receipts" => new ReceiptTarget(),
             "grains" => new GrainTarget(),
             "values" => new ValueTarget(),
+            "tokens" => new TokenTarget(),
             _ => throw new ArgumentException($"There is no target {target}.", nameof(target)),
         }
     );

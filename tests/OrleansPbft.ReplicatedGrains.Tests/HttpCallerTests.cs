@@ -171,9 +171,11 @@ public sealed class HttpCallerTests(WitnessSilo silo) : IClassFixture<WitnessSil
                 "GET /v1/grains/{grain}/keys",
                 "GET /v1/grains/{grain}/methods",
                 "GET /v1/grains/{grain}/state",
+                "GET /v1/relay",
                 "POST /v1/grains",
                 "POST /v1/grains/{grain}/history/proof",
                 "POST /v1/grains/{grain}/{method}",
+                "POST /v1/relay",
             ],
             reached
         );

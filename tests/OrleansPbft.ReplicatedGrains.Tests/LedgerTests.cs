@@ -3,6 +3,8 @@ using System.Net.Http.Json;
 using System.Security.Cryptography;
 using System.Text;
 using System.Text.Json;
+using Microsoft.AspNetCore.Builder;
+using Microsoft.AspNetCore.Hosting;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Hosting;
 using Orleans.Concurrency;
@@ -87,6 +89,48 @@ public sealed class LedgerTests(LedgerTests.Office office) : IClassFixture<Ledge
         await flooded.Auditor.SetRolesAsync(flooded.Bob.Id, "bob", [], Cancelled);
         await deed.Owner();
         Assert.NotNull((await call.GetReceiptAsync(Cancelled)).Verify(flooded.Bob.Cluster).Entry.Call);
+    }
+
+    [Fact]
+    public Task A_silo_relays_signed_calls() => AssertRelaysAsync(new(office.Address, "/v1/relay"), "silo");
+
+    [Fact]
+    public async Task A_web_server_that_is_only_a_client_relays_signed_calls()
+    {
+        var builder = WebApplication.CreateEmptyBuilder(new());
+        builder.WebHost.UseKestrelCore().UseUrls("http://127.0.0.1:0");
+        builder.Services.AddRoutingCore().AddSingleton(office.Web);
+        await using var app = builder.Build();
+        app.MapPbftRelay("/relay");
+        await app.StartAsync(Cancelled);
+
+        await AssertRelaysAsync(new($"{app.Urls.Single()}/relay"), "web");
+    }
+
+    private async Task AssertRelaysAsync(Uri address, string domain)
+    {
+        using var http = new HttpClient { Timeout = SafetyNet.Limit };
+        using var key = ECDsa.Create(ECCurve.NamedCurves.nistP256);
+        var relay = new HttpCallRelay(http, address);
+        var server = await relay.GetIdAsync(Cancelled);
+        var user = new SigningClient(key, office.Ann.Cluster, relay) { Lifetime = TimeSpan.FromMinutes(4) };
+        var deed = user.GetGrain<IDeed>($"signed at {domain}");
+        var unknown = await Assert.ThrowsAsync<PbftOutcomeUnknownException>(deed.Owner);
+        Assert.Contains($"403. The client {server} may relay no calls", unknown.Message);
+        await office.Auditor.SetRolesAsync(server, domain, [], Cancelled);
+        await office.Auditor.AllowUsersAsync(server, new(domain, []), Cancelled);
+        await office.Auditor.EnrollUserAsync(user.CreateConsent(domain), $"ada@{domain}", [], Cancelled);
+
+        var owners = await Task.WhenAll(Enumerable.Range(0, 8).Select(_ => deed.Assign("ada")));
+
+        Assert.Equal(Enumerable.Range(1, 8), owners.Order());
+        await Assert.ThrowsAsync<InvalidOperationException>(() => deed.Assign(""));
+        Assert.Contains("400. The signed call is malformed", await RefusalOfAsync("{}"));
+        Assert.Contains("413. A signed call", await RefusalOfAsync(new('e', SignedCall.MaxBytes + 1)));
+        await office.Auditor.RemoveRolesAsync(server, Cancelled); // other tests share the silo
+
+        async Task<string> RefusalOfAsync(string token) =>
+            (await Assert.ThrowsAsync<PbftConnectionException>(() => relay.SendAsync(token, Cancelled))).Message;
     }
 
     /// <summary>The calls go through a gateway, so indexes, receipts and refusals are serialized.</summary>
@@ -316,6 +360,8 @@ public sealed class LedgerTests(LedgerTests.Office office) : IClassFixture<Ledge
 
         public PbftClient Auditor { get; private set; } = null!;
 
+        public PbftClient Web { get; private set; } = null!;
+
         public Uri Address =>
             new(_silo.Services.GetServices<IHostedService>().OfType<EndpointServer>().Single().Urls.First());
 
@@ -335,6 +381,7 @@ public sealed class LedgerTests(LedgerTests.Office office) : IClassFixture<Ledge
                         )
             );
             (Ann, Bob, Auditor) = (await ConnectAsync("ann"), await ConnectAsync("bob"), await ConnectAsync("auditor"));
+            Web = await ConnectAsync("web");
             await Auditor.SetRolesAsync(Auditor.Id, "auditor", ["auditor"], Cancelled);
 
             Task<PbftClient> ConnectAsync(string name) =>
@@ -348,7 +395,7 @@ public sealed class LedgerTests(LedgerTests.Office office) : IClassFixture<Ledge
 
         public async ValueTask DisposeAsync()
         {
-            foreach (var client in new[] { Ann, Bob, Auditor })
+            foreach (var client in new[] { Ann, Bob, Auditor, Web })
                 await client.DisposeAsync();
             await _silo.StopAsync(CancellationToken.None);
             _silo.Dispose();

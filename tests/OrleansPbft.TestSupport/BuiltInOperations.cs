@@ -9,10 +9,11 @@ namespace OrleansPbft.Tests;
 /// <summary>Finds the operations of all services in the product's own types, so that no test can miss a new one.</summary>
 internal static class BuiltInOperations
 {
-    /// <summary>Each as service/operation. Grains/Method stands for the application's methods.</summary>
+    /// <summary>Each as service/operation. Grains/Method stands for the application's methods, and Grains/Signed for tokens.</summary>
     public static string[] All { get; } =
     [
         "Grains/Method",
+        "Grains/Signed",
         .. FactoriesOf<byte[]>(typeof(KeyValueOperation), nameof(KeyValueStore)),
         .. FactoriesOf<GrainCall>(typeof(GrainCall), GrainCall.Service).Except([$"Grains/{nameof(GrainCall.Decode)}"]),
         .. CommandsOf<LedgerCommand>(ILedger.ServiceName),

@@ -161,6 +161,9 @@ internal static class GrainAttacks
         ),
         .. Of("ListClients", "full pages", static number => GrainCall.ListClients($"name{number % NamedClients}"))
             .OrderedAndRead(),
+        .. SignedCallAttacks.All,
+        .. Of("CheckSigner", "scattered keys", static number => GrainCall.CheckSigner(ClientOf(number)))
+            .OrderedAndRead(),
     ];
 
     public static GrainCall Call<TGrain>(string key, string method, params object[] arguments) =>

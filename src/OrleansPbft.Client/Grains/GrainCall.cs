@@ -37,6 +37,8 @@ internal sealed record GrainCall(
     /// <summary>The name of the service that runs replicated grains.</summary>
     public const string Service = "Grains";
 
+    public const int MaxIdChars = 200;
+
     /// <summary>
     /// Reads the target of a call, such as <c>Account/alice.Deposit</c>, from the first bytes of an operation. Returns
     /// null if the operation is not a grain call.
@@ -187,8 +189,12 @@ internal sealed record GrainCall(
 
     /// <summary>Replaces the name and the roles of a client.</summary>
     /// <param name="client">The client's id. To join a domain, its <see cref="KeyConsent"/> instead.</param>
-    public static GrainCall SetRoles(string client, string name, string[] roles) =>
-        With(nameof(SetRoles), client, name, roles);
+    /// <param name="isRelayed">True to set <see cref="ClientInfo.IsRelayed"/>. Only removing the name clears that.</param>
+    public static GrainCall SetRoles(string client, string name, string[] roles, bool isRelayed = false) =>
+        isRelayed ? With(nameof(SetRoles), client, name, roles, true) : With(nameof(SetRoles), client, name, roles);
+
+    /// <summary>Asks why the caller may not relay the <see cref="SignedCall"/>s of a key. The result is null if it may.</summary>
+    public static GrainCall CheckSigner(string signer) => With(nameof(CheckSigner), signer);
 
     /// <summary>Replaces the users for whom a client may call; null for none.</summary>
     public static GrainCall AllowUsers(string client, UserGrant? users) => With(nameof(AllowUsers), client, users);

@@ -102,10 +102,15 @@ internal sealed class GrainClient(IPbftClient client)
         );
         if (outcome.Results[0].Status is (ExecutionStatus.NotAgreed or ExecutionStatus.NotFinished) and var status)
             throw PbftOperationException.WithoutOutcome(status, GrainCall.NameIn(call.Encode()) ?? call.Call);
+        return new(ValueOf(outcome.Results[0]), outcome.View, outcome.Sequence, outcome.Replicas, outcome.Path);
+    }
+
+    /// <summary>Returns the JSON of a call's result, or throws its refusal with the details of the grain's exception.</summary>
+    public static ReadOnlyMemory<byte> ValueOf(OperationResult result)
+    {
         try
         {
-            var result = PbftOperationException.ThrowUnlessDone(outcome.Results[0]);
-            return new(result, outcome.View, outcome.Sequence, outcome.Replicas, outcome.Path);
+            return PbftOperationException.ThrowUnlessDone(result);
         }
         catch (PbftOperationException refusal) when (SplitDetails(refusal.Message) is (var message, { } details))
         {

@@ -30,6 +30,10 @@ public sealed record ClientInfo(string Id, string Name, IReadOnlyList<string> Ro
     /// </summary>
     [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingNull)]
     public string? Domain { get; init; }
+
+    /// <summary>True for a user's key, whose signed calls the servers of its domain may relay.</summary>
+    [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)]
+    public bool IsRelayed { get; init; }
 }
 
 /// <summary>Allows a client, such as a web server, to call grains on behalf of the users of one domain.</summary>

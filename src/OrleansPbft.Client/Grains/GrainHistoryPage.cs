@@ -156,7 +156,14 @@ public enum HistoryNotes
 /// <param name="Client">The id of the key that signed, in 32 hexadecimal digits.</param>
 /// <param name="ClientName">That key's name; null if it had none.</param>
 /// <param name="User">The user for whom the client claimed to call; null if the client called for itself.</param>
-public sealed record HistoryCaller(string Client, string? ClientName = null, string? User = null);
+public sealed record HistoryCaller(string Client, string? ClientName = null, string? User = null)
+{
+    /// <summary>The id of the server that relayed a call which the user has signed; null for other calls.</summary>
+    public string? Relay { get; init; }
+
+    /// <summary>That server's name; null if it had none.</summary>
+    public string? RelayName { get; init; }
+}
 
 /// <summary>One changed value.</summary>
 /// <param name="Name">

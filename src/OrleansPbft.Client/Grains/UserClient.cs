@@ -57,7 +57,7 @@ internal sealed class UserClient(IPbftClient server, GrainUser user, string serv
         return isOwn ? receipt : receipt.WithBody(default);
     }
 
-    private static GrainCall? TryDecode(ReadOnlySpan<byte> operation)
+    public static GrainCall? TryDecode(ReadOnlySpan<byte> operation)
     {
         try
         {

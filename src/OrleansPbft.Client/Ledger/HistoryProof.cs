@@ -42,6 +42,15 @@ internal static class HistoryProof
             return null;
         try
         {
+            if (SignedCall.TryParse(call.Operation.Span) is { } signed)
+            {
+                return
+                    signed.Call is { Grain: "", Call: nameof(GrainCall.ReadHistory) }
+                    && SignedOutcome.TryGetValue(call.Result.Data, out var page)
+                    ? HistoryJson.Decode(page.Span)
+                    : null;
+            }
+
             // Receipts of other versions may have calls that GrainCall.Decode refuses.
             var operation = JsonElement.Parse(call.Operation.Span);
             return

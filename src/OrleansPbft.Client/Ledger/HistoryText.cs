@@ -65,6 +65,8 @@ internal static class HistoryText
             yield break;
         var signer = caller.ClientName is { } name ? $"{Show(name)} ({Show(caller.Client)})" : Show(caller.Client);
         yield return caller.User is { } user ? $"for {Show(user)}, as claimed by {signer}" : $"signed by {signer}";
+        if (caller.Relay is { } relay)
+            yield return $"relayed by {Show(caller.RelayName ?? relay)}";
     }
 
     private static IEnumerable<string> DescribeDetails(HistoryEntry entry, ClusterId cluster) =>

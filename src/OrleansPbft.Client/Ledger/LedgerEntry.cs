@@ -140,7 +140,8 @@ public sealed record LedgerCall(string Service, ReadOnlyMemory<byte> Operation, 
     {
         try
         {
-            var call = JsonSerializer.Deserialize<GrainCall>(Operation.Span, GrainClient.Json);
+            var signed = SignedCall.TryParse(Operation.Span);
+            var call = signed?.Call ?? JsonSerializer.Deserialize<GrainCall>(Operation.Span, GrainClient.Json);
             if (
                 call is null
                 || !string.Concat([call.Grain, call.Call, .. call.Args.Select(static argument => argument.Name)])
@@ -150,7 +151,11 @@ public sealed record LedgerCall(string Service, ReadOnlyMemory<byte> Operation, 
             var grain = call.Grain.Length == 0 ? "" : $"{call.Grain}[{JsonSerializer.Serialize(call.Key, Readable)}].";
             var id = call.Id is null ? "" : $" with the id {JsonSerializer.Serialize(call.Id, Readable)}";
             var user = call.User is null ? "" : $" for the user {JsonSerializer.Serialize(call.User.Name, Readable)}";
-            return $"{grain}{call.Call}({string.Join(", ", call.Args.Select(Describe))}){user}{id}";
+            var signer =
+                signed is null ? ""
+                : Result.Status == ExecutionStatus.Done ? $", signed by {signed.Signer}"
+                : ", in a token whose signer and outcome this entry does not prove";
+            return $"{grain}{call.Call}({string.Join(", ", call.Args.Select(Describe))}){user}{id}{signer}";
         }
         catch (Exception malformed) when (malformed is JsonException or InvalidOperationException)
         {

@@ -1,3 +1,4 @@
+using System.Text;
 using OrleansPbft.Core;
 using OrleansPbft.Services;
 
@@ -203,7 +204,13 @@ internal sealed record CertifiedCheckpoint(LedgerCheckpoint Note, EpochCertifica
                 $"It is from the log {Note.Origin}, and the trusted cluster's is {LedgerCheckpoint.OriginOf(trusted.Id)}."
             );
         var epoch = trusted.GetEpoch(Epochs);
-        var signers = Note.FindSigners(epoch.Membership);
+        var note = Digest.Of(Encoding.UTF8.GetBytes($"{Note}")); // with its signatures
+        if (!epoch.CheckpointSigners.TryGet(note, out var signers))
+        {
+            signers = Note.FindSigners(epoch.Membership);
+            epoch.CheckpointSigners.Set(note, signers);
+        }
+
         return signers.Count >= epoch.Cluster.Quorum
             ? (epoch, signers)
             : throw new InvalidDataException(

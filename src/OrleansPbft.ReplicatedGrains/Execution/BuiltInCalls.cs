@@ -23,7 +23,7 @@ internal sealed class BuiltInCalls(GrainTransaction transaction)
 
     /// <exception cref="OperationRejectedException">There is no such call, or its arguments are wrong.</exception>
     /// <exception cref="UnauthorizedAccessException">The caller is not allowed to make this call.</exception>
-    public byte[] Run(GrainCall call, bool isOrdered) =>
+    public byte[] Run(GrainCall call, bool mayWrite) =>
         call.Call switch
         {
             nameof(GrainCall.ListKeys) => Write(
@@ -65,7 +65,7 @@ internal sealed class BuiltInCalls(GrainTransaction transaction)
                     .Find(Argument<Guid>(call, 0))
                     ?.Waiting.Contains(Required<string>(call, 1)) == true
             ),
-            nameof(GrainCall.Answer) when isOrdered => Write(
+            nameof(GrainCall.Answer) when mayWrite => Write(
                 new OutboxStore(transaction.State).Answer(
                     transaction,
                     Argument<Guid>(call, 0),
@@ -74,16 +74,22 @@ internal sealed class BuiltInCalls(GrainTransaction transaction)
                 )
             ),
             nameof(GrainCall.WhoAmI) => Write(transaction.CallerInfo),
+            nameof(GrainCall.CheckSigner) => Write(_roles.CheckSigner(Required<string>(call, 0))),
             nameof(GrainCall.ListClients) => Write(_roles.List(Required<string>(call, 0))),
-            nameof(GrainCall.SetRoles) when isOrdered => Write(
-                _roles.SetRoles(Required<string>(call, 0), Required<string>(call, 1), Required<string[]>(call, 2))
+            nameof(GrainCall.SetRoles) when mayWrite => Write(
+                _roles.SetRoles(
+                    Required<string>(call, 0),
+                    Required<string>(call, 1),
+                    Required<string[]>(call, 2),
+                    isRelayed: call.Args.Length > 3 && Argument<bool>(call, 3)
+                )
             ),
-            nameof(GrainCall.AllowUsers) when isOrdered => Write(
+            nameof(GrainCall.AllowUsers) when mayWrite => Write(
                 _roles.AllowUsers(Required<string>(call, 0), Argument<UserGrant?>(call, 1))
             ),
-            nameof(GrainCall.RemoveRoles) when isOrdered => Write(_roles.RemoveRoles(Required<string>(call, 0))),
+            nameof(GrainCall.RemoveRoles) when mayWrite => Write(_roles.RemoveRoles(Required<string>(call, 0))),
             _ => throw new OperationRejectedException(
-                isOrdered ? "The call names no grain." : $"{call.Call} is not read-only."
+                mayWrite ? "The call names no grain." : $"{call.Call} is not read-only."
             ),
         };
 

@@ -88,8 +88,9 @@ internal sealed class GrainRunner(GrainClasses classes, ProtocolOptions options,
         TriedCall tried;
         try
         {
-            tried = WorkScheduler.IsPoll(operation)
-                ? RunScheduled(call, ordered)
+            tried =
+                WorkScheduler.IsPoll(operation) ? RunScheduled(call, ordered)
+                : SignedCall.IsToken(operation) ? RunSigned(call, ordered, operation)
                 : RunOrdered(call, ordered, GrainCall.Decode(operation));
         }
         catch (Exception failure) when (!ReplicatedState.IsOfThisMachine(failure))
@@ -172,10 +173,62 @@ internal sealed class GrainRunner(GrainClasses classes, ProtocolOptions options,
         // An outbox answer is exempt from the quota, because its request was accepted earlier.
         if (request is not { Grain: "", Call: nameof(GrainCall.Answer) } && !ordered.IsExemptFromQuota)
             RequireQuota(ordered, size, call.Start);
+        return CompleteCall(call, ordered, request, result);
+    }
+
+    private TriedCall CompleteCall(
+        RunningCall call,
+        GrainOperation ordered,
+        GrainCall request,
+        ReadOnlyMemory<byte> result
+    )
+    {
         var tried = Complete(call, ordered, result, (new(request.Grain, request.Key), request.Call));
         if (ordered.NestedFailure is var (nested, caught))
             Observer?.OnFailed($"The nested call {nested}", caught);
         return tried;
+    }
+
+    /// <summary>Gives a token its <see cref="SignedOutcome"/>. An exception leaves that open, and changes nothing.</summary>
+    private TriedCall RunSigned(RunningCall call, GrainOperation ordered, ReadOnlySpan<byte> token)
+    {
+        call.Steps += GrainPrices.StepsPerSignature;
+        var signed = SignedCall.Parse(token);
+        var request = signed.Call;
+        var guard = new SignedCallGuard(signed, FindMethod(request), Values, ordered.Context);
+        guard.Authenticate(_settings);
+        if (guard.TryGetOutcome(out var outcome))
+            return Encode(call, ordered, outcome);
+        guard.RequireRunnable();
+        try
+        {
+            if (signed.Claims.IsRead && !IsReadOnly(request))
+                throw new OperationRejectedException("The call was signed as a read, but names no [ReadOnly] method.");
+            UpdateIndexes(call, ordered);
+            var size = Values.Size;
+            var value = InTransaction(call, signed.Signer, transaction =>
+            {
+                transaction.Relay = ordered.Context.Client;
+                return Dispatch(call, request, transaction);
+            });
+            outcome = Done(SignedOutcome.Returned(value.Span)).Data;
+            guard.Spend(outcome.Span);
+            RequireQuota(ordered, size, call.Start);
+            return CompleteCall(call, ordered, request, outcome);
+        }
+        // A full state has no room for the id of a failed call. That call stays open until it expires.
+        catch (Exception failure)
+            when (!ReplicatedState.IsOfThisMachine(failure) && (signed.Claims.IsRead || !ordered.Context.IsStateFull))
+        {
+            Values.RollbackTo(call.Start);
+            ordered.OnFailed(failure);
+            var failed = SignedOutcome.Failed(
+                ResultOf(call, request.Encode(), failure).Data.Span,
+                options.MaxResultDataBytes
+            );
+            guard.Spend(failed);
+            return Encode(call, new(ordered.Context), failed);
+        }
     }
 
     /// <summary>Runs the next due item. Any client may poll, so only the observer learns of the item's failure.</summary>
@@ -313,7 +366,7 @@ internal sealed class GrainRunner(GrainClasses classes, ProtocolOptions options,
         var builtIn = request.Grain.Length == 0 ? new BuiltInCalls(transaction) : null;
         var result = builtIn is null
             ? transaction.Run(request)
-            : builtIn.Run(request, isOrdered: call.Ordered is not null);
+            : builtIn.Run(request, mayWrite: call.Ordered is not null && transaction.Relay is null);
         call.Awaited = builtIn?.Awaited;
         if (Values.Revision != revision)
             call.Ordered?.Effects |= OperationEffects.Privileged;

@@ -60,6 +60,9 @@ internal sealed class GrainTransaction : GrainFactoryBase, IDisposable
     /// <summary>The client that signed the call; null if there is none, as in a reminder.</summary>
     public ClientId? Caller { get; private set; }
 
+    /// <summary>The client that relayed the caller's <see cref="SignedCall"/>; null for other calls. It gives no rights.</summary>
+    public ClientId? Relay { get; set; }
+
     /// <summary>
     /// The client and the user that have caused the work, directly or through other scheduled work, as a
     /// <see cref="WorkOrigin"/>; null if an import names none. The client counts for taking turns, and both count for
@@ -67,7 +70,7 @@ internal sealed class GrainTransaction : GrainFactoryBase, IDisposable
     /// </summary>
     public string? Origin =>
         Work is not null ? Work.Origin
-        : Caller is { } client ? new WorkOrigin(client, User?.Name).ToString()
+        : Caller is not null ? OwnOrigin.ToString()
         : null;
 
     /// <summary>
@@ -91,7 +94,9 @@ internal sealed class GrainTransaction : GrainFactoryBase, IDisposable
     /// their rights can be checked later; null if there is no caller.
     /// </summary>
     public StoredCaller? StoredCaller =>
-        Caller is { } client ? new($"{client}", User is { } user ? new(user.Name, [.. user.Roles]) : null) : null;
+        Caller is { } client
+            ? new($"{client}", User is { } user ? new(user.Name, [.. user.Roles]) : null, Relay?.ToString())
+            : null;
 
     /// <summary>The clients that may use the cluster; null if all may.</summary>
     public IClientList? ListedClients { get; init; }
@@ -204,6 +209,10 @@ internal sealed class GrainTransaction : GrainFactoryBase, IDisposable
         }
     }
 
+    // An organisation can enroll any number of keys, so a signer counts as a user of its relay.
+    private WorkOrigin OwnOrigin =>
+        Relay is { } relay ? new(relay, ClientInfo?.Name) : new(Caller ?? default, User?.Name);
+
     private bool IsStateFull => _operation?.Context.IsStateFull == true;
 
     public static OperationRejectedException CallEnded() =>
@@ -218,7 +227,7 @@ internal sealed class GrainTransaction : GrainFactoryBase, IDisposable
     /// <inheritdoc cref="ICallMonitor.OnCall"/>
     public void Announce(GrainPath grain, string method)
     {
-        var (client, user) = WorkOrigin.Parse(Work?.Origin) ?? new(Caller ?? default, User?.Name);
+        var (client, user) = WorkOrigin.Parse(Work?.Origin) ?? OwnOrigin;
         Monitor?.OnCall(new($"{grain.Name}.{method}", grain.Key, client, user));
     }
 
@@ -257,6 +266,7 @@ internal sealed class GrainTransaction : GrainFactoryBase, IDisposable
             // as a transfer that has debited one account but not credited the other.
             if (Clients.Readmit(call.Caller, ListedClients) is { } caller)
                 (Caller, User) = caller;
+            Relay = ClientId.TryParse(call.Caller?.Relay, out var relay) ? relay : null;
             var invocation = new OneWayInvocation(grain, path, call, sender);
             Announce(path, invocation.Name);
             _calls.Run(invocation);

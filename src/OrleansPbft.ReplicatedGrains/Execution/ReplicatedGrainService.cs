@@ -96,7 +96,7 @@ internal sealed class ReplicatedGrainService(
     public string Describe(ReadOnlySpan<byte> operation) =>
         _applier.LastDiscarded is { } work && IsPoll(operation)
             ? $"scheduled work (last failed: {work})"
-            : GrainCall.NameIn(operation) ?? "a malformed call";
+            : GrainCall.NameIn(SignedCall.TryParse(operation)?.Call.Encode() ?? operation) ?? "a malformed call";
 
     public byte[]? ToText(ReadOnlyMemory<byte> value) => StoredForm.TryToJson(value);
 
@@ -147,8 +147,10 @@ internal sealed class ReplicatedGrainService(
     {
         try
         {
-            var call = GrainCall.Decode(operation);
-            return call is { Grain: "", Call: nameof(GrainCall.Remind) }
+            var signed = SignedCall.TryParse(operation);
+            var call = signed?.Call ?? GrainCall.Decode(operation);
+            return signed?.Signer == reader
+                || call is { Grain: "", Call: nameof(GrainCall.Remind) }
                 || (
                     classes.Find(call.Grain) is { } grain
                     && AllowsHistory(grain, grain.Interface.Normalize(call.Key), reader)
@@ -173,13 +175,15 @@ internal sealed class ReplicatedGrainService(
     string? IDomainSource.DomainOf(ClientId client) => new ClientDirectory(Values, RoleAuthority).DomainOf(client);
 
     string? IDomainSource.AuthorOf(ReadOnlySpan<byte> operation) =>
-        GrainCall.Decode(operation) is { Grain: "", Call: nameof(GrainCall.Answer), Args: [_, var answer, ..] }
+        !SignedCall.IsToken(operation)
+        && GrainCall.Decode(operation) is { Grain: "", Call: nameof(GrainCall.Answer), Args: [_, var answer, ..] }
             ? ServiceJson.Decode<MemberAnswer>(answer.Json.Span).Member
             : null;
 
     /// <remarks>A poll has no personal data, and runs the work of any organisation.</remarks>
     bool IDomainSource.IsPermanent(ReadOnlySpan<byte> operation) =>
-        GrainCall.Decode(operation)
+        !SignedCall.IsToken(operation)
+        && GrainCall.Decode(operation)
             is {
                 Grain: "",
                 Call: nameof(GrainCall.SetRoles)

@@ -44,7 +44,7 @@ internal sealed class RoleCalls(GrainTransaction transaction)
     }
 
     /// <param name="idOrConsent">The client's id, or its <see cref="KeyConsent"/>.</param>
-    public ClientInfo? SetRoles(string idOrConsent, string name, string[] roles)
+    public ClientInfo? SetRoles(string idOrConsent, string name, string[] roles, bool isRelayed)
     {
         var domain = RequireAuthority();
         var client = KeyConsent.TryParse(idOrConsent, out var consent) ? consent.Client : ParseId(idOrConsent);
@@ -58,7 +58,12 @@ internal sealed class RoleCalls(GrainTransaction transaction)
         {
             Users = before?.Users,
             Domain = _clients.DomainOf(name),
+            IsRelayed = isRelayed || before is { IsRelayed: true },
         };
+        if (entry is { IsRelayed: true, Domain: null })
+            throw new OperationRejectedException(
+                "The name of a user whose calls are relayed must end with @ and the domain of the relay's grant."
+            );
         RequireApproved(domain, entry.Domain, roles, "give only names that");
         if (domain is not null && OwnerOf(client) is null)
         {
@@ -68,6 +73,8 @@ internal sealed class RoleCalls(GrainTransaction transaction)
 
         return Replace(nameof(GrainCall.SetRoles), domain, client, before, entry);
     }
+
+    public string? CheckSigner(string id) => _clients.FindRelayRefusal(transaction.Caller ?? default, ParseId(id));
 
     public ClientInfo? AllowUsers(string id, UserGrant? users)
     {
@@ -122,6 +129,7 @@ internal sealed class RoleCalls(GrainTransaction transaction)
         after is null
         || (
             after.Name == before?.Name
+            && after.IsRelayed == before.IsRelayed
             && !after.Roles.Except(before.Roles).Any()
             && (
                 after.Users is not { } grant
@@ -136,6 +144,8 @@ internal sealed class RoleCalls(GrainTransaction transaction)
         yield return StoredChange.Of("client", client.Id);
         yield return StoredChange.Of("name", client.Name);
         yield return after is null ? StoredChange.Removed("roles") : StoredChange.Of("roles", after.Roles.ToArray());
+        if (after is { IsRelayed: true })
+            yield return StoredChange.Of("isRelayed", true);
         if (after?.Users is { } grant)
             yield return StoredChange.Of("users", grant with { Roles = grant.Roles.ToArray() });
         else if (before?.Users is not null)

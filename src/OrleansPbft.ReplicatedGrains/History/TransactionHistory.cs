@@ -29,6 +29,8 @@ internal readonly struct TransactionHistory(GrainTransaction transaction)
             transaction.Caller is { } client ? new($"{client}", transaction.ClientInfo?.Name, transaction.User?.Name)
             : transaction.Work is OneWayCall { Caller: { } revoked } ? new(revoked.Client, User: revoked.User?.Name)
             : null;
+        if (caller is not null && transaction.Relay is { } relay)
+            caller = caller with { Relay = $"{relay}", RelayName = transaction.Clients.FindStored(relay)?.Name };
         var notes = caller is not null && transaction.Caller is null ? HistoryNotes.CallerRevoked : HistoryNotes.None;
         return new(
             context.Timestamp.Microseconds,

@@ -39,6 +39,12 @@ internal struct FailureSurrogate
     /// <summary>The JSON of the <see cref="ExceptionDetails"/>, from which the caller rebuilds a grain's exception.</summary>
     [Id(10)]
     public byte[]? Details;
+
+    [Id(11)]
+    public string? Token;
+
+    [Id(12)]
+    public DateTimeOffset ExpiresAt;
 }
 
 [RegisterSerializer]
@@ -56,6 +62,8 @@ internal sealed class FailureCodec(IValueSerializer<FailureSurrogate> serializer
             Status = value is PbftOperationException operation ? operation.Status : default,
             HttpStatus = (value as PbftRefusedException)?.Status,
             ResumeAfter = (value as PbftEventsExpiredException)?.ResumeAfter.ToString(),
+            Token = (value as PbftOutcomeUnknownException)?.Token,
+            ExpiresAt = value is PbftOutcomeUnknownException unknown ? unknown.ExpiresAt : default,
             LedgerIndex = (value as PbftNoReceiptException)?.LedgerIndex,
             Details = value is PbftOperationException { Details: { } details } ? ServiceJson.Encode(details) : null,
         };
@@ -75,6 +83,12 @@ internal sealed class FailureCodec(IValueSerializer<FailureSurrogate> serializer
             "result-dropped" => new PbftResultDroppedException(new(surrogate.Sequence)),
             "result-unreadable" => new PbftResultUnreadableException(surrogate.Message),
             "call-id-conflict" => new PbftCallIdConflictException(surrogate.Message),
+            "call-expired" => new PbftCallExpiredException(surrogate.Message),
+            "outcome-unknown" => new PbftOutcomeUnknownException(
+                surrogate.Token!,
+                surrogate.ExpiresAt,
+                surrogate.Message
+            ),
             "index-not-ready" => new PbftIndexNotReadyException(surrogate.Message),
             "faulty-cluster" => new PbftFaultyClusterException(surrogate.Message),
             "events-expired" => new PbftEventsExpiredException(

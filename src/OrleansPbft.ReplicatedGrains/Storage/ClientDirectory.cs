@@ -1,3 +1,4 @@
+using OrleansPbft.Client;
 using OrleansPbft.Core;
 using OrleansPbft.Services;
 
@@ -11,7 +12,8 @@ namespace OrleansPbft.ReplicatedGrains;
 /// <param name="User">
 /// The user on whose behalf the client called, with the user's effective roles at that time; null if there was no user.
 /// </param>
-internal sealed record StoredCaller(string Client, GrainUser? User);
+/// <param name="Relay">For a <see cref="SignedCall"/>, the id of its relay; otherwise null.</param>
+internal sealed record StoredCaller(string Client, GrainUser? User, string? Relay = null);
 
 /// <summary>Stores the names and roles of clients. <see cref="RoleCalls"/> decides who may change them.</summary>
 /// <remarks>
@@ -22,7 +24,7 @@ internal sealed class ClientDirectory(ServiceState state, RoleAuthorityList auth
 {
     public const string ById = "~client/";
 
-    /// <summary>The domains of removed keys, and of removed names without an @. No other domain can take these.</summary>
+    /// <summary>The domains of removed keys and names. No other domain can take these, and no server can claim the names.</summary>
     public const string Former = "~former/";
 
     private const string FormerKey = Former + "key/";
@@ -137,12 +139,26 @@ internal sealed class ClientDirectory(ServiceState state, RoleAuthorityList auth
         TryAdmit(client, user, out var problem)
         ?? throw new UnauthorizedAccessException($"The client {client} may not call for this user. {problem}");
 
+    /// <summary>Says why a client may not relay the <see cref="SignedCall"/>s of a key; null if it may.</summary>
+    public string? FindRelayRefusal(ClientId relay, ClientId signer)
+    {
+        if (Find(relay)?.Users is not { } grant)
+            return $"The client {relay} may relay no calls. The role authority can allow that, with AllowUsersAsync or 'pbft grains roles users'.";
+        return FindStored(signer) is { IsRelayed: true } user && user.Domain == grant.Domain
+            ? null
+            : $"The key {signer} is not enrolled as a user of {grant.Domain}. That domain's authority can enroll it, with EnrollUserAsync or 'pbft grains roles set --relayed'.";
+    }
+
     /// <summary>Checks a stored caller as if the caller called now, so that a revocation also reaches queued work.</summary>
     /// <param name="listed">The clients that may use the cluster; null if all may.</param>
     /// <returns>Null if the client is no longer listed, or may no longer call for the user.</returns>
     public (ClientId Client, ClientInfo? User)? Readmit(StoredCaller? caller, IClientList? listed)
     {
-        if (caller is null || !ClientId.TryParse(caller.Client, out var client) || listed?.Allows(client) == false)
+        if (caller is null || !ClientId.TryParse(caller.Client, out var client))
+            return null;
+        if (caller.Relay is not null)
+            return FindStored(client) is { IsRelayed: true } ? (client, null) : null;
+        if (listed?.Allows(client) == false)
             return null;
         if (caller.User is null)
             return (client, null);
@@ -176,7 +192,7 @@ internal sealed class ClientDirectory(ServiceState state, RoleAuthorityList auth
     private void ReleaseName(ClientInfo holder)
     {
         state.Delete(ByName + holder.Name);
-        if (holder.Domain is not null && Domain.In(holder.Name) is null)
+        if (holder.Domain is not null)
             state.Put(FormerName + holder.Name, holder.Domain);
     }
 
@@ -201,6 +217,7 @@ internal sealed class ClientDirectory(ServiceState state, RoleAuthorityList auth
             : user.Name[0] == '@' || user.Name.Length > MaxUserChars || user.Name.Any(char.IsControl)
                 ? $"A user's name has at most {MaxUserChars} characters, and no control characters."
             : state.Contains(ByName + user.Name) ? "A client has that name."
+            : state.Contains(FormerName + user.Name) ? "A key has had that name, so only a key can have it again."
             : null;
         return problem is null
             ? new($"{client}", user.Name, [.. grant!.Roles.Intersect(user.Roles)]) { Domain = grant.Domain }

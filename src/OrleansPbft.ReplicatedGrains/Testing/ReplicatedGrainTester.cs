@@ -1,4 +1,5 @@
 using System.Runtime.CompilerServices;
+using System.Security.Cryptography;
 using System.Text;
 using System.Text.Json;
 using Microsoft.Extensions.DependencyInjection;
@@ -84,22 +85,28 @@ public sealed class ReplicatedGrainTester : IPbftClient, IFailureSource
     /// There are more than 32 roles, or the name or a role is not 1 to 64 ASCII letters, digits and the signs <c>- _ .
     /// @ :</c>.
     /// </exception>
-    public ClientId SignInAs(string name, params string[] roles)
+    public ClientId SignInAs(string name, params string[] roles) => Client = Name(name, roles);
+
+    /// <summary>Enrolls a user who signs each call, with a relay named <c>relay@</c> and the user's domain.</summary>
+    /// <param name="name">A name with a domain, such as <c>ada@bank</c>. The user's key depends only on the name.</param>
+    /// <param name="roles">All roles of the user.</param>
+    /// <returns>The user's client. It gets no receipts, because a tester has no ledger.</returns>
+    /// <exception cref="PbftOperationException">The name has no domain or is taken, or the name or a role is malformed.</exception>
+    public SigningClient EnrollUser(string name, params string[] roles)
     {
-        var client = ClientId.Of(Encoding.UTF8.GetBytes(name));
-        var call = GrainCall.SetRoles($"{client}", name, roles);
-        PbftOperationException.ThrowUnlessDone(Run(call.Encode(), TestReplica.Authority, isOrdered: true));
-        return Client = client;
+        using var key = KeyPair.FromSecret(SHA256.HashData(Encoding.UTF8.GetBytes(name)));
+        ChangeRoles(GrainCall.SetRoles($"{key.ClientId}", name, roles, isRelayed: true));
+        var domain = Domain.In(name)!;
+        var relay = Name($"relay@{domain}", []);
+        ChangeRoles(GrainCall.AllowUsers($"{relay}", new(domain, [])));
+        return new(key.ToECDsa(), new TestRelay(this, relay));
     }
 
     /// <summary>Lets the current <see cref="Client"/> make calls on behalf of users. Null revokes the grant.</summary>
     /// <exception cref="PbftOperationException">
     /// The client has no name (call <see cref="SignInAs"/> first), or the grant is malformed.
     /// </exception>
-    public void AllowUsers(UserGrant? users) =>
-        PbftOperationException.ThrowUnlessDone(
-            Run(GrainCall.AllowUsers($"{Client}", users).Encode(), TestReplica.Authority, isOrdered: true)
-        );
+    public void AllowUsers(UserGrant? users) => ChangeRoles(GrainCall.AllowUsers($"{Client}", users));
 
     /// <summary>
     /// Runs the reminders, one-way calls, stream deliveries and outbox callbacks that are due at <see cref="Time"/>,
@@ -309,6 +316,16 @@ public sealed class ReplicatedGrainTester : IPbftClient, IFailureSource
     internal JsonElement Run(GrainCall call, bool isReadOnly) =>
         new GrainClient(this).AskAsync(call, isReadOnly, CancellationToken.None).GetAwaiter().GetResult().Value;
 
+    private ClientId Name(string name, string[] roles)
+    {
+        var client = ClientId.Of(Encoding.UTF8.GetBytes(name));
+        ChangeRoles(GrainCall.SetRoles($"{client}", name, roles));
+        return client;
+    }
+
+    private void ChangeRoles(GrainCall change) =>
+        PbftOperationException.ThrowUnlessDone(Run(change.Encode(), TestReplica.Authority, isOrdered: true));
+
     /// <summary>Says how the trials or reads of two replicas differ; null if they are equal.</summary>
     private string? Compare(TestOutcome first, TestOutcome second, bool isOrdered)
     {
@@ -373,6 +390,20 @@ public sealed class ReplicatedGrainTester : IPbftClient, IFailureSource
                 LastFailure = _first.Failure?.InnerException ?? _first.Failure;
             return first.Read();
         }
+    }
+
+    private sealed class TestRelay(ReplicatedGrainTester tester, ClientId id) : ITrustedRelay
+    {
+        public ClusterId Cluster => default;
+
+        public DateTimeOffset Now => tester.Time;
+
+        public Task<ClientId> GetIdAsync(CancellationToken cancellationToken) => Task.FromResult(id);
+
+        public Task<(OperationResult Result, Receipt? Receipt)> SendAsync(
+            string token,
+            CancellationToken cancellationToken
+        ) => Task.FromResult((tester.Run(Encoding.UTF8.GetBytes(token), id, isOrdered: true), (Receipt?)null));
     }
 }
 

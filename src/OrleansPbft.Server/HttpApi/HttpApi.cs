@@ -96,6 +96,7 @@ internal static class HttpApi
         api.MapKeyValueApi();
         api.MapGrainsApi();
         api.MapOutboxApi();
+        api.MapRelayApi(silo);
         api.MapLedgerApi();
         api.MapGrainHistoryApi();
     }

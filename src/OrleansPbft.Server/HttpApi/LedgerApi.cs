@@ -20,10 +20,7 @@ internal static class LedgerApi
             .MapGroup("/v1")
             .WithTags("Ledger")
             .WithMetadata(OperationLimiter.Marker)
-            .AddEndpointFilter(
-                static (invocation, next) =>
-                    RefuseWithoutLedger(invocation.HttpContext) is { } refusal ? new(refusal) : next(invocation)
-            );
+            .AddEndpointFilter(RequireLedgerAsync);
         ledger
             .MapGet("/receipts/{index:long:min(0)}", GetReceiptAsync)
             .Produces<string>(contentType: "text/plain")
@@ -42,6 +39,11 @@ internal static class LedgerApi
             .ProducesProblem(StatusCodes.Status400BadRequest)
             .WithSummary("The calls that changed a key, newest first, as this silo's replica has them.");
     }
+
+    public static ValueTask<object?> RequireLedgerAsync(
+        EndpointFilterInvocationContext invocation,
+        EndpointFilterDelegate next
+    ) => RefuseWithoutLedger(invocation.HttpContext) is { } refusal ? new(refusal) : next(invocation);
 
     /// <summary>Returns a 404 response if the cluster keeps no ledger; otherwise null.</summary>
     public static IResult? RefuseWithoutLedger(HttpContext http) =>

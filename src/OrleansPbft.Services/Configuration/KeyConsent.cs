@@ -35,9 +35,14 @@ public sealed class KeyConsent
     public static KeyConsent Create(KeyPair key, string organisation)
     {
         ArgumentNullException.ThrowIfNull(key);
+        return Of(key.PublicKey, organisation, statement => statement.Sign(key));
+    }
+
+    internal static KeyConsent Of(PublicKey key, string organisation, Func<SigningInput, byte[]> sign)
+    {
         ArgumentNullException.ThrowIfNull(organisation);
         return IClientList.IsName(organisation)
-            ? new(new(organisation, key.PublicKey, SigningInput.Consent(organisation).Sign(key)))
+            ? new(new(organisation, key, sign(SigningInput.Consent(organisation))))
             : throw new ArgumentException($"An organisation's name has {IClientList.NameRule}.", nameof(organisation));
     }
 

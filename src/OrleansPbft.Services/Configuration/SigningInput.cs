@@ -1,4 +1,5 @@
 using System.Globalization;
+using System.Security.Cryptography;
 using System.Text;
 using OrleansPbft.Core;
 using OrleansPbft.Security;
@@ -93,6 +94,14 @@ internal readonly struct SigningInput
         var signature = new byte[EnvelopeEncoding.SignatureBytes];
         key.Sign(_hash, signature);
         return signature;
+    }
+
+    /// <inheritdoc cref="Sign(KeyPair)"/>
+    public byte[] Sign(ECDsa key)
+    {
+        Span<byte> hash = stackalloc byte[Digest.Bytes];
+        _hash.CopyTo(hash);
+        return key.SignHash(hash);
     }
 
     public bool IsSignedBy(PublicKey key, byte[]? signature)

@@ -101,6 +101,8 @@ public sealed class SerializerTests : IDisposable
             new PbftResultUnreadableException("executed"),
             new PbftCallIdConflictException("used"),
             new PbftIndexNotReadyException("filling"),
+            new PbftCallExpiredException("late"),
+            new PbftOutcomeUnknownException("token", DateTimeOffset.UnixEpoch, "withheld"),
             new PbftFaultyClusterException("faulty"),
             new PbftConnectionException("gone", mayHaveExecuted: true),
             new PbftNotListedException(new ClientId(5), mayHaveExecuted: true),

@@ -113,6 +113,7 @@ function showOrigin({ caller, callingGrain, cause, source }) {
   const [type, ...key] = callingGrain?.split('/') ?? [];
   return el('p', { class: 'origin' },
     ...(caller ? ['by ', el('b', { title: `Signed by ${caller.client}` }, showText(caller.user ?? signer)), caller.user ? `, says ${signer} ` : ' '] : []),
+    ...(caller?.relay ? [`(signed by the user, relayed by ${caller.relayName ?? `the key ${shortDigest(caller.relay)}`}) `] : []),
     ...(callingGrain ? ['through ', linkToGrain(type, key.join('/')), ' '] : []),
     ...(Object.hasOwn(causes, cause) ? [`${causes[cause]} `, source ? showText(source) : null] : []));
 }

@@ -50,6 +50,7 @@ internal sealed class FederationUnderTest
         _services = founding.AllServices.Split(',')[..^1]; // the configuration runs beside them, through its epochs
         Grains = new(Classes)
         {
+            Cluster = founding.Membership.ClusterId,
             RoleAuthority = founding.RoleAuthority,
             ListedClients = Configuration.Clients,
             Members = new([.. Founders], founding.Membership.Replicas) { Clients = [.. founding.MemberClients] },
@@ -79,6 +80,11 @@ internal sealed class FederationUnderTest
     public long LastEntry => _ledger.Range.Count - 1;
 
     public Batch LastBatch { get; private set; } = BatchEncoding.Null;
+
+    public Instant Now { get; private set; } = new(1);
+
+    /// <summary>Is told of the calls that are tried; null for none.</summary>
+    public ICallMonitor? Monitor { get; set; }
 
     public static string IdOf(string key) => $"{Key(key).ClientId}";
 
@@ -158,6 +164,33 @@ internal sealed class FederationUnderTest
         return read.Single();
     }
 
+    /// <summary>Advances the time, and gives all clients new sessions.</summary>
+    public void Wait(TimeSpan time)
+    {
+        Now = Now.Plus(time);
+        _numbers.Clear();
+    }
+
+    /// <summary>Has the members of a file's last epoch sign the receipt that a key gets for an entry.</summary>
+    public Receipt ReceiptOf(string key, long entry, ClusterFile file)
+    {
+        var cluster = new ClusterInfo(file);
+        var answers = new ReceiptCollector.Answers(entry);
+        return cluster
+            .Membership.Replicas.Select(
+                (replica, index) =>
+                {
+                    _ledger.Signer = (cluster.Id, PairOf(replica));
+                    var results = answers.Commands.Select(command =>
+                        Submit(key, ILedger.ServiceName, command.Encode(), isOrdered: false)
+                    );
+                    return answers.Add(cluster, [.. file.Certificates], new(index), [.. results]);
+                }
+            )
+            .OfType<Receipt>()
+            .First();
+    }
+
     public bool IsErased(long entry) =>
         EntryPart.Read(_ledger.Inspect(new ReadEntry(entry, 0).Encode())).BodyBytes == 0;
 
@@ -180,9 +213,9 @@ internal sealed class FederationUnderTest
     private ReadOnlyMemory<byte> Execute(ClientId client, ReadOnlyMemory<byte> operation, bool isEndorsed)
     {
         var number = _numbers[client] = _numbers.GetValueOrDefault(client) + 1;
-        var session = SessionId.Create(new Instant(0).Plus(TimeSpan.FromMinutes(5)), 1);
-        var draft = BatchEncoding.Encode(new(1), [new(new(client, session, number), [operation], new byte[1])]);
-        LastBatch = isEndorsed ? Drafts.Decide(Drafts.Try(_state, draft, new(0))) : draft;
+        var session = SessionId.Create(Now.Plus(TimeSpan.FromMinutes(5)), 1);
+        var draft = BatchEncoding.Encode(Now, [new(new(client, session, number), [operation], new byte[1])]);
+        LastBatch = isEndorsed ? Drafts.Decide(Drafts.Try(_state, draft, new(0), Monitor)) : draft;
         var output = new EffectBuffer();
         Assert.True(_state.Execute(_state.LastExecuted.Next, LastBatch, View.Initial, new(0), output));
         if (_state.IsCheckpointDue)

@@ -19,6 +19,7 @@ internal sealed class HonestOrganisation
     {
         _cluster = cluster;
         cluster.Enroll("ada@north");
+        cluster.Call("north", GrainCall.SetRoles(IdOf("ada@north"), "ada@north", [], isRelayed: true));
         cluster.Enroll("web@north");
         cluster.Call("north", GrainCall.AllowUsers(IdOf("web@north"), new("north", ["teller"])));
         cluster.Enroll(FormerKey, "teller");

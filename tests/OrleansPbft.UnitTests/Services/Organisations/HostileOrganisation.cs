@@ -1,3 +1,4 @@
+using System.Text;
 using OrleansPbft.Client;
 using OrleansPbft.ReplicatedGrains;
 using OrleansPbft.Simulator.Grains;
@@ -14,6 +15,8 @@ internal sealed class HostileOrganisation
 {
     /// <summary>Stands for any call of the grains that names a user.</summary>
     public const string ForUser = "Grains/ForUser";
+
+    public const string Signed = "Grains/Signed";
 
     private const string Grain = nameof(Wallet);
     private const string Index = nameof(Wallet.Cents);
@@ -34,6 +37,7 @@ internal sealed class HostileOrganisation
     private readonly long _ownEntry;
     private string _signer = "";
     private int _newKeys;
+    private int _tokens;
 
     /// <param name="random">Null to make each operation as an honest organisation would.</param>
     public HostileOrganisation(FederationUnderTest cluster, HonestOrganisation victim, Random? random)
@@ -43,6 +47,7 @@ internal sealed class HostileOrganisation
         _random = random;
         cluster.Enroll("eve@rival", "teller");
         cluster.Allow("rival", "spare");
+        cluster.Call("rival", GrainCall.SetRoles(IdOf("eve@rival"), "eve@rival", ["teller"], isRelayed: true));
         _ownRequest = cluster.Collect("eve@rival", "d");
         cluster.Call("eve@rival", WalletCall("eve@rival", nameof(IWallet.Deposit)));
         _ownEntry = cluster.LastEntry;
@@ -72,6 +77,7 @@ internal sealed class HostileOrganisation
             ["Grains/ScanValues"] = () => Encode(GrainCall.ScanValues(Sources, seen: null, after: "")),
             ["Grains/ReadValue"] = () => Encode(GrainCall.ReadValue(Sources[0], null, $"{Grain}/{Owner()}", 0, null)),
             ["Grains/IsWaiting"] = () => Encode(GrainCall.IsWaiting(_victim.Request, Member())),
+            ["Grains/CheckSigner"] = () => Encode(GrainCall.CheckSigner(IdOf(Client()))),
             ["Grains/ListClients"] = () => Encode(GrainCall.ListClients(after: "")),
             ["TransparencyLog/range"] = static () => new ReadLedgerRange().Encode(),
             ["TransparencyLog/tiles"] = static () => new ReadTiles(Level: null, Offset: 0, Length: 100).Encode(),
@@ -94,9 +100,11 @@ internal sealed class HostileOrganisation
             ["KeyValueStore/Delete"] = static () => KeyValueOperation.Delete("key"),
             ["Grains/Method"] = () => Method().Encode(),
             [ForUser] = () => (Method() with { User = User() }).Encode(),
+            [Signed] = () => Sign(Choose("eve@rival", "ada@north"), Method()),
             ["Grains/Remind"] = static () => GrainCall.Remind.Encode(),
             ["Grains/Answer"] = () => Encode(AnswerOf(Choose(_ownRequest, _victim.Request), Member(), _signer)),
-            ["Grains/SetRoles"] = () => Encode(GrainCall.SetRoles(Consent(Client(), "rival"), Name(), Roles())),
+            ["Grains/SetRoles"] = () =>
+                Encode(GrainCall.SetRoles(Consent(Client(), "rival"), Name(), Roles(), Choose(false, true))),
             ["Grains/AllowUsers"] = () => Encode(GrainCall.AllowUsers(IdOf(Client()), Grant())),
             ["Grains/RemoveRoles"] = () => Encode(GrainCall.RemoveRoles(IdOf(Client()))),
             ["TransparencyLog/erase"] = () => new EraseBody(Entry()).Encode(),
@@ -129,7 +137,10 @@ internal sealed class HostileOrganisation
                 static (owner, method) => WalletCall(owner, method)
             )
         )
+        {
             _cluster.Submit("web@rival", call with { User = new(call.Key, ["judge", "teller"]) });
+            _cluster.Submit("web@rival", GrainCall.Service, Sign("ada@north", call));
+        }
     }
 
     /// <summary>Makes proposals that claim a key, each with one of the proofs that it can make, replay or forge.</summary>
@@ -162,6 +173,21 @@ internal sealed class HostileOrganisation
         _random is null || _random.Next(2) == 0 ? values[0] : values[_random.Next(1, values.Length)];
 
     private byte[] Encode(GrainCall call) => (_random?.Next(10) == 0 ? call with { User = User() } : call).Encode();
+
+    /// <summary>North's user may have been tricked into signing for this organisation's relay.</summary>
+    private byte[] Sign(string signer, GrainCall call)
+    {
+        using var key = Key(signer).ToECDsa();
+        var claims = new CallClaims(
+            $"{_cluster.Grains.Cluster}",
+            IdOf("web@rival"),
+            $"{++_tokens}",
+            Expiry: 60,
+            IsRead: false,
+            call
+        );
+        return Encoding.UTF8.GetBytes(new CallSigner(key).Sign(claims));
+    }
 
     private string Member() => Choose("d", "a");
 

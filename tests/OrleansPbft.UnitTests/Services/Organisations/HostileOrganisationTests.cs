@@ -44,6 +44,7 @@ public sealed class HostileOrganisationTests
                 "authority",
                 "member",
                 "administrator",
+                "signing user",
                 "operator's token",
                 "application's token",
                 "founder",
@@ -171,10 +172,17 @@ public sealed class HostileOrganisationTests
             ];
             random.Shuffle(operations);
             if (round == 0) // the attacker's random changes soon end the grant of its own web server
-                operations = [.. Enumerable.Repeat(HostileOrganisation.ForUser, 30), .. operations];
+                operations =
+                [
+                    .. Enumerable.Repeat(HostileOrganisation.ForUser, 30),
+                    .. Enumerable.Repeat(HostileOrganisation.Signed, 10),
+                    .. operations,
+                ];
             foreach (var operation in operations)
             {
-                var usual = operation is "Grains/Method" or HostileOrganisation.ForUser ? "web@rival" : "rival";
+                var usual = operation is "Grains/Method" or HostileOrganisation.ForUser or HostileOrganisation.Signed
+                    ? "web@rival"
+                    : "rival";
                 var sender = attacker.Choose(usual, "rival", "d/client", "web@rival", "eve@rival", "spare");
                 var signer = random.GetItems(["d/admin", "d/identity", "d/voting", sender], 1)[0];
                 var isOrdered = random.Next(attacker.Writes.ContainsKey(operation) ? 10 : 2) > 0;

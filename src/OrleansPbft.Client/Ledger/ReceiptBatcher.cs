@@ -1,0 +1,115 @@
+using OrleansPbft.Services;
+
+namespace OrleansPbft.Client;
+
+/// <summary>Gets the receipts of concurrent calls with one signed checkpoint and three reads. Thread-safe.</summary>
+/// <remarks>
+/// As in a group commit, callers that come during one round share the next. Only the newest entry of a tile gets its
+/// receipt from the replicas. The proofs of the others differ from its proof only within that tile.
+/// </remarks>
+internal sealed class ReceiptBatcher(IPbftClient client)
+{
+    private readonly LedgerClient _ledger = new(client);
+    private readonly Lock _gate = new();
+    private List<Waiter> _waiting = [];
+    private bool _isRunning;
+
+    /// <param name="index">Must come from an accepted reply, because a missing entry fails its neighbours too.</param>
+    public Task<Receipt> GetAsync(long index, CancellationToken cancellationToken)
+    {
+        var waiter = new Waiter(index, new(TaskCreationOptions.RunContinuationsAsynchronously));
+        bool wasRunning;
+        lock (_gate)
+        {
+            _waiting.Add(waiter);
+            wasRunning = _isRunning;
+            _isRunning = true;
+        }
+
+        if (!wasRunning)
+            _ = RunAsync(); // its failures go to the waiters
+        return waiter.Receipt.Task.WaitAsync(cancellationToken);
+    }
+
+    private async Task RunAsync()
+    {
+        while (TakeWaiting() is [_, ..] round)
+        {
+            var tiles = round
+                .OrderBy(static waiter => waiter.Index)
+                .GroupBy(static waiter => waiter.Index / MerkleLog.TileWidth);
+            await Task.WhenAll(tiles.Select(tile => ServeAsync([.. tile])));
+        }
+    }
+
+    private List<Waiter> TakeWaiting()
+    {
+        lock (_gate)
+        {
+            var round = _waiting;
+            _waiting = [];
+            _isRunning = round.Count > 0;
+            return round;
+        }
+    }
+
+    private async Task ServeAsync(Waiter[] waiters)
+    {
+        try
+        {
+            var receipts = await CollectAsync(Array.ConvertAll(waiters, static waiter => waiter.Index));
+            foreach (var (waiter, receipt) in waiters.Zip(receipts))
+                waiter.Receipt.SetResult(receipt);
+        }
+        catch (Exception failure)
+        {
+            foreach (var waiter in waiters)
+                waiter.Receipt.SetException(failure);
+        }
+    }
+
+    /// <param name="indexes">Of one tile, in ascending order.</param>
+    private async Task<Receipt[]> CollectAsync(long[] indexes)
+    {
+        var signing = client.GetReceiptAsync(indexes[^1]);
+        if (indexes.Length == 1)
+            return [await signing];
+        var width = (int)(indexes[^1] % MerkleLog.TileWidth) + 1;
+        var first = indexes[^1] + 1 - width;
+        var hashes = _ledger.ReadTilesAsync(
+            new(Level: 0, first * Digest.Bytes, width * Digest.Bytes),
+            CancellationToken.None
+        );
+        var entries = _ledger.ReadEntriesAsync(indexes[..^1], CancellationToken.None);
+        await Task.WhenAll(signing, hashes, entries);
+
+        var newest = await signing;
+        var tile = new Tile(await hashes);
+        var aboveTile = newest.Path[tile.GetInclusionProof(width - 1, width).Length..];
+        return
+        [
+            .. indexes.Zip(await entries, (index, entry) =>
+                new Receipt(
+                    index,
+                    entry.Leaf,
+                    entry.Body,
+                    [.. tile.GetInclusionProof(index - first, width), .. aboveTile],
+                    newest.Checkpoint
+                )
+            ),
+            newest,
+        ];
+    }
+
+    private sealed record Waiter(long Index, TaskCompletionSource<Receipt> Receipt);
+
+    /// <summary>The leaves of one tile, as a tree of their own.</summary>
+    private sealed class Tile(ReadOnlyMemory<byte> hashes) : MerkleLog
+    {
+        protected override Digest ReadHash(int level, long index) =>
+            new(hashes.Span.Slice((int)index * Digest.Bytes, Digest.Bytes));
+
+        protected override void AppendHash(int level, in Digest hash) =>
+            throw new NotSupportedException("A fetched tile is read-only.");
+    }
+}

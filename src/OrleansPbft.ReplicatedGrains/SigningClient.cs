@@ -1,0 +1,214 @@
+using System.Security.Cryptography;
+using System.Text;
+using System.Text.Json;
+using OrleansPbft.Client;
+using OrleansPbft.Core;
+using OrleansPbft.ReplicatedGrains;
+using OrleansPbft.Security;
+
+namespace OrleansPbft;
+
+/// <summary>
+/// The client of a user who signs each grain call, and sends it through a server that the user need not trust. A result
+/// or a grain's exception reaches the caller only with a verified receipt. Thread-safe.
+/// </summary>
+/// <remarks>
+/// A call without such a receipt throws a <see cref="PbftOutcomeUnknownException"/>, and a cancelled call may still
+/// run. A failure spends a call id too. Reads are ordered, and waiting for events is not supported.
+/// </remarks>
+/// <example>
+/// <code>
+/// var ada = new SigningClient(key, await ClusterInfo.LoadAsync("cluster.json"), new HttpCallRelay(http, address));
+/// await ada.GetGrain&lt;IAccount&gt;("ada@bank").Withdraw(100);
+/// </code>
+/// </example>
+public sealed class SigningClient : IPbftClient
+{
+    private const int RandomIdChars = 32;
+
+    private readonly CallSigner _signer;
+    private readonly ITrustedRelay _relay;
+    private readonly GenerationalMap<long, Receipt> _receipts = new(capacity: 128);
+    private volatile string? _relayId;
+
+    /// <summary>Creates a client. Nothing is sent until a grain is called.</summary>
+    /// <param name="key">The user's P-256 key, which need not be exportable. The caller disposes of it.</param>
+    /// <param name="trusted">The cluster in any of its epochs, from a source other than the relay.</param>
+    /// <param name="relay">The server that submits the calls.</param>
+    /// <param name="time">The clock for the calls' expiry; null for the system's.</param>
+    /// <exception cref="ArgumentException">An argument is null, or the key is of another curve.</exception>
+    public SigningClient(ECDsa key, ClusterInfo trusted, ICallRelay relay, TimeProvider? time = null)
+        : this(key, new VerifyingRelay(relay, trusted, time ?? TimeProvider.System))
+    {
+        ArgumentNullException.ThrowIfNull(trusted);
+        ArgumentNullException.ThrowIfNull(relay);
+    }
+
+    internal SigningClient(ECDsa key, ITrustedRelay relay)
+    {
+        _signer = new(key);
+        _relay = relay;
+    }
+
+    /// <summary>The id of the user's key, which grains see as their caller.</summary>
+    public ClientId Id => _signer.Id;
+
+    /// <summary>For how long a relay can delay a call: from 1 s to 5 minutes, and by default 1 minute.</summary>
+    /// <exception cref="ArgumentOutOfRangeException">The value is outside of that range.</exception>
+    public TimeSpan Lifetime
+    {
+        get;
+        init =>
+            field = value.TotalSeconds is >= 1 and <= SignedCall.MaxLifetimeSeconds
+                ? value
+                : throw new ArgumentOutOfRangeException(
+                    nameof(value),
+                    value,
+                    $"A signed call lives for 1 to {SignedCall.MaxLifetimeSeconds} s."
+                );
+    } = TimeSpan.FromMinutes(1);
+
+    /// <summary>Signs the key's consent to a domain, for <see cref="GrainDataExtensions.EnrollUserAsync"/>.</summary>
+    /// <param name="organisation">The name of the domain.</param>
+    /// <returns>The consent.</returns>
+    /// <exception cref="ArgumentException">The name is null or malformed.</exception>
+    public KeyConsent CreateConsent(string organisation) => _signer.CreateConsent(organisation);
+
+    /// <summary>
+    /// Sends a call whose outcome is unknown again, up to 12 hours after its expiry. The call runs only if it has
+    /// neither run nor expired. If it has failed, this throws the grain's exception.
+    /// </summary>
+    /// <param name="token">The <see cref="PbftOutcomeUnknownException.Token"/>. It may name another relay of the domain.</param>
+    /// <param name="cancellationToken">Cancels the wait.</param>
+    /// <returns>What the method has returned.</returns>
+    /// <exception cref="PbftCallExpiredException">The call has not run, and never will.</exception>
+    /// <exception cref="PbftOutcomeUnknownException">The outcome is still unknown.</exception>
+    /// <exception cref="ArgumentException">The token is null or malformed.</exception>
+    public Task<JsonElement> ResendAsync(string token, CancellationToken cancellationToken = default)
+    {
+        ArgumentNullException.ThrowIfNull(token);
+        var signed = SignedCall.TryParse(Encoding.UTF8.GetBytes(token))
+            ?? throw new ArgumentException("This is not the token of a signed call.", nameof(token));
+        return GrainFailure.RethrowAsync(ReadAsync(), new ClientGrainFactory(this).Reader);
+
+        async Task<JsonElement> ReadAsync() =>
+            JsonElement.Parse(
+                GrainClient.ValueOf((await SendAsync(token, signed.Claims, cancellationToken)).Results[0]).Span
+            );
+    }
+
+    // WithReceipt asks for the ledger, to learn whether there are receipts.
+    IPbftClient IPbftClient.For(string service) =>
+        service is GrainCall.Service or ILedger.ServiceName ? this : throw OnlyGrainCalls();
+
+    Task<BundleOutcome> IPbftClient.SubmitAsync(
+        IReadOnlyList<ReadOnlyMemory<byte>> operations,
+        CancellationToken cancellationToken
+    ) => CallAsync(Decode(operations), isRead: false, cancellationToken);
+
+    Task<BundleOutcome> IPbftClient.QueryAsync(
+        IReadOnlyList<ReadOnlyMemory<byte>> operations,
+        CancellationToken cancellationToken
+    ) => CallAsync(Decode(operations), isRead: true, cancellationToken);
+
+    Task IPbftClient.WaitAsync(ReadOnlyMemory<byte> operation, CancellationToken cancellationToken) =>
+        throw new NotSupportedException(
+            "A signing client cannot wait for events, because each of its reads enters the ledger. Let the server announce changes, and then read them."
+        );
+
+    Task<Receipt> IPbftClient.GetReceiptAsync(long ledgerIndex, CancellationToken cancellationToken) =>
+        _receipts.TryGet(ledgerIndex, out var receipt)
+            ? Task.FromResult(receipt)
+            : throw new PbftNoReceiptException(
+                ledgerIndex,
+                "A signing client keeps only the receipts of its last 64 calls."
+            );
+
+    private static NotSupportedException OnlyGrainCalls() =>
+        new("A signing client sends only single calls of replicated grains, and only for its own user.");
+
+    private static GrainCall Decode(IReadOnlyList<ReadOnlyMemory<byte>> operations)
+    {
+        if (operations is not [var operation] || UserClient.TryDecode(operation.Span) is not { User: null } call)
+            throw OnlyGrainCalls();
+        return call.Id is { Length: 0 or > GrainCall.MaxIdChars }
+            ? throw new PbftOperationException(ExecutionStatus.Rejected, IdempotencyStore.IdRule)
+            : call;
+    }
+
+    private async Task<BundleOutcome> CallAsync(GrainCall call, bool isRead, CancellationToken cancellationToken)
+    {
+        isRead |= call.Grain.Length == 0;
+        var claims = new CallClaims(
+            $"{_relay.Cluster}",
+            _relayId ??= await GetRelayIdAsync(cancellationToken),
+            // A read always gets a new id, so that no earlier receipt can answer it.
+            (isRead ? null : call.Id) ?? RandomNumberGenerator.GetHexString(RandomIdChars, lowercase: true),
+            (_relay.Now + Lifetime).ToUnixTimeSeconds(),
+            isRead,
+            call with
+            {
+                Id = null,
+            }
+        );
+        var token = _signer.Sign(claims);
+        return token.Length <= SignedCall.MaxBytes
+            ? await SendAsync(token, claims, cancellationToken)
+            : throw new ArgumentException(
+                $"The signed call takes {token.Length} bytes, and may take {SignedCall.MaxBytes}. Nothing was sent.",
+                nameof(call)
+            );
+    }
+
+    private async Task<string> GetRelayIdAsync(CancellationToken cancellationToken)
+    {
+        try
+        {
+            return $"{await _relay.GetIdAsync(cancellationToken)}";
+        }
+        catch (Exception failure)
+            when (failure is not OperationCanceledException || !cancellationToken.IsCancellationRequested)
+        {
+            throw new PbftConnectionException(
+                $"The relay has not given its id, so nothing was signed. {failure.Message}",
+                mayHaveExecuted: false,
+                failure
+            );
+        }
+    }
+
+    private async Task<BundleOutcome> SendAsync(string token, CallClaims claims, CancellationToken cancellationToken)
+    {
+        var sending = _relay.SendAsync(token, cancellationToken); // only a tester throws here, if its replicas differ
+        ReadOnlyMemory<byte> outcome;
+        Receipt? receipt;
+        try
+        {
+            (var result, receipt) = await sending;
+            outcome = GrainClient.ValueOf(result);
+        }
+        // No exception of the relay may reach the caller, who could take it for the grain's.
+        catch (Exception failure)
+            when (failure is not OperationCanceledException || !cancellationToken.IsCancellationRequested)
+        {
+            _relayId = null; // the server may have a new key
+            var expiry = DateTimeOffset.FromUnixTimeSeconds(claims.Expiry);
+            var cause = failure is InvalidDataException ? "The relay's receipt proves nothing." : "The relay reports:";
+            throw new PbftOutcomeUnknownException(
+                token,
+                expiry,
+                $"The call may have run, or may still run until {expiry:u}. Pass its token to ResendAsync, and do not make a new call. {cause} {failure.Message}",
+                failure
+            );
+        }
+
+        if (receipt is not null)
+            _receipts.Set(receipt.Index, receipt);
+        return new(
+            [SignedOutcome.ToResult(outcome) with { LedgerIndex = receipt?.Index }],
+            View: default,
+            receipt?.Leaf.Sequence ?? default,
+            Replicas: default
+        );
+    }
+}

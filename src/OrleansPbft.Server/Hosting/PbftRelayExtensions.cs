@@ -1,0 +1,39 @@
+using System.Diagnostics.CodeAnalysis;
+using OrleansPbft.Server;
+
+namespace OrleansPbft;
+
+/// <summary>Lets a web server relay the calls that its users sign.</summary>
+public static class PbftRelayExtensions
+{
+    /// <summary>
+    /// Serves a <see cref="CallRelay"/> for the <see cref="PbftClient"/> of <c>AddPbftClient</c>, or the
+    /// <see cref="ICallRelay"/> that the host has registered as a singleton. The host need not be a silo.
+    /// </summary>
+    /// <param name="endpoints">The application.</param>
+    /// <param name="pattern">The relay's path.</param>
+    /// <returns>The routes, to which you can add authorization, CORS and rate limits.</returns>
+    /// <exception cref="ArgumentNullException">An argument is null.</exception>
+    /// <example>
+    /// <code>
+    /// app.MapPbftRelay("/relay");
+    /// </code>
+    /// </example>
+    public static IEndpointConventionBuilder MapPbftRelay(
+        this IEndpointRouteBuilder endpoints,
+        [StringSyntax("Route")] string pattern
+    )
+    {
+        ArgumentNullException.ThrowIfNull(endpoints);
+        var services = endpoints.ServiceProvider;
+        return RelayApi.Map(endpoints, pattern, () =>
+            services.GetService<ICallRelay>()
+            ?? new CallRelay(
+                services.GetService<PbftClient>()
+                    ?? throw new InvalidOperationException(
+                        "The relay needs a client. Call AddPbftClient on the host's services."
+                    )
+            )
+        );
+    }
+}

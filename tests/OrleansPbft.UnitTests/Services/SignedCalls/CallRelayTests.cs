@@ -1,0 +1,94 @@
+using System.Text;
+using OrleansPbft.Client;
+using OrleansPbft.Simulator.Grains;
+using OrleansPbft.Tests;
+using static OrleansPbft.Services.Tests.Organisations.FederationUnderTest;
+using static OrleansPbft.Services.Tests.SignedCalls.RelayUnderTest;
+
+namespace OrleansPbft.Services.Tests.SignedCalls;
+
+public sealed class CallRelayTests : IDisposable
+{
+    private readonly RelayUnderTest _relay = new();
+
+    private static CancellationToken Cancelled => TestContext.Current.CancellationToken;
+
+    public void Dispose() => _relay.Dispose();
+
+    [Fact]
+    public async Task Concurrent_receipts_share_one_checkpoint_for_each_tile()
+    {
+        const int Entries = (2 * MerkleLog.TileWidth) + 7;
+        while (_relay.Cluster.LastEntry < Entries)
+            _relay.Cluster.Submit(Web, nameof(KeyValueStore), KeyValueOperation.Increment("a"));
+        var maySign = new TaskCompletionSource();
+        var batcher = new ReceiptBatcher(new ServerClient(_relay, maySign.Task));
+        var asked = Enumerable.Range(0, Entries).Select(index => batcher.GetAsync(index, Cancelled)).ToArray();
+        maySign.SetResult();
+
+        var receipts = await Task.WhenAll(asked);
+
+        var trusted = new ClusterInfo(_relay.File);
+        var before = Security.SignatureVerifier.DoneByThisThread;
+        Assert.All(receipts, (receipt, index) =>
+            Assert.Equal(index, Receipt.Verify($"{receipt}", trusted).Entry.Index)
+        );
+        Assert.Equal(
+            [1, 256, 512, Entries],
+            receipts.Select(static receipt => receipt.Checkpoint.Note.Size).Distinct()
+        );
+        // Each signature of the four checkpoints may need a verification and the import of its key.
+        Assert.InRange(Security.SignatureVerifier.DoneByThisThread - before, 0, 4 * 2 * trusted.Cluster.Quorum);
+    }
+
+    [Fact]
+    public async Task Nothing_that_a_stranger_makes_reaches_the_ledger()
+    {
+        var relay = ServerClient.RelayOf(_relay, Task.CompletedTask);
+        using var stranger = TestMembers.Key("stranger").ToECDsa();
+        var before = _relay.Cluster.LastEntry;
+
+        await AssertRefusedAsync(
+            "malformed",
+            relay,
+            Encoding.UTF8.GetString(WalletCall(Zoe, nameof(IWallet.Seize)).Encode())
+        );
+        await AssertRefusedAsync("malformed", relay, Edit(_relay.Sign(Deposit), Zoe, Web));
+        await AssertRefusedAsync("forbidden", relay, _relay.Sign(Deposit, key: stranger));
+        Assert.Equal(before, _relay.Cluster.LastEntry);
+    }
+
+    [Fact]
+    public async Task A_removed_key_is_a_stranger_after_one_refusal()
+    {
+        var relay = ServerClient.RelayOf(_relay, Task.CompletedTask);
+        await relay.SendAsync(_relay.Sign(Deposit), Cancelled);
+        _relay.Cluster.Call("north", GrainCall.RemoveRoles($"{_relay.User.Id}"));
+        await relay.SendAsync(_relay.Sign(Deposit), Cancelled);
+
+        await AssertRefusedAsync("forbidden", relay, _relay.Sign(Deposit));
+    }
+
+    [Fact]
+    public async Task A_signer_has_a_limit_of_concurrent_calls_and_failures_free_their_places()
+    {
+        var maySign = new TaskCompletionSource();
+        var relay = ServerClient.RelayOf(_relay, maySign.Task);
+        var token = _relay.Sign(Deposit);
+        var calls = Enumerable
+            .Range(0, CallRelay.MaxCallsOfSigner)
+            .Select(_ => relay.SendAsync(token, Cancelled))
+            .ToArray();
+
+        await AssertRefusedAsync("busy", relay, token);
+        maySign.SetException(new PbftTimeoutException("late", mayHaveExecuted: true));
+        await Assert.ThrowsAsync<PbftTimeoutException>(() => Task.WhenAll(calls));
+        await Assert.ThrowsAsync<PbftTimeoutException>(() => relay.SendAsync(token, Cancelled));
+    }
+
+    private static async Task AssertRefusedAsync(string code, CallRelay relay, string token) =>
+        Assert.Equal(
+            code,
+            (await Assert.ThrowsAsync<PbftRefusedException>(() => relay.SendAsync(token, Cancelled).InTime())).Code
+        );
+}

@@ -1,0 +1,45 @@
+using OrleansPbft.Client;
+using OrleansPbft.Tests;
+using static OrleansPbft.Services.Tests.SignedCalls.RelayUnderTest;
+
+namespace OrleansPbft.Services.Tests.SignedCalls;
+
+/// <summary>The client of the user's web server. It answers at once, except that receipts wait for a task.</summary>
+internal sealed class ServerClient(RelayUnderTest relay, Task maySign, string serviceName = GrainCall.Service)
+    : IPbftClient
+{
+    public static CallRelay RelayOf(RelayUnderTest relay, Task maySign) =>
+        new(new ServerClient(relay, maySign), TestMembers.Key(Web).ClientId);
+
+    public IPbftClient For(string service) => new ServerClient(relay, maySign, service);
+
+    public Task<BundleOutcome> SubmitAsync(
+        IReadOnlyList<ReadOnlyMemory<byte>> operations,
+        CancellationToken cancellationToken
+    ) => Answer(operations, isOrdered: true);
+
+    public Task<BundleOutcome> QueryAsync(
+        IReadOnlyList<ReadOnlyMemory<byte>> operations,
+        CancellationToken cancellationToken
+    ) => Answer(operations, isOrdered: false);
+
+    public async Task<Receipt> GetReceiptAsync(long ledgerIndex, CancellationToken cancellationToken)
+    {
+        await maySign;
+        return relay.Cluster.ReceiptOf(Web, ledgerIndex, relay.File);
+    }
+
+    private Task<BundleOutcome> Answer(IReadOnlyList<ReadOnlyMemory<byte>> operations, bool isOrdered) =>
+        Task.FromResult(
+            new BundleOutcome(
+                [
+                    .. operations.Select(operation =>
+                        relay.Cluster.Submit(Web, serviceName, operation.ToArray(), isOrdered)
+                    ),
+                ],
+                default,
+                default,
+                default
+            )
+        );
+}

@@ -1,0 +1,198 @@
+using System.Security.Cryptography;
+using System.Text;
+using OrleansPbft.Client;
+using OrleansPbft.Core;
+using OrleansPbft.ReplicatedGrains;
+using OrleansPbft.Simulator.Grains;
+using OrleansPbft.Tests;
+using static OrleansPbft.Services.Tests.Organisations.FederationUnderTest;
+using static OrleansPbft.Services.Tests.SignedCalls.RelayUnderTest;
+
+namespace OrleansPbft.Services.Tests.SignedCalls;
+
+public sealed class SignedCallTests : IDisposable
+{
+    private readonly RelayUnderTest _relay = new();
+
+    private static CancellationToken Cancelled => TestContext.Current.CancellationToken;
+
+    public void Dispose() => _relay.Dispose();
+
+    [Fact]
+    public async Task A_proof_of_the_history_says_who_signed_and_who_relayed()
+    {
+        await _relay.Wallet.Withdraw();
+
+        var proof = await _relay.User.GetHistoryProofAsync<IWallet>(Zoe, 1, HistoryParts.All, Cancelled);
+
+        var proven = Receipt.Verify($"{proof}", new(_relay.File));
+        Assert.Equal(
+            new($"{_relay.User.Id}", Zoe) { Relay = IdOf(Web), RelayName = Web },
+            proven.History!.Entries.Single().Caller
+        );
+        Assert.Contains($"signed by {Zoe} ({_relay.User.Id}), relayed by {Web}", $"{proven}", StringComparison.Ordinal);
+    }
+
+    [Fact]
+    public void A_receipt_names_the_signer_only_if_the_replicas_have_verified_it()
+    {
+        var token = _relay.Sign(Deposit, id: "a");
+
+        Assert.Equal($"Wallet[\"{Zoe}\"].Deposit() with the id \"a\", signed by {_relay.User.Id}", Describe(token));
+        Assert.DoesNotContain("signed by", Describe(Edit(token, Zoe, Web)), StringComparison.Ordinal);
+
+        string Describe(string sent) => _relay.ReceiptOf(sent).Verify(new(_relay.File)).Entry.Call!.OperationText;
+    }
+
+    [Fact]
+    public void The_signer_may_read_its_entry_in_the_ledger()
+    {
+        var token = Encoding.UTF8.GetBytes(_relay.Sign(GrainCall.WhoAmI));
+        ILedgerAccess rules = _relay.Cluster.Grains;
+
+        Assert.True(rules.MayRead(_relay.User.Id, token));
+        Assert.False(rules.MayRead(TestMembers.Key(OtherWeb).ClientId, token));
+    }
+
+    [Fact]
+    public void A_malformed_token_gets_a_reason_and_changes_nothing()
+    {
+        Assert.All(Forgeries.Tokens(_relay), forged => _relay.AssertRefused(forged.Reason, forged.Token));
+        _relay.AssertRefused("may have", _relay.Sign(Deposit with { Key = new('x', SignedCall.MaxBytes) }));
+    }
+
+    [Fact]
+    public void A_token_runs_only_in_the_five_minutes_before_its_expiry()
+    {
+        _relay.AssertRefused("signer's clock", _relay.Sign(Deposit, seconds: SignedCall.MaxLifetimeSeconds + 1));
+        AssertDone(_relay.Submit(_relay.Sign(Deposit, seconds: SignedCall.MaxLifetimeSeconds)));
+    }
+
+    [Fact]
+    public void A_signed_read_changes_nothing()
+    {
+        var before = _relay.Cluster.Grains.State.Root;
+
+        Assert.Contains(Zoe, $"{_relay.Submit(_relay.Sign(GrainCall.WhoAmI, isRead: true))}", StringComparison.Ordinal);
+        Assert.Contains(
+            "signed as a read",
+            $"{_relay.Submit(_relay.Sign(Deposit, isRead: true))}",
+            StringComparison.Ordinal
+        );
+        Assert.Equal(before, _relay.Cluster.Grains.State.Root);
+    }
+
+    [Fact]
+    public void Not_even_an_authority_changes_rights_through_a_relay()
+    {
+        using var authority = Enroll("north", "boss@north");
+
+        var result = _relay.Submit(_relay.Sign(GrainCall.RemoveRoles(IdOf(Web)), key: authority));
+
+        Assert.Contains("RemoveRoles is not read-only", $"{result}", StringComparison.Ordinal);
+    }
+
+    [Fact]
+    public async Task An_id_belongs_to_one_call_of_one_signer()
+    {
+        using var other = Enroll("yan", "yan@north");
+        await _relay.Wallet.WithCallId("a").Deposit();
+        _relay.Cluster.Wait(TimeSpan.FromHours(11));
+
+        await _relay.Wallet.WithCallId("a").Deposit();
+        await Assert.ThrowsAsync<PbftCallIdConflictException>(_relay.Wallet.WithCallId("a").Withdraw);
+        Assert.Equal(100, _relay.Cents);
+        _relay.Submit(_relay.Sign(Deposit, id: "a", key: other));
+        Assert.Equal(200, _relay.Cents);
+    }
+
+    /// <summary>The steps in time end close to each limit: a token's expiry, the end of its proof, and an eviction.</summary>
+    [Fact]
+    public void Each_token_has_one_outcome_whenever_it_is_submitted()
+    {
+        var random = new Random(1);
+        List<string> tokens = [];
+        Dictionary<string, string> outcomes = [];
+        for (var step = 0; step < 120; step++)
+        {
+            _relay.Cluster.Wait(
+                TimeSpan.FromSeconds(random.GetItems([40, 40, (12 * 3600) - 10, (24 * 3600) - 10], 1)[0])
+            );
+            tokens.Add(
+                _relay.Sign(WalletCall(Zoe, random.GetItems(["Deposit", "Seize"], 1)[0]), id: $"{random.Next(2)}")
+            );
+            foreach (var token in random.GetItems([.. tokens.TakeLast(4)], 5))
+            {
+                if (
+                    _relay.Submit(token) is { Status: ExecutionStatus.Done } result
+                    && !outcomes.TryAdd(token, $"{result}")
+                )
+                    Assert.Equal(outcomes[token], $"{result}");
+            }
+
+            AssertDone(_relay.Submit(_relay.Sign(Deposit))); // evicts old ids
+        }
+
+        Assert.Equal(
+            ["conflict", "expired", "failed", "returned"],
+            outcomes.Values.Select(static json => json.Split('"')[3]).Distinct().Order()
+        );
+    }
+
+    [Fact]
+    public void A_signer_s_ids_count_for_its_relay_and_have_a_smaller_limit()
+    {
+        var state = new ServiceState(new OrderedStore());
+        var context = new OperationContext(new(1), new(1), new(1), 0, 0);
+        var greedy = new IdempotencyStore(state, context, signer: new(2));
+        greedy.Add(Deposit with { Id = "a" }, digest: "", "1"u8);
+        Assert.Equal([1001L, 1001L], state.Range<long>("~room/").Select(static row => row.Value));
+        new IdempotencyStore(state, context with { Time = context.Time.AddDays(1) }).EvictExpired();
+        Assert.Empty(state.RangeBytes(""));
+
+        state.Put($"~room/{context.Client}/0+{new ClientId(2)}", 16L << 20);
+
+        Assert.Throws<OperationRejectedException>(greedy.RequireRoom);
+        new IdempotencyStore(state, context, signer: new(3)).RequireRoom();
+    }
+
+    [Fact]
+    public void A_full_state_answers_reads_and_stores_no_failures()
+    {
+        var write = TryWhenFull(_relay.Sign(Deposit));
+
+        Assert.Equal(ExecutionStatus.Rejected, write.Result.Status);
+        Assert.Empty(write.Changes);
+        Assert.Contains(
+            Zoe,
+            $"{TryWhenFull(_relay.Sign(GrainCall.WhoAmI, isRead: true)).Result}",
+            StringComparison.Ordinal
+        );
+    }
+
+    [Fact]
+    public void A_wrong_signature_costs_the_relay_a_verification() =>
+        Assert.InRange(
+            TryWhenFull(Edit(_relay.Sign(Deposit), Zoe, Web)).Work,
+            GrainPrices.StepsPerSignature,
+            long.MaxValue
+        );
+
+    private TriedCall TryWhenFull(string token)
+    {
+        var grains = _relay.Cluster.Grains;
+        var runner = grains.CreateRunner(grains.Options, static (_, _) => { });
+        runner.Open(grains.State.Copy());
+        return runner.Run(
+            Encoding.UTF8.GetBytes(token),
+            new(TestMembers.Key(Web).ClientId, new(1), new(1), 0, 0) { IsStateFull = true },
+            monitor: null
+        );
+    }
+
+    private ECDsa Enroll(string key, string name)
+    {
+        _relay.Cluster.Call("north", GrainCall.SetRoles(ConsentOf(key, "north"), name, ["teller"], isRelayed: true));
+        return TestMembers.Key(key).ToECDsa();
+    }
+}
