@@ -54,9 +54,9 @@ install_programs() {
     DEBIAN_FRONTEND=noninteractive "${as_root[@]}" apt-get install -y -qq --no-install-recommends "${missing[@]}" >/dev/null
   fi
 
-  step "OpenTelemetry's decoders, and the generator of a TypeScript client"
-  for project in EndToEnd/otlp-receiver ReplicatedGrains.Tests/GeneratedClients/typescript-client; do
-    npm ci --prefix "tests/OrleansPbft.$project" --ignore-scripts --no-audit --no-fund
+  step "what the TypeScript package needs, OpenTelemetry's decoders, and the generator of a TypeScript client"
+  for project in src/OrleansPbft.TypeScript tests/OrleansPbft.{EndToEnd/otlp-receiver,ReplicatedGrains.Tests/GeneratedClients/typescript-client}; do
+    npm ci --prefix "$project" --ignore-scripts --no-audit --no-fund
   done
 }
 

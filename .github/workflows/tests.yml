@@ -32,6 +32,9 @@ jobs:
       - uses: actions/setup-dotnet@v5
         with:
           global-json-file: global.json
+      - uses: actions/setup-node@v5
+        with:
+          node-version: 22
       - run: .ci/run ${{ matrix.part }}
 
   # The README's commands in each system's own shell. Tests that need Linux or a missing program are skipped.

@@ -21,7 +21,7 @@ internal static class PatchedSource
             .Concat(Directory.EnumerateFiles(Repository.Root));
         foreach (var file in files.Select(static path => Path.GetRelativePath(Repository.Root, path)))
         {
-            if (file.Split(Path.DirectorySeparatorChar).Intersect(["bin", "obj", ".git"]).Any())
+            if (file.Split(Path.DirectorySeparatorChar).Intersect(["bin", "obj", "node_modules", ".git"]).Any())
                 continue;
             Directory.CreateDirectory(Path.GetDirectoryName(Path.Combine(root, file))!);
             File.Copy(Path.Combine(Repository.Root, file), Path.Combine(root, file));

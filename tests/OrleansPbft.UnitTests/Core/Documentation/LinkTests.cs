@@ -25,6 +25,7 @@ public sealed partial class LinkTests
         ".targets",
         ".json",
         ".js",
+        ".ts",
         ".html",
         ".sh",
         ".txt",

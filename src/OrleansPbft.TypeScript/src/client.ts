@@ -1,0 +1,145 @@
+import { base64url } from 'jose';
+import { fromHex, idBytes } from './bytes.js';
+import type { Cluster } from './cluster.js';
+import { CallError, OutcomeUnknownError, RelayError } from './errors.js';
+import { type HistoryPage, type HistoryQuery, readHistory, toPage } from './history.js';
+import { toJson } from './json.js';
+import type { Grains, Method } from './openapi.js';
+import { type Claims, type GrainCall, type Proven, readClaims, verifyOutcome } from './outcome.js';
+import type { Relay } from './relay.js';
+import type { Signer } from './signer.js';
+
+const defaultLifetimeSeconds = 60;
+const maxLifetimeSeconds = 300;
+const defaultTimeoutMilliseconds = 30_000;
+const maxCallIdLength = 200;
+
+export interface SigningClientOptions {
+  readonly cluster: Cluster;
+  readonly signer: Signer;
+  readonly relay: Relay;
+  /** For how long after signing the relay can have a call run, from 1 to 300. The default is 60. */
+  readonly lifetimeSeconds?: number;
+}
+
+export interface SendOptions {
+  /** Ends the wait for the relay, but cannot take a call back. By default, each request waits for 30 s. */
+  readonly signal?: AbortSignal;
+}
+
+export interface CallOptions extends SendOptions {
+  /** 1 to 200 characters; random by default. Of a signer's calls with one id, only the first runs. */
+  readonly id?: string;
+}
+
+/** The arguments by name, which may be left out if none is required, and the options. */
+type CallParameters<Called extends Method, Options> =
+  Record<string, never> extends Called['args'] ? [args?: Called['args'], options?: Options] : [args: Called['args'], options?: Options];
+
+type ReadOnlyName<Methods extends Grains[string]> = {
+  [Name in keyof Methods & string]: true extends Methods[Name]['isReadOnly'] ? Name : never;
+}[keyof Methods & string];
+
+/** One grain. Its methods throw like {@link SigningClient.send}, or a `RelayError` before they have signed anything. */
+export interface Grain<Methods extends Grains[string] = Grains[string]> {
+  /** Signs a call, sends it once, and verifies its outcome. */
+  call<Name extends keyof Methods & string>(method: Name, ...rest: CallParameters<Methods[Name], CallOptions>): Promise<Proven<Methods[Name]['result']>>;
+  /** Calls a `[ReadOnly]` method. That spends no id, and the result is at least as new as this call. */
+  read<Name extends ReadOnlyName<Methods>>(method: Name, ...rest: CallParameters<Methods[Name], SendOptions>): Promise<Proven<Methods[Name]['result']>>;
+  /** Only signs a call, so that its token can be stored before {@link SigningClient.send} sends it. */
+  sign<Name extends keyof Methods & string>(method: Name, ...rest: CallParameters<Methods[Name], CallOptions>): Promise<string>;
+  /** Reads the grain's fields and states, if its class allows that. */
+  state(options?: SendOptions): Promise<Proven<unknown>>;
+  /** Reads a page of the grain's history, if its class allows that. The receipt is a proof for others. */
+  history(query?: HistoryQuery, options?: SendOptions): Promise<Proven<HistoryPage>>;
+}
+
+/**
+ * Calls grains as a user with a key of their own, through a relay that it does not trust.
+ * @typeParam Api `GrainsOf<paths>`, to have the compiler check grains, methods, arguments and results.
+ */
+export class SigningClient<Api extends Grains = Grains> {
+  readonly #options: Required<SigningClientOptions>;
+  #relayId: string | undefined;
+
+  /** @throws RangeError if the lifetime is out of range. */
+  constructor({ lifetimeSeconds = defaultLifetimeSeconds, ...options }: SigningClientOptions) {
+    if (!(lifetimeSeconds >= 1 && lifetimeSeconds <= maxLifetimeSeconds))
+      throw new RangeError(`lifetimeSeconds must be from 1 to ${maxLifetimeSeconds}, not ${lifetimeSeconds}.`);
+    this.#options = { ...options, lifetimeSeconds };
+  }
+
+  /**
+   * Refers to a grain, without using the network.
+   * @param grain The name of its type, such as `Account`.
+   * @param key Its key as text, also if that is a number or a GUID.
+   */
+  grain<Name extends keyof Api & string>(grain: Name, key: string): Grain<Api[Name]>;
+  grain(grain: string, key: string): Grain {
+    const sign = (call: string, args: unknown = {}, options: CallOptions = {}) =>
+      this.#sign({ read: false, call: { grain, key, call, args } }, options);
+    return {
+      sign,
+      call: async (call, args, options) => this.send(await sign(call, args, options), options),
+      read: (call, args = {}, options) => this.#read({ grain, key, call, args }, options),
+      state: (options) => this.#read(builtIn('GetState', grain, key), options),
+      history: async (query = {}, options) => toPage(await this.#read(builtIn(readHistory, grain, key, query), options)),
+    };
+  }
+
+  /**
+   * Sends a signed call, and verifies its outcome. A write runs at most once, however often its token is sent.
+   * @param token From {@link Grain.sign} or an `OutcomeUnknownError`, at most 12 hours after its expiry.
+   * @throws CallError if a receipt proves that the call has failed, has expired, or has a spent id.
+   * @throws OutcomeUnknownError if nothing is proven, also when the signal aborts.
+   * @throws TypeError if the text is no token.
+   */
+  async send(token: string, options: SendOptions = {}): Promise<Proven<unknown>> {
+    const { cluster, relay } = this.#options;
+    const { aud, exp } = readClaims(token);
+    const minEpoch = cluster.epoch;
+    try {
+      // A recovery may have lost the call, so the recovered cluster cannot say what became of it.
+      if (aud !== cluster.id) throw new Error(`Only the cluster ${aud}, for which it was signed, can tell.`);
+      return await verifyOutcome(token, await relay.send(token, signalOf(options)), cluster, minEpoch);
+    } catch (cause) {
+      if (cause instanceof CallError) throw cause;
+      this.#relayId = undefined; // the relay may have a new key
+      throw new OutcomeUnknownError(messageOf(cause), token, new Date(exp * 1000), { cause });
+    }
+  }
+
+  async #read(call: GrainCall, options: SendOptions = {}): Promise<Proven<unknown>> {
+    // With an id of its own, no older receipt fits the read.
+    return this.send(await this.#sign({ read: true, call }, { ...options, id: newCallId() }), options);
+  }
+
+  async #sign(request: Pick<Claims, 'read' | 'call'>, { id = newCallId(), ...options }: CallOptions): Promise<string> {
+    if (!(id.length >= 1 && id.length <= maxCallIdLength))
+      throw new RangeError(`A call's id is a string of 1 to ${maxCallIdLength} characters.`);
+    const { cluster, signer, lifetimeSeconds } = this.#options;
+    const copy = JSON.parse(toJson(request)) as typeof request; // the caller may reuse its arguments while this waits
+    const relay = (this.#relayId ??= await this.#fetchRelayId(options));
+    const exp = Math.floor(Date.now() / 1000 + lifetimeSeconds);
+    return signer.createToken(JSON.stringify({ aud: cluster.id, relay, jti: id, exp, ...copy } satisfies Claims));
+  }
+
+  async #fetchRelayId(options: SendOptions): Promise<string> {
+    try {
+      const id = await this.#options.relay.getId(signalOf(options));
+      fromHex(id, idBytes, "A relay's id");
+      return id;
+    } catch (cause) {
+      if (cause instanceof RelayError) throw cause;
+      throw new RelayError(`The relay did not name its key. Check its address. ${messageOf(cause)}`, { cause });
+    }
+  }
+}
+
+const builtIn = (call: string, ...args: unknown[]): GrainCall => ({ grain: '', key: '', call, args });
+
+const newCallId = () => base64url.encode(crypto.getRandomValues(new Uint8Array(idBytes)));
+
+const signalOf = ({ signal }: SendOptions) => signal ?? AbortSignal.timeout(defaultTimeoutMilliseconds);
+
+const messageOf = (error: unknown) => (error instanceof Error ? error.message : String(error));

@@ -1,0 +1,96 @@
+import { check, fromUtf8 } from './bytes.js';
+import type { Cluster } from './cluster.js';
+import { parseObject } from './json.js';
+import { type Proven, grainService, readClaims } from './outcome.js';
+import { verifyReceipt } from './receipt.js';
+
+/** Selects entries of a grain's history. The default is the newest 50. */
+export interface HistoryQuery {
+  /** The `next` of the previous page. */
+  readonly after?: number | undefined;
+  /** The most entries, from 1 to 100. */
+  readonly limit?: number;
+  readonly oldestFirst?: boolean;
+  /** Selects exactly this entry. */
+  readonly number?: number;
+  /** What the entries, and thus the receipt, reveal. The default is all that the reader may see. */
+  readonly parts?: 'None' | 'Values' | 'Events' | 'All';
+}
+
+/** Consecutive entries of a grain's history, in the direction of reading. */
+export interface HistoryPage {
+  readonly grain: string;
+  readonly key: string;
+  readonly entries: readonly HistoryEntry[];
+  /** Missing on the last page. */
+  readonly next?: number;
+  /** The number of the last entry that the grain has erased; 0 for none. */
+  readonly erasedThrough: number;
+  /** The number of the last entry that has expired; 0 for none. */
+  readonly expiredThrough: number;
+  /** True if the history was off at some time after its newest entry. */
+  readonly endsWithGap: boolean;
+}
+
+/** What one call has done to one grain. */
+export interface HistoryEntry {
+  /** From 1, without gaps. */
+  readonly number: number;
+  /** The agreed time, in ISO 8601. */
+  readonly time: string;
+  /** The id of the cluster that ran the call. */
+  readonly cluster: string;
+  /** An entry of an earlier cluster came with an import or a recovery, so only the founders vouch for it. */
+  readonly vouchedBy: 'replicas' | 'founders';
+  /** The sequence number of the transaction's batch. */
+  readonly sequence: number;
+  /** The transaction's index in that batch. */
+  readonly operation: number;
+  readonly method: string;
+  readonly cause: 'Call' | 'OneWayCall' | 'Reminder' | 'StreamItem' | 'OutboxCallback';
+  /** The reminder's name, the stream's path, or the outbox request's id. */
+  readonly source?: string;
+  readonly callingGrain?: string;
+  /** `client` is the id of the key that signed. A `user` rests on that key's word. */
+  readonly caller?: Readonly<{ client: string; clientName?: string; user?: string; relay?: string; relayName?: string }>;
+  readonly reentrantMethods?: readonly string[];
+  /** `None`, or names of .NET's `HistoryNotes`, such as `Deleted, FollowsGap`. */
+  readonly notes: string;
+  /** Missing if withheld or not selected. A value of more than 4 KiB has only a `digest`. */
+  readonly changes?: readonly Readonly<{ name: string; kind: 'Set' | 'Removed' | 'Cleared'; key?: unknown; value?: unknown; digest?: string }>[];
+  /** Missing if withheld or not selected. */
+  readonly events?: readonly Readonly<{ position: string; name: string; data: unknown; namespace?: string }>[];
+}
+
+export const readHistory = 'ReadHistory';
+
+/**
+ * Verifies somebody else's proof of entries of a history, without using the network. Check the page's `grain` and
+ * `key`. The proof shows only the entries that its reader selected, as they were at the receipt's time.
+ * @param text The receipt of a read of the history, from `Grain.history`, .NET or the console.
+ * @throws VerificationError if the receipt is not valid, or is that of another call.
+ */
+export async function verifyHistoryProof(text: string, cluster: Cluster): Promise<Proven<HistoryPage>> {
+  const receipt = await verifyReceipt(text, cluster);
+  const { call } = receipt;
+  const problem = 'The receipt does not show a successful read of a history.';
+  check(call?.service === grainService && call.status === 'done', problem);
+  check(!call.isAbridged, 'The ledger has not kept the call, because it was too long. So the receipt proves no history.');
+
+  // Only the operation tells a history apart, because any grain can return JSON that looks like a page.
+  const operation = fromUtf8(call.operation);
+  const isToken = operation.startsWith('e'); // the base64 of a brace, with which no JSON begins
+  const called = isToken ? readClaims(operation).call : parseObject(operation, "The receipt's call");
+  check(called.grain === '' && called.call === readHistory, problem);
+
+  const result = parseObject(fromUtf8(call.result), "The call's result");
+  check(!isToken || result.outcome === 'returned', problem);
+  return toPage({ value: isToken ? result.value : result, receipt });
+}
+
+/** A quorum has signed the value as a page, so its shape needs no check. */
+export function toPage({ value, receipt }: Proven<unknown>): Proven<HistoryPage> {
+  const page = value as HistoryPage;
+  const entries = page.entries.map((entry): HistoryEntry => ({ ...entry, vouchedBy: entry.cluster === receipt.cluster ? 'replicas' : 'founders' }));
+  return { value: { ...page, entries }, receipt };
+}

@@ -1,0 +1,10 @@
+export { type CallOptions, type Grain, type SendOptions, SigningClient, type SigningClientOptions } from './client.js';
+export { Cluster } from './cluster.js';
+export { Commitment, type Opening } from './commitment.js';
+export * from './errors.js';
+export { type HistoryEntry, type HistoryPage, type HistoryQuery, verifyHistoryProof } from './history.js';
+export type { GrainsOf } from './openapi.js';
+export type { Proven } from './outcome.js';
+export { type LedgerCall, type VerifiedReceipt, verifyReceipt } from './receipt.js';
+export { HttpRelay, type Relay } from './relay.js';
+export { type SignCallback, Signer } from './signer.js';

@@ -1,0 +1,59 @@
+import { isSafeNumber } from 'lossless-json';
+import { check, toBase64 } from './bytes.js';
+import { VerificationError } from './errors.js';
+
+const stringOrNumber = /"[^"\\]*(?:\\.[^"\\]*)*"|-?\d[\d.eE+-]*/g;
+
+const isInSafeRange = (value: number) => Math.abs(value) <= Number.MAX_SAFE_INTEGER;
+
+/** Parses untrusted JSON. A number that a double cannot hold becomes a string with the same digits (RFC 7493). */
+export function parseJson(text: string, subject: string): unknown {
+  let value: unknown;
+  try {
+    value = JSON.parse(text); // comes first, because the expression takes linear time only on valid JSON
+  } catch (cause) {
+    throw new VerificationError(`${subject} is not JSON.`, { cause });
+  }
+  // The parser of lossless-json would lose a dictionary's key "__proto__", which any user of a grain may have chosen.
+  const quoted = text.replace(stringOrNumber, (token) =>
+    token.startsWith('"') || (isSafeNumber(token) && isInSafeRange(Number(token))) ? token : `"${token}"`,
+  );
+  return quoted === text ? value : JSON.parse(quoted);
+}
+
+/** Writes values as grains read them, and refuses those that `JSON.stringify` would silently change. */
+export function toJson(root: unknown): string {
+  return JSON.stringify(root, function (this: Record<string, unknown>, name, value: unknown) {
+    const original = this[name]; // the value has already passed toJSON, which a Buffer of Node.js has
+    if (original instanceof Uint8Array) return toBase64(original);
+    if (typeof value === 'bigint' || (typeof value === 'number' && !Number.isFinite(value))) return String(value);
+    if (typeof value === 'number' && !isInSafeRange(value))
+      throw new RangeError(`'${name}' is ${value}, which may have lost digits. Pass a bigint or a string.`);
+    if (value instanceof Map || value instanceof Set || value instanceof Promise)
+      throw new TypeError(`'${name}' is a ${value[Symbol.toStringTag]}. Pass a plain value, object or array.`);
+    return value;
+  });
+}
+
+export function asObject(value: unknown, subject: string): Record<string, unknown> {
+  check(typeof value === 'object' && value !== null && !Array.isArray(value), `${subject} must be a JSON object.`);
+  return value as Record<string, unknown>;
+}
+
+export function asArray(value: unknown, subject: string): unknown[] {
+  check(Array.isArray(value), `${subject} must be a JSON array.`);
+  return value;
+}
+
+/** Reads a number from 0 to 2⁶³ − 1, or its canonical digits. */
+export function asCounter(value: unknown, subject: string): bigint {
+  const digits = typeof value === 'number' ? String(value) : value;
+  check(
+    typeof digits === 'string' && /^(0|[1-9]\d{0,18})$/.test(digits) && BigInt(digits) < 2n ** 63n,
+    `${subject} is not a number from 0 to 2^63 - 1.`,
+  );
+  return BigInt(digits);
+}
+
+export const parseObject = (text: string, subject: string): Record<string, unknown> =>
+  asObject(parseJson(text, subject), subject);

@@ -1,0 +1,80 @@
+// The rules are in docs/reference/signed-calls.md.
+import { decodeJwt } from 'jose';
+import { areEqual, check, fromUtf8, toUtf8 } from './bytes.js';
+import type { Cluster } from './cluster.js';
+import { sha256 } from './crypto.js';
+import { CallExpiredError, CallFailedError, CallIdConflictError, type GrainException } from './errors.js';
+import { parseObject } from './json.js';
+import { type VerifiedReceipt, verifyReceipt } from './receipt.js';
+
+export const grainService = 'Grains';
+
+/** A result, with the receipt that proves it. */
+export interface Proven<Value> {
+  /** A number that a double cannot hold is a string with its digits. A method without a result gives null. */
+  readonly value: Value;
+  readonly receipt: VerifiedReceipt;
+}
+
+export interface GrainCall {
+  readonly grain: string;
+  readonly key: string;
+  readonly call: string;
+  readonly args: unknown;
+}
+
+/** The payload of a token. */
+export interface Claims {
+  readonly aud: string;
+  readonly relay: string;
+  readonly jti: string;
+  readonly exp: number;
+  readonly read: boolean;
+  readonly call: GrainCall;
+}
+
+/** Decodes a token without verifying it. */
+export function readClaims(token: string): Claims {
+  try {
+    return decodeJwt<Claims>(token);
+  } catch (cause) {
+    throw new TypeError('The text is not the token of a signed call.', { cause });
+  }
+}
+
+/**
+ * Returns what a receipt proves that a token has returned.
+ * @param minEpoch The newest epoch that was known before the token was sent.
+ * @throws CallError for the other final outcomes. Any other error means that the outcome is unknown.
+ */
+export async function verifyOutcome(token: string, text: string, cluster: Cluster, minEpoch: number): Promise<Proven<unknown>> {
+  const receipt = await verifyReceipt(text, cluster);
+  const { call } = receipt;
+  // The keys of an ended epoch may have been replaced because they were stolen.
+  check(receipt.epoch >= minEpoch, `The receipt is signed by epoch ${receipt.epoch}, which has ended.`);
+  check(call?.service === grainService, 'The receipt shows no call of a grain.');
+  check(areEqual(call.operation, call.isAbridged ? await sha256(token) : toUtf8(token)), 'The receipt is that of another call.');
+
+  // A relay can provoke any other status, show its true receipt, and have the call run later.
+  if (call.status !== 'done') {
+    const [reason = ''] = fromUtf8(call.result).split('\0'); // an exception's details follow the zero
+    throw new Error(`This attempt ended with the status '${call.status}'. ${reason}`);
+  }
+
+  const { outcome, value, message, exception } = parseObject(fromUtf8(call.result), "The call's result");
+  switch (outcome) {
+    case 'returned':
+      return { value, receipt };
+    case 'failed':
+      throw new CallFailedError(String(message), receipt, withoutAssembly(exception as GrainException | undefined));
+    case 'expired':
+      throw new CallExpiredError("The call expired before it ran. Check this machine's clock, and call again.", receipt);
+    case 'conflict':
+      throw new CallIdConflictError("Another call has spent this call's id. Give each call its own id.", receipt);
+    default:
+      throw new Error('The receipt has an unknown kind of outcome. Use a newer release.');
+  }
+}
+
+const withoutAssembly = (exception?: GrainException) =>
+  exception && { ...exception, type: exception.type.replace(/,.*/, '') };

@@ -1,0 +1,169 @@
+// The format is in docs/reference/ledger-format.md.
+import { type Bytes, Reader, areEqual, check, digestBytes, fromBase64, fromUtf8, idBytes, toHex, toUtf8 } from './bytes.js';
+import type { Cluster } from './cluster.js';
+import { fromDer, isSignedBy, sha256 } from './crypto.js';
+import { type Epoch, keyIdBytes } from './epoch.js';
+import { asArray, asCounter, parseJson } from './json.js';
+
+const format = 'c2sp.org/tlog-proof@v1';
+const maxSignatures = 100;
+const leafVersion = 1;
+const leafBytes = 1 + 8 + 8 + idBytes + digestBytes;
+const saltBytes = 16;
+const abridgedFlag = 0x80;
+const statuses = ['done', 'failed', 'rejected', 'resultTooLarge', 'notAgreed', 'notExecuted', 'notFinished'] as const;
+
+/** An operation and its result, as the ledger has them. */
+export interface LedgerCall {
+  /** The called service, such as `Grains`. */
+  readonly service: string;
+  readonly status: (typeof statuses)[number];
+  /** If true, {@link operation} is only the SHA-256 of the operation, and the reason for a refusal may be cut. */
+  readonly isAbridged: boolean;
+  /** For grains, JSON in UTF-8. */
+  readonly operation: Bytes;
+  readonly result: Bytes;
+}
+
+/** The facts that a receipt proves. */
+export interface VerifiedReceipt {
+  /** The receipt itself, which anybody with the cluster file can verify again. */
+  readonly text: string;
+  /** The id of the cluster. */
+  readonly cluster: string;
+  /** The epoch whose members have signed. The call may be older. */
+  readonly epoch: number;
+  /** The names of those members, a quorum or more. */
+  readonly signers: readonly string[];
+  /** The entry's index in the ledger, from 0. */
+  readonly index: bigint;
+  /** The sequence number of the operation's batch. */
+  readonly sequence: bigint;
+  /** The time that the replicas agreed on, rounded down to milliseconds. */
+  readonly time: Date;
+  /** The id of the client that sent the operation. For a signed call, that is the relay. */
+  readonly client: string;
+  /** Undefined if the call was erased or withheld. */
+  readonly call: LedgerCall | undefined;
+}
+
+/**
+ * Verifies a receipt, without using the network.
+ * @param text A C2SP `tlog-proof`.
+ * @throws VerificationError if the receipt is malformed, was changed, is of another cluster, or lacks a quorum.
+ */
+export async function verifyReceipt(text: string, cluster: Cluster): Promise<VerifiedReceipt> {
+  const { leaf, body, certificates, index, path, checkpoint } = parseReceipt(text);
+  check(checkpoint.origin === `orleanspbft/${cluster.id}`, `The receipt is not of the cluster ${cluster.id}.`);
+
+  const epoch = await cluster.follow(certificates);
+  const signers = await findSigners(checkpoint, epoch);
+  check(signers.length >= epoch.quorum, `Only ${signers.length} members of epoch ${certificates.length} have signed the receipt, and ${epoch.quorum} must.`);
+  check(await isIncluded(leaf, index, path, checkpoint), "The receipt's entry is not in the ledger that was signed.");
+
+  const { bodyDigest, ...entry } = readLeaf(leaf);
+  check(body.length === 0 || areEqual(await sha256(body), bodyDigest), "The receipt's call or result was changed.");
+  const call = body.length === 0 ? undefined : readBody(body);
+  return { text, cluster: cluster.id, epoch: certificates.length, signers, index, ...entry, call };
+}
+
+function parseReceipt(text: string) {
+  const lines = text.split(/\r?\n/); // shells, mail and Git may have changed the line endings
+  while (lines.at(-1) === '') lines.pop();
+  const [first, extra = '', index = ''] = lines;
+  const end = lines.indexOf('');
+  check(first === format, `The text is no receipt: it does not begin with ${format}.`);
+  check(extra.startsWith('extra ') && index.startsWith('index ') && end >= 0, 'The receipt lacks some of its lines.');
+
+  const reader = new Reader(fromBase64(extra.slice('extra '.length), "The receipt's entry"), "The receipt's entry");
+  const leaf = reader.bytes(leafBytes);
+  const body = reader.prefixed(4);
+  const certificates = reader.rest.length === 0 ? [] : parseJson(fromUtf8(reader.rest), "The receipt's list of epochs");
+  return {
+    leaf,
+    body,
+    certificates: asArray(certificates, "The receipt's list of epochs"),
+    index: asCounter(index.slice('index '.length), "The receipt's index"),
+    path: lines.slice(3, end).map(parseHash),
+    checkpoint: parseCheckpoint(lines.slice(end + 1)),
+  };
+}
+
+/** The ledger's size and Merkle root, as a C2SP signed note. */
+type Checkpoint = ReturnType<typeof parseCheckpoint>;
+
+function parseCheckpoint([origin = '', size = '', root = '', separator = '', ...signatures]: string[]) {
+  check(separator === '' && signatures.length <= maxSignatures, "The receipt's checkpoint has too many lines.");
+  return {
+    origin,
+    size: asCounter(size, "The ledger's size"),
+    root: parseHash(root),
+    message: toUtf8(`${origin}\n${size}\n${root}\n`),
+    signatures: signatures.map((line) => {
+      const [, name, signature] = /^— ([^ ]+) ([^ ]+)$/.exec(line) ?? [];
+      return { name, bytes: fromBase64(signature, 'A signature of the receipt') };
+    }),
+  };
+}
+
+function parseHash(line: string): Bytes {
+  const hash = fromBase64(line, 'A hash of the receipt');
+  check(hash.length === digestBytes, 'A hash of the receipt is no SHA-256.');
+  return hash;
+}
+
+/** Ignores the signatures of unknown keys, and refuses a wrong signature of a known key. */
+async function findSigners({ origin, message, signatures }: Checkpoint, epoch: Epoch): Promise<string[]> {
+  const signers = new Set<string>();
+  for (const { bytes } of signatures.filter(({ name }) => name === origin)) {
+    const signature = fromDer(bytes.subarray(keyIdBytes));
+    // A key id is so short that a faulty member can make a key with another member's id. So all matches are tried.
+    const named = epoch.members.filter(({ keyId }) => areEqual(keyId, bytes.subarray(0, keyIdBytes)));
+    const valid = [];
+    for (const { name, votingKey } of named) {
+      if (signature && (await isSignedBy(votingKey, signature, message))) valid.push(name);
+    }
+    check(named.length === 0 || valid.length > 0, "A member's signature is not valid for the receipt's checkpoint.");
+    for (const name of valid) signers.add(name);
+  }
+  return epoch.members.map(({ name }) => name).filter((name) => signers.has(name));
+}
+
+/** Verifies an inclusion proof (RFC 9162, section 2.1.3.2). */
+async function isIncluded(leaf: Bytes, index: bigint, path: Bytes[], { size, root }: Checkpoint): Promise<boolean> {
+  let node = await sha256([0], leaf);
+  let used = 0;
+  for (let position = index, last = size - 1n; last > 0n; position /= 2n, last /= 2n) {
+    if ((position ^ 1n) > last) continue; // a node without a sibling moves up unchanged
+    const sibling = path[used++];
+    if (!sibling) return false;
+    node = await (position % 2n === 0n ? sha256([1], node, sibling) : sha256([1], sibling, node));
+  }
+  return index < size && used === path.length && areEqual(node, root);
+}
+
+function readLeaf(leaf: Bytes) {
+  const reader = new Reader(leaf, "The receipt's leaf");
+  check(reader.number(1) === leafVersion, "The receipt's leaf has an unknown version. Use a newer release.");
+  return {
+    sequence: reader.uint64(),
+    time: new Date(Number(reader.uint64() / 1000n)),
+    client: toHex(reader.bytes(idBytes)),
+    bodyDigest: reader.bytes(digestBytes),
+  };
+}
+
+function readBody(body: Bytes): LedgerCall {
+  const reader = new Reader(body, "The receipt's call");
+  reader.bytes(saltBytes);
+  const flags = reader.number(1);
+  const status = statuses[flags & ~abridgedFlag];
+  check(status !== undefined, "The receipt's call has an unknown status. Use a newer release.");
+  return {
+    status,
+    isAbridged: (flags & abridgedFlag) !== 0,
+    service: fromUtf8(reader.prefixed(2)),
+    operation: reader.prefixed(4),
+    result: reader.rest,
+  };
+}

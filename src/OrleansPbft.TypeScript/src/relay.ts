@@ -1,0 +1,58 @@
+import { RelayError } from './errors.js';
+import { parseObject } from './json.js';
+
+/** Keeps a hostile relay from filling the memory. */
+const maxResponseCharacters = 64 << 20;
+const maxQuotedCharacters = 500;
+
+/** A server that passes signed calls to the cluster. Nothing that it answers is trusted. */
+export interface Relay {
+  /** Returns the id of the relay's own key, in 32 hexadecimal digits. Rejects when the signal aborts. */
+  getId(signal: AbortSignal): Promise<string>;
+  /** Submits a signed call, and returns the text of a receipt. Rejects when the signal aborts. */
+  send(token: string, signal: AbortSignal): Promise<string>;
+}
+
+/** The relay that `MapPbftRelay` adds to an application, or a silo's `/v1/relay`. */
+export class HttpRelay implements Relay {
+  readonly #url: string | URL;
+  readonly #options: RequestInit;
+
+  /** @param options Passed to `fetch`, for example `headers` with `Authorization`. */
+  constructor(url: string | URL, options: Omit<RequestInit, 'method' | 'body' | 'signal'> = {}) {
+    this.#url = url;
+    this.#options = options;
+  }
+
+  async getId(signal: AbortSignal): Promise<string> {
+    return String(parseObject(await this.#request({ signal }), "The relay's answer").relay);
+  }
+
+  send(token: string, signal: AbortSignal): Promise<string> {
+    const headers = new Headers(this.#options.headers);
+    headers.set('Content-Type', 'application/jose');
+    return this.#request({ method: 'POST', headers, body: token, signal });
+  }
+
+  async #request(request: RequestInit): Promise<string> {
+    const response = await fetch(this.#url, { ...this.#options, ...request }).catch((cause: unknown) => {
+      throw new RelayError(`The relay at ${String(this.#url)} did not answer (${String(cause)}).`, { cause });
+    });
+    const { ok, status } = response;
+    const text = await readText(response);
+    if (ok) return text;
+    const quoted = text.slice(0, maxQuotedCharacters).replace(/\p{C}/gu, ' ');
+    throw new RelayError(`The relay answered with the status ${status}: ${quoted}`, { status });
+  }
+}
+
+async function readText({ body, status }: Response): Promise<string> {
+  const decoder = new TextDecoder();
+  let text = '';
+  const write = (chunk: Uint8Array) => {
+    text += decoder.decode(chunk, { stream: true });
+    if (text.length > maxResponseCharacters) throw new RelayError("The relay's answer is too long.", { status });
+  };
+  await body?.pipeTo(new WritableStream({ write }));
+  return text + decoder.decode();
+}

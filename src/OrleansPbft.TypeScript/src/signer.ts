@@ -1,0 +1,90 @@
+import { CompactSign, base64url } from 'jose';
+import { type Bytes, toHex, toUtf8 } from './bytes.js';
+import { computeId, ecdsa, exportKey, fromDer, isSignedBy, keyBytes, subtle } from './crypto.js';
+
+/** Signs a message, not its digest, with ECDSA, P-256 and SHA-256. The signature is r ‖ s in 64 bytes, or DER. */
+export type SignCallback = (message: Bytes) => Promise<Uint8Array | ArrayBuffer>;
+
+/** A user's key. */
+export class Signer {
+  readonly #coordinates: Bytes;
+  readonly #publicKey: CryptoKey;
+  readonly #privateKey: CryptoKey | SignCallback;
+
+  private constructor(
+    /** The key's id in 32 hexadecimal digits, which grains see as `Caller`. */
+    readonly id: string,
+    coordinates: Bytes,
+    publicKey: CryptoKey,
+    privateKey: CryptoKey | SignCallback,
+  ) {
+    this.#coordinates = coordinates;
+    this.#publicKey = publicKey;
+    this.#privateKey = privateKey;
+  }
+
+  /** Makes keys whose private part cannot be exported. A browser can keep them in IndexedDB. */
+  static generateKeyPair(): Promise<CryptoKeyPair> {
+    return subtle().generateKey(ecdsa, false, ['sign', 'verify']);
+  }
+
+  /**
+   * Signs with WebCrypto keys.
+   * @throws TypeError unless they are keys for ECDSA with P-256.
+   */
+  static fromKeyPair({ publicKey, privateKey }: CryptoKeyPair): Promise<Signer> {
+    return Signer.#create(publicKey, privateKey);
+  }
+
+  /**
+   * Signs with a key that is kept elsewhere, such as in a key vault. Each signature is checked before it is used.
+   * @throws TypeError unless the public key is one for ECDSA with P-256.
+   */
+  static fromCallback(publicKey: CryptoKey, sign: SignCallback): Promise<Signer> {
+    return Signer.#create(publicKey, sign);
+  }
+
+  /**
+   * Signs the consent that a domain's authority needs to give this key a name. The text is not secret.
+   * @throws RangeError if the domain's name is malformed.
+   */
+  async createConsent(domain: string): Promise<string> {
+    if (!/^[a-z0-9._-]{1,64}$/.test(domain))
+      throw new RangeError("A domain's name has 1 to 64 small letters, digits, dots, dashes and underscores.");
+    const signature = await this.#sign(toUtf8(`OrleansPbft/1 statement\0consent\0${domain}`));
+    return `${domain}:${toHex(this.#coordinates)}:${toHex(signature)}`;
+  }
+
+  /**
+   * Returns a compact JWS that has the public key in its header.
+   * @internal
+   */
+  async createToken(payload: string): Promise<string> {
+    const x = base64url.encode(this.#coordinates.subarray(0, keyBytes / 2));
+    const y = base64url.encode(this.#coordinates.subarray(keyBytes / 2));
+    const header = { alg: 'ES256', typ: 'pbft-call+jwt', jwk: { kty: 'EC', crv: 'P-256', x, y } };
+    if (typeof this.#privateKey !== 'function')
+      return new CompactSign(toUtf8(payload)).setProtectedHeader(header).sign(this.#privateKey);
+
+    // jose signs only with keys that it is given (RFC 7515, section 5.1, has these steps).
+    const input = `${base64url.encode(JSON.stringify(header))}.${base64url.encode(payload)}`;
+    return `${input}.${base64url.encode(await this.#sign(toUtf8(input)))}`;
+  }
+
+  static async #create(publicKey: CryptoKey, privateKey: CryptoKey | SignCallback): Promise<Signer> {
+    const { name, namedCurve } = { ...(publicKey.algorithm as EcKeyAlgorithm) };
+    if (name !== ecdsa.name || namedCurve !== ecdsa.namedCurve || publicKey.type !== 'public' || !publicKey.extractable)
+      throw new TypeError('A signer needs an extractable public CryptoKey for ECDSA with P-256.');
+    const coordinates = await exportKey(publicKey);
+    return new Signer(toHex(await computeId(coordinates)), coordinates, publicKey, privateKey);
+  }
+
+  async #sign(message: Bytes): Promise<Bytes> {
+    const key = this.#privateKey;
+    const signed = new Uint8Array(await (typeof key === 'function' ? key(message) : subtle().sign(ecdsa, key, message)));
+    const signature = fromDer(signed) ?? signed;
+    if (!(await isSignedBy(this.#publicKey, signature, message)))
+      throw new TypeError('The signature does not fit the public key. Sign the message with its private key and SHA-256.');
+    return signature;
+  }
+}

@@ -1,0 +1,102 @@
+import assert from 'node:assert/strict';
+import { KeyObject, sign } from 'node:crypto';
+import { test } from 'node:test';
+import { EmbeddedJWK, compactVerify, decodeJwt } from 'jose';
+import { CallExpiredError, CallFailedError, CallIdConflictError, Commitment, OutcomeUnknownError, RelayError, Signer } from 'orleanspbft';
+import { FakeCluster, relayId, returned } from './fake-cluster.js';
+import { failureOf } from './support.js';
+
+const fake = new FakeCluster();
+const accountWith = async (result: string, signer?: Signer) =>
+  (await fake.connect((token) => fake.receipt(token, result), signer)).grain('Account', 'ada');
+const account = await accountWith(returned('null'));
+const argumentsOf = (token: string) => decodeJwt<{ call: { args: unknown } }>(token).call.args;
+
+test('a token names the cluster, the relay, the call and an expiry', async (context) => {
+  context.mock.method(Date, 'now', () => 1_000_000);
+  assert.deepEqual(decodeJwt(await account.sign('Withdraw', { cents: 1 }, { id: 'invoice-17' })), {
+    aud: fake.id,
+    relay: relayId,
+    jti: 'invoice-17',
+    exp: 1060,
+    read: false,
+    call: { grain: 'Account', key: 'ada', call: 'Withdraw', args: { cents: 1 } },
+  });
+});
+
+test('a callback may sign in either encoding, but only with the right key', async () => {
+  const { publicKey, privateKey } = await crypto.subtle.generateKey({ name: 'ECDSA', namedCurve: 'P-256' }, true, ['sign', 'verify']);
+  for (const dsaEncoding of ['der', 'ieee-p1363'] as const) {
+    const signAs = async (claimed: CryptoKey) => {
+      const signer = await Signer.fromCallback(claimed, (message) => Promise.resolve(sign('sha256', message, { key: KeyObject.from(privateKey), dsaEncoding })));
+      return (await accountWith('', signer)).sign('Close');
+    };
+    await compactVerify(await signAs(publicKey), EmbeddedJWK);
+    await assert.rejects(signAs((await Signer.generateKeyPair()).publicKey), /does not fit the public key/);
+  }
+});
+
+test('arguments keep their digits and bytes', async () => {
+  const token = await account.sign('Save', [2n ** 63n - 1n, 0.1, NaN, Buffer.of(1, 255), new Date(0)]);
+  assert.deepEqual(argumentsOf(token), ['9223372036854775807', 0.1, 'NaN', 'Af8=', '1970-01-01T00:00:00.000Z']);
+});
+
+test('arguments are signed as they were at the call', async () => {
+  const args = { cents: 1 };
+  const token = (await accountWith('')).sign('Withdraw', args);
+  args.cents = 2;
+  assert.deepEqual(argumentsOf(await token), { cents: 1 });
+});
+
+test('results keep their digits, strings and keys', async () => {
+  const exact = String.raw`[9007199254740991,-9007199254740992,0.6666666666666666666667,12.50,1E-05,"\"9007199254740993\\",{"__proto__":1}]`;
+  const { value } = await (await accountWith(returned(exact))).read('Load');
+  assert.deepEqual(value, [2 ** 53 - 1, '-9007199254740992', '0.6666666666666666666667', 12.5, 1e-5, '"9007199254740993\\', { ['__proto__']: 1 }]);
+});
+
+test('a long call is recognized by its hash', async () => {
+  const client = await fake.connect((token) => fake.receipt(token, returned('7'), { isAbridged: true }));
+  assert.equal((await client.grain('Account', 'ada').read('Balance')).value, 7);
+});
+
+test('each final failure has its own error', async () => {
+  const callWith = async (result: object) => (await accountWith(JSON.stringify(result))).call('Close');
+  await assert.rejects(callWith({ outcome: 'expired' }), CallExpiredError);
+  await assert.rejects(callWith({ outcome: 'conflict' }), CallIdConflictError);
+  await assert.rejects(callWith({ outcome: 'failed', message: 'No.' }), { message: 'No.', exception: undefined });
+  const exception = { type: 'Bank.OverdraftException, Bank', fields: { cents: 5 } };
+  const failure = await failureOf(CallFailedError, callWith({ outcome: 'failed', message: 'No.', exception }));
+  assert.deepEqual(failure.exception, { ...exception, type: 'Bank.OverdraftException' });
+});
+
+test("the relay's id is checked, kept, and fetched again after an unknown outcome", async () => {
+  const ids = ['nonsense', relayId, 'f'.repeat(32)];
+  const client = await fake.connect({ getId: () => Promise.resolve(ids.shift() ?? ''), send: () => Promise.resolve('') });
+  const grain = client.grain('Account', 'ada');
+  await assert.rejects(grain.call('Close'), RelayError);
+  assert.equal(decodeJwt(await grain.sign('Close')).relay, relayId);
+  assert.equal(decodeJwt((await failureOf(OutcomeUnknownError, grain.call('Close'))).token).relay, relayId);
+  assert.equal(decodeJwt(await grain.sign('Close')).relay, 'f'.repeat(32));
+});
+
+test('wrong input gets an error that says what to do', async () => {
+  await assert.rejects(account.call('Withdraw', { cents: 2 ** 53 }), /'cents' .* Pass a bigint/);
+  await assert.rejects(account.call('Tag', { tags: new Set() }), /'tags' is a Set/);
+  await assert.rejects(account.call('Close', {}, { id: '' }), /1 to 200 characters/);
+  await assert.rejects((await fake.connect(() => '')).send('nonsense'), /not the token/);
+  await assert.rejects((await Signer.fromKeyPair(await Signer.generateKeyPair())).createConsent('a:b'), RangeError);
+  const otherCurve = await crypto.subtle.generateKey({ name: 'ECDSA', namedCurve: 'P-384' }, false, ['sign']);
+  await assert.rejects(Signer.fromKeyPair(otherCurve), /P-256/);
+});
+
+test('a commitment matches only its own opening', async () => {
+  const opening = { salt: Commitment.newSalt(), grain: 'Auction/7', committer: 'ada', value: '100' };
+  const commitment = await Commitment.create(opening);
+  assert.ok(await Commitment.matches(commitment, opening));
+  for (const change of [{ salt: Commitment.newSalt() }, { grain: 'Auction/8' }, { committer: 'ada1', value: '00' }])
+    assert.ok(!(await Commitment.matches(commitment, { ...opening, ...change })));
+  await assert.rejects(Commitment.create({ ...opening, salt: new Uint8Array(16) }), /32 bytes/);
+  await assert.rejects(Commitment.create({ ...opening, value: '\ud800' }), /lone surrogate/);
+  // @ts-expect-error: JavaScript can pass a number.
+  await assert.rejects(Commitment.create({ ...opening, value: 100 }), TypeError);
+});

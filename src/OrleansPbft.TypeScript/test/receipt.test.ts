@@ -1,0 +1,120 @@
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import { Cluster, VerificationError, verifyHistoryProof, verifyReceipt } from 'orleanspbft';
+import { FakeCluster, createMembers, returned } from './fake-cluster.js';
+import { readShared } from './support.js';
+
+const fake = new FakeCluster();
+const cluster = await Cluster.parse(fake.file);
+
+for (const release of ['1.0.0-rc.1', '1.0.0-rc.2']) {
+  test(`the receipts of ${release} verify with its first and its last cluster file`, async () => {
+    const last = readShared(`frozen/${release}/cluster.json`);
+    for (const file of [last, JSON.stringify({ ...(JSON.parse(last) as object), epochs: [] })]) {
+      const frozen = await Cluster.parse(file);
+      const second = await verifyReceipt(readShared(`frozen/${release}/second.tlog-proof`), frozen);
+      const first = await verifyReceipt(readShared(`frozen/${release}/first.tlog-proof`), frozen);
+      assert.deepEqual([first.epoch, second.epoch], [1, 2]);
+      assert.match(new TextDecoder().decode(second.call?.operation), /"grain":"Archive"/);
+    }
+  });
+}
+
+test('a receipt says when, what and by whom, also with the line endings of Windows', async () => {
+  const text = fake.receipt('call', 'no', { status: 2, signers: fake.members.slice(1) }).replaceAll('\n', '\r\n');
+  const { time, sequence, signers, call } = await verifyReceipt(text, cluster);
+  assert.deepEqual([time, sequence, call?.status], [new Date('2030-01-01Z'), 7n, 'rejected']);
+  assert.deepEqual(signers, ['member-1', 'member-2', 'member-3']);
+});
+
+test('each entry of a small ledger verifies, and only at its index', async () => {
+  for (let size = 1; size <= 8; size++) {
+    for (let index = 0; index < size; index++) {
+      const text = fake.receipt('call', 'result', { index, size });
+      assert.equal((await verifyReceipt(text, cluster)).index, BigInt(index));
+      await assert.rejects(verifyReceipt(text.replace(/index \d/, `index ${index + 1}`), cluster), /not in the ledger/);
+    }
+  }
+});
+
+test('a receipt is refused if any character is changed, or if it is cut anywhere', async () => {
+  const text = fake.receipt('call', 'result', { signers: fake.members.slice(1) }).trimEnd();
+  for (let i = 0; i < text.length; i++) {
+    const changed = text.slice(0, i) + (text[i] === '1' ? '2' : '1') + text.slice(i + 1);
+    await assert.rejects(verifyReceipt(changed, cluster), VerificationError, changed);
+    await assert.rejects(verifyReceipt(text.slice(0, i), cluster), VerificationError);
+  }
+});
+
+for (const [size, quorum] of [[1, 1], [4, 3], [5, 4], [6, 4], [7, 5]] as const) {
+  test(`${quorum} of ${size} members must sign, and neither repeats nor strangers count`, async () => {
+    const sized = new FakeCluster(size);
+    const trusted = await Cluster.parse(sized.file);
+    const signedBy = (count: number) => {
+      const members = sized.members.slice(0, count);
+      return verifyReceipt(sized.receipt('', '', { signers: [...members, ...members, ...fake.members] }), trusted);
+    };
+    assert.equal((await signedBy(quorum)).signers.length, quorum);
+    await assert.rejects(signedBy(quorum - 1), /Only \d members/);
+  });
+}
+
+test('receipts that are verified at once lead through several epochs', async () => {
+  const changing = new FakeCluster();
+  const trusted = await Cluster.parse(changing.file);
+  const receipts = [1, 2, 3].map(() => {
+    changing.replaceKeys({ signers: changing.members.slice(1) });
+    return changing.receipt('call', 'result');
+  });
+  const epochs = await Promise.all(receipts.map(async (text) => (await verifyReceipt(text, trusted)).epoch));
+  assert.deepEqual([epochs, trusted.epoch], [[1, 2, 3], 3]);
+});
+
+const forgeries: Record<string, [(forged: FakeCluster) => unknown, RegExp]> = {
+  'too few signatures': [(forged) => forged.replaceKeys({ signers: forged.members.slice(2) }), /Only 2 members/],
+  "strangers' signatures": [(forged) => forged.replaceKeys({ signers: createMembers(4) }), /not that of a member/],
+  'other changes': [(forged) => (forged.replaceKeys().changes.members = 'member-0'), /not signed these changes/],
+  'separators in a setting': [(forged) => (forged.replaceKeys().changes.a = 'b\nc\0d'), /printable ASCII/],
+  "an application's table": [(forged) => forged.replaceKeys({ table: 'KeyValueStore/1' }), /no next configuration/],
+};
+
+for (const [name, [forge, problem]] of Object.entries(forgeries)) {
+  test(`a certificate with ${name} begins no epoch`, async () => {
+    const forged = new FakeCluster();
+    const trusted = await Cluster.parse(forged.file);
+    forge(forged);
+    await assert.rejects(verifyReceipt(forged.receipt('call', 'result'), trusted), problem);
+    await assert.rejects(Cluster.parse(forged.file), problem);
+    assert.equal(trusted.epoch, 0);
+  });
+}
+
+test('a cluster file that is malformed, newer, or has the id of other keys is refused', async () => {
+  const other = new FakeCluster();
+  const newer = fake.file.replace('"version":4', '"version":5');
+  for (const file of ['', 'null', '{}', '{"clusterId":1}', newer, other.file.replace(other.id, fake.id)])
+    await assert.rejects(Cluster.parse(file), VerificationError, file);
+});
+
+const page = JSON.stringify({ grain: 'Account', key: 'ada', entries: [{ cluster: 'earlier' }, { cluster: fake.id }] });
+const read = '{"grain":"","key":"","call":"ReadHistory","args":["Account","ada",{}]}';
+
+test('the proof of a history says for which entries only the founders vouch', async () => {
+  const client = await fake.connect((token) => fake.receipt(token, returned(page)));
+  const signed = await client.grain('Account', 'ada').history();
+  assert.deepEqual(signed.value.entries.map(({ vouchedBy }) => vouchedBy), ['founders', 'replicas']);
+  for (const text of [signed.receipt.text, fake.receipt(read, page)])
+    assert.deepEqual((await verifyHistoryProof(text, cluster)).value, signed.value);
+});
+
+test('only a successful read of a history proves one', async () => {
+  const client = await fake.connect(() => '');
+  for (const text of [
+    fake.receipt(read.replace('""', '"Forger"'), page),
+    fake.receipt(read.replace('ReadHistory', 'GetState'), page),
+    fake.receipt(await client.grain('Forger', '').sign('ReadHistory'), returned(page)),
+    fake.receipt(await client.grain('', '').sign('ReadHistory'), '{"outcome":"expired"}'),
+    ...[{ status: 2 }, { service: 'Echo' }, { isAbridged: true }, { isWithheld: true }].map((options) => fake.receipt(read, page, options)),
+  ])
+    await assert.rejects(verifyHistoryProof(text, cluster), VerificationError);
+});
