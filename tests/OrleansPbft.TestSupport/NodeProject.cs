@@ -1,7 +1,7 @@
 namespace OrleansPbft.Tests;
 
-/// <summary>A folder beside the tests with a package.json. Its tests are skipped without Node.js, except in CI.</summary>
-/// <param name="name">The folder's path below <c>tests</c>.</param>
+/// <summary>A folder with a package.json. Its tests are skipped without Node.js, except in CI.</summary>
+/// <param name="name">The folder's path, relative to <c>tests</c>.</param>
 internal sealed class NodeProject(string name)
 {
     private readonly Lazy<Task> _restored = new(() => RestoreAsync(FolderOf(name)));

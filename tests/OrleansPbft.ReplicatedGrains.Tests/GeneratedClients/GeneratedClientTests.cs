@@ -15,10 +15,13 @@ namespace OrleansPbft.ReplicatedGrains.Tests.GeneratedClients;
 public sealed class GeneratedClientTests : IAsyncLifetime
 {
     private const string Folder = "OrleansPbft.ReplicatedGrains.Tests/GeneratedClients";
+    private const string Compiler = "node_modules/typescript/bin/tsc";
 
     private static readonly NodeProject TypeScript = new($"{Folder}/typescript-client");
+    private static readonly NodeProject Package = new("../src/OrleansPbft.TypeScript");
 
     private readonly DirectoryInfo _temporary = Directory.CreateTempSubdirectory("pbft-client-");
+    private readonly KeyPair _authority = KeyPair.Create();
     private IHost _silo = null!;
 
     private static CancellationToken Cancelled => TestContext.Current.CancellationToken;
@@ -30,7 +33,12 @@ public sealed class GeneratedClientTests : IAsyncLifetime
     {
         _silo = await HostTests.StartAsync(
             typeof(OrderDesk),
-            static options => options.Service = "Grains,KeyValueStore",
+            options =>
+            {
+                options.Service = "Grains,KeyValueStore";
+                options.RoleAuthority = $"domain=bank keys={_authority.ClientId}";
+                options.Protocol.LedgerMiB = 16;
+            },
             add: static silo => silo.AddPbftEndpoints("http://127.0.0.1:0")
         );
         await Desk("no. 47/11").Save(new());
@@ -43,19 +51,22 @@ public sealed class GeneratedClientTests : IAsyncLifetime
     {
         await _silo.StopAsync(Cancelled);
         _silo.Dispose();
+        _authority.Dispose();
         _temporary.Delete(recursive: true);
     }
 
     [Fact]
-    public async Task A_TypeScript_client_keeps_types_and_digits()
+    public async Task TypeScript_clients_keep_types_and_digits_and_one_that_signs_catches_a_lying_relay()
     {
         await RunNodeAsync(
             "node_modules/openapi-typescript/bin/cli.js",
             [PathOf("api.json"), "--output", TypeScript.PathOf("api.d.ts")]
         );
+        await OutputOfAsync(await Package.StartAsync(Compiler, "--build", Package.PathOf("tsconfig.json")));
+        string[] sources = [TypeScript.PathOf("client.ts"), TypeScript.PathOf("signed-client.ts")];
         await RunNodeAsync(
-            "node_modules/typescript/bin/tsc",
-            ["--strict", "--skipLibCheck", "--target", "es2022", "--module", "nodenext", TypeScript.PathOf("client.ts")]
+            Compiler,
+            ["--strict", "--skipLibCheck", "--target", "es2022", "--module", "nodenext", .. sources]
         );
 
         Assert.Equal(
@@ -74,7 +85,8 @@ public sealed class GeneratedClientTests : IAsyncLifetime
             """,
             await RunNodeAsync("client.js", [Address])
         );
-        await AssertOnlyTheMemoChangedAsync();
+        await AssertOnlyTheMemoChangedAsync("copy");
+        await RunSignedClientAsync();
     }
 
     [Fact]
@@ -103,6 +115,30 @@ public sealed class GeneratedClientTests : IAsyncLifetime
         return process.Output;
     }
 
+    private async Task RunSignedClientAsync()
+    {
+        var options = new PbftClientOptions { Key = _authority, RequestTimeout = SafetyNet.Limit };
+        var orleans = _silo.Services.GetRequiredService<IClusterClient>();
+        await using var authority = await PbftClient.ConnectAsync(options.UseOrleans(orleans), Cancelled);
+        var relay = KeyConsent.Create(_silo.Services.GetRequiredService<CallerKey>().Keys, "bank");
+        await authority.EnrollAsync(relay, "relay@bank", [], Cancelled);
+        await authority.AllowUsersAsync(relay.Client, new("bank", []), Cancelled);
+
+        await using var client = await TypeScript.StartAsync("signed-client.js", Address);
+        var user = KeyConsent.Parse((await client.LineAsync("enroll ")).Split(' ')[1]);
+        await authority.EnrollUserAsync(user, "ada@bank", [], Cancelled);
+        await client.TypeLineAsync("done");
+
+        await client.LineAsync("revoke");
+        var beforeRevocation = await Desk("signed").Renumber(0);
+        await authority.RemoveRolesAsync(user.Client, Cancelled);
+        await client.TypeLineAsync("done");
+
+        Assert.True(await client.ExitAsync() == 0, client.Errors);
+        Assert.Equal(beforeRevocation, await Desk("signed").Renumber(0));
+        await AssertOnlyTheMemoChangedAsync("signed copy");
+    }
+
     private async Task RunNSwagClientAsync(string symbol, params string[] options)
     {
         string[] files = [$"/Input:{PathOf("api.json")}", $"/Output:{PathOf("Api.cs")}"];
@@ -113,7 +149,7 @@ public sealed class GeneratedClientTests : IAsyncLifetime
         var calls = (await CompileAsync(symbol)).GetType("Api.Calls")!.GetMethod("RunAsync")!;
         await calls.CreateDelegate<Func<string, Task>>()(Address).InTime();
 
-        await AssertOnlyTheMemoChangedAsync();
+        await AssertOnlyTheMemoChangedAsync("copy");
     }
 
     /// <summary>Runs the SDK's compiler directly, which saves the time to restore and evaluate a project.</summary>
@@ -138,10 +174,10 @@ public sealed class GeneratedClientTests : IAsyncLifetime
         return Assembly.Load(await File.ReadAllBytesAsync(PathOf("Api.dll"), Cancelled));
     }
 
-    private async Task AssertOnlyTheMemoChangedAsync()
+    private async Task AssertOnlyTheMemoChangedAsync(string key)
     {
         var codec = Codecs.For(typeof(Order).Assembly).Of<Order>();
-        var copy = await Desk("copy").Load();
+        var copy = await Desk(key).Load();
         Assert.Equal(
             ValueWriter.ToElement(codec, new Order { Memo = "edited" }, "The order").GetRawText(),
             ValueWriter.ToElement(codec, copy, "The copy").GetRawText()

@@ -86,7 +86,8 @@ public sealed class RenumberingException(long id) : Exception("An id cannot shri
     public long Id { get; } = id;
 }
 
-[AllowRead(GrainData.Events)]
+[KeepHistory]
+[AllowRead(GrainData.Events | GrainData.State | GrainData.History)]
 public sealed class OrderDesk : ReplicatedGrain, IOrderDesk
 {
     private Order? _order;
