@@ -34,7 +34,9 @@ export interface CallOptions extends SendOptions {
 
 /** The arguments by name, which may be left out if none is required, and the options. */
 type CallParameters<Called extends Method, Options> =
-  Record<string, never> extends Called['args'] ? [args?: Called['args'], options?: Options] : [args: Called['args'], options?: Options];
+  Record<string, never> extends Called['args']
+    ? [args?: Called['args'], options?: Options]
+    : [args: Called['args'], options?: Options];
 
 type ReadOnlyName<Methods extends Grains[string]> = {
   [Name in keyof Methods & string]: true extends Methods[Name]['isReadOnly'] ? Name : never;
@@ -43,11 +45,20 @@ type ReadOnlyName<Methods extends Grains[string]> = {
 /** One grain. Its methods throw like {@link SigningClient.send}, or a `RelayError` before they have signed anything. */
 export interface Grain<Methods extends Grains[string] = Grains[string]> {
   /** Signs a call, sends it once, and verifies its outcome. */
-  call<Name extends keyof Methods & string>(method: Name, ...rest: CallParameters<Methods[Name], CallOptions>): Promise<Proven<Methods[Name]['result']>>;
+  call<Name extends keyof Methods & string>(
+    method: Name,
+    ...rest: CallParameters<Methods[Name], CallOptions>
+  ): Promise<Proven<Methods[Name]['result']>>;
   /** Calls a `[ReadOnly]` method. That spends no id, and the result is at least as new as this call. */
-  read<Name extends ReadOnlyName<Methods>>(method: Name, ...rest: CallParameters<Methods[Name], SendOptions>): Promise<Proven<Methods[Name]['result']>>;
+  read<Name extends ReadOnlyName<Methods>>(
+    method: Name,
+    ...rest: CallParameters<Methods[Name], SendOptions>
+  ): Promise<Proven<Methods[Name]['result']>>;
   /** Only signs a call, so that its token can be stored before {@link SigningClient.send} sends it. */
-  sign<Name extends keyof Methods & string>(method: Name, ...rest: CallParameters<Methods[Name], CallOptions>): Promise<string>;
+  sign<Name extends keyof Methods & string>(
+    method: Name,
+    ...rest: CallParameters<Methods[Name], CallOptions>
+  ): Promise<string>;
   /** Reads the grain's fields and states, if its class allows that. */
   state(options?: SendOptions): Promise<Proven<unknown>>;
   /** Reads a page of the grain's history, if its class allows that. The receipt is a proof for others. */
@@ -83,7 +94,8 @@ export class SigningClient<Api extends Grains = Grains> {
       call: async (call, args, options) => this.send(await sign(call, args, options), options),
       read: (call, args = {}, options) => this.#read({ grain, key, call, args }, options),
       state: (options) => this.#read(builtIn('GetState', grain, key), options),
-      history: async (query = {}, options) => toPage(await this.#read(builtIn(readHistory, grain, key, query), options)),
+      history: async (query = {}, options) =>
+        toPage(await this.#read(builtIn(readHistory, grain, key, query), options)),
     };
   }
 

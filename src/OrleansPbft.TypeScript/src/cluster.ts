@@ -34,7 +34,10 @@ export class Cluster {
     );
     const founding = file.founding ?? file.configuration;
     const cluster = new Cluster(await (founding ? readFoundingEpoch(founding) : readLocalEpoch(file)));
-    check(cluster.id === (file.clusterId ?? file.id), 'The cluster file was changed: its id is not that of its keys and settings. Get it again.');
+    check(
+      cluster.id === (file.clusterId ?? file.id),
+      'The cluster file was changed: its id is not that of its keys and settings. Get it again.',
+    );
     await cluster.follow(asArray(file.epochs ?? [], "The cluster's epochs"));
     return cluster;
   }

@@ -1,5 +1,17 @@
 // The formats are in docs/reference/cluster-file.md and docs/reference/wire-format.md.
-import { type Bytes, Reader, areEqual, check, concat, digestBytes, fromBase64, fromHex, fromUtf8, littleEndian, toHex } from './bytes.js';
+import {
+  type Bytes,
+  Reader,
+  areEqual,
+  check,
+  concat,
+  digestBytes,
+  fromBase64,
+  fromHex,
+  fromUtf8,
+  littleEndian,
+  toHex,
+} from './bytes.js';
 import { computeId, importKey, isSignedBy, keyBytes, sha256, subtle } from './crypto.js';
 import { asArray, asCounter, asObject } from './json.js';
 
@@ -70,11 +82,21 @@ async function verifyState(epoch: Epoch, state: Record<string, unknown>): Promis
   const body = concat(sequence, await sha256('OrleansPbft/3 state\0', new Uint8Array(digestBytes), sequence, header));
 
   const signatures = Object.entries(asObject(state.signatures, "A state's signatures"));
-  check(signatures.length >= epoch.quorum, `Only ${signatures.length} members have signed the end of an epoch, and ${epoch.quorum} must.`);
+  check(
+    signatures.length >= epoch.quorum,
+    `Only ${signatures.length} members have signed the end of an epoch, and ${epoch.quorum} must.`,
+  );
   for (const [name, signature] of signatures) {
     const replica = epoch.members.findIndex((member) => member.name === name);
     const key = epoch.members[replica]?.votingKey;
-    const message = concat('OrleansPbft/1 signature\0', [envelopeVersion, checkpointKind], epoch.id, [replicaRole, replica], littleEndian(body.length, 4), body);
+    const message = concat(
+      'OrleansPbft/1 signature\0',
+      [envelopeVersion, checkpointKind],
+      epoch.id,
+      [replicaRole, replica],
+      littleEndian(body.length, 4),
+      body,
+    );
     check(
       key !== undefined && (await isSignedBy(key, fromBase64(signature, 'A signature'), message)),
       "A signature in an epoch's certificate is not that of a member.",
@@ -101,7 +123,10 @@ function applyChanges(settings: Settings, changes: unknown): Map<string, string>
   const changed = new Map(settings);
   for (const [name, value] of Object.entries(asObject(changes, 'The settings'))) {
     // With the separators of digestOf in a value, other settings could have the signed digest.
-    check((value === null || typeof value === 'string') && /^[ -~]*$/.test(name + (value ?? '')), 'Settings may have only printable ASCII characters.');
+    check(
+      (value === null || typeof value === 'string') && /^[ -~]*$/.test(name + (value ?? '')),
+      'Settings may have only printable ASCII characters.',
+    );
     if (value === null) changed.delete(name);
     else changed.set(name, value);
   }
@@ -109,7 +134,12 @@ function applyChanges(settings: Settings, changes: unknown): Map<string, string>
 }
 
 const digestOf = (settings: Settings) =>
-  sha256('OrleansPbft/1 settings\0', Array.from(settings, ([name, value]) => `${name}\0${value}\n`).sort().join(''));
+  sha256(
+    'OrleansPbft/1 settings\0',
+    Array.from(settings, ([name, value]) => `${name}\0${value}\n`)
+      .sort()
+      .join(''),
+  );
 
 function fromSettings(settings: Settings, digest: Bytes): Promise<Epoch> {
   const names = settings.get('members')?.split(',') ?? [];
@@ -117,7 +147,11 @@ function fromSettings(settings: Settings, digest: Bytes): Promise<Epoch> {
   return createEpoch(members, settings, digest);
 }
 
-async function createEpoch(listed: { name: string; key: unknown }[], settings: Settings, settingsDigest: Bytes): Promise<Epoch> {
+async function createEpoch(
+  listed: { name: string; key: unknown }[],
+  settings: Settings,
+  settingsDigest: Bytes,
+): Promise<Epoch> {
   const n = listed.length;
   const f = Math.floor((n - 1) / 3);
   check(n > 0 && new Set(listed.map(({ key }) => key)).size === n, 'A cluster needs members with different keys.');

@@ -52,12 +52,24 @@ export interface HistoryEntry {
   readonly source?: string;
   readonly callingGrain?: string;
   /** `client` is the id of the key that signed. A `user` rests on that key's word. */
-  readonly caller?: Readonly<{ client: string; clientName?: string; user?: string; relay?: string; relayName?: string }>;
+  readonly caller?: Readonly<{
+    client: string;
+    clientName?: string;
+    user?: string;
+    relay?: string;
+    relayName?: string;
+  }>;
   readonly reentrantMethods?: readonly string[];
   /** `None`, or names of .NET's `HistoryNotes`, such as `Deleted, FollowsGap`. */
   readonly notes: string;
   /** Missing if withheld or not selected. A value of more than 4 KiB has only a `digest`. */
-  readonly changes?: readonly Readonly<{ name: string; kind: 'Set' | 'Removed' | 'Cleared'; key?: unknown; value?: unknown; digest?: string }>[];
+  readonly changes?: readonly Readonly<{
+    name: string;
+    kind: 'Set' | 'Removed' | 'Cleared';
+    key?: unknown;
+    value?: unknown;
+    digest?: string;
+  }>[];
   /** Missing if withheld or not selected. */
   readonly events?: readonly Readonly<{ position: string; name: string; data: unknown; namespace?: string }>[];
 }
@@ -75,7 +87,10 @@ export async function verifyHistoryProof(text: string, cluster: Cluster): Promis
   const { call } = receipt;
   const problem = 'The receipt does not show a successful read of a history.';
   check(call?.service === grainService && call.status === 'done', problem);
-  check(!call.isAbridged, 'The ledger has not kept the call, because it was too long. So the receipt proves no history.');
+  check(
+    !call.isAbridged,
+    'The ledger has not kept the call, because it was too long. So the receipt proves no history.',
+  );
 
   // Only the operation tells a history apart, because any grain can return JSON that looks like a page.
   const operation = fromUtf8(call.operation);
@@ -91,6 +106,9 @@ export async function verifyHistoryProof(text: string, cluster: Cluster): Promis
 /** A quorum has signed the value as a page, so its shape needs no check. */
 export function toPage({ value, receipt }: Proven<unknown>): Proven<HistoryPage> {
   const page = value as HistoryPage;
-  const entries = page.entries.map((entry): HistoryEntry => ({ ...entry, vouchedBy: entry.cluster === receipt.cluster ? 'replicas' : 'founders' }));
+  const entries = page.entries.map((entry): HistoryEntry => ({
+    ...entry,
+    vouchedBy: entry.cluster === receipt.cluster ? 'replicas' : 'founders',
+  }));
   return { value: { ...page, entries }, receipt };
 }

@@ -1,24 +1,14 @@
-import { isSafeNumber } from 'lossless-json';
+import { isSafeNumber, parse } from 'lossless-json';
 import { check, toBase64 } from './bytes.js';
 import { VerificationError } from './errors.js';
 
-const stringOrNumber = /"[^"\\]*(?:\\.[^"\\]*)*"|-?\d[\d.eE+-]*/g;
-
-const isInSafeRange = (value: number) => Math.abs(value) <= Number.MAX_SAFE_INTEGER;
-
 /** Parses untrusted JSON. A number that a double cannot hold becomes a string with the same digits (RFC 7493). */
 export function parseJson(text: string, subject: string): unknown {
-  let value: unknown;
   try {
-    value = JSON.parse(text); // comes first, because the expression takes linear time only on valid JSON
+    return parse(text, null, (digits) => (isSafeNumber(digits) ? Number(digits) : digits));
   } catch (cause) {
     throw new VerificationError(`${subject} is not JSON.`, { cause });
   }
-  // The parser of lossless-json would lose a dictionary's key "__proto__", which any user of a grain may have chosen.
-  const quoted = text.replace(stringOrNumber, (token) =>
-    token.startsWith('"') || (isSafeNumber(token) && isInSafeRange(Number(token))) ? token : `"${token}"`,
-  );
-  return quoted === text ? value : JSON.parse(quoted);
 }
 
 /** Writes values as grains read them, and refuses those that `JSON.stringify` would silently change. */
@@ -27,7 +17,7 @@ export function toJson(root: unknown): string {
     const original = this[name]; // the value has already passed toJSON, which a Buffer of Node.js has
     if (original instanceof Uint8Array) return toBase64(original);
     if (typeof value === 'bigint' || (typeof value === 'number' && !Number.isFinite(value))) return String(value);
-    if (typeof value === 'number' && !isInSafeRange(value))
+    if (typeof value === 'number' && Math.abs(value) > Number.MAX_SAFE_INTEGER)
       throw new RangeError(`'${name}' is ${value}, which may have lost digits. Pass a bigint or a string.`);
     if (value instanceof Map || value instanceof Set || value instanceof Promise)
       throw new TypeError(`'${name}' is a ${value[Symbol.toStringTag]}. Pass a plain value, object or array.`);

@@ -47,13 +47,21 @@ export function readClaims(token: string): Claims {
  * @param minEpoch The newest epoch that was known before the token was sent.
  * @throws CallError for the other final outcomes. Any other error means that the outcome is unknown.
  */
-export async function verifyOutcome(token: string, text: string, cluster: Cluster, minEpoch: number): Promise<Proven<unknown>> {
+export async function verifyOutcome(
+  token: string,
+  text: string,
+  cluster: Cluster,
+  minEpoch: number,
+): Promise<Proven<unknown>> {
   const receipt = await verifyReceipt(text, cluster);
   const { call } = receipt;
   // The keys of an ended epoch may have been replaced because they were stolen.
   check(receipt.epoch >= minEpoch, `The receipt is signed by epoch ${receipt.epoch}, which has ended.`);
   check(call?.service === grainService, 'The receipt shows no call of a grain.');
-  check(areEqual(call.operation, call.isAbridged ? await sha256(token) : toUtf8(token)), 'The receipt is that of another call.');
+  check(
+    areEqual(call.operation, call.isAbridged ? await sha256(token) : toUtf8(token)),
+    'The receipt is that of another call.',
+  );
 
   // A relay can provoke any other status, show its true receipt, and have the call run later.
   if (call.status !== 'done') {
@@ -68,7 +76,10 @@ export async function verifyOutcome(token: string, text: string, cluster: Cluste
     case 'failed':
       throw new CallFailedError(String(message), receipt, withoutAssembly(exception as GrainException | undefined));
     case 'expired':
-      throw new CallExpiredError("The call expired before it ran. Check this machine's clock, and call again.", receipt);
+      throw new CallExpiredError(
+        "The call expired before it ran. Check this machine's clock, and call again.",
+        receipt,
+      );
     case 'conflict':
       throw new CallIdConflictError("Another call has spent this call's id. Give each call its own id.", receipt);
     default:

@@ -1,5 +1,16 @@
 // The format is in docs/reference/ledger-format.md.
-import { type Bytes, Reader, areEqual, check, digestBytes, fromBase64, fromUtf8, idBytes, toHex, toUtf8 } from './bytes.js';
+import {
+  type Bytes,
+  Reader,
+  areEqual,
+  check,
+  digestBytes,
+  fromBase64,
+  fromUtf8,
+  idBytes,
+  toHex,
+  toUtf8,
+} from './bytes.js';
 import type { Cluster } from './cluster.js';
 import { fromDer, isSignedBy, sha256 } from './crypto.js';
 import { type Epoch, keyIdBytes } from './epoch.js';
@@ -58,7 +69,10 @@ export async function verifyReceipt(text: string, cluster: Cluster): Promise<Ver
 
   const epoch = await cluster.follow(certificates);
   const signers = await findSigners(checkpoint, epoch);
-  check(signers.length >= epoch.quorum, `Only ${signers.length} members of epoch ${certificates.length} have signed the receipt, and ${epoch.quorum} must.`);
+  check(
+    signers.length >= epoch.quorum,
+    `Only ${signers.length} members of epoch ${certificates.length} have signed the receipt, and ${epoch.quorum} must.`,
+  );
   check(await isIncluded(leaf, index, path, checkpoint), "The receipt's entry is not in the ledger that was signed.");
 
   const { bodyDigest, ...entry } = readLeaf(leaf);

@@ -81,10 +81,14 @@ export class Signer {
 
   async #sign(message: Bytes): Promise<Bytes> {
     const key = this.#privateKey;
-    const signed = new Uint8Array(await (typeof key === 'function' ? key(message) : subtle().sign(ecdsa, key, message)));
+    const signed = new Uint8Array(
+      await (typeof key === 'function' ? key(message) : subtle().sign(ecdsa, key, message)),
+    );
     const signature = fromDer(signed) ?? signed;
     if (!(await isSignedBy(this.#publicKey, signature, message)))
-      throw new TypeError('The signature does not fit the public key. Sign the message with its private key and SHA-256.');
+      throw new TypeError(
+        'The signature does not fit the public key. Sign the message with its private key and SHA-256.',
+      );
     return signature;
   }
 }

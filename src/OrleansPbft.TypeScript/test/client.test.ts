@@ -2,7 +2,15 @@ import assert from 'node:assert/strict';
 import { KeyObject, sign } from 'node:crypto';
 import { test } from 'node:test';
 import { EmbeddedJWK, compactVerify, decodeJwt } from 'jose';
-import { CallExpiredError, CallFailedError, CallIdConflictError, Commitment, OutcomeUnknownError, RelayError, Signer } from 'orleanspbft';
+import {
+  CallExpiredError,
+  CallFailedError,
+  CallIdConflictError,
+  Commitment,
+  OutcomeUnknownError,
+  RelayError,
+  Signer,
+} from 'orleanspbft';
 import { FakeCluster, relayId, returned } from './fake-cluster.js';
 import { failureOf } from './support.js';
 
@@ -25,10 +33,15 @@ test('a token names the cluster, the relay, the call and an expiry', async (cont
 });
 
 test('a callback may sign in either encoding, but only with the right key', async () => {
-  const { publicKey, privateKey } = await crypto.subtle.generateKey({ name: 'ECDSA', namedCurve: 'P-256' }, true, ['sign', 'verify']);
+  const { publicKey, privateKey } = await crypto.subtle.generateKey({ name: 'ECDSA', namedCurve: 'P-256' }, true, [
+    'sign',
+    'verify',
+  ]);
   for (const dsaEncoding of ['der', 'ieee-p1363'] as const) {
     const signAs = async (claimed: CryptoKey) => {
-      const signer = await Signer.fromCallback(claimed, (message) => Promise.resolve(sign('sha256', message, { key: KeyObject.from(privateKey), dsaEncoding })));
+      const signer = await Signer.fromCallback(claimed, (message) =>
+        Promise.resolve(sign('sha256', message, { key: KeyObject.from(privateKey), dsaEncoding })),
+      );
       return (await accountWith('', signer)).sign('Close');
     };
     await compactVerify(await signAs(publicKey), EmbeddedJWK);
@@ -51,7 +64,15 @@ test('arguments are signed as they were at the call', async () => {
 test('results keep their digits, strings and keys', async () => {
   const exact = String.raw`[9007199254740991,-9007199254740992,0.6666666666666666666667,12.50,1E-05,"\"9007199254740993\\",{"__proto__":1}]`;
   const { value } = await (await accountWith(returned(exact))).read('Load');
-  assert.deepEqual(value, [2 ** 53 - 1, '-9007199254740992', '0.6666666666666666666667', 12.5, 1e-5, '"9007199254740993\\', { ['__proto__']: 1 }]);
+  assert.deepEqual(value, [
+    2 ** 53 - 1,
+    '-9007199254740992',
+    '0.6666666666666666666667',
+    12.5,
+    1e-5,
+    '"9007199254740993\\',
+    { ['__proto__']: 1 },
+  ]);
 });
 
 test('a long call is recognized by its hash', async () => {
@@ -71,7 +92,10 @@ test('each final failure has its own error', async () => {
 
 test("the relay's id is checked, kept, and fetched again after an unknown outcome", async () => {
   const ids = ['nonsense', relayId, 'f'.repeat(32)];
-  const client = await fake.connect({ getId: () => Promise.resolve(ids.shift() ?? ''), send: () => Promise.resolve('') });
+  const client = await fake.connect({
+    getId: () => Promise.resolve(ids.shift() ?? ''),
+    send: () => Promise.resolve(''),
+  });
   const grain = client.grain('Account', 'ada');
   await assert.rejects(grain.call('Close'), RelayError);
   assert.equal(decodeJwt(await grain.sign('Close')).relay, relayId);

@@ -5,8 +5,12 @@ type Part = string | Uint8Array | number[];
 type Member = ReturnType<typeof createMember>;
 
 const join = (...parts: Part[]) => Buffer.concat(parts.map((part) => Buffer.from(part)));
-const hash = (...parts: Part[]) => createHash('sha256').update(join(...parts)).digest();
-const integer = (value: number, length: number) => Buffer.from(value.toString(16).padStart(2 * length, '0'), 'hex').reverse();
+const hash = (...parts: Part[]) =>
+  createHash('sha256')
+    .update(join(...parts))
+    .digest();
+const integer = (value: number, length: number) =>
+  Buffer.from(value.toString(16).padStart(2 * length, '0'), 'hex').reverse();
 const prefixed = (part: Part, length: number) => join(integer(join(part).length, length), part);
 
 export const relayId = '0123456789abcdef'.repeat(2);
@@ -45,23 +49,36 @@ export class FakeCluster {
 
   get #epochId() {
     const keys = this.members.map(({ coordinates }) => coordinates);
-    return hash('OrleansPbft/1 membership\0', integer(keys.length, 4), ...keys, digestOf(this.#settings)).subarray(0, 16);
+    return hash('OrleansPbft/1 membership\0', integer(keys.length, 4), ...keys, digestOf(this.#settings)).subarray(
+      0,
+      16,
+    );
   }
 
   /** Begins an epoch in which every member has a new key. */
   replaceKeys({ signers = this.members, table = 'Configuration/1' } = {}) {
     const members = createMembers(this.members.length);
     const changes = settingsOf(members);
-    const links = { epoch: `${this.certificates.length + 1}`, previous: digestOf(this.#settings).toString('hex'), cluster: this.id };
+    const links = {
+      epoch: `${this.certificates.length + 1}`,
+      previous: digestOf(this.#settings).toString('hex'),
+      cluster: this.id,
+    };
     const settings = { ...this.#settings, ...changes, ...links };
     const sequence = 128;
     const header = join(Buffer.alloc(120), [1], prefixed(table, 1), Buffer.alloc(16), prefixed(digestOf(settings), 2));
-    const body = join(integer(sequence, 8), hash('OrleansPbft/3 state\0', Buffer.alloc(32), integer(sequence, 8), header));
+    const body = join(
+      integer(sequence, 8),
+      hash('OrleansPbft/3 state\0', Buffer.alloc(32), integer(sequence, 8), header),
+    );
     const signatures = signers.map(({ name, replica, key }) => {
       const message = join('OrleansPbft/1 signature\0', [1, 5], this.#epochId, [0, replica], prefixed(body, 4));
       return [name, sign('sha256', message, { key, dsaEncoding: 'ieee-p1363' }).toString('base64')] as const;
     });
-    const certificate = { changes, state: { sequence, header: header.toString('base64'), signatures: Object.fromEntries(signatures) } };
+    const certificate = {
+      changes,
+      state: { sequence, header: header.toString('base64'), signatures: Object.fromEntries(signatures) },
+    };
     this.certificates.push(certificate);
     this.members = members;
     this.#settings = settings;
@@ -71,10 +88,29 @@ export class FakeCluster {
   receipt(operation: string, result: string, options: ReceiptOptions = {}): string {
     const { service = 'Grains', status = 0, isAbridged, isWithheld, index = 2, size = 5 } = options;
     const { signers = this.members, certificates = this.certificates } = options;
-    const body = join(Buffer.alloc(16), [status + (isAbridged ? 128 : 0)], prefixed(service, 2), prefixed(isAbridged ? hash(operation) : operation, 4), result);
-    const leaf = join([1], integer(7, 8), integer(Date.UTC(2030, 0) * 1000, 8), Buffer.from(relayId, 'hex'), hash(body));
-    const { root, path } = buildTree(Array.from({ length: size }, (_, i) => hash([0], i === index ? leaf : [i])), index);
-    const extra = join(leaf, prefixed(isWithheld ? '' : body, 4), certificates.length > 0 ? JSON.stringify(certificates) : '');
+    const body = join(
+      Buffer.alloc(16),
+      [status + (isAbridged ? 128 : 0)],
+      prefixed(service, 2),
+      prefixed(isAbridged ? hash(operation) : operation, 4),
+      result,
+    );
+    const leaf = join(
+      [1],
+      integer(7, 8),
+      integer(Date.UTC(2030, 0) * 1000, 8),
+      Buffer.from(relayId, 'hex'),
+      hash(body),
+    );
+    const { root, path } = buildTree(
+      Array.from({ length: size }, (_, i) => hash([0], i === index ? leaf : [i])),
+      index,
+    );
+    const extra = join(
+      leaf,
+      prefixed(isWithheld ? '' : body, 4),
+      certificates.length > 0 ? JSON.stringify(certificates) : '',
+    );
     const origin = `orleanspbft/${this.id}`;
     const note = `${origin}\n${size}\n${root.toString('base64')}\n`;
     return [
@@ -84,7 +120,9 @@ export class FakeCluster {
       ...path.map((sibling) => sibling.toString('base64')),
       '',
       note,
-      ...signers.map(({ key, keyId }) => `— ${origin} ${join(keyId, sign('sha256', join(note), key)).toString('base64')}`),
+      ...signers.map(
+        ({ key, keyId }) => `— ${origin} ${join(keyId, sign('sha256', join(note), key)).toString('base64')}`,
+      ),
       '',
     ].join('\n');
   }
@@ -94,7 +132,10 @@ export class FakeCluster {
     return new SigningClient({
       cluster: await Cluster.parse(this.file),
       signer: signer ?? (await Signer.fromKeyPair(await Signer.generateKeyPair())),
-      relay: typeof answer === 'function' ? { getId: () => Promise.resolve(relayId), send: (token) => Promise.resolve(token).then(answer) } : answer,
+      relay:
+        typeof answer === 'function'
+          ? { getId: () => Promise.resolve(relayId), send: (token) => Promise.resolve(token).then(answer) }
+          : answer,
     });
   }
 }
@@ -111,16 +152,29 @@ function createMember(replica: number) {
     publicKeyEncoding: { type: 'spki', format: 'der' },
     privateKeyEncoding: { type: 'pkcs8', format: 'pem' },
   });
-  return { replica, name: `member-${replica}`, key: privateKey, coordinates: publicKey.subarray(-64), keyId: hash(publicKey).subarray(0, 4) };
+  return {
+    replica,
+    name: `member-${replica}`,
+    key: privateKey,
+    coordinates: publicKey.subarray(-64),
+    keyId: hash(publicKey).subarray(0, 4),
+  };
 }
 
 const settingsOf = (members: Member[]): Record<string, string> => ({
   members: members.map(({ name }) => name).join(),
-  ...Object.fromEntries(members.map(({ name, coordinates }) => [`member:${name}:votingKey`, coordinates.toString('hex')])),
+  ...Object.fromEntries(
+    members.map(({ name, coordinates }) => [`member:${name}:votingKey`, coordinates.toString('hex')]),
+  ),
 });
 
 const digestOf = (settings: Record<string, string>) =>
-  hash('OrleansPbft/1 settings\0', ...Object.entries(settings).sort(([left], [right]) => (left < right ? -1 : 1)).map((setting) => `${setting.join('\0')}\n`));
+  hash(
+    'OrleansPbft/1 settings\0',
+    ...Object.entries(settings)
+      .sort(([left], [right]) => (left < right ? -1 : 1))
+      .map((setting) => `${setting.join('\0')}\n`),
+  );
 
 /** The recursive definitions of RFC 6962, section 2.1. */
 function buildTree(leaves: Buffer[], index: number): { root: Buffer; path: Buffer[] } {
@@ -128,5 +182,8 @@ function buildTree(leaves: Buffer[], index: number): { root: Buffer; path: Buffe
   const split = 2 ** Math.floor(Math.log2(leaves.length - 1));
   const left = buildTree(leaves.slice(0, split), index);
   const right = buildTree(leaves.slice(split), index - split);
-  return { root: hash([1], left.root, right.root), path: index < split ? [...left.path, right.root] : [...right.path, left.root] };
+  return {
+    root: hash([1], left.root, right.root),
+    path: index < split ? [...left.path, right.root] : [...right.path, left.root],
+  };
 }

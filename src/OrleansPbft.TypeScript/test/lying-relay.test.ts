@@ -10,24 +10,34 @@ const expired = '{"outcome":"expired"}';
 
 const withOtherAmount = (token: string) =>
   token.replace(/(?<=\.).*(?=\.)/, (payload) =>
-    Buffer.from(Buffer.from(payload, 'base64url').toString().replace('"cents":100', '"cents":999')).toString('base64url'),
+    Buffer.from(Buffer.from(payload, 'base64url').toString().replace('"cents":100', '"cents":999')).toString(
+      'base64url',
+    ),
   );
 
 const lies: Record<string, [(token: string) => string, RegExp]> = {
   'changes the arguments': [(token) => fake.receipt(withOtherAmount(token), paid), /another call/],
-  'shows an abridged receipt of another call': [(token) => fake.receipt(withOtherAmount(token), expired, { isAbridged: true }), /another call/],
+  'shows an abridged receipt of another call': [
+    (token) => fake.receipt(withOtherAmount(token), expired, { isAbridged: true }),
+    /another call/,
+  ],
   'changes the result': [(token) => editBody(fake.receipt(token, paid), paid, expired), /was changed/],
   'withholds the receipt': [() => paid, /no receipt/],
   "withholds the receipt's call": [(token) => fake.receipt(token, paid, { isWithheld: true }), /no call/],
   'sends the token to another service': [(token) => fake.receipt(token, expired, { service: 'Echo' }), /no call/],
   'sends the token to another cluster': [(token) => new FakeCluster().receipt(token, expired), /not of the cluster/],
-  'has the keys of two members': [(token) => fake.receipt(token, expired, { signers: fake.members.slice(2) }), /Only 2/],
+  'has the keys of two members': [
+    (token) => fake.receipt(token, expired, { signers: fake.members.slice(2) }),
+    /Only 2/,
+  ],
 };
 
 /** Calls through a relay that lies once. The outcome must be unknown, until the same token gets its true receipt. */
 async function callDespite(lie: (token: string) => string, cluster = fake): Promise<OutcomeUnknownError> {
   const tokens: string[] = [];
-  const client = await cluster.connect((token) => (tokens.push(token) === 1 ? lie(token) : cluster.receipt(token, paid)));
+  const client = await cluster.connect((token) =>
+    tokens.push(token) === 1 ? lie(token) : cluster.receipt(token, paid),
+  );
   const unknown = await failureOf(OutcomeUnknownError, client.grain('Account', 'ada').call('Withdraw', { cents: 100 }));
   assert.equal((await client.send(unknown.token)).value, 900);
   assert.deepEqual(tokens, [unknown.token, unknown.token]);
@@ -87,7 +97,12 @@ test('no failure of HTTP is an outcome', async (context) => {
     else if (request.url === '/floods') response.end(Buffer.alloc(65 << 20, 'a'));
     else abort.abort();
   });
-  for (const [path, status] of Object.entries({ refuses: 400, disconnects: undefined, floods: 200, hangs: undefined })) {
+  for (const [path, status] of Object.entries({
+    refuses: 400,
+    disconnects: undefined,
+    floods: 200,
+    hangs: undefined,
+  })) {
     const account = (await fake.connect(new HttpRelay(`${address}/${path}`))).grain('Account', 'ada');
     const { cause } = await failureOf(OutcomeUnknownError, account.call('Close', {}, { signal: abort.signal }));
     assert.ok(cause instanceof RelayError, path);

@@ -33,7 +33,14 @@ before(() => {
 
   const sources = ['page.ts', 'vectors.ts'];
   for (const source of sources) copyFileSync(join(root, 'test', source), join(project, source));
-  run(join(root, 'node_modules/typescript/bin/tsc'), '--strict', '--skipDefaultLibCheck', '--module', 'nodenext', ...sources);
+  run(
+    join(root, 'node_modules/typescript/bin/tsc'),
+    '--strict',
+    '--skipDefaultLibCheck',
+    '--module',
+    'nodenext',
+    ...sources,
+  );
 });
 
 after(() => {

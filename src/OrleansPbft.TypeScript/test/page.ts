@@ -4,7 +4,11 @@ import { Cluster, HttpRelay, Signer, SigningClient } from 'orleanspbft';
 export async function withdraw(clusterFile: string) {
   const keys = await loadOrCreateKeys();
   const signer = await Signer.fromKeyPair(keys);
-  const client = new SigningClient({ cluster: await Cluster.parse(clusterFile), signer, relay: new HttpRelay('/relay') });
+  const client = new SigningClient({
+    cluster: await Cluster.parse(clusterFile),
+    signer,
+    relay: new HttpRelay('/relay'),
+  });
   const { value } = await client.grain('Account', 'ada').call('Withdraw', { cents: 100n });
   return { signer: signer.id, isExtractable: keys.privateKey.extractable, value };
 }

@@ -46,7 +46,13 @@ test('a receipt is refused if any character is changed, or if it is cut anywhere
   }
 });
 
-for (const [size, quorum] of [[1, 1], [4, 3], [5, 4], [6, 4], [7, 5]] as const) {
+for (const [size, quorum] of [
+  [1, 1],
+  [4, 3],
+  [5, 4],
+  [6, 4],
+  [7, 5],
+] as const) {
   test(`${quorum} of ${size} members must sign, and neither repeats nor strangers count`, async () => {
     const sized = new FakeCluster(size);
     const trusted = await Cluster.parse(sized.file);
@@ -102,7 +108,10 @@ const read = '{"grain":"","key":"","call":"ReadHistory","args":["Account","ada",
 test('the proof of a history says for which entries only the founders vouch', async () => {
   const client = await fake.connect((token) => fake.receipt(token, returned(page)));
   const signed = await client.grain('Account', 'ada').history();
-  assert.deepEqual(signed.value.entries.map(({ vouchedBy }) => vouchedBy), ['founders', 'replicas']);
+  assert.deepEqual(
+    signed.value.entries.map(({ vouchedBy }) => vouchedBy),
+    ['founders', 'replicas'],
+  );
   for (const text of [signed.receipt.text, fake.receipt(read, page)])
     assert.deepEqual((await verifyHistoryProof(text, cluster)).value, signed.value);
 });
@@ -114,7 +123,9 @@ test('only a successful read of a history proves one', async () => {
     fake.receipt(read.replace('ReadHistory', 'GetState'), page),
     fake.receipt(await client.grain('Forger', '').sign('ReadHistory'), returned(page)),
     fake.receipt(await client.grain('', '').sign('ReadHistory'), '{"outcome":"expired"}'),
-    ...[{ status: 2 }, { service: 'Echo' }, { isAbridged: true }, { isWithheld: true }].map((options) => fake.receipt(read, page, options)),
+    ...[{ status: 2 }, { service: 'Echo' }, { isAbridged: true }, { isWithheld: true }].map((options) =>
+      fake.receipt(read, page, options),
+    ),
   ])
     await assert.rejects(verifyHistoryProof(text, cluster), VerificationError);
 });

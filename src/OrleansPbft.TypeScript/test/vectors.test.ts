@@ -13,7 +13,10 @@ const algorithm = { name: 'ECDSA', hash: 'SHA-256' };
 test('receipts, histories and commitments mean what they mean in .NET', async () => {
   const { actual, expected } = await evaluate(vectors);
   assert.deepEqual(actual, expected);
-  assert.deepEqual(new Set(vectors.receipts.map(({ outcome }) => outcome)), new Set(['returned', 'failed', 'expired', 'conflict', 'unknown']));
+  assert.deepEqual(
+    new Set(vectors.receipts.map(({ outcome }) => outcome)),
+    new Set(['returned', 'failed', 'expired', 'conflict', 'unknown']),
+  );
 });
 
 test('a standard library verifies each valid token', async () => {
@@ -23,7 +26,9 @@ test('a standard library verifies each valid token', async () => {
 // Signatures are random, so the next tests compare what is signed. Their messages have the text for a new vector.
 for (const [name, signer] of Object.entries({
   'typescript with a key': await Signer.fromKeyPair(keys),
-  'typescript with a callback': await Signer.fromCallback(keys.publicKey, (message) => crypto.subtle.sign(algorithm, keys.privateKey, message)),
+  'typescript with a callback': await Signer.fromCallback(keys.publicKey, (message) =>
+    crypto.subtle.sign(algorithm, keys.privateKey, message),
+  ),
 })) {
   test(`the token '${name}', which .NET verifies, is what this package signs`, async (context) => {
     context.mock.method(Date, 'now', () => Date.UTC(2030, 0));
@@ -45,7 +50,9 @@ test("this package's consents sign the same statement as those that .NET verifie
 
   for (const { domain, consent } of vectors.consents) {
     // A signer refuses a callback's signature of any other statement.
-    const signer = await Signer.fromCallback(keys.publicKey, () => Promise.resolve(Buffer.from(consent.slice(-128), 'hex')));
+    const signer = await Signer.fromCallback(keys.publicKey, () =>
+      Promise.resolve(Buffer.from(consent.slice(-128), 'hex')),
+    );
     assert.equal(await signer.createConsent(domain), consent);
   }
 });

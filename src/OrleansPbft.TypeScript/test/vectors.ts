@@ -1,17 +1,38 @@
 // Runs in Node.js and in the browser. docs/reference/signed-calls.md describes the vectors.
-import { CallError, Cluster, Commitment, OutcomeUnknownError, Signer, SigningClient, VerificationError, type VerifiedReceipt, verifyHistoryProof } from 'orleanspbft';
+import {
+  CallError,
+  Cluster,
+  Commitment,
+  OutcomeUnknownError,
+  Signer,
+  SigningClient,
+  VerificationError,
+  type VerifiedReceipt,
+  verifyHistoryProof,
+} from 'orleanspbft';
 
 export interface Vectors {
   signer: { jwk: { kty: string; crv: string; x: string; y: string; d: string }; id: string };
   clusters: Record<string, unknown>;
   consents: { name: string; domain: string; consent: string }[];
   tokens: { name: string; token: string; valid: boolean }[];
-  receipts: { name: string; cluster: string; token: string; receipt: string; outcome: string; result?: string | null }[];
+  receipts: {
+    name: string;
+    cluster: string;
+    token: string;
+    receipt: string;
+    outcome: string;
+    result?: string | null;
+  }[];
   histories: { name: string; cluster: string; receipt: string; numbers: number[] | null }[];
   commitments: { salt: string; grain: string; committer: string; text?: string; value: string; commitment: string }[];
 }
 
-const outcomes: Record<string, string> = { CallFailedError: 'failed', CallExpiredError: 'expired', CallIdConflictError: 'conflict' };
+const outcomes: Record<string, string> = {
+  CallFailedError: 'failed',
+  CallExpiredError: 'expired',
+  CallIdConflictError: 'conflict',
+};
 
 export async function importKeys({ signer: { jwk } }: Vectors): Promise<CryptoKeyPair> {
   const { kty, crv, x, y } = jwk;
@@ -31,7 +52,10 @@ export async function evaluate(vectors: Vectors): Promise<{ actual: unknown[]; e
 
   for (const { name, cluster, token, receipt, outcome, result } of vectors.receipts) {
     const relay = { getId: () => Promise.resolve(''), send: () => Promise.resolve(receipt) };
-    actual.push([name, ...(await outcomeOf(new SigningClient({ cluster: await trust(cluster), signer, relay }), token))]);
+    actual.push([
+      name,
+      ...(await outcomeOf(new SigningClient({ cluster: await trust(cluster), signer, relay }), token)),
+    ]);
     expected.push([name, outcome, result ?? null]);
   }
   for (const { name, cluster, receipt, numbers } of vectors.histories) {
